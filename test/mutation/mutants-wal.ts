@@ -22,8 +22,8 @@ const writing: readonly OfLog[] = [
     name: "write-after-failure",
     what: "the log goes on writing after a write has failed",
     file: "src/host/wal/wal.ts",
-    find: "      if (this.#failure !== null) throw this.#failure;\n      try {",
-    replace: "      try {",
+    find: "      if (this.#failure !== null) throw this.#failure;\n",
+    replace: "",
   },
   {
     name: "hard-state-not-written",

@@ -52,7 +52,7 @@ export interface LevelModules {
 /** Rows read from level at a time, and about the size of one chunk of a snapshot stream. */
 const sliceRows = 512;
 /** Pause between two batches. Long enough that level takes a few percent of the disk's syncs, short for a replay. */
-const batchIntervalMs = 20;
+const batchIntervalMs = 100;
 /** So long rows are put into a batch before the loop gets its turn: fewer than come in per turn under load must not be taken. */
 const batchTurnMs = 1;
 /** The clock is looked at once in so many rows. */

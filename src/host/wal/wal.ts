@@ -83,6 +83,7 @@ export class Wal {
   bytesWritten = 0;
   #failure: StorageError | null = null;
   #tail: Promise<void> = Promise.resolve();
+  #unfinished = 0;
 
   /**
    * Opens the log, or begins one. Throws WalError for a log that must not be used (nothing is changed then) and
@@ -266,19 +267,26 @@ export class Wal {
     return new SegmentWriter({ directory: this.#directory, name, offset }, { files: this.#files });
   }
 
-  /** Runs `work` behind all that was asked before; the first failure is the failure of everything after it. */
+  /**
+   * Runs `work` behind all that was asked before; the first failure is the failure of everything after it. If nothing is under way it begins
+   * within this call, so that the disk works while the caller applies the batch before.
+   */
   #inOrder(work: () => Promise<void>): Promise<void> {
-    const done = this.#tail.then(async () => {
+    const run = (): Promise<void> => this.#run(work);
+    this.#tail = this.#unfinished++ === 0 ? run() : this.#tail.then(run, run);
+    return this.#tail;
+  }
+
+  async #run(work: () => Promise<void>): Promise<void> {
+    try {
       if (this.#failure !== null) throw this.#failure;
-      try {
-        await work();
-      } catch (cause) {
-        this.#failure = cause instanceof StorageError ? cause : writeFailed(this.#directory, cause);
-        throw cause instanceof AssertionFailure ? cause : this.#failure;
-      }
-    });
-    this.#tail = done.catch(() => {});
-    return done;
+      await work();
+    } catch (cause) {
+      this.#failure = cause instanceof StorageError ? cause : writeFailed(this.#directory, cause);
+      throw cause instanceof AssertionFailure ? cause : this.#failure;
+    } finally {
+      this.#unfinished--;
+    }
   }
 }
 

@@ -40,6 +40,25 @@ test("a new log is empty, and what was appended comes back", async (t) => {
   t.ok(again.bytes > 0);
 });
 
+test("a write begins within the call, unless another is under way", async (t) => {
+  let writes = 0;
+  const openDurable: LogFiles["openDurable"] = (path) => {
+    const file = realFiles.openDurable(path);
+    const write: typeof file.write = (...args) => {
+      writes++;
+      return file.write(...args);
+    };
+    return { size: file.size, write, close: () => file.close() };
+  };
+  const { wal } = await openWal(join(t.testdir(), "wal"), { files: { ...realFiles, openDurable } });
+  writes = 0;
+  const both = [wal.append(batch(entry(1))), wal.append(batch(entry(2)))];
+  t.equal(writes, 1);
+  await Promise.all(both);
+  t.equal(writes, 2);
+  await wal.close();
+});
+
 test("entries behind the last one replace the tail", async (t) => {
   const directory = join(t.testdir(), "wal");
   const { wal } = await openWal(directory);
