@@ -158,6 +158,14 @@ export class KeyIndex {
     return at < 0 ? null : leaf.liveAt(at, revision);
   }
 
+  /** The same, and the name behind it, of a key that may be deleted. Also null if that would take another search. */
+  withNext(name: string, revision: number): { readonly at: Live; readonly next: string } | null {
+    const leaf = this.#tree.leafOf(name);
+    const place = leaf.find(name);
+    const at = place < 0 || place + 1 === leaf.size ? null : leaf.liveAt(place, revision);
+    return at === null ? null : { at, next: leaf.names.at(place + 1) };
+  }
+
   /**
    * Visits the keys that existed at `revision`, in key order: a walk for up to `keysMax` keys, those that did not exist
    * included. Returns where the rest begins, or null at the end; `visit` returning false ends it behind that key. The index may not

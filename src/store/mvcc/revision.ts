@@ -114,8 +114,13 @@ export class Revision {
 
   /** Ends the revision: appends its rows, or leaves no trace if nothing changed. */
   close(writes: StoreWrite[]): void {
-    const revision = { main: this.#main, changes: this.#changes, eventIndex: this.#eventIndex };
-    this.#keyspace.close({ ...revision, bytes: this.#bytes }, writes);
+    const revision = {
+      main: this.#main,
+      changes: this.#changes,
+      eventIndex: this.#eventIndex,
+      bytes: this.#bytes,
+    };
+    this.#keyspace.close(revision, writes);
   }
 
   #delete(names: readonly string[], mark: V2Mark | null): void {

@@ -36,6 +36,12 @@ export function below(name: string): Interval {
   return { low: `${name}/`, high: `${name}0` };
 }
 
+/** Whether `later`, which is not before `name`, is also behind all that could be below it. */
+export function isBeyond(name: string, later: string): boolean {
+  if (later.length <= name.length) return later !== name;
+  return later.charCodeAt(name.length) > slash || !later.startsWith(name);
+}
+
 /** Of the root: the root. */
 export function parentOf(name: string): string {
   return name.slice(0, Math.max(0, name.lastIndexOf("/")));

@@ -10,9 +10,10 @@ import type { Interval } from "../interval.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
 import type { Change } from "../mvcc/record.ts";
 import type { Steps } from "../steps.ts";
+import type { Position } from "../tables.ts";
 import type { Directories, Directory } from "./directories.ts";
 import { type FoundKey, KeyCursor } from "./key-cursor.ts";
-import { behindFault, below, isHidden, isPath, parentOf, pathOf } from "./paths.ts";
+import { behindFault, below, isBeyond, isHidden, isPath, parentOf, pathOf } from "./paths.ts";
 import type { V2Node } from "./v2-client.ts";
 
 /** Nodes made, and bytes read, between two yields: less than a millisecond. */
@@ -57,11 +58,20 @@ export class TreeView {
   }
 
   find(name: string): Found {
-    if (this.isDirectory(name)) return { kind: "directory" };
-    const at = this.#keyspace.index.at(name, this.#revision);
+    const file = this.#evidentFile(name);
+    if (file === null && this.isDirectory(name)) return { kind: "directory" };
+    const at = file ?? this.#keyspace.index.at(name, this.#revision);
     return at === null
       ? this.#obstacle(name)
       : { kind: "file", change: this.#keyspace.read(at.main, at.sub) };
+  }
+
+  /** A key whose neighbours show that nothing is below it, as those of nearly all do: one search instead of three. */
+  #evidentFile(name: string): Position | null {
+    const key = this.#keyspace.index.withNext(name, this.#revision);
+    if (key === null || !isBeyond(name, key.next)) return null;
+    const made = this.#directories.from(name);
+    return made === null || isBeyond(name, made.name) ? key.at : null;
   }
 
   isDirectory(name: string): boolean {
