@@ -64,6 +64,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
   const upgrades = { shouldUpgradeCallback: isWebSocketUpgrade };
   const options = { logger: false, forceCloseConnections: true, routerOptions: fleetRouter };
   const http = fastify({ ...options, http: upgrades });
+  http.server.keepAliveTimeout = 0; // as etcd, whose clients do not expect an idle connection to be closed
   if (server && config.tls.client?.namesUser) {
     http.addHook(
       "onRequest",

@@ -81,6 +81,7 @@ async function open(
   metrics.clients = grpc;
   const upgrades = { shouldUpgradeCallback: isWebSocketUpgrade };
   const http = fastify({ logger: false, forceCloseConnections: true, http: upgrades });
+  http.server.keepAliveTimeout = 0; // as etcd, whose clients do not expect an idle connection to be closed
   const access = accessOf(agent);
   const gateway = await registerGateway(http, agent, { methods, access, observer, clock, logger });
   // The servers know nothing of the namespace, and would show all keys.

@@ -61,6 +61,18 @@ test("requests that come together are answered in order", async (t) => {
   t.same(answer.match(/HTTP\/1.1 \d+/g), ["HTTP/1.1 200", "HTTP/1.1 404", "HTTP/1.1 200", "HTTP/1.1 200"]);
 });
 
+test("no end is announced for an idle connection", async (t) => {
+  t.equal((await fetch(`http://${endpoint}/version`)).headers.get("keep-alive"), null);
+});
+
+test("a key of v3 at or above an empty directory is a directory", async (t) => {
+  await set(`${keys}/made/a/b`, "dir=true");
+  for (const key of ["/made/a", "/made/c", "/made/d"]) await agent.server!.kv.put({ key: Buffer.from(key) });
+  t.match(await (await fetch(`${keys}/made/a`)).json(), { node: { dir: true } });
+  await agent.server!.kv.put({ key: Buffer.from("/made/a/b") });
+  t.match(await (await fetch(`${keys}/made/a/b`)).json(), { node: { dir: true } });
+});
+
 test("a large directory comes whole", async (t) => {
   const value = "é".repeat(2000);
   await Promise.all(Array.from({ length: 300 }, (_, i) => set(`${keys}/large/${i}`, `value=${value}`)));
