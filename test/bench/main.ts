@@ -3,10 +3,11 @@
  * ratio of the two. `--runs N` repeats what is rare (failover) so often, `--mib N` is the size of a large store (recovery), `--phases puts,txns` chooses of `loop`. Never
  * fails on a figure: machines differ, the ratio is what to look at.
  */
+import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { type BenchOptions, defaultMeasures, type Figure, measures } from "./measures.ts";
+import { type BenchOptions, defaultMeasures, type Figure, measures, measuresByTurns } from "./measures.ts";
 import { argosy, etcd, isPresent } from "./server.ts";
 
 const { values: flags, positionals: words } = parseArgs({
@@ -22,11 +23,10 @@ const options: BenchOptions = {
   mib: Number(flags.mib),
   phases: flags.phases.split(",").filter(Boolean),
 };
-const unknown = words.filter((word) => measures[word] === undefined);
+const known = Object.keys({ ...measures, ...measuresByTurns });
+const unknown = words.filter((word) => !known.includes(word));
 if (unknown.length > 0) {
-  console.error(
-    `bench: no measure is called ${unknown.join(", ")}; there are ${Object.keys(measures).join(", ")}`,
-  );
+  console.error(`bench: no measure is called ${unknown.join(", ")}; there are ${known.join(", ")}`);
   process.exit(2);
 }
 
@@ -34,15 +34,12 @@ const subjects = [argosy, etcd].filter(isPresent);
 if (!subjects.includes(etcd))
   console.log("No /usr/bin/etcd to compare with (Debian: apt-get install etcd-server).");
 
+const ticksBefore = processorTicks();
 const rows: string[][] = [];
 for (const word of words.length > 0 ? words : defaultMeasures) {
-  const figures = new Map<string, Figure[]>();
-  for (const subject of subjects) {
-    console.error(`measuring ${word} of ${subject.name} ...`);
-    figures.set(subject.name, (await measures[word]?.(subject, options)) ?? []);
-  }
-  const theirs = figures.get(etcd.name) ?? [];
-  for (const [i, { what, value, unit }] of (figures.get(argosy.name) ?? []).entries()) {
+  const figures = await (measuresByTurns[word]?.(subjects) ?? oneAfterAnother(word));
+  const theirs = figures[subjects.indexOf(etcd)] ?? [];
+  for (const [i, { what, value, unit }] of (figures[subjects.indexOf(argosy)] ?? []).entries()) {
     const other = theirs[i]?.value;
     rows.push([what, unit, round(value), other === undefined ? "" : round(other), ratio(value, other)]);
   }
@@ -56,6 +53,25 @@ console.log(
 for (const row of table) {
   const cells = row.map((text, i) => (i < 2 ? text.padEnd(widths[i] ?? 0) : text.padStart(widths[i] ?? 0)));
   console.log(cells.join("  ").trimEnd());
+}
+const ticks = processorTicks();
+const stolen = (ticks.stolen - ticksBefore.stolen) / (ticks.all - ticksBefore.all);
+if (stolen >= 0.01)
+  console.log(`\nThe hypervisor withheld ${Math.round(stolen * 100)} % of the processors' time.`);
+
+async function oneAfterAnother(word: string): Promise<Figure[][]> {
+  const figures: Figure[][] = [];
+  for (const subject of subjects) {
+    console.error(`measuring ${word} of ${subject.name} ...`);
+    figures.push((await measures[word]?.(subject, options)) ?? []);
+  }
+  return figures;
+}
+
+/** From the first line of /proc/stat, whose eighth number is steal time (proc(5)). */
+function processorTicks(): { all: number; stolen: number } {
+  const numbers = readFileSync("/proc/stat", "latin1").split(/ +/, 9).slice(1).map(Number);
+  return { all: numbers.reduce((sum, ticks) => sum + ticks), stolen: numbers[7] ?? 0 };
 }
 
 function round(value: number): string {

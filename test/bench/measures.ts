@@ -196,8 +196,12 @@ export const measures: Readonly<
   newcomer,
   tls,
   backup,
-  v2,
 };
 
 /** Measured without being named; `etcd` is the long run, and holds `calls`, `watch` and `lease`. */
 export const defaultMeasures: readonly string[] = ["start", "memory", "put"];
+
+/** Measures that have all subjects running and load them by turns: the figures of each, in their order. */
+export const measuresByTurns: Readonly<
+  Record<string, (subjects: readonly Subject[]) => Promise<Figure[][]>>
+> = { v2 };

@@ -136,6 +136,14 @@ export class BenchServer implements AsyncDisposable {
     return new BenchServer({ subject, directory, ports, startMs }, child);
   }
 
+  /** Lets it run during `work`, and stops it afterwards: what it does in the background then slows no other that is measured. */
+  async turn<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#process.kill("SIGCONT");
+    const result = await work();
+    this.#process.kill("SIGSTOP");
+    return result;
+  }
+
   async memory(): Promise<Memory> {
     const text = await readFile(`/proc/${this.#process.pid}/smaps_rollup`, "utf8");
     const mb = (field: string) =>
