@@ -15,6 +15,7 @@ import type {
   V2Client,
   V2Event,
   V2Get,
+  V2Node,
   V2Position,
   V2Watcher,
   V2WatchRequest,
@@ -46,32 +47,32 @@ export class V2Member implements V2Client {
     this.#modules = modules;
   }
 
-  async get({ path, recursive, quorum }: V2Get, options: CallOptions = {}): Promise<V2Answer> {
-    const { kv, store, slices } = this.#modules;
-    const later = kv.readable(!quorum, options);
-    if (later) await later;
-    store.checkReadable();
-    const name = nameOf(path);
-    const view = store.tree.view();
-    const { access } = store.auth;
-    if (!access.isOpen(options.caller)) access.nodes([needOfNode(name, view)], options.caller);
-    const { etcdIndex, raftIndex, raftTerm } = this.#position(store.keyspace.eventIndex);
-    const read = store.tree.read(name, recursive);
-    const node = "path" in read ? read : await slices.run(read, options.signal);
-    return { event: { action: "get", node, previous: null }, etcdIndex, raftIndex, raftTerm };
+  get(request: V2Get, options: CallOptions = {}): V2Answer | Promise<V2Answer> {
+    const later = this.#modules.kv.readable(!request.quorum, options);
+    return later ? later.then(() => this.#read(request, options)) : this.#read(request, options);
   }
 
-  async change(change: V2Change, options: CallOptions = {}): Promise<V2Answer> {
+  #read({ path, recursive }: V2Get, { caller, signal }: CallOptions): V2Answer | Promise<V2Answer> {
+    const { store, slices } = this.#modules;
+    store.checkReadable();
+    const name = nameOf(path);
+    const { access } = store.auth;
+    if (!access.isOpen(caller)) access.nodes([needOfNode(name, store.tree.view())], caller);
+    const position = this.#position(store.keyspace.eventIndex);
+    const read = store.tree.read(name, recursive);
+    if ("path" in read) return answerOfGet(read, position);
+    return slices.run(read, signal).then((node) => answerOfGet(node, position));
+  }
+
+  change(change: V2Change, options: CallOptions = {}): Promise<V2Answer> {
     const { kv, quota } = this.#modules;
     const isGrowth = change.operation !== "delete" && change.operation !== "compare-and-delete";
     const full = quota.check(isGrowth ? changeOverheadBytes + change.path.length + change.value.length : 0);
-    if (full) await full;
+    if (full) return full;
     const request = requestOf(change);
-    const body = V2ChangeRequest.encode(request);
-    return this.#answer(
-      await kv.proposals.proposeAs<V2Outcome>("v2-change", request, body, options),
-      options.caller,
-    );
+    return kv.proposals
+      .proposeAs<V2Outcome>("v2-change", request, V2ChangeRequest.encode(request), options)
+      .then((outcome) => this.#answer(outcome, options.caller));
   }
 
   #answer(outcome: V2Outcome, caller: Caller | undefined): V2Answer {
@@ -121,4 +122,8 @@ export class V2Member implements V2Client {
       }
     };
   }
+}
+
+function answerOfGet(node: V2Node, { etcdIndex, raftIndex, raftTerm }: V2Position): V2Answer {
+  return { event: { action: "get", node, previous: null }, etcdIndex, raftIndex, raftTerm };
 }

@@ -10,6 +10,7 @@ import { v2Plugin } from "../api/v2/plugin.ts";
 import { hex, MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
+import { OnDemandSockets } from "../host/direct-socket/on-demand.ts";
 import { HttpRelay } from "../host/http-relay.ts";
 import { commonName } from "../host/tls/admission.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
@@ -72,7 +73,12 @@ async function serveV2(
     isRemoved: (id: bigint) => server.store.members.isRemoved(MemberId(id)),
   };
   await http.register(v2Plugin({ clusterId }, plugin));
-  return { port: new KeysPort({ clusterId }, { ...modules, keys }), close: () => keys.close() };
+  const loans = new OnDemandSockets(modules);
+  const close = (): void => {
+    keys.close();
+    loans.close();
+  };
+  return { port: new KeysPort({ clusterId }, { ...modules, keys, loans }), close };
 }
 
 /** For an agent whose store is elsewhere: all of /v2 is answered there. Returns what has to be closed before the port. */

@@ -7,13 +7,15 @@
  *   reading --request--> answering --answered--> reading        reading --something else--> given away
  */
 import { emptyBytes } from "../base/bytes.ts";
-import { type RequestHead, readHead } from "./request-head.ts";
+import { type BodyPlace, KnownHead } from "./known-head.ts";
+import type { RequestHead } from "./request-head.ts";
 
 export interface Http1Request {
   readonly method: string;
   /** As it was sent: path and query. */
   readonly target: string;
   readonly head: RequestHead;
+  /** Valid until `request` returns. */
   readonly body: Buffer;
 }
 
@@ -36,6 +38,7 @@ export interface Http1Options {
 
 const methods = ["GET", "PUT", "POST", "DELETE", "HEAD"];
 const headEnd = "\r\n\r\n";
+const lineFeed = 0x0a;
 const bareLineFeed = /(?:^|[^\r])\n/;
 const beyondAscii = /[\x80-\xff]/g;
 /** As far as its last byte that is no ASCII. */
@@ -51,9 +54,7 @@ export class Http1Connection {
   #state: "reading" | "answering" | "gone" = "reading";
   /** `#read` is at work: an answer that is there at once need not call it again. */
   #isReading = false;
-  /** The same client mostly sends the same fields. */
-  #block = "";
-  #head: RequestHead | null = null;
+  #known: KnownHead | null = null;
 
   constructor(options: Http1Options, sink: Http1Sink) {
     this.#options = options;
@@ -70,9 +71,12 @@ export class Http1Connection {
     return this.#state === "answering";
   }
 
+  /** The caller may overwrite `chunk` afterwards. */
   receive(chunk: Buffer): void {
-    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    const isAlone = this.#rest.length === 0;
+    this.#rest = isAlone ? chunk : Buffer.concat([this.#rest, chunk]);
     this.#read();
+    if (isAlone && this.#rest.length > 0) this.#rest = Buffer.from(this.#rest);
   }
 
   /** The request has its whole answer: the next one may come. */
@@ -90,22 +94,32 @@ export class Http1Connection {
 
   /** One request. False: it is not whole yet. */
   #next(): boolean {
-    const { headBytesMax, bodyBytesMax, path } = this.#options;
-    const text = this.#rest.toString("latin1", 0, Math.min(this.#rest.length, headBytesMax));
+    const { headBytesMax, path } = this.#options;
+    const rest = this.#rest;
+    const fieldsAt = rest.indexOf(lineFeed) + 1;
+    const body = this.#known?.bodyIn(rest, fieldsAt);
+    if (body && body.from <= headBytesMax) return this.#request(fieldsAt, body);
+    const text = rest.toString("latin1", 0, Math.min(rest.length, headBytesMax));
     const end = text.indexOf(headEnd);
     if (end < 0) {
       if (text.length < headBytesMax && mayBecome(text, path)) return false;
       return this.#giveAway();
     }
+    this.#known = KnownHead.read(text.slice(fieldsAt, end + 2));
+    return this.#request(fieldsAt, this.#known?.bodyIn(rest, fieldsAt) ?? null);
+  }
+
+  /** The head is whole; `place` is null if its fields are not for us. */
+  #request(fieldsAt: number, place: BodyPlace | null): boolean {
+    const text = this.#rest.toString("latin1", 0, fieldsAt);
     const line = this.#line.exec(text);
     if (line === null) return this.#escapeTarget(text) || this.#giveAway();
-    const head = this.#headOf(text.slice(line[0].length, end + 2));
-    if (head === null || head.contentLength > bodyBytesMax || !this.#sink.takes(line[2]!, head))
-      return this.#giveAway();
-    const from = end + headEnd.length;
-    const to = from + head.contentLength;
+    if (place === null || this.#known === null) return this.#giveAway();
+    const { from, to } = place;
+    const { head } = this.#known;
+    if (to - from > this.#options.bodyBytesMax || !this.#sink.takes(line[2]!, head)) return this.#giveAway();
     if (this.#rest.length < to) return false;
-    const body = head.contentLength === 0 ? noBytes : this.#rest.subarray(from, to);
+    const body = from === to ? noBytes : this.#rest.subarray(from, to);
     this.#rest = this.#rest.length === to ? noBytes : this.#rest.subarray(to);
     this.#state = "answering";
     this.#sink.request({ method: line[1]!, target: line[2]!, head, body });
@@ -121,16 +135,8 @@ export class Http1Connection {
     return true;
   }
 
-  #headOf(block: string): RequestHead | null {
-    if (block !== this.#block) {
-      this.#block = block;
-      this.#head = readHead(block);
-    }
-    return this.#head;
-  }
-
   #giveAway(): false {
-    const bytes = this.#rest;
+    const bytes = Buffer.from(this.#rest);
     this.#rest = noBytes;
     this.#state = "gone";
     this.#sink.giveAway(bytes);

@@ -5,8 +5,7 @@
 
 export interface RequestHead {
   readonly host: string;
-  /** Bytes of the body; 0 without one. */
-  readonly contentLength: number;
+  /** By its name in lower case. The length of the body is not among them: known-head.ts. */
   readonly get: (name: string) => string | undefined;
 }
 
@@ -47,5 +46,6 @@ export function readHead(block: string): RequestHead | null {
   const bytes = fields.get("content-length") ?? "0";
   const keepsAlive = (fields.get("connection") ?? "keep-alive").toLowerCase() === "keep-alive";
   if (host === undefined || !length.test(bytes) || !keepsAlive) return null;
-  return { host, contentLength: Number(bytes), get: (name) => fields.get(name) };
+  fields.delete("content-length");
+  return { host, get: (name) => fields.get(name) };
 }

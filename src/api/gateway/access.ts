@@ -54,9 +54,13 @@ export class Access {
     return false;
   }
 
-  /** What the answer to a request without an Origin says of this, as header lines; null if it is for a host that is not ours. */
-  linesFor(host: string): string | null {
-    if (this.#hosts !== null && !this.#hosts.has(hostName(host))) return null;
+  /** Whether requests with this Host header are let in. */
+  serves(host: string): boolean {
+    return this.#hosts === null || this.#hosts.has(hostName(host));
+  }
+
+  /** Headers of an answer to a request without an origin, each with its end. */
+  get lines(): string {
     return this.#headers(undefined)
       .map(([name, value]) => `${name}: ${value}\r\n`)
       .join("");

@@ -3,7 +3,7 @@
  * pieces, so that it can be sent in slices of work.
  */
 import type { V2Event, V2Node } from "../../store/v2/v2-client.ts";
-import { goString } from "./go-json.ts";
+import { TextWriter } from "./text-writer.ts";
 
 /** Nodes that are written at once. */
 const nodesAtOnce = 100;
@@ -22,61 +22,58 @@ function countUpTo(nodes: readonly V2Node[], most: number): number {
   return count;
 }
 
-/** With the line feed that etcd puts behind it. `nowMs` is wall clock: what is left of a TTL is told. */
-export function eventText({ action, node, previous }: V2Event, nowMs: number): string {
-  const before = previous === null ? "" : `,"prevNode":${nodeText(previous, nowMs)}`;
-  return `{"action":"${action}","node":${nodeText(node, nowMs)}${before}}\n`;
+/** With the line feed that etcd puts behind it; valid until `to` is used again. `nowMs` is wall clock: what is left of a TTL is told. */
+export function eventBytes(to: TextWriter, { action, node, previous }: V2Event, nowMs: number): Buffer {
+  writeNode(to.begin().ascii('{"action":"').ascii(action).ascii('","node":'), node, nowMs);
+  if (previous !== null) writeNode(to.ascii(',"prevNode":'), previous, nowMs);
+  return to.ascii("}\n").take();
 }
 
 /** The same in pieces, about a node each. There is no previous one to what is large. */
 export function* eventPieces({ action, node }: V2Event, nowMs: number): Generator<string, void, void> {
   yield `{"action":"${action}","node":`;
-  yield* nodePieces(node, nowMs);
+  yield* nodePieces(new TextWriter(), node, nowMs);
   yield "}\n";
 }
 
-function nodeText(node: V2Node, nowMs: number): string {
+function writeNode(to: TextWriter, node: V2Node, nowMs: number): void {
   const { nodes } = node;
-  const children =
-    nodes === null || nodes.length === 0
-      ? ""
-      : `,"nodes":[${nodes.map((child) => nodeText(child, nowMs)).join(",")}]`;
-  return `{${front(node, nowMs)}${children}${back(node)}}`;
+  writeFront(to, node, nowMs);
+  if (nodes !== null && nodes.length > 0) {
+    for (const child of nodes) writeNode(to.ascii(child === nodes[0] ? ',"nodes":[' : ","), child, nowMs);
+    to.ascii("]");
+  }
+  writeBack(to, node);
 }
 
-function* nodePieces(node: V2Node, nowMs: number): Generator<string, void, void> {
+function* nodePieces(to: TextWriter, node: V2Node, nowMs: number): Generator<string, void, void> {
   const { nodes } = node;
-  if (nodes === null || nodes.length === 0) {
-    yield nodeText(node, nowMs);
-    return;
+  writeFront(to, node, nowMs);
+  if (nodes !== null && nodes.length > 0) {
+    for (const child of nodes)
+      yield* nodePieces(to.ascii(child === nodes[0] ? ',"nodes":[' : ","), child, nowMs);
+    to.ascii("]");
   }
-  let before = `{${front(node, nowMs)},"nodes":[`;
-  for (const child of nodes) {
-    yield before;
-    yield* nodePieces(child, nowMs);
-    before = ",";
-  }
-  yield `]${back(node)}}`;
+  writeBack(to, node);
+  yield to.take().toString();
 }
 
-/** What stands before the children; never empty. */
-function front({ path, value, isDirectory, expiresMs }: V2Node, nowMs: number): string {
-  // The root has no key (etcd.md 14.3).
-  const key = path === "/" ? "" : `"key":${goString(path)}`;
-  const content = isDirectory
-    ? `${key && ","}"dir":true`
-    : value === null
-      ? ""
-      : `,"value":${goString(value)}`;
-  return expiresMs === null ? key + content : key + content + lifetime(expiresMs, nowMs);
-}
-
-function lifetime(expiresMs: number, nowMs: number): string {
+/** What stands before the children. The root has no key (etcd.md 14.3). */
+function writeFront(to: TextWriter, { path, value, isDirectory, expiresMs }: V2Node, nowMs: number): void {
+  if (path === "/") to.ascii('{"dir":true');
+  else {
+    to.ascii('{"key":').quoted(path);
+    if (isDirectory) to.ascii(',"dir":true');
+    else if (value !== null) to.ascii(',"value":').quoted(value);
+  }
+  if (expiresMs === null) return;
+  to.ascii(',"expiration":').quoted(new Date(expiresMs).toISOString());
   const ttl = Math.ceil((expiresMs - nowMs) / 1000);
-  return `,"expiration":"${new Date(expiresMs).toISOString()}"${ttl === 0 ? "" : `,"ttl":${ttl}`}`;
+  if (ttl !== 0) to.ascii(',"ttl":').integer(ttl);
 }
 
-function back({ modifiedIndex, createdIndex }: V2Node): string {
-  const modified = modifiedIndex === 0 ? "" : `,"modifiedIndex":${modifiedIndex}`;
-  return createdIndex === 0 ? modified : `${modified},"createdIndex":${createdIndex}`;
+function writeBack(to: TextWriter, { modifiedIndex, createdIndex }: V2Node): void {
+  if (modifiedIndex !== 0) to.ascii(',"modifiedIndex":').integer(modifiedIndex);
+  if (createdIndex !== 0) to.ascii(',"createdIndex":').integer(createdIndex);
+  to.ascii("}");
 }

@@ -18,7 +18,8 @@ export function readFields(form: string, query: string): Fields {
 /** The first thing that is wrong, or null. */
 function add(fields: Map<string, string>, text: string): string | null {
   if (text === "") return null;
-  for (const pair of text.split("&")) {
+  // Most have one field, and `split` is a call into the runtime.
+  for (const pair of text.includes("&") ? text.split("&") : [text]) {
     if (pair.includes(";")) return "invalid semicolon separator in query";
     const at = pair.indexOf("=");
     const name = unescaped(at < 0 ? pair : pair.slice(0, at));

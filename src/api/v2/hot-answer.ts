@@ -1,66 +1,70 @@
-/** An answer on the short way to /v2/keys: text for the socket, in one write where it can be. */
-import type { Socket } from "node:net";
+/** An answer on the short way to /v2/keys: bytes for the socket, in one write where it can be. */
+import type { HotSocket } from "./hot-socket.ts";
 import type { AnswerPosition, KeysAnswer } from "./keys-answer.ts";
 import type { KeysPort } from "./keys-port.ts";
+import type { TextWriter } from "./text-writer.ts";
 
 const nothing = (): void => {};
 
 export class HotAnswer implements KeysAnswer {
   onDrain: () => void = nothing;
   onClose: () => void = nothing;
-  readonly #lines: string;
   readonly #hasBody: boolean;
   readonly #port: KeysPort;
-  readonly #socket: Socket;
+  readonly #socket: HotSocket;
   readonly #owner: { answered(): void };
   #isOver = false;
 
-  /** One for each request: not in an object, which would be one more. `lines` are headers that belong on it. */
-  constructor(lines: string, hasBody: boolean, port: KeysPort, socket: Socket, owner: { answered(): void }) {
-    this.#lines = lines;
+  /** One for each request: not in an object, which would be one more. */
+  constructor(hasBody: boolean, port: KeysPort, socket: HotSocket, owner: { answered(): void }) {
     this.#hasBody = hasBody;
     this.#port = port;
     this.#socket = socket;
     this.#owner = owner;
   }
 
-  whole(status: number, position: AnswerPosition, body: string): void {
-    const bytes = Buffer.byteLength(body);
-    const head = `${this.#port.head(status, position, this.#lines)}Content-Length: ${bytes}\r\n\r\n`;
-    // Text of one byte a character is written without being encoded.
-    this.#socket.write(this.#hasBody ? head + body : head, bytes === body.length ? "latin1" : "utf8");
+  whole(status: number, position: AnswerPosition, body: Uint8Array): void {
+    const { heads, output } = this.#port;
+    heads.write(output.begin(), status, position, body.length);
+    if (this.#hasBody) output.bytes(body);
+    this.#socket.write(output.take());
     this.#finish();
   }
 
   begin(position: AnswerPosition): void {
-    const head = this.#port.head(200, position, this.#lines);
-    this.#socket.write(`${head}Transfer-Encoding: chunked\r\n\r\n`, "latin1");
+    const { heads, output } = this.#port;
+    heads.write(output.begin(), 200, position, null);
+    this.#socket.write(output.take());
   }
 
   write(text: string): boolean {
-    return this.#isOver || text === "" || !this.#hasBody || this.#chunk(text, "");
+    if (this.#isOver || text === "" || !this.#hasBody) return true;
+    this.#socket.write(chunk(this.#port.output.begin(), text).take());
+    return !this.#socket.needsDrain;
   }
 
   end(text: string): void {
     if (this.#isOver) return;
-    if (this.#hasBody && text !== "") this.#chunk(text, "0\r\n\r\n");
-    else if (this.#hasBody) this.#socket.write("0\r\n\r\n", "latin1");
+    if (this.#hasBody) {
+      const output = this.#port.output.begin();
+      if (text !== "") chunk(output, text);
+      this.#socket.write(chunk(output, "").take());
+    }
     this.#finish();
   }
 
   break(): void {
     this.#isOver = true;
-    this.#socket.destroy();
-  }
-
-  #chunk(text: string, behind: string): boolean {
-    const bytes = Buffer.byteLength(text);
-    const chunk = `${bytes.toString(16)}\r\n${text}\r\n${behind}`;
-    return this.#socket.write(chunk, bytes === text.length ? "latin1" : "utf8");
+    this.#socket.reclaim().destroy();
   }
 
   #finish(): void {
     this.#isOver = true;
     this.#owner.answered();
   }
+}
+
+/** An empty one is the last (RFC 9112, 7.1). */
+function chunk(to: TextWriter, text: string): TextWriter {
+  return to.ascii(Buffer.byteLength(text).toString(16)).ascii("\r\n").text(text).ascii("\r\n");
 }

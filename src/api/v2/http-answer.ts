@@ -14,9 +14,9 @@ export class HttpAnswer implements KeysAnswer {
     this.#response.on("drain", () => this.onDrain()).on("close", () => this.onClose());
   }
 
-  whole(status: number, position: AnswerPosition, body: string): void {
-    this.#head(status, position, Buffer.byteLength(body));
-    this.#response.end(body);
+  whole(status: number, position: AnswerPosition, body: Uint8Array): void {
+    this.#head(status, position, body.length);
+    this.#response.end(Buffer.from(body));
   }
 
   begin(position: AnswerPosition): void {

@@ -9,8 +9,8 @@ export interface AnswerPosition {
 }
 
 export interface KeysAnswer {
-  /** All of it. */
-  whole(status: number, position: AnswerPosition, body: string): void;
+  /** All of it. The caller may overwrite `body` afterwards. */
+  whole(status: number, position: AnswerPosition, body: Uint8Array): void;
   /** An answer whose end is not known: its headers leave at once. */
   begin(position: AnswerPosition): void;
   /** A part of its body. False: the client takes no more for now, `onDrain` follows. */

@@ -8,6 +8,7 @@ import { relayedHeader } from "../../store/kv.ts";
 import type { InputReader } from "../transport/input-turns.ts";
 import { hasForm, isFormType } from "./form.ts";
 import { HotAnswer } from "./hot-answer.ts";
+import { HotSocket } from "./hot-socket.ts";
 import type { Credentials } from "./keys.ts";
 import type { KeysPort } from "./keys-port.ts";
 
@@ -30,14 +31,14 @@ interface Sender {
   readonly credentials: Credentials;
   /** Whether a body would be one. */
   readonly sendsForms: boolean;
-  /** Headers of the answer; null: the request is for somebody else. */
-  readonly lines: string | null;
+  /** False: the request is for somebody else. */
+  readonly isServed: boolean;
 }
 
 export class KeysConnection implements Http1Sink, InputReader {
   readonly #user: string | null;
   readonly #port: KeysPort;
-  readonly #socket: Socket;
+  readonly #socket: HotSocket;
   readonly #giveAway: () => void;
   readonly #http1 = new Http1Connection(limits, this);
   #sender: Sender | null = null;
@@ -55,17 +56,18 @@ export class KeysConnection implements Http1Sink, InputReader {
   constructor(options: { readonly user: string | null }, modules: KeysConnectionModules) {
     this.#user = options.user;
     this.#port = modules.port;
-    this.#socket = modules.socket;
+    this.#socket = new HotSocket({ socket: modules.socket, loans: modules.port.loans, reader: this });
     this.#giveAway = modules.giveAway;
   }
 
   start(): void {
-    this.#socket.on("data", this.#onData).on("drain", this.#onDrain).on("close", this.#onClose);
-    this.#socket.resume();
+    const socket = this.#socket.reclaim();
+    socket.on("data", this.#onData).on("drain", this.#onDrain).on("close", this.#onClose);
+    socket.resume();
   }
 
   closeIfIdle(): void {
-    if (this.#answer === null) this.#socket.destroySoon();
+    if (this.#answer === null) this.#socket.reclaim().destroySoon();
   }
 
   // What the turns of input ask.
@@ -85,24 +87,25 @@ export class KeysConnection implements Http1Sink, InputReader {
 
   /** A client that waits for its answer sends nothing more: only who does is stopped. */
   pause(): void {
-    if (++this.#keptChunks > 1) this.#socket.pause();
+    if (++this.#keptChunks > 1) this.#socket.reclaim().pause();
   }
 
   resume(): void {
     this.#keptChunks--;
     if (this.#leaving !== null) this.#handOn(this.#leaving);
-    else if (this.#socket.isPaused()) this.#readOn();
+    else this.#readOn();
+    this.#offerSocket();
   }
 
   // What the state machine tells.
 
   takes(target: string, head: RequestHead): boolean {
-    return this.#senderOf(head).lines !== null && this.#port.takes(target);
+    return this.#senderOf(head).isServed && this.#port.takes(target);
   }
 
   request({ method, target, head, body }: Http1Request): void {
-    const { credentials, lines, sendsForms } = this.#senderOf(head);
-    const answer = new HotAnswer(lines ?? "", method !== "HEAD", this.#port, this.#socket, this);
+    const { credentials, sendsForms } = this.#senderOf(head);
+    const answer = new HotAnswer(method !== "HEAD", this.#port, this.#socket, this);
     this.#answer = answer;
     const at = target.indexOf("?");
     const path = at < 0 ? target.slice(limits.path.length) : target.slice(limits.path.length, at);
@@ -112,7 +115,7 @@ export class KeysConnection implements Http1Sink, InputReader {
   }
 
   giveAway(bytes: Buffer): void {
-    this.#socket.pause();
+    this.#socket.reclaim().pause();
     this.#leaving = [bytes];
     this.#handOn(this.#leaving);
   }
@@ -120,14 +123,15 @@ export class KeysConnection implements Http1Sink, InputReader {
   /** The answer has left, or is on its way. */
   answered(): void {
     this.#answer = null;
-    if (this.#port.isClosing) this.#socket.destroySoon();
+    this.#socket.served();
+    if (this.#port.isClosing) this.#socket.reclaim().destroySoon();
     // A client that does not take its answers is not asked for more.
-    else if (!this.#socket.writableNeedDrain) this.#next();
+    else if (!this.#socket.needsDrain) this.#next();
   }
 
   #handOn(pieces: readonly Buffer[]): void {
     if (this.#keptChunks > 0) return;
-    const socket = this.#socket;
+    const socket = this.#socket.reclaim();
     this.#leave();
     socket.off("data", this.#onData).off("drain", this.#onDrain).off("close", this.#onClose);
     const bytes = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
@@ -140,7 +144,7 @@ export class KeysConnection implements Http1Sink, InputReader {
     const certificateUser = head.get(relayedHeader) === undefined ? this.#user : null;
     const credentials = { authorization: head.get("authorization"), certificateUser };
     const sendsForms = isFormType(head.get("content-type"));
-    this.#sender = { head, credentials, sendsForms, lines: this.#port.linesFor(head.host) };
+    this.#sender = { head, credentials, sendsForms, isServed: this.#port.serves(head.host) };
     return this.#sender;
   }
 
@@ -153,6 +157,7 @@ export class KeysConnection implements Http1Sink, InputReader {
   #next(): void {
     if (this.#http1.held === 0) {
       this.#http1.answered();
+      this.#offerSocket();
       return;
     }
     setImmediate(() => {
@@ -161,6 +166,11 @@ export class KeysConnection implements Http1Sink, InputReader {
       this.#watchRequest();
       this.#readOn();
     });
+  }
+
+  /** Not while anything that Node has read waits: what is read during a loan would overtake it. */
+  #offerSocket(): void {
+    if (this.#keptChunks === 0 && !this.#isGone) this.#socket.lendIfEarned();
   }
 
   /** Nobody keeps a place by half a request; and a client that sends without end is not read without end. */
@@ -172,9 +182,11 @@ export class KeysConnection implements Http1Sink, InputReader {
       this.#deadline = undefined;
     } else if (this.#deadline === undefined) {
       const { clock } = this.#port;
-      this.#deadline = clock.at(Instant(clock.now() + requestTimeoutMs), () => this.#socket.destroy());
+      this.#deadline = clock.at(Instant(clock.now() + requestTimeoutMs), () =>
+        this.#socket.reclaim().destroy(),
+      );
     }
-    if (this.#http1.held >= heldBytesMax) this.#socket.pause();
+    if (this.#http1.held >= heldBytesMax) this.#socket.reclaim().pause();
   }
 
   #readOn(): void {
@@ -183,6 +195,7 @@ export class KeysConnection implements Http1Sink, InputReader {
   }
 
   #closed(): void {
+    this.#socket.reclaim();
     this.#leave();
     this.#answer?.onClose();
   }

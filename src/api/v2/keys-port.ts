@@ -3,19 +3,21 @@
  * one than the store does. What has another form, or is for somebody else, goes to that server with its connection
  * (http1/connection.ts), and is answered there by the same code.
  */
-import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock } from "../../base/ports.ts";
 import type { TurnBudget } from "../../base/turn-budget.ts";
 import type { Access } from "../gateway/access.ts";
 import type { HotHttp } from "../listener.ts";
 import { InputTurns } from "../transport/input-turns.ts";
+import { AnswerHeads } from "./answer-heads.ts";
+import type { SocketLoans } from "./hot-socket.ts";
 import type { Keys } from "./keys.ts";
-import type { AnswerPosition } from "./keys-answer.ts";
 import { KeysConnection } from "./keys-connection.ts";
+import { TextWriter } from "./text-writer.ts";
 
 export interface KeysPortModules {
   readonly keys: Keys;
+  readonly loans: SocketLoans;
   readonly access: Access;
   readonly clock: Clock;
   readonly turn: TurnBudget;
@@ -26,19 +28,23 @@ const unclean = /^[^?]*(?:\/\/|\/\.|%2[EeFf])/;
 
 export class KeysPort implements HotHttp {
   readonly keys: Keys;
+  readonly loans: SocketLoans;
   readonly clock: Clock;
   readonly input: InputTurns;
-  readonly #clusterId: string;
+  readonly heads: AnswerHeads;
+  /** Where one answer after the other is put together. */
+  readonly output: TextWriter = new TextWriter();
   readonly #access: Access;
   readonly #connections = new Set<KeysConnection>();
   #isClosing = false;
-  #date = { second: 0, text: "" };
 
   /** `clusterId` in hex, as the header has it. */
   constructor(options: { readonly clusterId: string }, modules: KeysPortModules) {
     this.keys = modules.keys;
+    this.loans = modules.loans;
     this.clock = modules.clock;
-    this.#clusterId = options.clusterId;
+    const lines = `${modules.access.lines}Content-Type: application/json\r\nX-Etcd-Cluster-Id: ${options.clusterId}\r\n`;
+    this.heads = new AnswerHeads({ lines }, modules);
     this.#access = modules.access;
     const now = (): number => modules.clock.now();
     this.input = new InputTurns({ now, turn: modules.turn, pieceBytes: Number.POSITIVE_INFINITY });
@@ -67,22 +73,8 @@ export class KeysPort implements HotHttp {
     return !this.#isClosing && !unclean.test(target);
   }
 
-  /** Headers of every answer to requests for this host; null if they are not answered here. */
-  linesFor(host: string): string | null {
-    const lines = this.#access.linesFor(host);
-    if (lines === null) return null;
-    return `${lines}Content-Type: application/json\r\nX-Etcd-Cluster-Id: ${this.#clusterId}\r\n`;
-  }
-
-  /** Status line and headers but for those that tell where the body ends. */
-  head(status: number, { etcdIndex, raftIndex, raftTerm }: AnswerPosition, lines: string): string {
-    const raft = raftIndex === undefined ? "" : `X-Raft-Index: ${raftIndex}\r\nX-Raft-Term: ${raftTerm}\r\n`;
-    return `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines}X-Etcd-Index: ${etcdIndex}\r\n${raft}Date: ${this.#dateText()}\r\n`;
-  }
-
-  #dateText(): string {
-    const second = Math.floor(this.clock.wallMs() / 1000);
-    if (second !== this.#date.second) this.#date = { second, text: new Date(second * 1000).toUTCString() };
-    return this.#date.text;
+  /** Whether requests with this Host header are answered here. */
+  serves(host: string): boolean {
+    return this.#access.serves(host);
   }
 }

@@ -39,7 +39,7 @@ export function keysRoutes(
       if ("problem" in body) {
         response.setHeader("connection", "close");
         const { status, index, body: text } = refusalOf(new FieldError(210, `http: POST ${body.problem}`));
-        answer.whole(status, { etcdIndex: index }, text);
+        answer.whole(status, { etcdIndex: index }, Buffer.from(text));
         return;
       }
       form = body.text;

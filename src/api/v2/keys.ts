@@ -10,11 +10,12 @@ import { KvError } from "../../store/errors.ts";
 import type { Caller } from "../../store/kv.ts";
 import type { V2Answer, V2Client, V2Event, V2WatchRequest } from "../../store/v2/v2-client.ts";
 import { Outbox } from "../gateway/outbox.ts";
-import { eventPieces, eventText, isLarge } from "./event-json.ts";
+import { eventBytes, eventPieces, isLarge } from "./event-json.ts";
 import type { KeysAnswer } from "./keys-answer.ts";
 import { type KeysCall, type KeysRequest, readKeysRequest } from "./keys-request.ts";
 import type { KeysStatistics } from "./keys-statistics.ts";
 import { refusalOf } from "./refusal.ts";
+import { TextWriter } from "./text-writer.ts";
 
 /** What a request says of who sent it. */
 export interface Credentials {
@@ -42,6 +43,7 @@ const attemptsMax = 5;
 
 export class Keys {
   readonly #modules: KeysModules;
+  readonly #json = new TextWriter();
   /** What ends each request that waits for an event. */
   readonly #waiting = new ShortLivedMap<number, () => void>();
   #nextWaiting = 0;
@@ -90,17 +92,20 @@ export class Keys {
         caller instanceof Promise
           ? caller.then((known) => this.#ask(call, known, answer))
           : this.#ask(call, caller, answer);
-      done.catch(failed);
+      done?.catch(failed);
     } catch (error) {
       failed(error);
     }
   }
 
-  #ask(call: KeysCall, caller: Caller, answer: KeysAnswer): Promise<void> {
+  /** Undefined: it is answered already. */
+  #ask(call: KeysCall, caller: Caller, answer: KeysAnswer): Promise<void> | undefined {
     const { v2 } = this.#modules;
     if (call.type === "watch") return this.#watch(call.watch, caller, answer);
     const asked = call.type === "get" ? v2.get(call.get, { caller }) : v2.change(call.change, { caller });
-    return asked.then((found) => this.#answer(call, found, answer));
+    if (asked instanceof Promise) return asked.then((found) => this.#answer(call, found, answer));
+    this.#answer(call, asked, answer);
+    return undefined;
   }
 
   #answer(call: KeysCall, found: V2Answer, answer: KeysAnswer): void {
@@ -122,7 +127,9 @@ export class Keys {
     }
     const isNew = event.action === "create" || (event.action === "set" && event.previous === null);
     const isBrief = call.type === "change" && call.isBrief && !event.action.endsWith("elete");
-    const body = isBrief ? `{"action":"${event.action}"}\n` : eventText(event, nowMs);
+    const body = isBrief
+      ? Buffer.from(`{"action":"${event.action}"}\n`)
+      : eventBytes(this.#json, event, nowMs);
     answer.whole(isNew ? 201 : 200, found, body);
   }
 
@@ -169,7 +176,7 @@ export class Keys {
 
   #textOf(event: V2Event): string {
     if (this.#told?.event === event) return this.#told.text;
-    const text = eventText(event, this.#modules.clock.wallMs());
+    const text = eventBytes(this.#json, event, this.#modules.clock.wallMs()).toString();
     // What is left of a TTL is not the same for who asks later.
     const lasts = event.node.expiresMs === null && !event.previous?.expiresMs;
     if (lasts) this.#told = { event, text };
@@ -185,7 +192,7 @@ export class Keys {
     if (error instanceof AssertionFailure) throw error;
     try {
       const { status, index, body } = refusalOf(error);
-      answer.whole(status, { etcdIndex: index }, body);
+      answer.whole(status, { etcdIndex: index }, Buffer.from(body));
     } catch (bug) {
       this.#modules.logger.error({ error: messageOf(bug) }, "v2 request failed");
       answer.break();

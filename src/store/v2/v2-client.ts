@@ -104,7 +104,8 @@ export interface V2Watcher extends V2Position {
 
 /** Refusals of the tree are V2Error, everything else (no leader, time out, permission) is KvError. */
 export interface V2Client {
-  get(request: V2Get, options?: CallOptions): Promise<V2Answer>;
+  /** Answers, or throws, at once where nothing has to be waited for: for a file in local state. */
+  get(request: V2Get, options?: CallOptions): V2Answer | Promise<V2Answer>;
   change(request: V2Change, options?: CallOptions): Promise<V2Answer>;
   /** Rejects with V2Error 401 when `waitIndex` is older than the history. */
   watch(request: V2WatchRequest, sink: V2WatchSink, options?: CallOptions): Promise<V2Watcher>;

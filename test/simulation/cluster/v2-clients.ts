@@ -156,7 +156,7 @@ export class V2Clients {
 
   async #read(client: number): Promise<number> {
     const request = { path: root, recursive: true, quorum: true };
-    const answer = await this.#ask(client, ({ server }) => server!.v2.get(request)).catch(
+    const answer = await this.#ask(client, async ({ server }) => server!.v2.get(request)).catch(
       (error: unknown) => {
         if (error instanceof V2Error) return error;
         throw error;

@@ -23,7 +23,9 @@ test("a v2 client: set, get, directories, delete", async (t) => {
   t.equal(got.etcdIndex, set.etcdIndex);
   await t.rejects(v2.change({ ...aChange, operation: "delete", path: "/x" }), { message: "102: /x" });
   await v2.change({ ...aChange, operation: "delete", path: "/x", recursive: true });
-  await t.rejects(v2.get({ path: "/x/y", recursive: false, quorum: false }), { message: "100: /x" });
+  await t.rejects(async () => v2.get({ path: "/x/y", recursive: false, quorum: false }), {
+    message: "100: /x",
+  });
 });
 
 test("a v2 set is a put to a v3 watcher", async (t) => {
@@ -71,7 +73,9 @@ test("the end of a v2 directory takes its keys in one revision, and is one event
   const event = await wait(v2, { path: "/short/b/c", waitIndex: last.etcdIndex + 1 });
   t.match(eventText(event), /^expire \/short\/ /);
   t.same(await next(), ["DELETE /short/a", "DELETE /short/b/c"]);
-  await t.rejects(v2.get({ path: "/short", recursive: false, quorum: true }), { message: "100: /short" });
+  await t.rejects(async () => v2.get({ path: "/short", recursive: false, quorum: true }), {
+    message: "100: /short",
+  });
   t.same((await kv.leaseLeases({})).leases, [], "no lease is left");
 });
 
@@ -82,7 +86,7 @@ test("who may not through one door may not through the other", async (t) => {
   await admin.call("AuthEnable", {});
   t.equal((await fetch(`http://${cluster.agents[0]!.endpoint}/v2/keys/x`)).status, 401);
   const caller = { user: null, authRevision: 0 };
-  await refused(t, v2.get({ path: "/", recursive: true, quorum: false }, { caller }));
+  await refused(t, (async () => v2.get({ path: "/", recursive: true, quorum: false }, { caller }))());
   await refused(t, v2.change({ ...aChange, path: "/x", value: "1" }, { caller }));
   await refused(t, wait(v2, { path: "/x", recursive: true }, { caller }));
   await v2.change({ ...aChange, path: "/x", value: "1" });

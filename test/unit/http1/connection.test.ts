@@ -6,17 +6,21 @@ const options = { path: "/v2/keys", headBytesMax: 1024, bodyBytesMax: 100 };
 
 /** What becomes of the pieces: requests, then `away` with the bytes that were given away. */
 function read(...pieces: readonly string[]): string[] {
-  const events: string[] = [];
+  const events: (string | Buffer)[] = [];
   const connection: Http1Connection = new Http1Connection(options, {
     takes: (target) => !target.includes("other"),
     request: ({ method, target, body }: Http1Request) => {
       events.push([method, target, body.toString()].join(" ").trim());
       connection.answered();
     },
-    giveAway: (bytes) => events.push(`away ${bytes.toString("latin1")}`),
+    giveAway: (bytes) => events.push(bytes),
   });
-  for (const piece of pieces) connection.receive(Buffer.from(piece, "latin1"));
-  return events;
+  for (const piece of pieces) {
+    const chunk = Buffer.from(piece, "latin1");
+    connection.receive(chunk);
+    chunk.fill(0);
+  }
+  return events.map((event) => (typeof event === "string" ? event : `away ${event.toString("latin1")}`));
 }
 
 const get = "GET /v2/keys/a HTTP/1.1\r\nHost: h\r\n\r\n";
@@ -107,4 +111,13 @@ test("one request at a time", async (t) => {
   t.same([requests.length, connection.isAnswering, connection.held], [1, true, 2 * get.length]);
   connection.answered();
   t.same([requests.length, connection.held], [2, get.length]);
+});
+
+test("the fields of the request before, with another length", async (t) => {
+  const next = (length: string, body = ""): string => put.replace("7", length).replace("value=1", body);
+  t.equal(read(put, next("10", "value=1234"))[1], "PUT /v2/keys/a?ttl=5 value=1234");
+  for (const length of ["", "+7", "7,7", "7 7", "0000000007", "101"])
+    t.equal(read(put, next(length))[1], `away ${next(length)}`, `"${length}"`);
+  const long = put.replace("/a", `/${"a".repeat(1000)}`);
+  t.equal(read(put, long)[1], `away ${long}`, "too long a head");
 });

@@ -1,0 +1,36 @@
+import fc from "fast-check";
+import { test } from "tap";
+import { eventBytes } from "../../../src/api/v2/event-json.ts";
+import { goString } from "../../../src/api/v2/go-json.ts";
+import { TextWriter } from "../../../src/api/v2/text-writer.ts";
+
+const writer = new TextWriter();
+
+test("every character is quoted as goString does it, in short and in long texts", async (t) => {
+  const texts = Array.from({ length: 0x1_0000 }, (_, code) => String.fromCharCode(code));
+  const all = texts.flatMap((text) => [text, text.padStart(40, "a"), text.padEnd(40, "a")]);
+  t.same(
+    all.filter((text) => writer.quoted(text).take().toString() !== goString(text)),
+    [],
+  );
+});
+
+test("parts of any size follow each other", async (t) => {
+  const long = fc
+    .tuple(fc.string({ unit: "binary" }), fc.nat(20_000))
+    .map(([text, count]) => text.repeat(count));
+  const number = fc.oneof(fc.nat(1000), fc.integer(), fc.maxSafeInteger());
+  const law = fc.property(long, number, (text, value) => {
+    writer.text(text).integer(value).ascii(",").quoted(text).bytes(Buffer.from(text));
+    return writer.take().toString() === `${text}${value},${goString(text)}${text}`;
+  });
+  t.doesNotThrow(() => fc.assert(law));
+});
+
+test("nothing of an answer that failed is in the next", async (t) => {
+  const node = { path: "/a", isDirectory: false, createdIndex: 0, modifiedIndex: 0, nodes: null };
+  const answer = (value: string, expiresMs: number | null): string =>
+    eventBytes(writer, { action: "get", node: { ...node, value, expiresMs }, previous: null }, 0).toString();
+  t.throws(() => answer("secret", Number.NaN));
+  t.equal(answer("b", null), '{"action":"get","node":{"key":"/a","value":"b"}}\n');
+});
