@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 
-/** A loan costs four system calls: not for who asks once or twice. */
+/** To begin and end a loan costs system calls: not for who asks once or twice. */
 const requestsBeforeLoan = 4;
 
 export interface SocketLoan {

@@ -7,7 +7,7 @@ import { goString } from "./go-json.ts";
 const usualBytes = 4096;
 /** A buffer that one large text made larger than this is not kept. */
 const keptBytesMax = 256 * 1024;
-/** Up to here a loop is faster than a call of Node's encoder. */
+/** Shorter texts, as most keys are, are copied without a call of Node's encoder. The limit is an estimate. */
 const shortTextMax = 24;
 const smallCountMax = 0x7fff_ffff;
 const quote = 0x22;
