@@ -1,5 +1,6 @@
 /** The system calls that running a program takes, through koffi. */
 import { type PosixSpawn, posixSpawn } from "../posix-spawn.ts";
+import { type Watched, watchReadable } from "../readable-watch.ts";
 
 const closeOnExec = 1;
 const pidfdOpen = 434;
@@ -10,8 +11,8 @@ export interface ChildCalls {
   memoryFile(): number;
   /** Takes the wait status of a child that has ended: null while it runs, -1 if somebody else took it. */
   reap(pid: number): number | null;
-  /** Calls back when the child may have ended. Null if this kernel cannot tell (before Linux 5.3). */
-  onEnd(pid: number, ended: () => void): { close(): void } | null;
+  /** Calls back when the child may have ended; does not keep the process alive. Null if this kernel cannot tell (before Linux 5.3). */
+  onEnd(pid: number, ended: () => void): Watched | null;
 }
 
 /** Throws if koffi does not load. */
@@ -34,10 +35,10 @@ export async function openChildCalls(): Promise<ChildCalls> {
     onEnd(pid, ended) {
       const descriptor = systemCall(pidfdOpen, pid, 0);
       if (descriptor < 0) return null;
-      const handle = koffi.node.poll(descriptor, { readable: true }, () => ended());
+      const watched = watchReadable(koffi, descriptor, ended);
       return {
         close() {
-          handle.close();
+          watched.close();
           closeDescriptor(descriptor);
         },
       };

@@ -89,7 +89,8 @@ function ended(calls: ChildCalls, pid: number, program: string, timeoutMs: numbe
       else resolve((status & 0x7f) === 0 ? (status >> 8) & 0xff : null);
     };
     const watched = calls.onEnd(pid, look);
-    const poll = watched ? undefined : setInterval(look, pollMs);
+    // Also keeps the process alive for a child that was killed and has not gone yet.
+    const poll = setInterval(look, watched ? timeoutMs : pollMs);
     const timer = setTimeout(() => {
       late = true;
       process.kill(pid, "SIGKILL");

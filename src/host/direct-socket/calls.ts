@@ -1,3 +1,5 @@
+import { type Watched, watchReadable } from "../readable-watch.ts";
+
 /** The system calls of direct sockets, through koffi. Each returns -1 on failure. */
 export interface SocketCalls {
   epollCreate(flags: number): number;
@@ -7,7 +9,7 @@ export interface SocketCalls {
   send(descriptor: number, bytes: Uint8Array, length: number, flags: number): number;
   close(descriptor: number): number;
   /** Calls back in each turn of the loop in which `descriptor` can be read. Does not keep the process alive. */
-  onReadable(descriptor: number, ready: () => void): { close(): void };
+  onReadable(descriptor: number, ready: () => void): Watched;
 }
 
 /** Rejects if the addon does not load. */
@@ -21,11 +23,6 @@ export async function openSocketCalls(): Promise<SocketCalls> {
     recv: libc.func("long recv(int, void *, size_t, int)"),
     send: libc.func("long send(int, const void *, size_t, int)"),
     close: libc.func("int close(int)"),
-    onReadable(descriptor, ready) {
-      // Not from within koffi's callback, where an exception would reach nobody.
-      const handle = koffi.node.poll(descriptor, { readable: true }, () => process.nextTick(ready));
-      handle.unref();
-      return handle;
-    },
+    onReadable: (descriptor, ready) => watchReadable(koffi, descriptor, ready),
   };
 }

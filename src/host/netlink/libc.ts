@@ -4,6 +4,7 @@
  * worker (a worker_threads worker would cost about 8 MB, a blocked pool thread a quarter of the default pool).
  */
 import { messageOf } from "../../base/errors.ts";
+import { type Watched, watchReadable } from "../readable-watch.ts";
 import { NetlinkError } from "./errors.ts";
 
 /** System calls return -1 on failure; `errno` then says why, until the next call. */
@@ -18,7 +19,7 @@ export interface Libc {
   eventfd(count: number, flags: number): number;
   errno(): number;
   /** Calls back on the event loop whenever `fd` can be read. Does not keep the process alive. */
-  onReadable(fd: number, ready: () => void): { close(): void };
+  onReadable(fd: number, ready: () => void): Watched;
 }
 
 /** Loads koffi and binds the calls. Throws netlink.unavailable if the addon cannot be loaded. */
@@ -36,11 +37,7 @@ export async function openLibc(): Promise<Libc> {
       ioctl: library.func("int ioctl(int, unsigned long, void *)"),
       eventfd: library.func("int eventfd(unsigned int, int)"),
       errno: () => koffi.errno(),
-      onReadable(fd, ready) {
-        const handle = koffi.node.poll(fd, { readable: true }, () => ready());
-        handle.unref();
-        return { close: () => handle.close() };
-      },
+      onReadable: (fd, ready) => watchReadable(koffi, fd, ready),
     };
   } catch (error) {
     throw new NetlinkError(

@@ -5,12 +5,8 @@
 import { errnoOf } from "../../base/errors.ts";
 import { errnoName } from "../netlink/errors.ts";
 import { posixSpawn } from "../posix-spawn.ts";
+import { type Watched, watchReadable } from "../readable-watch.ts";
 import { type Datagram, DatagramReader } from "./datagram.ts";
-
-/** Something that is watched on the event loop, without keeping the process alive. */
-export interface Watched {
-  close(): void;
-}
 
 /** Level, name and value. */
 export type SocketOption = readonly [level: number, name: number, value: number];
@@ -104,11 +100,8 @@ export async function openLibc(): Promise<Libc> {
   const gettime = library.func("int clock_gettime(int, void *)");
   const recvmsg = library.func("long recvmsg(int, void *, int)");
   const reader = new DatagramReader((descriptor, header) => recvmsg(descriptor, header, 0), koffi.address);
-  const onReadable = (descriptor: number, ready: () => void): Watched => {
-    const handle = koffi.node.poll(descriptor, { readable: true }, () => ready());
-    handle.unref();
-    return { close: () => handle.close() };
-  };
+  const onReadable = (descriptor: number, ready: () => void): Watched =>
+    watchReadable(koffi, descriptor, ready);
   return {
     // What it starts is the launcher, which sees to signals itself.
     spawn: async (path, argv, descriptors) => {

@@ -2,7 +2,8 @@
 import { createHash } from "node:crypto";
 import { chmod, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Libc, Watched } from "./libc.ts";
+import type { Watched } from "../readable-watch.ts";
+import type { Libc } from "./libc.ts";
 
 export interface Notification {
   readonly pid: number;

@@ -6,8 +6,9 @@
  */
 import { messageOf } from "../../base/errors.ts";
 import type { SocketSettings } from "../../units/directives/socket-keys.ts";
+import type { Watched } from "../readable-watch.ts";
 import type { PassedSockets } from "./launch.ts";
-import type { Libc, Watched } from "./libc.ts";
+import type { Libc } from "./libc.ts";
 import { openListeners, removeListeners } from "./listening-sockets.ts";
 import type { TriggerModules, TriggerRunner } from "./trigger-runner.ts";
 

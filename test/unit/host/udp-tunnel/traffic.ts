@@ -53,7 +53,7 @@ const roles: Record<string, () => unknown> = {
       if (length > 0 && packet.readUInt16BE(22) === 9) tell({ ttl: packet[8], length });
     };
     setInterval(() => {}, 1_000);
-    kept.push(libc.onReadable(socket, take));
+    libc.onReadable(socket, take);
     tell({ listening: true });
   },
 
@@ -90,6 +90,4 @@ const roles: Record<string, () => unknown> = {
   },
 };
 
-/** What must not be collected. */
-const kept: unknown[] = [];
 await roles[role!]!();
