@@ -1,10 +1,9 @@
 /** The client port of this agent: gRPC and HTTP fronts over whatever store it has. */
-import fastify from "fastify";
 import type { NetworkSource } from "../api/agent/network.ts";
 import { agentApi } from "../api/agent/plugin.ts";
 import type { StatusSource } from "../api/agent/status.ts";
+import { clientHttp } from "../api/client-http.ts";
 import { fleetRouter } from "../api/fleet/plugin.ts";
-import { isWebSocketUpgrade } from "../api/gateway/web-socket.ts";
 import { guardHttp } from "../api/http-guard.ts";
 import { ClientListener } from "../api/listener.ts";
 import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
@@ -61,10 +60,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     { clock, turn, logger, observer, closing: () => health.shutdown() },
   );
   metrics.clients = grpc;
-  const upgrades = { shouldUpgradeCallback: isWebSocketUpgrade };
-  const options = { logger: false, forceCloseConnections: true, routerOptions: fleetRouter };
-  const http = fastify({ ...options, http: upgrades });
-  http.server.keepAliveTimeout = 0; // as etcd, whose clients do not expect an idle connection to be closed
+  const http = clientHttp({ routerOptions: fleetRouter });
   if (server && config.tls.client?.namesUser) {
     http.addHook(
       "onRequest",

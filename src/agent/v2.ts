@@ -10,6 +10,7 @@ import { v2Plugin } from "../api/v2/plugin.ts";
 import { hex, MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
+import { openSocketCalls } from "../host/direct-socket/calls.ts";
 import { OnDemandSockets } from "../host/direct-socket/on-demand.ts";
 import { HttpRelay } from "../host/http-relay.ts";
 import { commonName } from "../host/tls/admission.ts";
@@ -73,7 +74,7 @@ async function serveV2(
     isRemoved: (id: bigint) => server.store.members.isRemoved(MemberId(id)),
   };
   await http.register(v2Plugin({ clusterId }, plugin));
-  const loans = new OnDemandSockets(modules);
+  const loans = new OnDemandSockets({ ...modules, openCalls: openSocketCalls });
   const close = (): void => {
     keys.close();
     loans.close();

@@ -2,8 +2,7 @@
  * `grpc-proxy`: the client port of an agent over the store of others, and nothing else of an agent. What clients of it share, the servers do
  * once (shared-kv.ts); with a namespace they see a part of the keys (namespaced-kv.ts).
  */
-import fastify from "fastify";
-import { isWebSocketUpgrade } from "../../api/gateway/web-socket.ts";
+import { clientHttp } from "../../api/client-http.ts";
 import { ClientListener } from "../../api/listener.ts";
 import { grpcMetrics } from "../../api/ops/grpc-metrics.ts";
 import { opsPlugin } from "../../api/ops/plugin.ts";
@@ -79,9 +78,7 @@ async function open(
   const observer = grpcMetrics(metrics.registry, methods, { now: null });
   const grpc = new DirectGrpcServer({ methods, ...agent.grpc }, { clock, logger, observer });
   metrics.clients = grpc;
-  const upgrades = { shouldUpgradeCallback: isWebSocketUpgrade };
-  const http = fastify({ logger: false, forceCloseConnections: true, http: upgrades });
-  http.server.keepAliveTimeout = 0; // as etcd, whose clients do not expect an idle connection to be closed
+  const http = clientHttp();
   const access = accessOf(agent);
   const gateway = await registerGateway(http, agent, { methods, access, observer, clock, logger });
   // The servers know nothing of the namespace, and would show all keys.

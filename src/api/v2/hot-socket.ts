@@ -25,17 +25,21 @@ export interface HotSocketModules {
 }
 
 export class HotSocket {
-  readonly #modules: HotSocketModules;
+  readonly #socket: Socket;
+  readonly #loans: SocketLoans;
+  readonly #reader: HotSocketModules["reader"];
   #loan: SocketLoan | null = null;
   #requests = 0;
 
   constructor(modules: HotSocketModules) {
-    this.#modules = modules;
+    this.#socket = modules.socket;
+    this.#loans = modules.loans;
+    this.#reader = modules.reader;
   }
 
   /** The client does not take what was written; the socket's `drain` follows. */
   get needsDrain(): boolean {
-    return this.#loan === null && this.#modules.socket.writableNeedDrain;
+    return this.#loan === null && this.#socket.writableNeedDrain;
   }
 
   /** One more request was answered. */
@@ -46,29 +50,33 @@ export class HotSocket {
   lendIfEarned(): void {
     if (this.#requests < requestsBeforeLoan) return;
     this.#requests = 0;
-    const { socket, loans, reader } = this.#modules;
-    this.#loan = loans.borrow(socket, {
-      take: (chunk) => reader.take(chunk),
-      returned: () => {
-        this.#loan = null;
-      },
-    });
+    this.#loan = this.#loans.borrow(this.#socket, this);
+  }
+
+  /** For the lender: what was read during the loan. */
+  take(chunk: Buffer): void {
+    this.#reader.take(chunk);
+  }
+
+  /** For the lender: the loan is over. */
+  returned(): void {
+    this.#loan = null;
   }
 
   /** The caller may overwrite `bytes` afterwards. */
   write(bytes: Uint8Array): void {
     if (this.#loan !== null) this.#loan.write(bytes);
-    else this.#modules.socket.write(Buffer.from(bytes));
+    else this.#socket.write(Buffer.from(bytes));
   }
 
   /** One that is lent is never paused. */
   resume(): void {
-    if (this.#loan === null) this.#modules.socket.resume();
+    if (this.#loan === null) this.#socket.resume();
   }
 
   /** The socket itself, in Node's hands. */
   reclaim(): Socket {
     this.#loan?.end();
-    return this.#modules.socket;
+    return this.#socket;
   }
 }

@@ -3,10 +3,11 @@ import type { Socket } from "node:net";
 import { messageOf } from "../../base/errors.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { TurnBudget } from "../../base/turn-budget.ts";
-import { openSocketCalls } from "./calls.ts";
+import type { SocketCalls } from "./calls.ts";
 import { type Borrower, DirectSockets, type Loan } from "./direct-sockets.ts";
 
 export interface OnDemandModules {
+  readonly openCalls: () => Promise<SocketCalls>;
   readonly clock: Clock;
   readonly turn: TurnBudget;
   readonly logger: Logger;
@@ -35,7 +36,7 @@ export class OnDemandSockets {
 
   async #open(): Promise<void> {
     try {
-      const calls = await openSocketCalls();
+      const calls = await this.#modules.openCalls();
       if (!this.#isClosed) this.#sockets = new DirectSockets({ ...this.#modules, calls });
     } catch (error) {
       this.#modules.logger.warn(

@@ -11,6 +11,9 @@ function put(value: string, { path = "/v2/keys/wire", fields = "" } = {}): strin
   return `PUT ${path} HTTP/1.1\r\nHost: h\r\n${type}\r\n${fields}${length}\r\n${body}`;
 }
 
+const long = "v".repeat(100_000);
+/** etcd sends long answers in chunks, and we with a length. */
+const brief = "/v2/keys/wire?noValueOnSuccess=true";
 const chunked = { fields: "Transfer-Encoding: chunked\r\n" };
 
 export const wireRequests: Readonly<Record<string, string>> = {
@@ -20,6 +23,8 @@ export const wireRequests: Readonly<Record<string, string>> = {
   "letters that are not escaped": put("6", { path: "/v2/keys/wire-\u00fc?x=\u00fc" }) + end,
   "such letters, and chunks": put("7", { path: "/v2/keys/wire-\u00fc", ...chunked }) + end,
   "a whole URL": put("8", { path: "http://h/v2/keys/wire" }) + end,
+  "a long value to compare with, in the query as Go's client sends it":
+    put(long, { path: brief }) + put("9", { path: `${brief}&prevValue=${long}` }) + end,
   "HTTP/1.0": "GET /v2/keys/wire HTTP/1.0\r\n\r\n",
   "HTTP/1.0, kept alive": `GET /v2/keys/wire HTTP/1.0\r\nConnection: keep-alive\r\n\r\n${end}`,
 };

@@ -1,7 +1,8 @@
 /** The v2 API around the keys: who passes it on, how waiting requests end, TLS, and how to turn it off. */
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { Agent, get, type IncomingMessage } from "node:http";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import { text as textOf } from "node:stream/consumers";
 import { test } from "tap";
 import { parseProxy } from "../../../src/agent/proxy/config.ts";
@@ -61,6 +62,22 @@ test("requests that come together are answered in order", async (t) => {
   t.same(answer.match(/HTTP\/1.1 \d+/g), ["HTTP/1.1 200", "HTTP/1.1 404", "HTTP/1.1 200", "HTTP/1.1 200"]);
 });
 
+test("the socket of a client that stays is borrowed: Node reads no more of it", async (t) => {
+  const accepted: Socket[] = [];
+  const note = (message: unknown): void => void accepted.push((message as { socket: Socket }).socket);
+  subscribe("net.server.socket", note);
+  const client = connect(Number(endpoint.split(":")[1]), "127.0.0.1");
+  t.teardown(() => {
+    unsubscribe("net.server.socket", note);
+    client.destroy();
+  });
+  await until("a request is answered that Node has not seen", async () => {
+    client.write("GET /v2/keys/none HTTP/1.1\r\nHost: h\r\n\r\n");
+    await once(client, "data");
+    return accepted.find((socket) => socket.remotePort === client.localPort)!.bytesRead < client.bytesWritten;
+  });
+});
+
 test("no end is announced for an idle connection", async (t) => {
   t.equal((await fetch(`http://${endpoint}/version`)).headers.get("keep-alive"), null);
 });
@@ -107,6 +124,8 @@ test("a worker and a proxy pass it on, also what waits", async (t) => {
     t.match(await (await set(`${by}/passed?ttl=1000`, "value=1")).json(), {
       node: { value: "1", ttl: 1000 },
     });
+    const compared = await set(`${by}/passed?prevValue=${"v".repeat(100_000)}`, "value=2");
+    t.match(await compared.json(), { errorCode: 101 }, "a long query arrives");
     const response = await wait(`${by}/passed?wait=true`);
     t.ok(response.rawHeaders.includes("X-Etcd-Index"), "the headers come at once, under their own names");
     await set(`${keys}/passed`, "value=2");

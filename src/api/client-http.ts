@@ -1,0 +1,14 @@
+/** The HTTP server behind a port for etcd's clients, with the limits that they know from etcd. */
+import fastify, { type FastifyInstance, type FastifyServerOptions } from "fastify";
+import { isWebSocketUpgrade } from "./gateway/web-socket.ts";
+
+/** Of the URL and the headers, as in Go's net/http. Clients of v2 send the whole former value of a compare-and-swap in the query. */
+const headBytesMax = 1 << 20;
+
+/** Without routes. It does not listen itself: listener.ts hands it connections. */
+export function clientHttp(options: Pick<FastifyServerOptions, "routerOptions"> = {}): FastifyInstance {
+  const http = { shouldUpgradeCallback: isWebSocketUpgrade, maxHeaderSize: headBytesMax };
+  const app = fastify({ ...options, logger: false, forceCloseConnections: true, http });
+  app.server.keepAliveTimeout = 0; // they do not expect an idle connection to be closed
+  return app;
+}
