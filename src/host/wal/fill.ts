@@ -1,7 +1,12 @@
 /** Preparing the files of the log. */
 import type { LogFiles } from "./log-files.ts";
 
-const slice = Buffer.alloc(1024 * 1024);
+/**
+ * The page cache keeps what one write brought as one piece (a folio), and ext4 walks through all blocks of it at every later write there.
+ * Measured: a durable write of 13 kB takes 267 us into pieces of 1 MiB, and 235 into these.
+ */
+const slice = Buffer.alloc(128 * 1024);
+const dirtyBytesMax = 4 * 1024 * 1024;
 
 /**
  * Fills [from, to) with zeros, really written: a write into blocks that were only reserved needs a journal commit for
@@ -20,7 +25,7 @@ export async function writeZeros(
       const written = await file.write(slice.subarray(0, Math.min(slice.length, range.to - at)), at);
       at += written;
       dirty += written;
-      if (dirty < 4 * slice.length) continue;
+      if (dirty < dirtyBytesMax) continue;
       await file.sync();
       dirty = 0;
     }
