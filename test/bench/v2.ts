@@ -15,10 +15,13 @@ const pollSeconds = 5;
 const script = join(root, "test/bench/v2.lua");
 const wrk = "/usr/bin/wrk";
 
+/** In this order: gets read what the sets before them have left. */
 const loads = [
   { what: "v2 set", words: ["PUT"] },
   { what: "v2 get", words: ["GET"] },
   { what: "v2 get, quorum", words: ["GET", "?quorum=true"] },
+  { what: "v2 set of JSON", words: ["PUT", "", "json"] },
+  { what: "v2 get of JSON", words: ["GET"] },
 ];
 
 const stub: Subject = {

@@ -37,20 +37,27 @@ function unescaped(text: string): string | null {
 }
 
 const wrongEscape = /%(?![0-9A-Fa-f]{2})/;
+const percent = 0x25;
+/** By byte; -1 for what is none. */
+const hexDigits = Int8Array.from({ length: 256 }, (_, byte) =>
+  "0123456789abcdef".indexOf(String.fromCharCode(byte).toLowerCase()),
+);
 
 /** Null: an escape is cut or is no number. What is no UTF-8 becomes the replacement character, as in what etcd shows. */
 export function percentDecoded(text: string): string | null {
-  if (wrongEscape.test(text)) return null;
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    const bytes = Buffer.from(text, "utf8")
-      .toString("latin1")
-      .replace(/%(..)/g, (_, hex) => {
-        return String.fromCharCode(Number.parseInt(hex, 16));
-      });
-    return Buffer.from(bytes, "latin1").toString("utf8");
+  const bytes = Buffer.from(text, "utf8");
+  const end = bytes.length;
+  let length = 0;
+  for (let at = 0; at < end; at++) {
+    let byte = bytes[at]!;
+    if (byte === percent) {
+      if (at + 2 >= end) return null;
+      byte = (hexDigits[bytes[++at]!]! << 4) | hexDigits[bytes[++at]!]!;
+      if (byte < 0) return null;
+    }
+    bytes[length++] = byte;
   }
+  return bytes.toString("utf8", 0, length);
 }
 
 function badEscape(pair: string): string {

@@ -12,10 +12,12 @@ const shortTextMax = 24;
 const smallCountMax = 0x7fff_ffff;
 const quote = 0x22;
 const zero = 0x30;
-/** By byte: 1 where a text that has it is left to `goString`. */
-const special = Uint8Array.from({ length: 256 }, (_, byte) =>
-  byte < 0x80 && goString(String.fromCharCode(byte)).length === 3 ? 0 : 1,
-);
+/** By character of ASCII: what stands for it between quotes. */
+const escapes = Array.from({ length: 0x80 }, (_, byte) => goString(String.fromCharCode(byte)).slice(1, -1));
+/** By byte of UTF-8: how many more it takes there. */
+const growth = Uint8Array.from({ length: 256 }, (_, byte) => (escapes[byte]?.length ?? 1) - 1);
+/** All that is escaped beyond ASCII. */
+const rare = /[\u2028\u2029\p{Surrogate}]/u;
 
 export class TextWriter {
   #buffer = Buffer.allocUnsafeSlow(usualBytes);
@@ -71,34 +73,31 @@ export class TextWriter {
 
   /** As `goString` has it. */
   quoted(text: string): this {
-    const start = this.#length;
-    this.#room(1)[this.#length++] = quote;
-    if (text.length <= shortTextMax ? this.#plainShort(text) : this.#plainLong(text)) {
-      this.#room(1)[this.#length++] = quote;
-      return this;
-    }
-    this.#length = start;
+    if (text.length <= shortTextMax && isPlain(text)) return this.#quote().ascii(text).#quote();
+    const from = this.#quote().#length;
+    const isAscii = this.text(text).#length - from === text.length;
+    if (isAscii || !rare.test(text)) return this.#escape(from).#quote();
+    this.#length = from - 1;
     return this.text(goString(text));
   }
 
-  /** Writes it as it is; false if that will not do. */
-  #plainShort(text: string): boolean {
-    const buffer = this.#room(text.length);
-    for (let at = 0; at < text.length; at++) {
-      const code = text.charCodeAt(at);
-      if (code >= 0x80 || special[code] === 1) return false;
-      buffer[this.#length++] = code;
-    }
-    return true;
+  #quote(): this {
+    this.#room(1)[this.#length++] = quote;
+    return this;
   }
 
-  #plainLong(text: string): boolean {
-    let at = this.#length;
-    this.text(text);
-    const buffer = this.#buffer;
-    const end = this.#length;
-    while (at < end && special[buffer[at]!] === 0) at++;
-    return at === end;
+  /** What was written since `from`, in its place: from the end, so that nothing is overwritten before it is read. */
+  #escape(from: number): this {
+    let read = this.#length;
+    const more = growthOf(this.#buffer, from, read);
+    const buffer = this.#room(more);
+    this.#length += more;
+    for (let write = this.#length; write > read; ) {
+      const byte = buffer[--read]!;
+      if (growth[byte] === 0) buffer[--write] = byte;
+      else for (let at = growth[byte]!; at >= 0; at--) buffer[--write] = escapes[byte]!.charCodeAt(at);
+    }
+    return this;
   }
 
   #room(bytes: number): Buffer {
@@ -111,4 +110,19 @@ export class TextWriter {
     this.#buffer.copy(grown, 0, 0, this.#length);
     this.#buffer = grown;
   }
+}
+
+/** ASCII that needs no escapes. */
+function isPlain(text: string): boolean {
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code >= 0x80 || growth[code] !== 0) return false;
+  }
+  return true;
+}
+
+function growthOf(bytes: Uint8Array, from: number, to: number): number {
+  let sum = 0;
+  for (let at = from; at < to; at++) sum += growth[bytes[at]!]!;
+  return sum;
 }

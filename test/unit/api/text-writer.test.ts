@@ -34,3 +34,12 @@ test("nothing of an answer that failed is in the next", async (t) => {
   t.throws(() => answer("secret", Number.NaN));
   t.equal(answer("b", null), '{"action":"get","node":{"key":"/a","value":"b"}}\n');
 });
+
+test("many escapes among other letters, also where they make the buffer grow", async (t) => {
+  const unit = fc.constantFrom('"', "\\", "\n", "\0", "<", "a", "ü", "😀");
+  const law = fc.property(fc.string({ unit }), fc.nat(3000), (piece, count) => {
+    const text = piece.repeat(count);
+    return new TextWriter().ascii('"').quoted(text).take().toString() === `"${goString(text)}`;
+  });
+  t.doesNotThrow(() => fc.assert(law));
+});
