@@ -25,6 +25,9 @@ export interface Bundle {
 const onlyAscii =
   "a regular expression or a raw template has a character beyond ASCII; write it as \\u and four digits";
 
+/** Node defines these globals by getters, which V8 calls at each use. Not `performance`: its getter loads a module, at the cost of every command. */
+const globals = "const {Buffer,process}=globalThis;";
+
 /** Writes the bundle; throws when a file does not parse, an import is not found, or the text is not all ASCII. */
 export async function bundle(options: BundleOptions): Promise<Bundle> {
   const result = await esbuild.build({
@@ -45,7 +48,9 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
     // With the code cache import() does not work in the executable; as require() it does, and stays lazy.
     supported: { "dynamic-import": false },
     define: { "import.meta.url": "__argosyFileUrl", __ARGOSY_VERSION__: JSON.stringify(options.version) },
-    banner: { js: 'const __argosyFileUrl=require("node:url").pathToFileURL(process.execPath).href;' },
+    banner: {
+      js: `${globals}const __argosyFileUrl=require("node:url").pathToFileURL(process.execPath).href;`,
+    },
     // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
     alias: { "string-width": "./build/runtime/string-width.ts" },
     plugins: [argosyPlugin(options.arch), addonPlugin(options.arch)],
