@@ -1,6 +1,6 @@
 /**
  * Sockets of busy clients, read and written by system calls of our own. For each read Node allocates a buffer and enters JavaScript anew; for
- * each write it makes a request object. Here all that is ready is read in one go into one buffer, and answers leave a few at a time.
+ * each write it makes a request object. Here all that is ready is read in one go into one buffer, and answers leave together.
  *
  * A socket is only borrowed. Node keeps the descriptor and does all that is not the usual case: when a read brings no bytes (the end, an
  * error), or the kernel does not take a write whole, the socket goes back, and its events tell the rest as they always do.
@@ -16,8 +16,13 @@ const bufferBytes = 64 * 1024;
 /** Time of one turn for reading, as in api/transport/input-turns.ts. */
 const mostMs = 0.5;
 const leastMs = 0.2;
-/** Writes that leave together. With more, few clients all wait while we work and we wait while they do. */
-const unsentMax = 8;
+/**
+ * Reads that are made before any is looked at, and writes that leave together. Going back and forth between the kernel's code and ours
+ * slows both: measured, this gains a tenth over single reads and eight writes. More gains nothing.
+ */
+const callsTogetherMax = 32;
+/** No further read is begun with less room than this. */
+const readBytesMin = 16 * 1024;
 
 /** What is used of a socket's `_handle`, which Node does not document. The executable brings its Node, and the tests run on that one. */
 interface StreamHandle {
@@ -49,6 +54,12 @@ interface Borrowed {
   isReturned: boolean;
 }
 
+interface Received {
+  readonly from: Borrowed;
+  /** Null: the end, or an error. */
+  readonly chunk: Buffer | null;
+}
+
 export class DirectSockets {
   readonly #calls: SocketCalls;
   readonly #clock: Clock;
@@ -56,7 +67,8 @@ export class DirectSockets {
   readonly #epoll: Epoll;
   /** By descriptor. */
   readonly #borrowed = new Map<number, Borrowed>();
-  readonly #input = Buffer.allocUnsafeSlow(bufferBytes);
+  readonly #inputMemory = new ArrayBuffer(bufferBytes);
+  readonly #input = Buffer.from(this.#inputMemory);
   readonly #output = new ArrayBuffer(bufferBytes);
   /** What lies in the output, one behind the other. */
   #unsent: { readonly to: Borrowed; readonly bytes: Uint8Array }[] = [];
@@ -99,29 +111,46 @@ export class DirectSockets {
     const endsAt = this.#turn.until(mostMs, leastMs);
     this.#epoll.look();
     do {
-      const descriptor = this.#epoll.next() ?? this.#afterAnswers();
-      if (descriptor === null) return;
-      const borrowed = this.#borrowed.get(descriptor);
-      if (borrowed !== undefined) this.#read(borrowed);
+      const received = this.#receive();
+      if (received.length === 0 && !this.#lookAfterAnswers()) return;
+      for (const each of received) this.#deliver(each);
     } while (this.#clock.now() < endsAt);
   }
 
   /** Where requests were answered at once, their clients may have asked again: that saves a turn. Else the loop has work to begin. */
-  #afterAnswers(): number | null {
-    if (this.#unsent.length === 0) return null;
+  #lookAfterAnswers(): boolean {
+    if (this.#unsent.length === 0) return false;
     this.#flush();
     this.#epoll.look();
-    return this.#epoll.next();
+    return true;
   }
 
-  #read(from: Borrowed): void {
-    const bytes = isOpen(from) ? this.#calls.recv(from.descriptor, this.#input, bufferBytes, 0) : 0;
-    if (bytes > 0) from.borrower.take(this.#input.subarray(0, bytes));
-    else this.#end(from);
+  /** Of some that were ready at the last look; valid until the next call. */
+  #receive(): Received[] {
+    const received: Received[] = [];
+    for (let at = 0; received.length < callsTogetherMax && bufferBytes - at >= readBytesMin; ) {
+      const descriptor = this.#epoll.next();
+      if (descriptor === null) break;
+      const from = this.#borrowed.get(descriptor);
+      if (from === undefined) continue;
+      const room = new Uint8Array(this.#inputMemory, at);
+      const bytes = isOpen(from) ? Math.max(0, this.#calls.recv(descriptor, room, room.length, 0)) : 0;
+      received.push({ from, chunk: bytes === 0 ? null : this.#input.subarray(at, at + bytes) });
+      at += bytes;
+    }
+    return received;
+  }
+
+  /** What came before it may have ended its loan. */
+  #deliver({ from, chunk }: Received): void {
+    if (chunk === null || !isOpen(from)) this.#end(from);
+    else if (from.isReturned) from.socket.unshift(Buffer.from(chunk));
+    else from.borrower.take(chunk);
   }
 
   #write(to: Borrowed, bytes: Uint8Array): void {
-    if (this.#unsent.length === unsentMax || this.#unsentBytes + bytes.length > bufferBytes) this.#flush();
+    if (this.#unsent.length === callsTogetherMax || this.#unsentBytes + bytes.length > bufferBytes)
+      this.#flush();
     if (bytes.length > bufferBytes || to.isReturned) {
       this.#send(to, bytes);
       return;

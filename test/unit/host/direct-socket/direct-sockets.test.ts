@@ -11,7 +11,7 @@ import { openSocketCalls } from "../../../../src/host/direct-socket/calls.ts";
 import { DirectSockets } from "../../../../src/host/direct-socket/direct-sockets.ts";
 import { until } from "../../../support/until.ts";
 
-/** Every turn's time is over after one read. */
+/** Every turn's time is over after the first reads that go together. */
 async function open(t: Test) {
   const turn = { until: () => Instant(0) };
   const sockets = new DirectSockets({ calls: await openSocketCalls(), clock: systemClock, turn });
@@ -153,4 +153,26 @@ test("only a socket at rest is borrowed, and none after the end", async (t) => {
   sockets.close();
   t.equal(seen.returns, 2);
   t.equal(sockets.borrow(socket, borrower), null, "closed");
+});
+
+test("what was read of a loan that ends before it is looked at goes to Node", async (t) => {
+  const { lend } = await open(t);
+  const endBoth = (): void => {
+    for (const { loan } of both) loan.end();
+  };
+  const both = [await lend(endBoth), await lend(endBoth)];
+  for (const { client } of both) client.write("a");
+  await until("both are returned", () => both.every(({ seen }) => seen.returns === 1));
+  for (const { client } of both) client.end("b");
+  await until("both are closed", () => both.every(({ socket }) => socket.closed));
+  t.same(both.map(({ seen }) => `${seen.direct}|${seen.byNode}`).sort(), ["a|b", "|ab"]);
+});
+
+test("more clients and more bytes than are read together", async (t) => {
+  const { lend } = await open(t);
+  const all: (Awaited<ReturnType<typeof lend>> & { sent: string })[] = [];
+  for (let i = 0; i < 70; i++) all.push({ ...(await lend()), sent: `${i},`.repeat(i < 60 ? 1 : 30_000) });
+  for (const { client, sent } of all) client.write(sent);
+  await until("all is read", () => all.every(({ seen, sent }) => seen.direct.length >= sent.length));
+  t.ok(all.every(({ seen, sent }) => seen.direct === sent && seen.returns === 0));
 });
