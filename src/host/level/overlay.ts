@@ -8,6 +8,8 @@
 import { assert } from "../../base/assert.ts";
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { type RowRun, type RowWrite, runKey, runPosition, type StoreWrite } from "../../store/storage.ts";
+import { revisionKeyBytes } from "../../store/tables.ts";
+import { AscendingRows } from "./ascending-rows.ts";
 
 /** What a row is fixed to cost beside its key and value. */
 const rowBytes = 64;
@@ -51,23 +53,26 @@ export class Overlay {
 
 /** Few objects for each row: nearly all of them are alive when the collector comes. */
 class Layer {
-  /** By key, in latin1; null: deleted. */
+  readonly #history = new AscendingRows({ keyBytes: revisionKeyBytes });
+  /** All others by key, in latin1; null: deleted. Always later than a row of history with that key. */
   readonly #rows = new Map<string, Uint8Array | null>();
   /** By prefix. A row of its own is always later than the run that has its key. */
   readonly #runs = new Map<string, RowRun>();
   bytes = 0;
 
   get isEmpty(): boolean {
-    return this.#rows.size === 0 && this.#runs.size === 0;
+    return this.#history.length === 0 && this.#rows.size === 0 && this.#runs.size === 0;
   }
 
   add(write: RowWrite): void {
-    const name = toLatin1(write.key);
-    const former = this.#rows.get(name);
-    if (former !== undefined) this.bytes -= cost(name, former);
+    const { key } = write;
     const value = write.type === "put" ? write.value : null;
+    this.bytes += cost(key, value);
+    if (this.#history.add(key, value)) return;
+    const name = toLatin1(key);
+    const former = this.#rows.get(name);
+    if (former !== undefined) this.bytes -= cost(key, former);
     this.#rows.set(name, value);
-    this.bytes += cost(name, value);
   }
 
   addRun(run: RowRun): void {
@@ -78,7 +83,7 @@ class Layer {
   }
 
   get(name: string, key: Uint8Array): RowWrite | undefined {
-    const value = this.#rows.get(name);
+    const value = this.#rows.has(name) ? this.#rows.get(name) : this.#history.get(key);
     if (value !== undefined) return writeOf(key, value);
     if (this.#runs.size === 0) return undefined;
     const { prefix, at } = runPosition(key);
@@ -93,6 +98,8 @@ class Layer {
       for (let at = 0; at < run.length; at++)
         yield { type: "put", key: runKey(run, at), value: run.value(at) };
     }
+    const history = this.#history;
+    for (let at = 0; at < history.length; at++) yield writeOf(history.key(at), history.value(at));
     for (const [name, value] of this.#rows) yield writeOf(fromLatin1(name), value);
   }
 }
@@ -101,6 +108,6 @@ function writeOf(key: Uint8Array, value: Uint8Array | null): RowWrite {
   return value === null ? { type: "del", key } : { type: "put", key, value };
 }
 
-function cost(name: string, value: Uint8Array | null): number {
-  return rowBytes + name.length * 2 + (value?.length ?? 0);
+function cost(key: Uint8Array, value: Uint8Array | null): number {
+  return rowBytes + key.length * 2 + (value?.length ?? 0);
 }
