@@ -132,7 +132,8 @@ export class PendingProposals {
     if (!pending) return;
     this.#open.delete(requestId);
     this.#bytes -= pending.data.length;
-    this.#held.delete(requestId);
+    // Hashing a bigint is a call into the runtime.
+    if (this.#held.size > 0) this.#held.delete(requestId);
     this.#deadlines.remove(pending);
     pending.signal?.removeEventListener("abort", pending);
     if (outcome.error) pending.reject(outcome.error);

@@ -4,7 +4,7 @@
  * than that has an object of its own, until compaction takes the past away.
  *
  *     names   ["a", "b", "c"]
- *     cells   [a: main sub created version bytes | b: unused | c: ...]
+ *     cells   [a: main sub created version bytes | b: its last change | c: ...]
  *     pasts   null, or [null, b: {generation}, null]
  */
 import { assert } from "../../base/assert.ts";
@@ -31,7 +31,10 @@ const cellSize = 5;
 export class Leaf {
   readonly type = "leaf";
   names: NameList = new NameList();
-  /** Per key: main, sub, created, version, bytes of the value. Unused where the key has a past. */
+  /**
+   * Per key: main, sub, created, version, bytes of the value.
+   * Where the key has a past they tell its last change, so that the present is read without it; version 0 if that is a deletion.
+   */
   cells: number[] = [];
   /** Keys with more than one change; null while there is none in this leaf. */
   pasts: (Generation | null)[] | null = null;
@@ -60,24 +63,19 @@ export class Leaf {
     return past === null || !past.ended;
   }
 
+  /** Of a key that exists. */
   liveOf(at: number): Live {
-    const past = this.#past(at);
-    if (past === null) return this.#only(at * cellSize);
-    const mark = past.marks.length - markSize;
-    return {
-      main: past.marks[mark]!,
-      sub: past.marks[mark + 1]!,
-      created: past.created,
-      version: past.version,
-    };
+    return this.#last(at * cellSize);
   }
 
   /** What the key was at `revision`, or null if it was absent. */
   liveAt(at: number, revision: number): Live | null {
+    const cell = at * cellSize;
+    const isSince = this.cells[cell]! <= revision;
+    if (isSince && this.cells[cell + 3]! > 0) return this.#last(cell);
     const past = this.#past(at);
     if (past !== null) return liveAt(past, revision);
-    const cell = at * cellSize;
-    return this.cells[cell]! <= revision ? this.#only(cell) : null;
+    return isSince ? this.#last(cell) : null;
   }
 
   /** Whether the key existed at `revision`. */
@@ -118,6 +116,7 @@ export class Leaf {
     const past = this.#pastOf(at);
     addMark(past, mark);
     past.version = version ?? past.version + 1;
+    this.#note(at, mark, past);
   }
 
   /** The tombstone of the present generation. */
@@ -126,11 +125,14 @@ export class Leaf {
     assert(!past.ended, "only a live key is deleted");
     addMark(past, mark);
     past.ended = true;
+    this.#note(at, mark, past);
   }
 
   /** A new generation of a key that is there. */
-  begin(at: number, { main, sub, valueBytes }: Mark, from: Omit<Generation, "marks" | "older">): void {
-    this.#keepPast(at, { ...from, marks: [main, sub, valueBytes], older: this.#pastOf(at) });
+  begin(at: number, mark: Mark, from: Omit<Generation, "marks" | "older">): void {
+    const past = { ...from, marks: [mark.main, mark.sub, mark.valueBytes], older: this.#pastOf(at) };
+    this.#keepPast(at, past);
+    this.#note(at, mark, past);
   }
 
   /** Forgets what a compaction at `revision` hides of the key. False if nothing is left of it: remove it. */
@@ -139,7 +141,7 @@ export class Leaf {
     if (past === null) return true;
     const kept = dropBelow(past, revision, drop);
     if (kept === null) return false;
-    if (kept.older === null && !kept.ended && kept.marks.length === markSize) this.#flatten(at, kept);
+    if (kept.older === null && !kept.ended && kept.marks.length === markSize) this.#flatten(at);
     return true;
   }
 
@@ -190,8 +192,8 @@ export class Leaf {
     this.newest = Math.max(this.newest, right.newest);
   }
 
-  /** The one change of a key without a past. */
-  #only(cell: number): Live {
+  /** What the last change made of a key that exists. */
+  #last(cell: number): Live {
     const { cells } = this;
     return {
       main: cells[cell]!,
@@ -223,14 +225,18 @@ export class Leaf {
     this.pasts[at] = past;
   }
 
-  /** One life, one change: back to plain numbers. */
-  #flatten(at: number, { marks, created, version }: Generation): void {
+  #note(at: number, { main, sub, valueBytes }: Mark, { created, version, ended }: Generation): void {
+    const { cells } = this;
     const cell = at * cellSize;
-    this.cells[cell] = marks[0]!;
-    this.cells[cell + 1] = marks[1]!;
-    this.cells[cell + 2] = created;
-    this.cells[cell + 3] = version;
-    this.cells[cell + 4] = marks[2]!;
+    cells[cell] = main;
+    cells[cell + 1] = sub;
+    cells[cell + 2] = created;
+    cells[cell + 3] = ended ? 0 : version;
+    cells[cell + 4] = valueBytes;
+  }
+
+  /** One life, one change: the plain numbers say all. */
+  #flatten(at: number): void {
     this.pasts![at] = null;
     this.pasts = withoutNothing(this.pasts!);
   }

@@ -41,6 +41,9 @@ interface Hidden {
   readonly liveKeys: number;
 }
 
+/** Watchers are seldom more revisions behind. */
+const soleNamesMax = 1024;
+
 const noFacts: Facts = { created: 0, version: 0, value: emptyBytes };
 
 export interface KeyspaceOptions extends RecentOptions {
@@ -53,6 +56,8 @@ export class Keyspace {
   readonly keysPerStep: number;
   readonly #records: StoreRecords;
   readonly #recent: Recent;
+  /** Of the latest revisions, by number modulo their count: the key that it changed, or null for several. */
+  readonly #soleNames = new Array<string | null>(soleNamesMax).fill(null);
   readonly #scan = new RowScan();
   readonly #loaded = new LoadedChanges();
   /** Revisions that are being read in steps. */
@@ -208,13 +213,15 @@ export class Keyspace {
       this.#hidden.newest = revision.main;
       this.#hidden.eventIndex = eventIndex;
     }
-    this.events.addChanges(revision.main, revision.changes);
+    const { main, changes } = revision;
+    this.#soleNames[main % soleNamesMax] = changes.length === 1 ? changes[0]!.name : null;
+    this.events.addChanges(main, changes);
     this.#recent.close(appendRows(revision, writes), revision.bytes, this.#batchFrom);
   }
 
-  /** One change. It must exist: the index named it. */
-  read(main: number, sub: number): Change {
-    return changeOf(this.#find(main, sub));
+  /** One change. It must exist: the index named it. Who knows the `name` of its key saves making that again. */
+  read(main: number, sub: number, name?: string): Change {
+    return changeOf(this.#find(main, sub), name);
   }
 
   #find(main: number, sub: number): Kept {
@@ -265,6 +272,9 @@ export class Keyspace {
 
   /** The keys that a revision changed, if it is in memory and they are few. Cheap: most revisions are looked at and concern nobody. */
   names(main: number): readonly string[] | null {
+    const isNoted = this.remembers(main) && main <= this.newest && this.newest - main < soleNamesMax;
+    const sole = isNoted ? this.#soleNames[main % soleNamesMax] : null;
+    if (sole) return [sole];
     const rows = this.#recent.rows(main);
     return rows === null ? null : rows.map((row) => this.#nameIn(row));
   }

@@ -29,8 +29,8 @@ export function memoryOf(change: Change): number {
 }
 
 /** The change itself. */
-export function changeOf(kept: Kept): Change {
-  return kept instanceof Uint8Array ? decodeChange(kept).change : kept;
+export function changeOf(kept: Kept, name?: string): Change {
+  return kept instanceof Uint8Array ? decodeChange(kept, name).change : kept;
 }
 
 export class Recent {
@@ -113,7 +113,7 @@ export class Recent {
   all(main: number): readonly Change[] | undefined {
     const slot = main < this.first ? undefined : this.#slots[main - this.#first];
     if (!slot) return undefined;
-    return slot instanceof Uint8Array ? [changeOf(slot)] : slot.changes.map(changeOf);
+    return slot instanceof Uint8Array ? [changeOf(slot)] : slot.changes.map((kept) => changeOf(kept));
   }
 
   #tooMuch(): boolean {

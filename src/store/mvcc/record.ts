@@ -142,7 +142,7 @@ const scan = new RowScan();
  * Throws WireError if the row is damaged. By the scan and not by the table above: the table's reader is the same code for all messages
  * there are, and takes twice as long.
  */
-export function decodeChange(row: Uint8Array): { change: Change; last: boolean } {
+export function decodeChange(row: Uint8Array, knownName?: string): { change: Change; last: boolean } {
   scan.scan(row);
   const { keyFrom, keyTo, valueFrom, valueTo, deleted } = scan;
   const kv: KeyValue = {
@@ -155,6 +155,6 @@ export function decodeChange(row: Uint8Array): { change: Change; last: boolean }
   };
   const { isLast, createdIndex, index, action, expiresMs } = scan.own(row);
   const mark = action === 0 ? null : { action, createdIndex, expiresMs };
-  const name = asBuffer(row).toString("latin1", keyFrom, keyTo);
+  const name = knownName ?? asBuffer(row).toString("latin1", keyFrom, keyTo);
   return { change: { name, kv, deleted, index: index || kv.mod_revision, mark }, last: isLast };
 }
