@@ -15,13 +15,15 @@ const lengthField = /^(content-length:[\t ]*)\d+/im;
 const zero = 0x30;
 /** As request-head.ts allows. */
 const digitsMax = 9;
+/** Fewer bytes are compared here, without a call of Node. */
+const shortBytesMax = 16;
 
 export class KnownHead {
   readonly head: RequestHead;
-  /** Without the digits of the length, with the empty line. */
-  readonly #bytes: Uint8Array;
-  /** Where the digits belong; negative without that field. */
-  readonly #lengthAt: number;
+  /** What stands before the digits of the length; without that field, all of it and the empty line. */
+  readonly #front: Buffer;
+  /** What stands behind them, with the empty line; null without that field. */
+  readonly #back: Buffer | null;
 
   /** `block` is every line with its end. Null: not for us. */
   static read(block: string): KnownHead | null {
@@ -32,27 +34,36 @@ export class KnownHead {
   private constructor(head: RequestHead, block: string) {
     this.head = head;
     const length = lengthField.exec(block);
-    this.#lengthAt = length === null ? -1 : length.index + length[1]!.length;
-    // Not left in Node's pool: each connection would keep 64 KiB of it.
-    this.#bytes = new Uint8Array(Buffer.from(`${block.replace(lengthField, "$1")}\r\n`, "latin1"));
+    const whole = `${block}\r\n`;
+    this.#front = ownBytes(length === null ? whole : whole.slice(0, length.index + length[1]!.length));
+    this.#back = length === null ? null : ownBytes(whole.slice(length.index + length[0].length));
   }
 
   /** Null unless these fields and the empty line stand in `request` from `fieldsAt` on. The body need not be there yet. */
-  bodyIn(request: Uint8Array, fieldsAt: number): BodyPlace | null {
-    const known = this.#bytes;
-    const lengthAt = this.#lengthAt;
-    let at = fieldsAt;
+  bodyIn(request: Buffer, fieldsAt: number): BodyPlace | null {
+    if (!standsAt(this.#front, request, fieldsAt)) return null;
+    const first = fieldsAt + this.#front.length;
+    if (this.#back === null) return { from: first, to: first };
+    let at = first;
     let length = 0;
-    for (let i = 0; i < known.length; i++) {
-      if (i === lengthAt) {
-        const first = at;
-        for (; at < request.length && isDigit(request[at]!); at++) length = length * 10 + request[at]! - zero;
-        if (at === first || at - first > digitsMax) return null;
-      }
-      if (at >= request.length || request[at++] !== known[i]) return null;
-    }
-    return { from: at, to: at + length };
+    for (; at < request.length && isDigit(request[at]!); at++) length = length * 10 + request[at]! - zero;
+    if (at === first || at - first > digitsMax || !standsAt(this.#back, request, at)) return null;
+    const from = at + this.#back.length;
+    return { from, to: from + length };
   }
+}
+
+/** Not in Node's pool: each connection would keep 64 KiB of it. */
+function ownBytes(text: string): Buffer {
+  return Buffer.alloc(text.length, text, "latin1");
+}
+
+function standsAt(known: Buffer, request: Buffer, at: number): boolean {
+  const end = at + known.length;
+  if (end > request.length) return false;
+  if (known.length > shortBytesMax) return known.compare(request, at, end) === 0;
+  for (let i = 0; i < known.length; i++) if (request[at + i] !== known[i]) return false;
+  return true;
 }
 
 function isDigit(byte: number): boolean {

@@ -2,7 +2,7 @@
  * The v2 tree as etcd.md 14.4 and docs/keyspace.md tell it, naively: maps that are searched from end to end, and a list of all events as
  * texts (v2-world.ts). Paths are ASCII, so names and paths are the same.
  */
-import type { V2Change } from "../../src/store/v2/v2-client.ts";
+import type { TextChange } from "./v2-world.ts";
 
 interface File {
   readonly value: string;
@@ -41,7 +41,7 @@ export class V2Model {
     this.#wallMs = wallMs;
   }
 
-  change(change: V2Change): string {
+  change(change: TextChange): string {
     try {
       return this.#change(change);
     } catch (error) {
@@ -86,7 +86,7 @@ export class V2Model {
     this.#remove(path, "expire");
   }
 
-  #change(change: V2Change): string {
+  #change(change: TextChange): string {
     const { operation, path, value, refresh, recursive } = change;
     if (path === "/" && operation !== "create-in-order") throw new Refusal("107 /");
     const isDirectory = this.#isDirectory(path);
@@ -127,7 +127,7 @@ export class V2Model {
     }
   }
 
-  #compare(change: V2Change, isDirectory: boolean, missing: string | null): void {
+  #compare(change: TextChange, isDirectory: boolean, missing: string | null): void {
     if (missing !== null) throw new Refusal(missing);
     if (isDirectory) throw new Refusal(`102 ${change.path}`);
     const { value, modified } = this.keys.get(change.path)!;
@@ -138,7 +138,7 @@ export class V2Model {
     if (causes.length > 0) throw new Refusal(`101 ${causes.join(" ")}`);
   }
 
-  #write(change: V2Change, action: string, createdIndex: number): string {
+  #write(change: TextChange, action: string, createdIndex: number): string {
     const { path, isDirectory, refresh } = change;
     const index = ++this.index;
     const file = this.keys.get(path);
@@ -159,7 +159,7 @@ export class V2Model {
     return refresh && file ? text : this.#tell(text);
   }
 
-  #updateDirectory(change: V2Change): string {
+  #updateDirectory(change: TextChange): string {
     const { path } = change;
     const before = this.#directoryText(path);
     const { index } = this.#directory(path);
@@ -198,7 +198,7 @@ export class V2Model {
     this.index = Math.max(this.index, ++this.revision);
   }
 
-  #until({ ttlSeconds }: V2Change): number | null {
+  #until({ ttlSeconds }: TextChange): number | null {
     return ttlSeconds === null ? null : this.#wallMs + ttlSeconds * 1000;
   }
 

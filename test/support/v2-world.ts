@@ -1,4 +1,5 @@
 /** A store driven through its v2 tree, and events as short texts: `set /a=2 @8/8 was /a=1 @7/7`. */
+import { utf8 } from "../../src/base/bytes.ts";
 import { finish } from "../../src/store/steps.ts";
 import { requestOf } from "../../src/store/v2/change-request.ts";
 import { V2Error } from "../../src/store/v2/errors.ts";
@@ -6,7 +7,13 @@ import { nameOf } from "../../src/store/v2/paths.ts";
 import type { V2Change, V2Event, V2Node, V2WatchRequest } from "../../src/store/v2/v2-client.ts";
 import type { StoreWorld } from "./store-world.ts";
 
-export const aChange: V2Change = {
+/** A change whose values are texts. */
+export interface TextChange extends Omit<V2Change, "value" | "previousValue"> {
+  readonly value: string;
+  readonly previousValue: string | null;
+}
+
+const plain: TextChange = {
   operation: "set",
   path: "/",
   value: "",
@@ -18,10 +25,20 @@ export const aChange: V2Change = {
   previousIndex: 0,
 };
 
+/** A plain set, but for what is given. */
+export function aChange(init: Partial<TextChange>): V2Change {
+  const { value, previousValue, ...rest } = { ...plain, ...init };
+  return {
+    ...rest,
+    value: utf8.encode(value),
+    previousValue: previousValue === null ? null : utf8.encode(previousValue),
+  };
+}
+
 /** `a=1`: a file, its created and its modified index, what is left of its time, and its children. */
 export function nodeText(node: V2Node): string {
   const what = node.isDirectory ? `${node.path}${node.path === "/" ? "" : "/"}` : node.path;
-  const value = node.value === null ? "" : `=${node.value}`;
+  const value = node.value === null ? "" : `=${utf8.decode(node.value)}`;
   const end = node.expiresMs === null ? "" : ` until ${node.expiresMs}`;
   const nodes = node.nodes === null ? "" : ` [${node.nodes.map(nodeText).join(", ")}]`;
   return `${what}${value} @${node.createdIndex}/${node.modifiedIndex}${end}${nodes}`;
@@ -38,8 +55,8 @@ export interface Seen {
   close(): void;
 }
 
-export function change(world: StoreWorld, init: Partial<V2Change>): string {
-  const outcome = world.done("v2-change", requestOf({ ...aChange, ...init }));
+export function change(world: StoreWorld, init: Partial<TextChange>): string {
+  const outcome = world.done("v2-change", requestOf(aChange(init)));
   return outcome.refusal ? refusalText(outcome.refusal) : eventText(outcome.event);
 }
 

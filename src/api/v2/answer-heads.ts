@@ -2,7 +2,15 @@
 import { STATUS_CODES } from "node:http";
 import type { Clock } from "../../base/ports.ts";
 import type { AnswerPosition } from "./keys-answer.ts";
-import type { TextWriter } from "./text-writer.ts";
+import { phrase, type TextWriter } from "./text-writer.ts";
+
+const said = {
+  raftIndex: phrase("\r\nX-Raft-Index: "),
+  raftTerm: phrase("\r\nX-Raft-Term: "),
+  length: phrase("\r\nContent-Length: "),
+  chunked: phrase("\r\nTransfer-Encoding: chunked"),
+  end: phrase("\r\n\r\n"),
+};
 
 export class AnswerHeads {
   readonly #lines: string;
@@ -21,11 +29,11 @@ export class AnswerHeads {
   write(to: TextWriter, status: number, position: AnswerPosition, bodyBytes: number | null): void {
     const { etcdIndex, raftIndex, raftTerm } = position;
     to.bytes(this.#front(status)).integer(etcdIndex);
-    if (raftIndex !== undefined) to.ascii("\r\nX-Raft-Index: ").integer(raftIndex);
-    if (raftTerm !== undefined) to.ascii("\r\nX-Raft-Term: ").integer(raftTerm);
-    if (bodyBytes === null) to.ascii("\r\nTransfer-Encoding: chunked");
-    else to.ascii("\r\nContent-Length: ").integer(bodyBytes);
-    to.ascii("\r\n\r\n");
+    if (raftIndex !== undefined) to.phrase(said.raftIndex).integer(raftIndex);
+    if (raftTerm !== undefined) to.phrase(said.raftTerm).integer(raftTerm);
+    if (bodyBytes === null) to.phrase(said.chunked);
+    else to.phrase(said.length).integer(bodyBytes);
+    to.phrase(said.end);
   }
 
   #front(status: number): Buffer {

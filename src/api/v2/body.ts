@@ -1,10 +1,10 @@
-/** Bodies of v2 requests: whole texts, as long as Go takes a form to be at most, and bounded over all clients together. */
+/** Bodies of v2 requests: whole, as long as Go takes a form to be at most, and bounded over all clients together. */
 import type { IncomingMessage } from "node:http";
 
 const bodyBytesMax = 10 * 1024 * 1024;
 const allBytesMax = 128 * 1024 * 1024;
 
-export type Body = { readonly text: string } | { readonly problem: "too large" | "too many" };
+export type Body = { readonly bytes: Buffer } | { readonly problem: "too large" | "too many" };
 
 export class Bodies {
   #heldBytes = 0;
@@ -29,7 +29,7 @@ export class Bodies {
         request.removeAllListeners("data").resume();
       });
       request.on("end", () => {
-        resolve({ text: Buffer.concat(chunks).toString("utf8") });
+        resolve({ bytes: Buffer.concat(chunks) });
         release();
       });
       request.on("error", () => {}); // `close` follows

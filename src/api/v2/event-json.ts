@@ -2,11 +2,30 @@
  * An event of the v2 tree as etcd writes it (etcd.md 14.3). Most are a file or two and made in one go; a large directory comes in
  * pieces, so that it can be sent in slices of work.
  */
-import type { V2Event, V2Node } from "../../store/v2/v2-client.ts";
-import { TextWriter } from "./text-writer.ts";
+import type { V2Action, V2Event, V2Node } from "../../store/v2/v2-client.ts";
+import { phrase, TextWriter } from "./text-writer.ts";
 
 /** Nodes that are written at once. */
 const nodesAtOnce = 100;
+
+const front = (action: V2Action) => phrase(`{"action":"${action}","node":`);
+const fronts = {
+  get: front("get"),
+  set: front("set"),
+  create: front("create"),
+  update: front("update"),
+  delete: front("delete"),
+  compareAndSwap: front("compareAndSwap"),
+  compareAndDelete: front("compareAndDelete"),
+  expire: front("expire"),
+};
+const said = {
+  previous: phrase(',"prevNode":'),
+  key: phrase('{"key":'),
+  value: phrase(',"value":'),
+  modifiedIndex: phrase(',"modifiedIndex":'),
+  createdIndex: phrase(',"createdIndex":'),
+};
 
 /** Whether it has more nodes than that. */
 export function isLarge({ node }: V2Event): boolean {
@@ -24,8 +43,8 @@ function countUpTo(nodes: readonly V2Node[], most: number): number {
 
 /** With the line feed that etcd puts behind it; valid until `to` is used again. `nowMs` is wall clock: what is left of a TTL is told. */
 export function eventBytes(to: TextWriter, { action, node, previous }: V2Event, nowMs: number): Buffer {
-  writeNode(to.begin().ascii('{"action":"').ascii(action).ascii('","node":'), node, nowMs);
-  if (previous !== null) writeNode(to.ascii(',"prevNode":'), previous, nowMs);
+  writeNode(to.begin().phrase(fronts[action]), node, nowMs);
+  if (previous !== null) writeNode(to.phrase(said.previous), previous, nowMs);
   return to.ascii("}\n").take();
 }
 
@@ -62,9 +81,9 @@ function* nodePieces(to: TextWriter, node: V2Node, nowMs: number): Generator<str
 function writeFront(to: TextWriter, { path, value, isDirectory, expiresMs }: V2Node, nowMs: number): void {
   if (path === "/") to.ascii('{"dir":true');
   else {
-    to.ascii('{"key":').quoted(path);
+    to.phrase(said.key).quoted(path);
     if (isDirectory) to.ascii(',"dir":true');
-    else if (value !== null) to.ascii(',"value":').quoted(value);
+    else if (value !== null) to.phrase(said.value).quotedBytes(value);
   }
   if (expiresMs === null) return;
   to.ascii(',"expiration":').quoted(new Date(expiresMs).toISOString());
@@ -73,7 +92,7 @@ function writeFront(to: TextWriter, { path, value, isDirectory, expiresMs }: V2N
 }
 
 function writeBack(to: TextWriter, { modifiedIndex, createdIndex }: V2Node): void {
-  if (modifiedIndex !== 0) to.ascii(',"modifiedIndex":').integer(modifiedIndex);
-  if (createdIndex !== 0) to.ascii(',"createdIndex":').integer(createdIndex);
+  if (modifiedIndex !== 0) to.phrase(said.modifiedIndex).integer(modifiedIndex);
+  if (createdIndex !== 0) to.phrase(said.createdIndex).integer(createdIndex);
   to.ascii("}");
 }

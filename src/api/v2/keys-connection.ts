@@ -110,7 +110,7 @@ export class KeysConnection implements Http1Sink, InputReader {
     const at = target.indexOf("?");
     const path = at < 0 ? target.slice(limits.path.length) : target.slice(limits.path.length, at);
     const query = at < 0 ? "" : target.slice(at + 1);
-    const form = body.length > 0 && sendsForms && hasForm(method) ? body.toString("utf8") : "";
+    const form = body.length > 0 && sendsForms && hasForm(method) ? body.toString("latin1") : "";
     this.#port.keys.serve({ method, path, query, form }, credentials, answer);
   }
 

@@ -1,7 +1,8 @@
 /** What a request for keys asks for (etcd.md 14.1, 14.2): from its method, path and parameters to one call of the store. */
+import { emptyBytes } from "../../base/bytes.ts";
 import { isPath, nameOf } from "../../store/v2/paths.ts";
 import type { V2Change, V2Get, V2WatchRequest } from "../../store/v2/v2-client.ts";
-import { type Fields, percentDecoded, readFields } from "./form.ts";
+import { type Fields, percentDecoded, readFields, soleValue } from "./form.ts";
 import { FieldError, type RefusalCode } from "./refusal.ts";
 
 /** A request as HTTP has it. */
@@ -10,7 +11,7 @@ export interface KeysRequest {
   /** Behind /v2/keys, as it was sent, without the query. */
   readonly path: string;
   readonly query: string;
-  /** The body, if it is a form. */
+  /** The body, if it is a form: a character for each byte (latin1). */
   readonly form: string;
 }
 
@@ -22,15 +23,17 @@ export type KeysCall =
 
 /** Throws FieldError, in etcd's order where several things are wrong. */
 export function readKeysRequest(request: KeysRequest): KeysCall {
-  const { method } = request;
-  const fields = fieldsOf(request);
-  const path = pathOf(request.path);
+  const { method, query, form } = request;
   const isRead = method === "GET" || method === "HEAD";
-  if (fields.size === 0 && isRead) return { type: "get", get: { path, recursive: false, quorum: false } };
   // Most changes have nothing but a value.
-  const value = fields.get("value") ?? "";
-  if (!isRead && fields.size === (fields.has("value") ? 1 : 0))
-    return { type: "change", change: plainly(method, path, value), isBrief: false };
+  const sole = isRead || query !== "" ? null : soleValue(form);
+  if (sole !== null)
+    return { type: "change", change: plainly(method, pathOf(request.path), sole), isBrief: false };
+  const fields = readFields(form, query);
+  if (typeof fields === "string") throw new FieldError(210, fields);
+  const path = pathOf(request.path);
+  if (fields.size === 0 && isRead) return { type: "get", get: { path, recursive: false, quorum: false } };
+  const value = fields.get("value") ?? emptyBytes;
   const previousIndex = index(fields, "prevIndex");
   const waitIndex = index(fields, "waitIndex");
   const recursive = flag(fields, "recursive");
@@ -41,9 +44,9 @@ export function readKeysRequest(request: KeysRequest): KeysCall {
   const stream = flag(fields, "stream");
   if (wait && method !== "GET") throw new FieldError(209, '"wait" can only be used with GET requests');
   const previousValue = fields.get("prevValue") ?? null;
-  if (previousValue === "") throw new FieldError(201, '"prevValue" cannot be empty');
+  if (previousValue?.length === 0) throw new FieldError(201, '"prevValue" cannot be empty');
   const isBrief = flag(fields, "noValueOnSuccess");
-  const ttlSeconds = fields.get("ttl") ? number(fields, "ttl", 202) : null;
+  const ttlSeconds = fields.get("ttl")?.length ? number(fields, "ttl", 202) : null;
   const exists = fields.has("prevExist") ? flag(fields, "prevExist", "prevExist") : null;
   const refresh = isRefresh(fields, ttlSeconds);
   // A quorum read goes through the log, where etcd forgets that somebody wanted to wait.
@@ -51,12 +54,21 @@ export function readKeysRequest(request: KeysRequest): KeysCall {
   if (isRead) return { type: "get", get: { path, recursive, quorum: quorum && method === "GET" } };
   const compares = previousValue !== null || previousIndex > 0;
   const operation = operationOf(method, exists, compares);
-  const rest = { isDirectory, recursive, ttlSeconds, refresh, previousValue, previousIndex };
-  return { type: "change", change: { operation, path, value, ...rest }, isBrief };
+  const change = {
+    operation,
+    path,
+    value,
+    isDirectory,
+    recursive,
+    ttlSeconds,
+    refresh,
+    previousValue,
+    previousIndex,
+  };
+  return { type: "change", change, isBrief };
 }
 
-/** Without spreading another object: that alone would take as long as reading the fields. */
-function plainly(method: string, path: string, value: string): V2Change {
+function plainly(method: string, path: string, value: Uint8Array): V2Change {
   return {
     operation: operationOf(method, null, false),
     path,
@@ -78,12 +90,6 @@ function operationOf(method: string, exists: boolean | null, compares: boolean):
   return exists ? "update" : "set";
 }
 
-function fieldsOf({ form, query }: KeysRequest): Exclude<Fields, { problem: string }> {
-  const fields = readFields(form, query);
-  if ("problem" in fields) throw new FieldError(210, fields.problem);
-  return fields;
-}
-
 /** Redirections have made it clean, but for a slash at the end. */
 function pathOf(text: string): string {
   const path = text.includes("%") ? percentDecoded(text) : text;
@@ -95,9 +101,9 @@ function pathOf(text: string): string {
   return clean;
 }
 
-function isRefresh(fields: ReadonlyMap<string, string>, ttlSeconds: number | null): boolean {
+function isRefresh(fields: Fields, ttlSeconds: number | null): boolean {
   if (!fields.has("refresh") || !flag(fields, "refresh", "refresh")) return false;
-  if (fields.get("value")) throw new FieldError(211, "A value was provided on a refresh");
+  if (fields.get("value")?.length) throw new FieldError(211, "A value was provided on a refresh");
   if (ttlSeconds === null) throw new FieldError(212, "No TTL value set");
   return true;
 }
@@ -105,20 +111,20 @@ function isRefresh(fields: ReadonlyMap<string, string>, ttlSeconds: number | nul
 const truths: readonly string[] = ["1", "t", "T", "TRUE", "true", "True"];
 const falsehoods: readonly string[] = ["0", "f", "F", "FALSE", "false", "False"];
 
-function flag(fields: ReadonlyMap<string, string>, name: string, shown: string = `"${name}"`): boolean {
-  const text = fields.get(name);
+function flag(fields: Fields, name: string, shown: string = `"${name}"`): boolean {
+  const text = fields.get(name)?.toString("latin1");
   if (text === undefined || falsehoods.includes(text)) return false;
   if (!truths.includes(text)) throw new FieldError(209, `invalid value for ${shown}`);
   return true;
 }
 
-function index(fields: ReadonlyMap<string, string>, name: string): number {
+function index(fields: Fields, name: string): number {
   return fields.has(name) ? number(fields, name, 203) : 0;
 }
 
 /** Of 64 bits for etcd; beyond 2^53 it is taken for the largest that we have, which is no less out of reach. */
-function number(fields: ReadonlyMap<string, string>, name: string, code: RefusalCode): number {
-  const text = fields.get(name) ?? "";
+function number(fields: Fields, name: string, code: RefusalCode): number {
+  const text = fields.get(name)?.toString("latin1") ?? "";
   if (!/^\d+$/.test(text) || BigInt(text) >= 1n << 64n)
     throw new FieldError(code, `invalid value for "${name}"`);
   return Math.min(Number(text), Number.MAX_SAFE_INTEGER);

@@ -42,7 +42,7 @@ export function keysRoutes(
         answer.whole(status, { etcdIndex: index }, Buffer.from(text));
         return;
       }
-      form = body.text;
+      form = body.bytes.toString("latin1");
     } else request.resume();
     const asked: KeysRequest = { method, path, query, form };
     // Of requests that came together each sees what those before it have done.

@@ -38,6 +38,14 @@ export interface KeysModules {
   readonly logger: Logger;
 }
 
+/** One request until its answer. */
+interface Exchange {
+  readonly call: KeysCall;
+  readonly credentials: Credentials;
+  readonly answer: KeysAnswer;
+  attempts: number;
+}
+
 /** Users or roles changed while a request was on its way; so often it is judged anew. */
 const attemptsMax = 5;
 
@@ -72,43 +80,60 @@ export class Keys {
       this.#refuse(error, answer);
       return;
     }
-    this.#call(call, credentials, answer, 1);
+    this.#try({ call, credentials, answer, attempts: 0 });
   }
 
   /** Without async functions from here to the store: of each request they would be a tenth of the garbage. */
-  #call(call: KeysCall, credentials: Credentials, answer: KeysAnswer, attempt: number): void {
-    const failed = (error: unknown): void => {
-      const isOld = error instanceof KvError && error.code === "auth.old-revision";
-      if (isOld && attempt < attemptsMax) {
-        this.#call(call, credentials, answer, attempt + 1);
-        return;
-      }
-      this.#count(call, false);
-      this.#refuse(error, answer);
-    };
+  #try(exchange: Exchange): void {
+    exchange.attempts++;
     try {
-      const caller = this.#modules.callers.identify(credentials);
-      const done =
-        caller instanceof Promise
-          ? caller.then((known) => this.#ask(call, known, answer))
-          : this.#ask(call, caller, answer);
-      done?.catch(failed);
+      const caller = this.#modules.callers.identify(exchange.credentials);
+      if (caller instanceof Promise) this.#after(caller, exchange, this.#ask);
+      else this.#ask(caller, exchange);
     } catch (error) {
-      failed(error);
+      this.#failed(error, exchange);
     }
   }
 
-  /** Undefined: it is answered already. */
-  #ask(call: KeysCall, caller: Caller, answer: KeysAnswer): Promise<void> | undefined {
+  #ask(caller: Caller, exchange: Exchange): void {
     const { v2 } = this.#modules;
-    if (call.type === "watch") return this.#watch(call.watch, caller, answer);
+    const { call, answer } = exchange;
+    if (call.type === "watch") {
+      this.#after(this.#watch(call.watch, caller, answer), exchange, () => {});
+      return;
+    }
     const asked = call.type === "get" ? v2.get(call.get, { caller }) : v2.change(call.change, { caller });
-    if (asked instanceof Promise) return asked.then((found) => this.#answer(call, found, answer));
-    this.#answer(call, asked, answer);
-    return undefined;
+    if (asked instanceof Promise) this.#after(asked, exchange, this.#answer);
+    else this.#answer(asked, exchange);
   }
 
-  #answer(call: KeysCall, found: V2Answer, answer: KeysAnswer): void {
+  /** Goes on with the method `next`. One promise, where `then` and `catch` would be two. */
+  #after<Value>(
+    awaited: Promise<Value>,
+    exchange: Exchange,
+    next: (value: Value, exchange: Exchange) => void,
+  ): void {
+    const failed = (error: unknown): void => this.#failed(error, exchange);
+    awaited.then((value) => {
+      try {
+        next.call(this, value, exchange);
+      } catch (error) {
+        failed(error);
+      }
+    }, failed);
+  }
+
+  #failed(error: unknown, exchange: Exchange): void {
+    const isOld = error instanceof KvError && error.code === "auth.old-revision";
+    if (isOld && exchange.attempts < attemptsMax) {
+      this.#try(exchange);
+      return;
+    }
+    this.#count(exchange.call, false);
+    this.#refuse(error, exchange.answer);
+  }
+
+  #answer(found: V2Answer, { call, answer }: Exchange): void {
     const { event } = found;
     this.#count(call, true);
     const nowMs = this.#modules.clock.wallMs();

@@ -1,26 +1,40 @@
 /**
  * Writes text as UTF-8 into a buffer that is used again. An answer has some forty parts: joined as strings they are as many objects, and are
- * copied twice more before they are bytes.
+ * copied twice more before they are bytes. Where it can, it moves and looks at several bytes at a time.
  */
+import { utf8 } from "../../base/bytes.ts";
 import { goString } from "./go-json.ts";
 
 const usualBytes = 4096;
 /** A buffer that one large text made larger than this is not kept. */
 const keptBytesMax = 256 * 1024;
-/** Shorter texts, as most keys are, are copied without a call of Node's encoder. The limit is an estimate. */
-const shortTextMax = 24;
 const smallCountMax = 0x7fff_ffff;
 const quote = 0x22;
 const zero = 0x30;
 /** By character of ASCII: what stands for it between quotes. */
 const escapes = Array.from({ length: 0x80 }, (_, byte) => goString(String.fromCharCode(byte)).slice(1, -1));
-/** By byte of UTF-8: how many more it takes there. */
-const growth = Uint8Array.from({ length: 256 }, (_, byte) => (escapes[byte]?.length ?? 1) - 1);
-/** All that is escaped beyond ASCII. */
-const rare = /[\u2028\u2029\p{Surrogate}]/u;
+/** By byte: whether it stands for itself there. */
+const isPlain = Uint8Array.from({ length: 256 }, (_, byte) => (escapes[byte]?.length === 1 ? 1 : 0));
+/** `\u003c` */
+const escapeBytesMax = 6;
+
+/** ASCII that is written again and again, eight bytes to a number. Eight bytes of ASCII are never a NaN, which might not be copied as it is. */
+export interface Phrase {
+  readonly length: number;
+  readonly words: readonly number[];
+}
+
+export function phrase(text: string): Phrase {
+  const bytes = Buffer.alloc(Math.ceil(text.length / 8) * 8, " ");
+  bytes.write(text, "ascii");
+  const words: number[] = [];
+  for (let at = 0; at < bytes.length; at += 8) words.push(bytes.readDoubleLE(at));
+  return { length: text.length, words };
+}
 
 export class TextWriter {
   #buffer = Buffer.allocUnsafeSlow(usualBytes);
+  #view = new DataView(this.#buffer.buffer);
   #length = 0;
 
   /** Forgets what was written: a text that failed half way must not become part of the next, which is for somebody else. */
@@ -33,8 +47,17 @@ export class TextWriter {
   take(): Buffer {
     const bytes = this.#buffer.subarray(0, this.#length);
     this.#length = 0;
-    if (this.#buffer.length > keptBytesMax) this.#buffer = Buffer.allocUnsafeSlow(usualBytes);
+    if (this.#buffer.length > keptBytesMax) this.#use(Buffer.allocUnsafeSlow(usualBytes));
     return bytes;
+  }
+
+  phrase({ length, words }: Phrase): this {
+    this.#room(8 * words.length);
+    const view = this.#view;
+    const start = this.#length;
+    for (let i = 0; i < words.length; i++) view.setFloat64(start + 8 * i, words[i]!, true);
+    this.#length = start + length;
+    return this;
   }
 
   /** A few characters, all of them ASCII. */
@@ -71,14 +94,49 @@ export class TextWriter {
     return this;
   }
 
-  /** As `goString` has it. */
+  /** As `goString` has it. For short texts, such as paths. */
   quoted(text: string): this {
-    if (text.length <= shortTextMax && isPlain(text)) return this.#quote().ascii(text).#quote();
+    const buffer = this.#room(text.length + 2);
+    let end = this.#length;
+    buffer[end++] = quote;
+    for (let at = 0; at < text.length; at++) {
+      const code = text.charCodeAt(at);
+      if (code >= 0x80 || isPlain[code] === 0) return this.text(goString(text));
+      buffer[end++] = code;
+    }
+    buffer[end++] = quote;
+    this.#length = end;
+    return this;
+  }
+
+  /** The same of a text in UTF-8. What is no UTF-8 becomes the replacement character. */
+  quotedBytes(text: Uint8Array): this {
     const from = this.#quote().#length;
-    const isAscii = this.text(text).#length - from === text.length;
-    if (isAscii || !rare.test(text)) return this.#escape(from).#quote();
-    this.#length = from - 1;
-    return this.text(goString(text));
+    const to = this.bytes(text).#length;
+    const view = this.#view;
+    let at = from;
+    while (at + 4 <= to && arePlain(view.getInt32(at, true))) at += 4;
+    this.#length = at;
+    return this.#escaped(text, at - from).#quote();
+  }
+
+  /** The rest of `text`, which does not begin within a character. */
+  #escaped(text: Uint8Array, from: number): this {
+    let buffer = this.#buffer;
+    let end = this.#length;
+    for (let at = from; at < text.length; at++) {
+      const byte = text[at]!;
+      if (isPlain[byte] === 1) {
+        buffer[end++] = byte;
+        continue;
+      }
+      this.#length = end;
+      if (byte >= 0x80) return this.text(goString(utf8.decode(text.subarray(at))).slice(1, -1));
+      buffer = this.#room(escapeBytesMax + text.length - at);
+      end = this.ascii(escapes[byte]!).#length;
+    }
+    this.#length = end;
+    return this;
   }
 
   #quote(): this {
@@ -86,21 +144,7 @@ export class TextWriter {
     return this;
   }
 
-  /** What was written since `from`, in its place: from the end, so that nothing is overwritten before it is read. */
-  #escape(from: number): this {
-    let read = this.#length;
-    const more = growthOf(this.#buffer, from, read);
-    const buffer = this.#room(more);
-    this.#length += more;
-    for (let write = this.#length; write > read; ) {
-      const byte = buffer[--read]!;
-      if (growth[byte] === 0) buffer[--write] = byte;
-      else for (let at = growth[byte]!; at >= 0; at--) buffer[--write] = escapes[byte]!.charCodeAt(at);
-    }
-    return this;
-  }
-
-  #room(bytes: number): Buffer {
+  #room(bytes: number): Buffer<ArrayBuffer> {
     if (this.#length + bytes > this.#buffer.length) this.#grow(this.#length + bytes);
     return this.#buffer;
   }
@@ -108,21 +152,23 @@ export class TextWriter {
   #grow(bytes: number): void {
     const grown = Buffer.allocUnsafeSlow(Math.max(bytes + usualBytes, 2 * this.#buffer.length));
     this.#buffer.copy(grown, 0, 0, this.#length);
-    this.#buffer = grown;
+    this.#use(grown);
+  }
+
+  #use(buffer: Buffer<ArrayBuffer>): void {
+    this.#buffer = buffer;
+    this.#view = new DataView(buffer.buffer);
   }
 }
 
-/** ASCII that needs no escapes. */
-function isPlain(text: string): boolean {
-  for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at);
-    if (code >= 0x80 || growth[code] !== 0) return false;
-  }
-  return true;
-}
-
-function growthOf(bytes: Uint8Array, from: number, to: number): number {
-  let sum = 0;
-  for (let at = from; at < to; at++) sum += growth[bytes[at]!]!;
-  return sum;
+/**
+ * Whether four bytes all stand for themselves. Taking n from each sets the highest bit of one if any is below n; so a byte of
+ * some value is found by making it 0 and taking 1. `"` and `&` differ in one bit, as `<` and `>` do.
+ */
+function arePlain(bytes: number): boolean {
+  const controls = bytes - 0x20202020;
+  const quotes = ((bytes | 0x04040404) ^ 0x26262626) - 0x01010101;
+  const angles = ((bytes | 0x02020202) ^ 0x3e3e3e3e) - 0x01010101;
+  const backslashes = (bytes ^ 0x5c5c5c5c) - 0x01010101;
+  return ((bytes | controls | quotes | angles | backslashes) & 0x80808080) === 0;
 }

@@ -3,7 +3,7 @@
  * with etcd's words (etcd.md 14.4).
  */
 
-import { fromLatin1, utf8 } from "../../base/bytes.ts";
+import { equalBytes, fromLatin1, utf8 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { AlarmTable } from "../alarms.ts";
 import type { CommandHeader } from "../command.ts";
@@ -152,7 +152,7 @@ export class V2Applier {
     if (previous !== null) {
       return this.#put(applying, Action.update, { previous, createdIndex: createdIndexOf(previous) });
     }
-    if (change.value !== "") this.#refuse(102, name);
+    if (change.value.length > 0) this.#refuse(102, name);
     return this.#updateDirectory(applying);
   }
 
@@ -166,9 +166,10 @@ export class V2Applier {
     const present = this.#existing(name);
     if (present === null) return this.#refuse(102, name);
     const { previousValue, previousIndex } = change;
-    const value = utf8.decode(present.kv.value);
+    const { value } = present.kv;
     const causes: string[] = [];
-    if (previousValue !== null && previousValue !== value) causes.push(`[${previousValue} != ${value}]`);
+    if (previousValue !== null && !equalBytes(previousValue, value))
+      causes.push(`[${utf8.decode(previousValue)} != ${utf8.decode(value)}]`);
     if (previousIndex !== 0 && previousIndex !== present.index)
       causes.push(`[${previousIndex} != ${present.index}]`);
     if (causes.length > 0) throw new V2Error(101, causes.join(" "), this.#modules.keyspace.newestEventIndex);
@@ -225,7 +226,7 @@ export class V2Applier {
     alarms.checkSpace();
     if (previous === null) this.#makeParents(name, writes);
     const refreshed = change.refresh ? previous : null;
-    const value = refreshed?.kv.value ?? utf8.encode(change.value);
+    const value = refreshed?.kv.value ?? change.value;
     const { lease, expiresMs } = this.#timeOf(applying);
     // What a put of v3 would have said needs no mark.
     const isPlain = action === Action.set && expiresMs === 0;
@@ -241,7 +242,7 @@ export class V2Applier {
     const node: V2Node = {
       path: before?.path ?? pathOf(name),
       isDirectory: false,
-      value: refreshed && before ? before.value : change.value,
+      value,
       expiresMs: expiresMs || null,
       createdIndex: createdIndex || index,
       modifiedIndex: index,

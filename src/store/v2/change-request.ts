@@ -1,7 +1,18 @@
 /** A change of the v2 tree as it stands in the log. */
 
+import { emptyBytes } from "../../base/bytes.ts";
 import { KvError } from "../errors.ts";
-import { bool, type Infer, type Init, int64, message, optional, string, uint32 } from "../wire/protobuf.ts";
+import {
+  bool,
+  bytes,
+  type Infer,
+  type Init,
+  int64,
+  message,
+  optional,
+  string,
+  uint32,
+} from "../wire/protobuf.ts";
 import { Reader } from "../wire/protobuf-reader.ts";
 import { Writer } from "../wire/protobuf-writer.ts";
 import type { V2Change } from "./v2-client.ts";
@@ -21,12 +32,12 @@ const operations: readonly (V2Change["operation"] | null)[] = [
 const changeRequest = message({
   operation: uint32(1),
   path: string(2),
-  value: string(3),
+  value: bytes(3),
   is_directory: bool(4),
   recursive: bool(5),
   ttl_seconds: optional(int64(6)),
   refresh: bool(7),
-  previous_value: optional(string(8)),
+  previous_value: optional(bytes(8)),
   previous_index: int64(9),
 });
 export type V2ChangeRequest = Infer<typeof changeRequest>;
@@ -35,7 +46,7 @@ export type V2ChangeRequest = Infer<typeof changeRequest>;
 export const V2ChangeRequest: typeof changeRequest = {
   ...changeRequest,
   encode: (request) => (isPlain(request) ? encodePlain(request) : changeRequest.encode(request)),
-  decode: (bytes, depth) => readPlain(bytes) ?? changeRequest.decode(bytes, depth),
+  decode: (encoded, depth) => readPlain(encoded) ?? changeRequest.decode(encoded, depth),
 };
 
 const writer = new Writer();
@@ -58,24 +69,24 @@ function encodePlain({ operation, path, value }: Init<V2ChangeRequest>): Buffer 
     writer.uint32(pathTag);
     writer.text(path);
   }
-  if (value) {
+  if (value?.length) {
     writer.uint32(valueTag);
-    writer.text(value);
+    writer.bytes(value);
   }
   return writer.take();
 }
 
 /** Null: it has other fields, and is for the table. Throws WireError, as the table does. */
-function readPlain(bytes: Uint8Array): V2ChangeRequest | null {
-  const reader = new Reader(bytes);
+function readPlain(encoded: Uint8Array): V2ChangeRequest | null {
+  const reader = new Reader(encoded);
   let operation = 0;
   let path = "";
-  let value = "";
+  let value = emptyBytes;
   while (!reader.done) {
     const tag = reader.prefix();
     if (tag === operationTag) operation = reader.uint32();
     else if (tag === pathTag) path = reader.text();
-    else if (tag === valueTag) value = reader.text();
+    else if (tag === valueTag) value = reader.bytes();
     else return null;
   }
   return {

@@ -8,7 +8,7 @@
  */
 import type { Change } from "../mvcc/record.ts";
 import { Action } from "./actions.ts";
-import type { V2Event } from "./v2-client.ts";
+import type { V2Event, V2Node } from "./v2-client.ts";
 
 /** etcd's. */
 const windowMax = 1000;
@@ -86,8 +86,8 @@ export class EventLog {
 
   /** An event that no change stands for; `main` is the newest revision. */
   addEvent(index: number, main: number, name: string, event: V2Event): void {
-    if (this.#hidden === null) this.add(index, main, 0, name, event);
-    else this.#hidden.push({ index, main, name, event });
+    if (this.#hidden === null) this.add(index, main, 0, name, lasting(event));
+    else this.#hidden.push({ index, main, name, event: lasting(event) });
   }
 
   add(index: number, main: number, sub: number, name: string, event: V2Event | null = null): void {
@@ -142,7 +142,7 @@ export class EventLog {
   /** The event of a place that is about to become unreadable; null: nobody is to see one. */
   keep(number: number, event: V2Event | null): void {
     const slot = number & (this.#slots - 1);
-    this.#events[slot] = event ?? nothing;
+    this.#events[slot] = event === null ? nothing : lasting(event);
     if (event === null) this.#names[slot] = nobody;
   }
 
@@ -200,4 +200,10 @@ export class EventLog {
       this.#events[to] = events[from]!;
     }
   }
+}
+
+/** With values of its own: a view would keep all the rows around it in memory. */
+function lasting({ action, node, previous }: V2Event): V2Event {
+  const own = (of: V2Node): V2Node => (of.value === null ? of : { ...of, value: new Uint8Array(of.value) });
+  return { action, node: own(node), previous: previous && own(previous) };
 }

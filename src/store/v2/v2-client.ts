@@ -20,8 +20,8 @@ export type V2Action =
 export interface V2Node {
   readonly path: string;
   readonly isDirectory: boolean;
-  /** Of a file; null for a directory, and in the node of a deletion. */
-  readonly value: string | null;
+  /** Of a file: the bytes that v3 sees, as a view into its row. Null for a directory, and in the node of a deletion. */
+  readonly value: Uint8Array | null;
   /** Wall clock of the end of its TTL, milliseconds since 1970; null for what stays. */
   readonly expiresMs: number | null;
   readonly createdIndex: number;
@@ -67,7 +67,7 @@ export interface V2Change {
     | "delete"
     | "compare-and-delete";
   readonly path: string;
-  readonly value: string;
+  readonly value: Uint8Array;
   /** The node is a directory; of a deletion: an empty directory may go. */
   readonly isDirectory: boolean;
   /** Of a deletion: the whole subtree. */
@@ -77,7 +77,7 @@ export interface V2Change {
   /** Only the TTL changes, and no watcher hears of it. */
   readonly refresh: boolean;
   /** Null: not compared. */
-  readonly previousValue: string | null;
+  readonly previousValue: Uint8Array | null;
   /** 0: not compared. */
   readonly previousIndex: number;
 }

@@ -4,7 +4,6 @@
  * steps.
  */
 
-import { utf8 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { Interval } from "../interval.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
@@ -63,7 +62,7 @@ export class TreeView {
     const at = file ?? this.#keyspace.index.at(name, this.#revision);
     return at === null
       ? this.#obstacle(name)
-      : { kind: "file", change: this.#keyspace.read(at.main, at.sub) };
+      : { kind: "file", change: this.#keyspace.read(at.main, at.sub, name) };
   }
 
   /** A key whose neighbours show that nothing is below it, as those of nearly all do: one search instead of three. */
@@ -166,7 +165,7 @@ export class TreeView {
     }
     if (isHidden(child, parent.name.length) || (end >= 0 && this.#isNamed(child))) return 0;
     if (!isDirectory) {
-      const change = this.#keyspace.read(key!.main, key!.sub);
+      const change = this.#keyspace.read(key!.main, key!.sub, found);
       insert(fileNode(change), parent.nodes);
       return change.kv.value.length;
     }
@@ -225,7 +224,7 @@ export function fileNode(change: Change): V2Node {
   return {
     path: pathOf(change.name),
     isDirectory: false,
-    value: utf8.decode(change.kv.value),
+    value: change.kv.value,
     expiresMs: change.mark?.expiresMs || null,
     createdIndex: createdIndexOf(change),
     modifiedIndex: change.index,

@@ -47,6 +47,13 @@ export const chapters: readonly Chapter[] = [
       "GET /empty",
       "PUT /text value=%3Ca%3E%26%22%5C%0A%09%01%7F%E2%80%A8%F0%9F%98%80+x",
       "GET /text",
+      "PUT /binary?noValueOnSuccess=true value=%FF",
+      "PUT /binary?prevValue=%FF&noValueOnSuccess=true value=%FE",
+      {
+        ask: "GET /binary",
+        difference: "a byte that is no UTF-8 is shown as U+FFFD itself, not as its escape",
+      },
+      "PUT /binary?prevValue=%FE&noValueOnSuccess=true value=text",
       "PUT /%3Cb%3E%20c value=1",
       "GET /%3Cb%3E%20c",
       "PUT /enc%2Foded value=1",

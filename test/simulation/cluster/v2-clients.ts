@@ -6,9 +6,9 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
 import { V2Error } from "../../../src/store/v2/errors.ts";
-import type { V2Change, V2Client, V2Event, V2Node } from "../../../src/store/v2/v2-client.ts";
+import type { V2Client, V2Event, V2Node } from "../../../src/store/v2/v2-client.ts";
 import type { SeededRandom } from "../../support/random.ts";
-import { aChange } from "../../support/v2-world.ts";
+import { aChange, type TextChange } from "../../support/v2-world.ts";
 import { travel } from "./client-kv.ts";
 import type { Host, Life } from "./host.ts";
 import type { Turns } from "./turns.ts";
@@ -78,7 +78,7 @@ export class V2Clients {
     // Whoever has a TTL goes first.
     while (await this.#ask(1, ({ server }) => hasMortals(server!.v2)).catch(() => true))
       await this.#pause(thinkMs);
-    const last = { ...aChange, path: lastPath, value: "last" };
+    const last = aChange({ path: lastPath, value: "last" });
     while (!(await this.#ask(1, ({ server }) => server!.v2.change(last)).catch(() => null)))
       await this.#pause(thinkMs);
   }
@@ -91,8 +91,8 @@ export class V2Clients {
     const value = `${this.#values++}`;
     const ttlSeconds = random.chance(0.2) ? 1 + random.below(20) : null;
     const key = utf8.encode(path);
-    const change = (more: Partial<V2Change>): Promise<unknown> =>
-      server!.v2.change({ ...aChange, path, value, ttlSeconds, ...more });
+    const change = (more: Partial<TextChange>): Promise<unknown> =>
+      server!.v2.change(aChange({ path, value, ttlSeconds, ...more }));
     switch (random.below(9)) {
       case 0:
         return server!.kv.put({ key, value: utf8.encode(value) });
@@ -147,7 +147,7 @@ export class V2Clients {
 
   #take({ action, node }: V2Event): void {
     const isGone = ["delete", "expire", "compareAndDelete"].includes(action);
-    if (!isGone && !node.isDirectory) this.#files.set(node.path, node.value!);
+    if (!isGone && !node.isDirectory) this.#files.set(node.path, utf8.decode(node.value!));
     else if (isGone || action === "set") {
       for (const path of [...this.#files.keys()])
         if (path === node.path || path.startsWith(`${node.path}/`)) this.#files.delete(path);
@@ -212,6 +212,6 @@ async function hasMortals(client: V2Client): Promise<boolean> {
 }
 
 function collect(node: V2Node, into: Map<string, string>): void {
-  if (node.value !== null) into.set(node.path, node.value);
+  if (node.value !== null) into.set(node.path, utf8.decode(node.value));
   for (const child of node.nodes ?? []) collect(child, into);
 }

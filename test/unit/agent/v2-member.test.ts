@@ -12,8 +12,8 @@ const v2 = server!.v2;
 const bytes = (text: string): Buffer => Buffer.from(text);
 
 test("a v2 client: set, get, directories, delete", async (t) => {
-  const set = await v2.change({ ...aChange, path: "/x/y", value: "1" });
-  t.same([set.event.action, set.event.previous, set.event.node.value], ["set", null, "1"]);
+  const set = await v2.change(aChange({ path: "/x/y", value: "1" }));
+  t.same([set.event.action, set.event.previous, set.event.node.value], ["set", null, bytes("1")]);
   t.equal(set.etcdIndex, set.event.node.modifiedIndex);
   const got = await v2.get({ path: "/x", recursive: false, quorum: true });
   t.same(
@@ -21,8 +21,8 @@ test("a v2 client: set, get, directories, delete", async (t) => {
     ["/x/y"],
   );
   t.equal(got.etcdIndex, set.etcdIndex);
-  await t.rejects(v2.change({ ...aChange, operation: "delete", path: "/x" }), { message: "102: /x" });
-  await v2.change({ ...aChange, operation: "delete", path: "/x", recursive: true });
+  await t.rejects(v2.change(aChange({ operation: "delete", path: "/x" })), { message: "102: /x" });
+  await v2.change(aChange({ operation: "delete", path: "/x", recursive: true }));
   await t.rejects(async () => v2.get({ path: "/x/y", recursive: false, quorum: false }), {
     message: "100: /x",
   });
@@ -30,7 +30,7 @@ test("a v2 client: set, get, directories, delete", async (t) => {
 
 test("a v2 set is a put to a v3 watcher", async (t) => {
   const next = watchPrefix(kv, "/cross/");
-  await v2.change({ ...aChange, path: "/cross/a", value: "1" });
+  await v2.change(aChange({ path: "/cross/a", value: "1" }));
   t.same(await next(), ["PUT /cross/a=1"]);
 });
 
@@ -60,16 +60,17 @@ test("the end of a v3 lease is `expire` to v2, one event a key", async (t) => {
 });
 
 test("the end of a v2 directory takes its keys in one revision, and is one event", async (t) => {
-  await v2.change({ ...aChange, path: "/short/a", value: "1" });
-  await v2.change({ ...aChange, path: "/short/b/c", value: "2" });
+  await v2.change(aChange({ path: "/short/a", value: "1" }));
+  await v2.change(aChange({ path: "/short/b/c", value: "2" }));
   const next = watchPrefix(kv, "/short/");
-  const last = await v2.change({
-    ...aChange,
-    path: "/short",
-    operation: "update",
-    isDirectory: true,
-    ttlSeconds: 1,
-  });
+  const last = await v2.change(
+    aChange({
+      path: "/short",
+      operation: "update",
+      isDirectory: true,
+      ttlSeconds: 1,
+    }),
+  );
   const event = await wait(v2, { path: "/short/b/c", waitIndex: last.etcdIndex + 1 });
   t.match(eventText(event), /^expire \/short\/ /);
   t.same(await next(), ["DELETE /short/a", "DELETE /short/b/c"]);
@@ -87,9 +88,9 @@ test("who may not through one door may not through the other", async (t) => {
   t.equal((await fetch(`http://${cluster.agents[0]!.endpoint}/v2/keys/x`)).status, 401);
   const caller = { user: null, authRevision: 0 };
   await refused(t, (async () => v2.get({ path: "/", recursive: true, quorum: false }, { caller }))());
-  await refused(t, v2.change({ ...aChange, path: "/x", value: "1" }, { caller }));
+  await refused(t, v2.change(aChange({ path: "/x", value: "1" }), { caller }));
   await refused(t, wait(v2, { path: "/x", recursive: true }, { caller }));
-  await v2.change({ ...aChange, path: "/x", value: "1" });
+  await v2.change(aChange({ path: "/x", value: "1" }));
 });
 
 test("it stops: a watcher ends without an event", async (t) => {

@@ -78,6 +78,14 @@ test("the socket of a client that stays is borrowed: Node reads no more of it", 
   });
 });
 
+test("a value that is no text keeps its bytes: for comparisons, and for v3", async (t) => {
+  await set(`${keys}/binary`, "value=%FF%00");
+  t.match(await (await set(`${keys}/binary?prevValue=%FE%00`, "value=1")).json(), { errorCode: 101 });
+  const body = JSON.stringify({ key: btoa("/binary") });
+  const range = await fetch(`http://${endpoint}/v3/kv/range`, { method: "POST", body });
+  t.match(await range.json(), { kvs: [{ value: btoa("\xff\0") }] });
+});
+
 test("no end is announced for an idle connection", async (t) => {
   t.equal((await fetch(`http://${endpoint}/version`)).headers.get("keep-alive"), null);
 });

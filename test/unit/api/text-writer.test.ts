@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { test } from "tap";
 import { eventBytes } from "../../../src/api/v2/event-json.ts";
 import { goString } from "../../../src/api/v2/go-json.ts";
-import { TextWriter } from "../../../src/api/v2/text-writer.ts";
+import { phrase, TextWriter } from "../../../src/api/v2/text-writer.ts";
 
 const writer = new TextWriter();
 
@@ -13,6 +13,31 @@ test("every character is quoted as goString does it, in short and in long texts"
     all.filter((text) => writer.quoted(text).take().toString() !== goString(text)),
     [],
   );
+});
+
+test("bytes are quoted as their text is, whichever stand beside each other, wherever in a word", async (t) => {
+  const wrong: string[] = [];
+  for (let pair = 0; pair < 0x1_0000; pair++) {
+    for (let at = 0; at < 4; at++) {
+      const bytes = Buffer.alloc(9, "a");
+      bytes.writeUInt16BE(pair, at);
+      if (writer.quotedBytes(bytes).take().toString() !== goString(bytes.toString()))
+        wrong.push(bytes.toString("hex"));
+    }
+  }
+  t.same(wrong, []);
+});
+
+test("a phrase of any length, wherever the buffer has to grow", async (t) => {
+  const law = fc.property(
+    fc.string({ unit: "binary-ascii", maxLength: 30 }),
+    fc.integer({ min: 4060, max: 4100 }),
+    (text, before) => {
+      const written = new TextWriter().bytes(Buffer.alloc(before)).phrase(phrase(text)).ascii(".").take();
+      return written.toString("latin1", before) === `${text}.`;
+    },
+  );
+  t.doesNotThrow(() => fc.assert(law));
 });
 
 test("parts of any size follow each other", async (t) => {
@@ -30,16 +55,22 @@ test("parts of any size follow each other", async (t) => {
 test("nothing of an answer that failed is in the next", async (t) => {
   const node = { path: "/a", isDirectory: false, createdIndex: 0, modifiedIndex: 0, nodes: null };
   const answer = (value: string, expiresMs: number | null): string =>
-    eventBytes(writer, { action: "get", node: { ...node, value, expiresMs }, previous: null }, 0).toString();
+    eventBytes(
+      writer,
+      { action: "get", node: { ...node, value: Buffer.from(value), expiresMs }, previous: null },
+      0,
+    ).toString();
   t.throws(() => answer("secret", Number.NaN));
   t.equal(answer("b", null), '{"action":"get","node":{"key":"/a","value":"b"}}\n');
 });
 
 test("many escapes among other letters, also where they make the buffer grow", async (t) => {
-  const unit = fc.constantFrom('"', "\\", "\n", "\0", "<", "a", "ü", "😀");
+  const unit = fc.constantFrom('"', "\\", "\n", "\0", "<", "a", "ü", "😀", "\u2028");
   const law = fc.property(fc.string({ unit }), fc.nat(3000), (piece, count) => {
     const text = piece.repeat(count);
-    return new TextWriter().ascii('"').quoted(text).take().toString() === `"${goString(text)}`;
+    return (
+      new TextWriter().ascii('"').quotedBytes(Buffer.from(text)).take().toString() === `"${goString(text)}`
+    );
   });
   t.doesNotThrow(() => fc.assert(law));
 });

@@ -23,10 +23,10 @@ const changes = fc.record(
   {
     operation: fc.nat(9),
     path: text,
-    value: text,
+    value: bytes,
     recursive: fc.boolean(),
     ttl_seconds: fc.nat(),
-    previous_value: text,
+    previous_value: bytes,
     previous_index: fc.nat(),
   },
   { requiredKeys: [] },

@@ -31,7 +31,7 @@ test("what changes need", async (t) => {
     [{ path: "/", operation: "delete", recursive: true }, ""],
   ];
   for (const [change, needs] of table)
-    t.equal(tell(needsOfChange({ ...aChange, ...change }, directories)), needs);
+    t.equal(tell(needsOfChange(aChange({ ...change }), directories)), needs);
 });
 
 test("what reading needs", async (t) => {

@@ -5,11 +5,11 @@ import { LeaseId } from "../../../../src/base/ids.ts";
 import { hashStore } from "../../../../src/store/hash.ts";
 import { finish, type Steps } from "../../../../src/store/steps.ts";
 import { requestOf } from "../../../../src/store/v2/change-request.ts";
-import type { V2Change, V2Node } from "../../../../src/store/v2/v2-client.ts";
+import type { V2Node } from "../../../../src/store/v2/v2-client.ts";
 import * as wire from "../../../../src/store/wire/messages.ts";
 import { StoreWorld } from "../../../support/store-world.ts";
 import { V2Model } from "../../../support/v2-model.ts";
-import { aChange, change, get, nodeText, watch } from "../../../support/v2-world.ts";
+import { aChange, change, get, nodeText, type TextChange, watch } from "../../../support/v2-world.ts";
 
 const wallMs = 1_000_000;
 const v3Lease = LeaseId(77n);
@@ -23,9 +23,9 @@ const anyKey = fc.oneof(
 );
 const value = fc.constantFrom("", "1", "2");
 
-const v2Change: fc.Arbitrary<V2Change> = fc
+const v2Change: fc.Arbitrary<TextChange> = fc
   .record({
-    operation: fc.constantFrom<V2Change["operation"]>(
+    operation: fc.constantFrom<TextChange["operation"]>(
       ...(["set", "set", "create", "create-in-order", "update"] as const),
       ...(["compare-and-swap", "delete", "delete", "compare-and-delete"] as const),
     ),
@@ -44,7 +44,7 @@ const v2Change: fc.Arbitrary<V2Change> = fc
   .map((each) => ({ ...each, refresh: each.refresh && each.ttlSeconds !== null }));
 
 type Step =
-  | { readonly type: "v2"; readonly change: V2Change }
+  | { readonly type: "v2"; readonly change: TextChange }
   | { readonly type: "txn"; readonly puts: readonly (readonly [string, string])[]; readonly leased: boolean }
   | { readonly type: "delete"; readonly from: string; readonly to: string | null }
   | { readonly type: "end-of-lease" | "end-of-directory" | "compact" | "restart" | "install" };
@@ -118,7 +118,7 @@ class Run {
     const { world, model } = this;
     switch (step.type) {
       case "v2":
-        same(change(world, { ...aChange, ...step.change }), model.change(step.change));
+        same(change(world, step.change), model.change(step.change));
         return;
       case "txn": {
         const lease = step.leased ? v3Lease : 0n;
@@ -211,7 +211,7 @@ test("a directory that goes in steps is there, whole, until the last of them", a
   change(world, { path: "/x/m", isDirectory: true });
   const before = get(world, "/", true);
   const reading = world.store.tree.read("", true) as Steps<V2Node>;
-  const request = requestOf({ ...aChange, operation: "delete", path: "/x", recursive: true });
+  const request = requestOf(aChange({ operation: "delete", path: "/x", recursive: true }));
   let steps = 0;
   for (const _ of world.applySteps("v2-change", request)) {
     steps++;
@@ -225,7 +225,7 @@ test("a directory that goes in steps is there, whole, until the last of them", a
 
 test("what v2 could not see again is refused", async (t) => {
   const world = new StoreWorld();
-  const deep = requestOf({ ...aChange, path: "/a".repeat(513) });
+  const deep = requestOf(aChange({ path: "/a".repeat(513) }));
   t.match(world.apply("v2-change", deep), { error: { code: "kv.request-too-large" } });
   t.match(world.apply("v2-change", { ...deep, operation: 99 }), { error: { code: "kv.unimplemented" } });
   t.equal(get(world, "/", true), "/ @0/0 []");

@@ -135,3 +135,14 @@ test("one entry with more events than are held: watchers begin again", async (t)
   t.same([seen.texts.length, seen.ended], [0, true]);
   t.match(watch(world, { path: "/x", waitIndex: 2 }).texts[0]!, /^401 /);
 });
+
+test("an event that outlives its rows holds nothing of them but its values", async (t) => {
+  const world = new StoreWorld();
+  for (const value of ["one", "other", "last"]) put(world, "/a", value);
+  world.done("compact", { revision: world.store.revision, physical: false });
+  world.flush();
+  world.pumpAll();
+  const { events } = world.store.keyspace;
+  const { node, previous } = events.get(events.oldest + 1).event!;
+  t.same([previous?.value?.buffer.byteLength, node.value?.buffer.byteLength], [3, 5]);
+});
