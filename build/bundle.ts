@@ -49,7 +49,8 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
     supported: { "dynamic-import": false },
     define: { "import.meta.url": "__argosyFileUrl", __ARGOSY_VERSION__: JSON.stringify(options.version) },
     banner: {
-      js: `${globals}const __argosyFileUrl=require("node:url").pathToFileURL(process.execPath).href;`,
+      // esbuild's own "use strict" comes behind the banner, where it is no directive.
+      js: `"use strict";${globals}const __argosyFileUrl=require("node:url").pathToFileURL(process.execPath).href;`,
     },
     // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
     alias: { "string-width": "./build/runtime/string-width.ts" },

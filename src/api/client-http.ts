@@ -1,4 +1,5 @@
 /** The HTTP server behind a port for etcd's clients, with the limits that they know from etcd. */
+import { parse } from "node:querystring";
 import fastify, { type FastifyInstance, type FastifyServerOptions } from "fastify";
 import { isWebSocketUpgrade } from "./gateway/web-socket.ts";
 
@@ -8,7 +9,9 @@ const headBytesMax = 1 << 20;
 /** Without routes. It does not listen itself: listener.ts hands it connections. */
 export function clientHttp(options: Pick<FastifyServerOptions, "routerOptions"> = {}): FastifyInstance {
   const http = { shouldUpgradeCallback: isWebSocketUpgrade, maxHeaderSize: headBytesMax };
-  const app = fastify({ ...options, logger: false, forceCloseConnections: true, http });
+  // Node's parser stops after a thousand parameters; fastify's own would hold the loop over a megabyte of them.
+  const routerOptions = { ...options.routerOptions, querystringParser: (query: string) => parse(query) };
+  const app = fastify({ routerOptions, logger: false, forceCloseConnections: true, http });
   app.server.keepAliveTimeout = 0; // they do not expect an idle connection to be closed
   return app;
 }

@@ -7,6 +7,8 @@ import { phrase, TextWriter } from "./text-writer.ts";
 
 /** Nodes that are written at once. */
 const nodesAtOnce = 100;
+/** So much of a path and a value weighs as one more. */
+const bytesPerNode = 2048;
 
 const front = (action: V2Action) => phrase(`{"action":"${action}","node":`);
 const fronts = {
@@ -27,18 +29,19 @@ const said = {
   createdIndex: phrase(',"createdIndex":'),
 };
 
-/** Whether it has more nodes than that. */
+/** Whether it is a directory that weighs more than that. */
 export function isLarge({ node }: V2Event): boolean {
-  return node.nodes !== null && countUpTo(node.nodes, nodesAtOnce) >= nodesAtOnce;
+  return node.nodes !== null && weightUpTo(node.nodes, nodesAtOnce) >= nodesAtOnce;
 }
 
-function countUpTo(nodes: readonly V2Node[], most: number): number {
-  let count = nodes.length;
-  for (let at = 0; at < nodes.length && count < most; at++) {
-    const below = nodes[at]!.nodes;
-    if (below !== null) count += countUpTo(below, most - count);
+function weightUpTo(nodes: readonly V2Node[], most: number): number {
+  let weight = nodes.length;
+  for (let at = 0; at < nodes.length && weight < most; at++) {
+    const { path, value, nodes: below } = nodes[at]!;
+    weight += Math.floor((path.length + (value?.length ?? 0)) / bytesPerNode);
+    if (below !== null) weight += weightUpTo(below, most - weight);
   }
-  return count;
+  return weight;
 }
 
 /** With the line feed that etcd puts behind it; valid until `to` is used again. `nowMs` is wall clock: what is left of a TTL is told. */

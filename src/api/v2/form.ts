@@ -8,6 +8,8 @@ import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 export type Fields = ReadonlyMap<string, Buffer>;
 
 const none: Fields = new Map();
+/** Of a form, and of a query. Millions of pairs would hold the loop for seconds. */
+const pairsMax = 1000;
 
 /** Both have a character for each byte (latin1). A string: what is wrong, in Go's words. */
 export function readFields(form: string, query: string): Fields | string {
@@ -28,7 +30,9 @@ const valueField = "value=";
 function add(fields: Map<string, Buffer>, text: string): string | null {
   if (text === "") return null;
   // Most have one field, and `split` is a call into the runtime.
-  for (const pair of text.includes("&") ? text.split("&") : [text]) {
+  const pairs = text.includes("&") ? text.split("&", pairsMax + 1) : [text];
+  if (pairs.length > pairsMax) return `more than ${pairsMax} parameters`;
+  for (const pair of pairs) {
     if (pair.includes(";")) return "invalid semicolon separator in query";
     const at = pair.indexOf("=");
     const name = unescapedName(at < 0 ? pair : pair.slice(0, at));

@@ -21,6 +21,9 @@ export type KeysCall =
   /** `isBrief`: without the nodes, where it is not a deletion. */
   | { readonly type: "change"; readonly change: V2Change; readonly isBrief: boolean };
 
+/** As sent. Each directory on the way to a new node is a row with its whole name, so a path may cost hundreds of times its length. */
+const pathBytesMax = 16 * 1024;
+
 /** Throws FieldError, in etcd's order where several things are wrong. */
 export function readKeysRequest(request: KeysRequest): KeysCall {
   const { method, query, form } = request;
@@ -92,6 +95,7 @@ function operationOf(method: string, exists: boolean | null, compares: boolean):
 
 /** Redirections have made it clean, but for a slash at the end. */
 function pathOf(text: string): string {
+  if (text.length > pathBytesMax) throw new FieldError(210, `the path has more than ${pathBytesMax} bytes`);
   const path = text.includes("%") ? percentDecoded(text) : text;
   const clean = path?.endsWith("/") ? path.slice(0, -1) : path;
   if (clean === "") return "/";
@@ -125,7 +129,8 @@ function index(fields: Fields, name: string): number {
 /** Of 64 bits for etcd; beyond 2^53 it is taken for the largest that we have, which is no less out of reach. */
 function number(fields: Fields, name: string, code: RefusalCode): number {
   const text = fields.get(name)?.toString("latin1") ?? "";
-  if (!/^\d+$/.test(text) || BigInt(text) >= 1n << 64n)
+  // BigInt takes seconds over millions of digits.
+  if (!/^\d{1,64}$/.test(text) || BigInt(text) >= 1n << 64n)
     throw new FieldError(code, `invalid value for "${name}"`);
   return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
 }

@@ -2,6 +2,7 @@
  * Writes text as UTF-8 into a buffer that is used again. An answer has some forty parts: joined as strings they are as many objects, and are
  * copied twice more before they are bytes. Where it can, it moves and looks at several bytes at a time.
  */
+import { isUtf8 } from "node:buffer";
 import { utf8 } from "../../base/bytes.ts";
 import { goString } from "./go-json.ts";
 
@@ -15,6 +16,8 @@ const zero = 0x30;
 const escapes = Array.from({ length: 0x80 }, (_, byte) => goString(String.fromCharCode(byte)).slice(1, -1));
 /** By byte: whether it stands for itself there. */
 const isPlain = Uint8Array.from({ length: 256 }, (_, byte) => (escapes[byte]?.length === 1 ? 1 : 0));
+/** The same in valid UTF-8. Beyond ASCII only U+2028 and U+2029 are escaped: E2 80 A8 and A9. */
+const isPlainInUtf8 = isPlain.map((plain, byte) => (byte >= 0x80 && byte !== 0xe2 ? 1 : plain));
 /** `\u003c` */
 const escapeBytesMax = 6;
 
@@ -117,26 +120,37 @@ export class TextWriter {
     let at = from;
     while (at + 4 <= to && arePlain(view.getInt32(at, true))) at += 4;
     this.#length = at;
-    return this.#escaped(text, at - from).#quote();
+    return this.#escaped(text, at - from, isPlain).#quote();
   }
 
-  /** The rest of `text`, which does not begin within a character. */
-  #escaped(text: Uint8Array, from: number): this {
+  /** The rest of `text`, which does not begin within a character. There is room for it without escapes. */
+  #escaped(text: Uint8Array, from: number, plain: Uint8Array): this {
     let buffer = this.#buffer;
     let end = this.#length;
     for (let at = from; at < text.length; at++) {
       const byte = text[at]!;
-      if (isPlain[byte] === 1) {
+      if (plain[byte] === 1) {
         buffer[end++] = byte;
         continue;
       }
       this.#length = end;
-      if (byte >= 0x80) return this.text(goString(utf8.decode(text.subarray(at))).slice(1, -1));
+      if (byte >= 0x80 && plain === isPlain) return this.#escapedUtf8(text.subarray(at));
       buffer = this.#room(escapeBytesMax + text.length - at);
-      end = this.ascii(escapes[byte]!).#length;
+      if (byte < 0x80) this.ascii(escapes[byte]!);
+      else if (text[at + 1] === 0x80 && (text[at + 2]! | 1) === 0xa9) {
+        at += 2;
+        this.ascii(text[at] === 0xa8 ? "\\u2028" : "\\u2029");
+      } else buffer[this.#length++] = byte;
+      end = this.#length;
     }
     this.#length = end;
     return this;
+  }
+
+  #escapedUtf8(text: Uint8Array): this {
+    const valid = isUtf8(text) ? text : utf8.encode(utf8.decode(text));
+    this.#room(valid.length);
+    return this.#escaped(valid, 0, isPlainInUtf8);
   }
 
   #quote(): this {

@@ -33,7 +33,7 @@ export class Leaf {
   names: NameList = new NameList();
   /**
    * Per key: main, sub, created, version, bytes of the value.
-   * Where the key has a past they tell its last change, so that the present is read without it; version 0 if that is a deletion.
+   * Where the key has a past they tell its last change, so that the present is read without it; version 0, which a deletion gets, sends the reader to the past.
    */
   cells: number[] = [];
   /** Keys with more than one change; null while there is none in this leaf. */

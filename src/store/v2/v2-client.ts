@@ -20,7 +20,7 @@ export type V2Action =
 export interface V2Node {
   readonly path: string;
   readonly isDirectory: boolean;
-  /** Of a file: the bytes that v3 sees, as a view into its row. Null for a directory, and in the node of a deletion. */
+  /** Of a file: the bytes that v3 sees, often as a view into more of them. Null for a directory, and in the node of a deletion. */
   readonly value: Uint8Array | null;
   /** Wall clock of the end of its TTL, milliseconds since 1970; null for what stays. */
   readonly expiresMs: number | null;

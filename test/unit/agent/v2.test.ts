@@ -86,6 +86,14 @@ test("a value that is no text keeps its bytes: for comparisons, and for v3", asy
   t.match(await range.json(), { kvs: [{ value: btoa("\xff\0") }] });
 });
 
+test("what would cost far more than its bytes is refused", async (t) => {
+  const refusal = async (path: string, form: string): Promise<unknown> =>
+    (await set(keys + path, form)).json();
+  t.match(await refusal(`/${"b".repeat(17_000)}/a/a`, "value=1"), { errorCode: 210, cause: /16384 bytes/ });
+  t.match(await refusal("/a", "&".repeat(1_000_000)), { errorCode: 210, cause: /1000 parameters/ });
+  t.match(await refusal("/a", `ttl=${"0".repeat(65)}`), { errorCode: 202 });
+});
+
 test("no end is announced for an idle connection", async (t) => {
   t.equal((await fetch(`http://${endpoint}/version`)).headers.get("keep-alive"), null);
 });

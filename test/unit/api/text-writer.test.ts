@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { test } from "tap";
-import { eventBytes } from "../../../src/api/v2/event-json.ts";
+import { eventBytes, isLarge } from "../../../src/api/v2/event-json.ts";
 import { goString } from "../../../src/api/v2/go-json.ts";
 import { phrase, TextWriter } from "../../../src/api/v2/text-writer.ts";
 
@@ -11,6 +11,13 @@ test("every character is quoted as goString does it, in short and in long texts"
   const all = texts.flatMap((text) => [text, text.padStart(40, "a"), text.padEnd(40, "a")]);
   t.same(
     all.filter((text) => writer.quoted(text).take().toString() !== goString(text)),
+    [],
+  );
+  t.same(
+    all.filter(
+      (text) =>
+        text.isWellFormed() && writer.quotedBytes(Buffer.from(text)).take().toString() !== goString(text),
+    ),
     [],
   );
 });
@@ -73,4 +80,21 @@ test("many escapes among other letters, also where they make the buffer grow", a
     );
   });
   t.doesNotThrow(() => fc.assert(law));
+});
+
+test("a directory of few but large values is written in pieces", async (t) => {
+  const node = {
+    path: "/a",
+    isDirectory: false,
+    expiresMs: null,
+    createdIndex: 1,
+    modifiedIndex: 1,
+    value: null,
+    nodes: null,
+  };
+  const isLargeWith = (bytes: number): boolean => {
+    const inner = { ...node, nodes: [{ ...node, value: Buffer.alloc(bytes) }] };
+    return isLarge({ action: "get", node: { ...node, nodes: [inner] }, previous: null });
+  };
+  t.same([isLargeWith(10_000), isLargeWith(1_000_000)], [false, true]);
 });

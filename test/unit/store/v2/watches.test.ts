@@ -145,4 +145,10 @@ test("an event that outlives its rows holds nothing of them but its values", asy
   const { events } = world.store.keyspace;
   const { node, previous } = events.get(events.oldest + 1).event!;
   t.same([previous?.value?.buffer.byteLength, node.value?.buffer.byteLength], [3, 5]);
+  change(world, { path: "/a", isDirectory: true });
+  t.equal(
+    events.get(events.next - 1).event?.previous?.value?.buffer.byteLength,
+    4,
+    "a file that a directory replaced",
+  );
 });
