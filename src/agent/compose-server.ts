@@ -304,7 +304,7 @@ export async function composeServer(
     const term = shell.term;
     await kv.barrier().catch(() => {});
     if (shell.role !== "leader" || shell.term !== term) return;
-    if (!store.leases.primary) store.leases.promote(clock.now());
+    if (!store.leases.primary) store.leases.promote(clock.now(), clock.wallMs());
     expiry.lead(true);
     checkpoints.lead(true);
   };

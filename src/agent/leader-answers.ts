@@ -43,7 +43,7 @@ export class LeaderAnswers {
     await barrier();
     if (shell.role !== "leader" || shell.term !== term) throw new KvError("kv.leader-changed");
     const now = clock.now();
-    if (!store.leases.primary) store.leases.promote(now);
+    if (!store.leases.primary) store.leases.promote(now, clock.wallMs());
     switch (method) {
       case "lease-renewals": {
         const ids = wire.LeaseRenewals.decode(body).IDs.map(LeaseId);

@@ -31,8 +31,11 @@ export function hashStore(store: Store): number {
   }
   for (const lease of [...leases.table.values()].sort((left, right) => (left.id < right.id ? -1 : 1))) {
     const keys = [...leases.table.keysOf(lease.id)].sort().join("\n");
-    const { id, ttlSeconds, remainingMs, isOfNode } = lease;
-    hash = fnv(hash, Buffer.from(`${id} ${ttlSeconds} ${remainingMs} ${isOfNode} ${keys}`, "latin1"));
+    const { id, ttlSeconds, remainingMs, isOfNode, expiresMs } = lease;
+    hash = fnv(
+      hash,
+      Buffer.from(`${id} ${ttlSeconds} ${remainingMs} ${isOfNode} ${expiresMs} ${keys}`, "latin1"),
+    );
   }
   for (const [key, row] of tree.rows()) hash = fnv(fnv(hash, key), row);
   for (const member of members.list()) hash = fnv(hash, Member.encode(member));

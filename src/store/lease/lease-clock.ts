@@ -11,7 +11,8 @@
  * Checkpoints (etcd.md 6). From time to time the log is told what remains of a long lease, so that a new leader need not start
  * it over. From then on the log knows less than a renewal promises: the lease is *shortened*, and a renewal first has to put
  * the full TTL back into the log (agent/lease-checkpoints.ts). So a promise that a client heard is always in the log, and no
- * change of leader ends a lease early. A lease that is shorter than the step is never checkpointed.
+ * change of leader ends a lease early. A lease that is shorter than the step is never checkpointed. The TTL of a v2 node is the exception:
+ * it is never renewed, and ends at its date (`promote`).
  */
 import { Instant, type LeaseId } from "../../base/ids.ts";
 import type * as wire from "../wire/messages.ts";
@@ -62,12 +63,15 @@ export class Leases implements LeaseObserver {
     return this.#unseen !== null;
   }
 
-  /** This member became the leader, and its leadership is confirmed. */
-  promote(now: Instant): void {
+  /**
+   * This member became the leader, and its leadership is confirmed. With its wall clock (milliseconds since 1970), leases of v2 nodes do not
+   * start over: their clients were told a date, and etcd keeps it.
+   */
+  promote(now: Instant, wallMs: number | null = null): void {
     this.demote();
     this.#unseen = new Map();
     for (const lease of this.table.values()) this.#unseen.set(lease.id, lease);
-    this.#see(now);
+    this.#see(now, wallMs);
   }
 
   demote(): void {
@@ -205,12 +209,14 @@ export class Leases implements LeaseObserver {
   }
 
   /** Starts the time of leases that were granted since the last call. */
-  #see(now: Instant): void {
+  #see(now: Instant, wallMs: number | null = null): void {
     if (this.#unseen === null || this.#unseen.size === 0) return;
     for (const lease of this.#unseen.values()) {
       const shortened = lease.remainingMs > 0;
       const leftMs = shortened ? lease.remainingMs : lease.ttlSeconds * 1000;
-      const deadline = Instant(now + leftMs);
+      const shownMs =
+        wallMs === null || lease.expiresMs === 0 ? leftMs : Math.max(0, lease.expiresMs - wallMs);
+      const deadline = Instant(now + Math.min(leftMs, shownMs));
       this.#running.set(lease.id, { deadline, expired: false, shortened, resets: 0 });
       this.#ends.set(lease.id, deadline);
       if (leftMs > checkpointStepMs) this.#checkpoints.set(lease.id, Instant(now + checkpointStepMs));

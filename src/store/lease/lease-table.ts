@@ -15,6 +15,7 @@ export const LeaseRecord = message({
   remaining_ms: int64(3),
   /** Made for the TTL of a v2 node. */
   of_node: bool(4),
+  expires_ms: int64(5),
 });
 
 export interface Lease {
@@ -26,6 +27,8 @@ export interface Lease {
   readonly keys: Set<string>;
   /** Made for the TTL of a v2 node: goes with the last thing that hangs on it. */
   readonly isOfNode: boolean;
+  /** The end that v2 shows of that node: wall clock, milliseconds since 1970. 0: none. */
+  readonly expiresMs: number;
   /** The v2 directory that it takes with it, and all below (v2/tree.ts). */
   directory: string | null;
 }
@@ -99,8 +102,21 @@ export class LeaseTable {
   }
 
   /** The id must be free. */
-  grant(id: LeaseId, ttlSeconds: number, writes: StoreWrite[], { isOfNode = false } = {}): void {
-    const lease: Lease = { id, ttlSeconds, remainingMs: 0, keys: new Set(), isOfNode, directory: null };
+  grant(
+    id: LeaseId,
+    ttlSeconds: number,
+    writes: StoreWrite[],
+    { isOfNode = false, expiresMs = 0 } = {},
+  ): void {
+    const lease: Lease = {
+      id,
+      ttlSeconds,
+      remainingMs: 0,
+      keys: new Set(),
+      isOfNode,
+      expiresMs,
+      directory: null,
+    };
     this.#leases.set(id, lease);
     writes.push(rowOf(lease));
     this.#observer.granted(lease);
@@ -170,8 +186,14 @@ export class LeaseTable {
 
   /** Takes one row of the lease table. Rows of keys come later and call `attach`, in the order of history. */
   load(row: Uint8Array): void {
-    const { ID, TTL, remaining_ms, of_node } = LeaseRecord.decode(row);
-    const lease = { ttlSeconds: TTL, remainingMs: remaining_ms, isOfNode: of_node, directory: null };
+    const { ID, TTL, remaining_ms, of_node, expires_ms } = LeaseRecord.decode(row);
+    const lease = {
+      ttlSeconds: TTL,
+      remainingMs: remaining_ms,
+      isOfNode: of_node,
+      expiresMs: expires_ms,
+      directory: null,
+    };
     this.#leases.set(ID as LeaseId, { id: ID as LeaseId, ...lease, keys: new Set() });
   }
 
@@ -190,6 +212,6 @@ export class LeaseTable {
 
 function rowOf(lease: Lease): StoreWrite {
   const { id: ID, ttlSeconds: TTL, remainingMs: remaining_ms, isOfNode: of_node } = lease;
-  const value = LeaseRecord.encode({ ID, TTL, remaining_ms, of_node });
+  const value = LeaseRecord.encode({ ID, TTL, remaining_ms, of_node, expires_ms: lease.expiresMs });
   return { type: "put", key: idKey(Table.lease, lease.id), value };
 }

@@ -303,8 +303,9 @@ export class V2Applier {
     if (change.ttlSeconds === null) return { lease: 0n, expiresMs: 0 };
     const ttlSeconds = Math.min(change.ttlSeconds, ttlSecondsMax);
     const lease = leases.freeId(header.requestId);
-    leases.grant(lease, ttlSeconds, writes, { isOfNode: true });
-    return { lease, expiresMs: header.wallMs + ttlSeconds * 1000 };
+    const expiresMs = header.wallMs + ttlSeconds * 1000;
+    leases.grant(lease, ttlSeconds, writes, { isOfNode: true, expiresMs });
+    return { lease, expiresMs };
   }
 
   /** The file of that name, or null for a directory; refuses if there is nothing. */

@@ -94,6 +94,20 @@ test("what would cost far more than its bytes is refused", async (t) => {
   t.match(await refusal("/a", `ttl=${"0".repeat(65)}`), { errorCode: 202 });
 });
 
+test("a TTL does not start over with a restart", async (t) => {
+  const own = await startCluster(1);
+  t.teardown(() => own.close());
+  const member = own.agents[0]!;
+  await set(`http://${member.endpoint}/v2/keys/lock`, "value=1&ttl=200");
+  const ID = (await member.agent.kv.range({ key: Buffer.from("/lock") })).kvs[0]!.lease;
+  const left = async (): Promise<number> => (await member.agent.kv.leaseTimeToLive({ ID })).TTL;
+  await until("some of it is over", async () => (await left()) <= 197);
+  await member.stop();
+  await member.start();
+  const after = await left();
+  t.ok(after > 0 && after <= 198, `${after} seconds are left`);
+});
+
 test("no end is announced for an idle connection", async (t) => {
   t.equal((await fetch(`http://${endpoint}/version`)).headers.get("keep-alive"), null);
 });

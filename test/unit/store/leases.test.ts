@@ -5,6 +5,7 @@ import { hashStore } from "../../../src/store/hash.ts";
 import type { Leases } from "../../../src/store/lease/lease-clock.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import { StoreWorld } from "../../support/store-world.ts";
+import { change } from "../../support/v2-world.ts";
 
 const at = (seconds: number): Instant => Instant(seconds * 1000);
 const [one, two] = [LeaseId(1n), LeaseId(2n)];
@@ -32,6 +33,18 @@ test("a follower holds no deadlines, a new leader gives the full TTL", async (t)
   leases.promote(at(109));
   t.strictSame(leases.due(at(118), 10), []);
   t.strictSame(leases.due(at(119), 10), [one]);
+});
+
+test("a new leader ends the TTL of a v2 node at its date, or within the TTL if its clock is behind", async (t) => {
+  const { world, leases } = granted({ 1: 20 });
+  world.wallMs = at(1000);
+  change(world, { path: "/a", ttlSeconds: 10 });
+  const endOf = (wallMs: number): Instant | null => {
+    leases.promote(at(50), wallMs);
+    return leases.nextDeadline(at(50));
+  };
+  t.same([endOf(at(1004)), endOf(at(900)), endOf(at(5000))], [at(56), at(60), at(50)]);
+  t.equal(leases.timeToLive(one, at(50), false)?.ttlSeconds, 20, "a lease of v3 starts over");
 });
 
 test("renewal, expiry, and no way back from it", async (t) => {
