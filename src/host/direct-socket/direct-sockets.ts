@@ -21,6 +21,8 @@ const leastMs = 0.2;
  * slows both: measured, this gains a tenth over single reads and eight writes. More gains nothing.
  */
 const callsTogetherMax = 32;
+/** For looking at them all. They mostly take a tenth of it; gets of large values do not. */
+const togetherMsMax = 2;
 /** No further read is begun with less room than this. */
 const readBytesMin = 16 * 1024;
 
@@ -113,7 +115,8 @@ export class DirectSockets {
     do {
       const received = this.#receive();
       if (received.length === 0 && !this.#lookAfterAnswers()) return;
-      for (const each of received) this.#deliver(each);
+      const lateAt = this.#clock.now() + togetherMsMax;
+      for (const each of received) this.#deliver(each, lateAt);
     } while (this.#clock.now() < endsAt);
   }
 
@@ -141,11 +144,14 @@ export class DirectSockets {
     return received;
   }
 
-  /** What came before it may have ended its loan. */
-  #deliver({ from, chunk }: Received): void {
-    if (chunk === null || !isOpen(from)) this.#end(from);
-    else if (from.isReturned) from.socket.unshift(Buffer.from(chunk));
-    else from.borrower.take(chunk);
+  /** What came before it may have ended its loan, or taken all the time: then the bytes go the usual way, on which they can wait. */
+  #deliver({ from, chunk }: Received, lateAt: number): void {
+    if (chunk !== null && isOpen(from) && !from.isReturned && this.#clock.now() < lateAt) {
+      from.borrower.take(chunk);
+      return;
+    }
+    this.#end(from);
+    if (chunk !== null && isOpen(from)) from.socket.unshift(Buffer.from(chunk));
   }
 
   #write(to: Borrowed, bytes: Uint8Array): void {

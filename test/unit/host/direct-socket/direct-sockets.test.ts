@@ -14,7 +14,9 @@ import { until } from "../../../support/until.ts";
 /** Every turn's time is over after the first reads that go together. */
 async function open(t: Test) {
   const turn = { until: () => Instant(0) };
-  const sockets = new DirectSockets({ calls: await openSocketCalls(), clock: systemClock, turn });
+  const time = { ms: 0 };
+  const clock = { ...systemClock, now: () => Instant(time.ms) };
+  const sockets = new DirectSockets({ calls: await openSocketCalls(), clock, turn });
   const server = createServer();
   t.teardown(() => {
     sockets.close();
@@ -47,7 +49,7 @@ async function open(t: Test) {
     };
     return { client, socket, seen, borrower, loan: sockets.borrow(socket, borrower)! };
   };
-  return { sockets, lend };
+  return { sockets, lend, time };
 }
 
 test("bytes keep their order across the end of a loan", async (t) => {
@@ -166,6 +168,17 @@ test("what was read of a loan that ends before it is looked at goes to Node", as
   for (const { client } of both) client.end("b");
   await until("both are closed", () => both.every(({ socket }) => socket.closed));
   t.same(both.map(({ seen }) => `${seen.direct}|${seen.byNode}`).sort(), ["a|b", "|ab"]);
+});
+
+test("what was read together with a request that takes long goes to Node, too", async (t) => {
+  const { lend, time } = await open(t);
+  const slowly = (): void => {
+    time.ms += 5;
+  };
+  const both = [await lend(slowly), await lend(slowly)];
+  for (const { client } of both) client.write("a");
+  await until("both are read", () => both.every(({ seen }) => seen.direct + seen.byNode === "a"));
+  t.same(both.map(({ seen }) => `${seen.direct}|${seen.byNode}|${seen.returns}`).sort(), ["a||0", "|a|1"]);
 });
 
 test("more clients and more bytes than are read together", async (t) => {
