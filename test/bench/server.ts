@@ -76,12 +76,14 @@ export class BenchServer implements AsyncDisposable {
   readonly #subject: Subject;
   readonly #directory: string;
   readonly #ports: readonly number[];
+  readonly #lastWords: () => string;
 
   private constructor(
     options: { subject: Subject; directory: string; ports: readonly number[]; startMs: number },
-    child: ChildProcess,
+    modules: { child: ChildProcess; lastWords: () => string },
   ) {
-    this.#process = child;
+    this.#process = modules.child;
+    this.#lastWords = modules.lastWords;
     this.#subject = options.subject;
     this.#directory = options.directory;
     this.#ports = options.ports;
@@ -119,7 +121,7 @@ export class BenchServer implements AsyncDisposable {
     const child = spawn(subject.command, flags, { cwd: directory, stdio: ["ignore", "ignore", "pipe"] });
     let words = "";
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      words = (words + text).slice(-2000);
+      words = (words + text).slice(-8000);
     });
     child.on("error", (error) => {
       words += error.message;
@@ -133,13 +135,17 @@ export class BenchServer implements AsyncDisposable {
       await delay(1);
     }
     const startMs = performance.now() - start;
-    return new BenchServer({ subject, directory, ports, startMs }, child);
+    return new BenchServer({ subject, directory, ports, startMs }, { child, lastWords: () => words });
   }
 
   /** Lets it run during `work`, and stops it afterwards: what it does in the background then slows no other that is measured. */
   async turn<Result>(work: () => Promise<Result>): Promise<Result> {
     this.#process.kill("SIGCONT");
-    const result = await work();
+    const result = await work().catch((cause) => {
+      const end = this.#process.exitCode ?? this.#process.signalCode;
+      const state = end === null ? "runs" : `has ended with ${end}`;
+      throw new Error(`${this.#subject.name} ${state}; its last words: ${this.#lastWords()}`, { cause });
+    });
     this.#process.kill("SIGSTOP");
     return result;
   }
