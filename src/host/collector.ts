@@ -15,4 +15,7 @@ const growthPercent = 200;
 export function paceCollector(): void {
   setFlagsFromString("--external-memory-accounted-in-global-limit");
   setFlagsFromString(`--heap-growing-percent=${growthPercent}`);
+  // Else V8 may decide to make some kind of object in the old generation from then on. With a thousand clients' puts, 7 of 10 runs then
+  // held the loop for 15 to 20 ms at p99.9; without it all 10 stayed below 13.
+  setFlagsFromString("--no-allocation-site-pretenuring");
 }
