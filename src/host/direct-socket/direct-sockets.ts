@@ -21,7 +21,7 @@ const leastMs = 0.2;
  * slows both: measured, this gains a tenth over single reads and eight writes. More gains nothing.
  */
 const callsTogetherMax = 32;
-/** For looking at them all. They mostly take a tenth of it; gets of large values do not. */
+/** For looking at them all: gets of large values would otherwise add up in one turn. A chosen limit. */
 const togetherMsMax = 2;
 /** No further read is begun with less room than this. */
 const readBytesMin = 16 * 1024;

@@ -41,7 +41,7 @@ interface Hidden {
   readonly liveKeys: number;
 }
 
-/** Watchers are seldom more revisions behind. */
+/** A chosen size: the names of older revisions are read from their rows. */
 const soleNamesMax = 1024;
 
 const noFacts: Facts = { created: 0, version: 0, value: emptyBytes };
