@@ -17,7 +17,7 @@ import { parseLog } from "./log-config.ts";
 import { type MaintenanceConfig, parseMaintenance, parseMetrics } from "./maintenance/config.ts";
 import { type MembershipConfig, parseMembership } from "./membership/config.ts";
 import { type NetworkFlags, parseNetwork } from "./network/flags.ts";
-import { parsePeerTls, parseTls, type TlsConfig } from "./tls/config.ts";
+import { flagAskingForTls, parsePeerTls, parseTls, type TlsConfig } from "./tls/config.ts";
 import { isTls, type ListenAddress, listenAddresses, placeOf, urls } from "./urls.ts";
 
 /** A flag that cannot be used as given. `flag` is its name without dashes. Nothing has been read or written yet. */
@@ -108,13 +108,8 @@ const socketPathBytesMax = 107;
 
 /** Checks the flags and fills in defaults. Throws ConfigError with the first flag that cannot stand. */
 export function parseConfig(flags: RunFlags): AgentConfig {
-  const name = flags.name ?? hostname();
-  if (!/^[A-Za-z0-9._-]+$/.test(name)) {
-    throw new ConfigError("name", `"${name}" is not a name; use letters, digits, dot, dash and underscore`);
-  }
+  const { name, dataDir } = parseNameAndDirectory(flags);
   const role = oneOf(flags, "role", ["server", "worker"] as const, "server");
-  const dataDir = flags["data-dir"] ?? "data";
-  if (dataDir === "") throw new ConfigError("data-dir", "is empty; give the path of a directory");
   const store = parseStore(flags, name, role, dataDir);
   const client = parseClient(flags, store);
   const metrics = parseMetrics(flags);
@@ -146,6 +141,17 @@ export function parseConfig(flags: RunFlags): AgentConfig {
     v2: boolean(flags, "enable-v2", true),
     grpc: parseGrpc(flags),
   };
+}
+
+/** Throws ConfigError. */
+export function parseNameAndDirectory(flags: RunFlags): Pick<AgentConfig, "name" | "dataDir"> {
+  const name = flags.name ?? hostname();
+  if (!/^[A-Za-z0-9._-]+$/.test(name)) {
+    throw new ConfigError("name", `"${name}" is not a name; use letters, digits, dot, dash and underscore`);
+  }
+  const dataDir = flags["data-dir"] ?? "data";
+  if (dataDir === "") throw new ConfigError("data-dir", "is empty; give the path of a directory");
+  return { name, dataDir };
 }
 
 /** Without an overlay there is nothing to attach containers to. */
@@ -189,16 +195,18 @@ function parseStore(flags: RunFlags, name: string, role: "server" | "worker", da
   return { type: "member", server: parseServer(flags, name, dataDir) };
 }
 
-function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConfig {
+/** The members of a new cluster, and the peer URLs of the one called `name`. Throws ConfigError. */
+export function parseInitialMembers(
+  flags: RunFlags,
+  name: string,
+): Pick<ServerConfig, "initialCluster" | "clusterToken" | "advertisePeerUrls"> {
   const explicit = flags["initial-advertise-peer-urls"];
   const initialCluster = flags["initial-cluster"]
     ? parseInitialCluster(flags["initial-cluster"])
     : [
         {
           name,
-          peerUrls: explicit
-            ? urls("initial-advertise-peer-urls", explicit).sort()
-            : ["http://localhost:2380"],
+          peerUrls: explicit ? urls("initial-advertise-peer-urls", explicit).sort() : [defaultPeerUrl(flags)],
         },
       ];
   const own = initialCluster.find((member) => member.name === name);
@@ -216,6 +224,22 @@ function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConf
       `${advertisePeerUrls.join(",")} differs from what --initial-cluster says of "${name}": ${own.peerUrls.join(",")}`,
     );
   }
+  return {
+    initialCluster,
+    clusterToken: flags["initial-cluster-token"] ?? "etcd-cluster",
+    advertisePeerUrls,
+  };
+}
+
+/** The scheme is that of `--listen-peer-urls`, or else follows the peer TLS flags. */
+function defaultPeerUrl(flags: RunFlags): string {
+  const listen = flags["listen-peer-urls"];
+  const secure = listen ? urls("listen-peer-urls", listen).every(isTls) : flagAskingForTls(flags, "peer");
+  return `${secure ? "https" : "http"}://localhost:2380`;
+}
+
+function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConfig {
+  const { initialCluster, clusterToken, advertisePeerUrls } = parseInitialMembers(flags, name);
   const heartbeatMs = integer(flags, "heartbeat-interval", 100, { min: 10, max: 10_000 });
   const electionMs = integer(flags, "election-timeout", 1000, { min: 50, max: 50_000 });
   if (electionMs < 5 * heartbeatMs) {
@@ -232,7 +256,7 @@ function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConf
     dataDir,
     walDir: flags["wal-dir"] || undefined,
     initialCluster,
-    clusterToken: flags["initial-cluster-token"] ?? "etcd-cluster",
+    clusterToken,
     bootstrap: parseBootstrap(flags),
     advertisePeerUrls,
     listenPeer,
@@ -259,7 +283,7 @@ function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConf
 
 /**
  * Clients are served on loopback unless flags say otherwise, or the member's own peer URL names another address: then on
- * that address too, since the other members' agents have to reach it.
+ * that address too, since the other members' agents have to reach it. These default addresses use TLS if a TLS flag is given.
  */
 function parseClient(
   flags: RunFlags,
@@ -270,15 +294,25 @@ function parseClient(
   const peerHosts =
     store.type === "member" ? store.server.advertisePeerUrls.map((url) => new URL(url).hostname) : [];
   const outside = peerHosts.filter((host) => host !== "" && !isLoopback(host));
-  const listenClient = listen
+  const tlsFlag = listen ? undefined : flagAskingForTls(flags, "client");
+  const listenClient: ListenAddress[] = listen
     ? listenAddresses("listen-client-urls", urls("listen-client-urls", listen))
     : ["127.0.0.1", ...outside].map((host) => ({
         host: unbracket(host),
         port: 2379,
         flag: "listen-client-urls",
+        ...(tlsFlag === undefined ? {} : { tls: "only" }),
       }));
-  if (advertise !== undefined)
-    return { listenClient, advertiseClientUrls: urls("advertise-client-urls", advertise) };
+  if (advertise !== undefined) {
+    const advertiseClientUrls = urls("advertise-client-urls", advertise);
+    if (tlsFlag !== undefined && !advertiseClientUrls.some(isTls)) {
+      throw new ConfigError(
+        "advertise-client-urls",
+        `has no https:// URL, but --${tlsFlag} makes the client port use TLS; write https://, or set --listen-client-urls`,
+      );
+    }
+    return { listenClient, advertiseClientUrls };
+  }
   const reachable = listenClient.filter((address) => !["", "0.0.0.0", "::"].includes(address.host));
   const preferred = reachable.filter((address) => !isLoopback(address.host));
   const chosen = preferred.length > 0 ? preferred : reachable;

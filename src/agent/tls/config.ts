@@ -21,6 +21,10 @@ export interface TlsConfig {
   readonly client: PortTls | null;
   /** How this agent's own calls reach the client ports of servers. */
   readonly servers: DialTls;
+  /** True if clients of a worker may use its client certificate without presenting one of their own. */
+  readonly shareServersCert: boolean;
+  /** Addresses that serve plain HTTP although the client port requires certificates. */
+  readonly unprotected: readonly ListenAddress[];
   /** Flags that were given and keep nobody out, of both ports. */
   readonly ignored: readonly IgnoredFlag[];
 }
@@ -79,6 +83,12 @@ export function parseTls(flags: RunFlags, places: TlsPlaces, peer: PeerTls | und
   return {
     client,
     servers: parseServersDial(flags),
+    shareServersCert: boolean(flags, "share-servers-cert", false),
+    unprotected: client?.requireCertificate
+      ? places.listen.filter(
+          ({ tls, path, flag }) => tls !== "only" && !path && flag !== "listen-metrics-urls",
+        )
+      : [],
     ignored: [
       ...ignoredOf(flags, clientFlags, client),
       ...(peer ? ignoredOf(flags, peerFlags, peer.port) : []),
@@ -86,10 +96,32 @@ export function parseTls(flags: RunFlags, places: TlsPlaces, peer: PeerTls | und
   };
 }
 
+/** The first given flag that makes the port's default address use TLS. */
+export function flagAskingForTls(flags: RunFlags, port: "client" | "peer"): string | undefined {
+  const own = port === "client" ? clientFlags : peerFlags;
+  // On a worker the CA file alone only verifies the servers.
+  const isWorker = flags.servers !== undefined || flags["etcd-endpoints"] !== undefined;
+  const ca = isWorker ? [] : [own.ca];
+  const asking = [own.certFile, own.auto, own.requireCertificate, ...ca, own.crl, ...own.allowed];
+  return asking.find((flag) => isGiven(flags, flag));
+}
+
+function isGiven(flags: RunFlags, flag: string): boolean {
+  return !["", "false"].includes(flags[flag] ?? "");
+}
+
+/** True if every one of these addresses admits only clients with a certificate from the operator's own CA. */
+export function verifiesAllClients(
+  { client }: Pick<TlsConfig, "client">,
+  listen: readonly Pick<ListenAddress, "tls">[],
+): boolean {
+  return client !== null && client.ca !== null && listen.every(({ tls }) => tls === "only");
+}
+
 function ignoredOf(flags: RunFlags, own: PortFlags, port: PortTls | null): IgnoredFlag[] {
   const judging = [own.crl, ...own.allowed];
   const given = (list: readonly string[], reason: string): IgnoredFlag[] =>
-    list.filter((flag) => !["", "false"].includes(flags[flag] ?? "")).map((flag) => ({ flag, reason }));
+    list.filter((flag) => isGiven(flags, flag)).map((flag) => ({ flag, reason }));
   if (port === null) {
     const all = [own.certFile, own.requireCertificate, own.auto, ...judging];
     return given(all, "no URL to listen on has TLS");
@@ -160,7 +192,9 @@ function parsePort(
   const secured = places.listen.find((address) => address.tls !== undefined);
   if (secured === undefined) return null;
   if (pair === null && !automatic) {
-    const problem = `is needed, since --${secured.flag} has a URL with TLS; give it with --${own.keyFile}, or --${own.auto}`;
+    const asking = flags[secured.flag] ? undefined : flagAskingForTls(flags, kind);
+    const reason = asking ? `--${asking} turns on TLS` : `--${secured.flag} has a URL with TLS`;
+    const problem = `is needed, since ${reason}; give it with --${own.keyFile}, or --${own.auto}`;
     throw new ConfigError(own.certFile, problem);
   }
   const selfSigned: SelfSigned = {

@@ -6,7 +6,7 @@ import { dialing } from "../../host/tls/dialing.ts";
 import type { PeerTls } from "../../host/tls/port-tls.ts";
 import { assertPortUsable, TlsPort } from "../../host/tls/tls-port.ts";
 import type { AgentConfig } from "../config.ts";
-import { isTls } from "../urls.ts";
+import { isTls, placeOf } from "../urls.ts";
 
 /** Throws TlsFileError for a file that is needed and cannot be used. Changes nothing. */
 export function assertTlsUsable({ tls, store }: AgentConfig): void {
@@ -29,6 +29,11 @@ export function openClientTls(
   const logger = modules.logger.child({ module: "tls" });
   for (const { flag, reason } of tls.ignored)
     logger.warn({ flag, reason }, "a flag of TLS has no effect on who may connect");
+  for (const address of tls.unprotected)
+    logger.warn(
+      { flag: address.flag, address: placeOf(address) },
+      "this address serves plain HTTP, so its clients need no certificate; use https:// or remove it",
+    );
   if (tls.client?.requireCertificate && tls.client.ca === null)
     logger.warn(
       { flag: "client-cert-auth" },

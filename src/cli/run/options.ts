@@ -34,7 +34,8 @@ const describe: Readonly<Record<string, string>> = {
   "discovery-srv-name": "with it: the records are those of _etcd-server-NAME._tcp",
   "initial-advertise-peer-urls": "peer URLs of this server for the others",
   "listen-peer-urls": "where to accept the other servers; default: the advertised peer URLs",
-  "listen-client-urls": "where to serve clients; default: port 2379",
+  "listen-client-urls":
+    "URLs to serve clients on; default: port 2379, with TLS if a client TLS flag is given",
   "advertise-client-urls": "client URLs of this agent for the others",
   servers: "worker: client URLs of servers, with commas",
   "etcd-endpoints": "client URLs of an etcd cluster to use as the store",
@@ -83,6 +84,8 @@ const describe: Readonly<Record<string, string>> = {
     "authorities that sign the certificates of the servers' client ports; default: --trusted-ca-file",
   "servers-cert-file": "certificate to show to servers; default: --client-cert-file",
   "servers-key-file": "its private key",
+  "share-servers-cert":
+    "let clients of this worker reach the servers with the worker's certificate, without one of their own; default: false",
   "auth-token": "simple, or jwt,priv-key=PATH,pub-key=PATH,sign-method=RS256,ttl=10m; default: simple",
   "auth-token-ttl": "seconds that a simple token lives since its last use; default: 300",
   "bcrypt-cost": "rounds of bcrypt for passwords, as a power of two, 4 to 31; default: 10",
@@ -150,6 +153,7 @@ const switches: ReadonlySet<string> = new Set([
   "ip-blackhole-route",
   "client-cert-auth",
   "auto-tls",
+  "share-servers-cert",
   "peer-client-cert-auth",
   "peer-auto-tls",
   "peer-skip-client-san-verification",

@@ -1,5 +1,5 @@
 /** `snapshot restore`: nothing of a running agent is touched; the flags of membership are checked as by `agent run`. */
-import { parseConfig } from "../../agent/config.ts";
+import { parseInitialMembers, parseNameAndDirectory } from "../../agent/config.ts";
 import { type RestoredMember, restoreSnapshot } from "../../agent/restore/restore.ts";
 import { hex } from "../../base/ids.ts";
 import { silent } from "../../base/ports.ts";
@@ -54,15 +54,15 @@ export function restoreLikeEtcd(file: string, flags: RestoreFlags): Promise<Rest
 /** Makes the data directory of one member. Throws AgentError; nothing has changed on the disk then. */
 export async function restoreMember(file: string, flags: RestoreFlags): Promise<RestoredMember> {
   const bumpRevisions = bumpOf(flags);
-  const config = parseConfig(Object.fromEntries(clusterFlags.map((flag) => [flag, flags[flag]])));
-  if (config.store.type !== "member") throw usageError("a snapshot is restored for a server");
-  const { initialCluster, clusterToken } = config.store.server;
+  const given = Object.fromEntries(clusterFlags.map((flag) => [flag, flags[flag]]));
+  const { name, dataDir } = parseNameAndDirectory(given);
+  const { initialCluster, clusterToken } = parseInitialMembers(given, name);
   return restoreSnapshot(
     {
       file,
-      dataDir: config.dataDir,
+      dataDir,
       walDir: flags["wal-dir"] || null,
-      name: config.name,
+      name,
       initialCluster,
       clusterToken,
       skipHashCheck: flags["skip-hash-check"] ?? false,

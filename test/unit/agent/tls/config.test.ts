@@ -19,7 +19,11 @@ test("without TLS in a URL there is none", async (t) => {
 test("flags that keep nobody out are said", async (t) => {
   const ignored = (flags: RunFlags) => parseConfig(flags).tls.ignored.map(({ flag }) => flag);
   const plainPeers = { name: "h1", "initial-cluster": "h1=http://10.0.0.1:2380" };
-  t.same(ignored(pair), ["cert-file"], "a certificate that nobody sees");
+  t.same(
+    ignored({ ...pair, "listen-client-urls": "http://127.0.0.1:2379" }),
+    ["cert-file"],
+    "a certificate that nobody sees",
+  );
   t.same(ignored({ ...plainPeers, "peer-client-cert-auth": "true" }), ["peer-client-cert-auth"]);
   const names = { ...peers, ...peerPair, "peer-cert-allowed-cn": "h2", "peer-crl-file": "crl.pem" };
   t.same(
@@ -134,3 +138,61 @@ for (const [flags, flag, says] of refused) {
     }
   });
 }
+
+test("default addresses use TLS if a TLS flag is given", async (t) => {
+  const member = { ...peers, ...peerPair };
+  for (const flags of [pair, { "auto-tls": "true" }, { ...pair, "client-cert-auth": "true" }]) {
+    const config = parseConfig({ ...member, ...flags });
+    t.same(
+      config.listenClient.map(({ host, tls }) => `${host} ${tls}`),
+      ["127.0.0.1 only", "10.0.0.1 only"],
+    );
+    t.same(config.advertiseClientUrls, ["https://10.0.0.1:2379"]);
+  }
+  const worker = { role: "worker", servers: "https://10.0.0.1:2379" };
+  t.same(parseConfig({ ...worker, ...pair }).advertiseClientUrls, ["https://127.0.0.1:2379"]);
+  t.equal(parseConfig({ ...worker, "trusted-ca-file": "ca.pem" }).tls.client, null, "a CA for the servers");
+  t.equal(parseConfig({ "auto-tls": "false", "cert-file": "" }).tls.client, null);
+
+  const peerUrls = (flags: RunFlags) => {
+    const { store } = parseConfig(flags);
+    return store.type === "member" && [store.server.advertisePeerUrls[0], store.server.listenPeer[0]!.tls];
+  };
+  t.same(peerUrls(peerPair), ["https://localhost:2380", "only"]);
+  t.same(peerUrls({ "peer-auto-tls": "true" }), ["https://localhost:2380", "only"]);
+  t.same(peerUrls({ ...peerPair, "listen-peer-urls": "http://127.0.0.1:2380" }), [
+    "http://localhost:2380",
+    undefined,
+  ]);
+});
+
+test("TLS flags that the default addresses cannot honour are an error", async (t) => {
+  for (const flags of [
+    { "client-cert-auth": "true" },
+    { "trusted-ca-file": "a" },
+    { "client-crl-file": "a" },
+  ])
+    t.throws(() => parseConfig(flags), {
+      message: new RegExp(`--cert-file: .*--${Object.keys(flags)} turns on TLS`),
+    });
+  t.throws(() => parseConfig({ "peer-client-cert-auth": "true" }), {
+    message: /--peer-cert-file: is needed/,
+  });
+  t.throws(() => parseConfig({ ...pair, "advertise-client-urls": "http://10.0.0.1:2379" }), {
+    message: /--advertise-client-urls: has no https/,
+  });
+});
+
+test("plain addresses beside a port that requires certificates are reported", async (t) => {
+  const { tls } = parseConfig({
+    ...pair,
+    "trusted-ca-file": "ca.pem",
+    "listen-client-urls": "https://10.0.0.1:2379,http://10.0.0.1:4001,unix:///run/a",
+    "fleet-listen": "http://10.0.0.1:49153",
+    "listen-metrics-urls": "http://10.0.0.1:2381",
+  });
+  t.same(
+    tls.unprotected.map(({ port }) => port),
+    [4001, 49153],
+  );
+});
