@@ -1,6 +1,6 @@
 /**
- * Reading JSON the way flannel's readers do (flannel.md 1): field names in any case, the exact case first; unknown fields
- * are ignored; null is the same as absent.
+ * Reads JSON as Go's encoding/json does for flannel and the CNI plugins: keys match in any letter case, unknown keys are ignored, and null is the
+ * same as absent.
  */
 
 export type JsonVerdict =
@@ -12,21 +12,28 @@ export function parseJson(text: string): JsonVerdict {
   try {
     return { ok: true, value: JSON.parse(text) as unknown };
   } catch (error) {
-    return { ok: false, problem: (error as SyntaxError).message };
+    return { ok: false, problem: encodingProblem(text) ?? (error as SyntaxError).message };
   }
+}
+
+/** The parser's own message would quote a character that the reader cannot see. */
+function encodingProblem(text: string): string | null {
+  if (text.slice(0, 8).includes("\0")) return "it looks like UTF-16; save it as UTF-8";
+  if (text.startsWith("\ufeff")) return "it starts with a byte order mark; save it as UTF-8 without one";
+  return null;
 }
 
 export function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** The value of a field, undefined if it is absent or null. Of several spellings the exact one wins, then the last. */
+/** The value of a field, undefined if it is absent or null. Of several spellings the last one wins. */
 export function fieldOf(json: object, name: string): unknown {
   const lower = name.toLowerCase();
-  let found: unknown;
-  for (const [key, value] of Object.entries(json)) {
-    if (key === name) return value ?? undefined;
-    if (key.toLowerCase() === lower) found = value;
-  }
-  return found ?? undefined;
+  return Object.entries(json).findLast(([key, value]) => value !== null && key.toLowerCase() === lower)?.[1];
+}
+
+/** True if the field is present, even as null. */
+export function hasField(json: object, name: string): boolean {
+  return Object.keys(json).some((key) => key.toLowerCase() === name.toLowerCase());
 }

@@ -1,8 +1,9 @@
 /**
- * Containers of podman on two hosts of an overlay, as docs/cni.md sets them up: Debian's podman calls our plugin, and the agent does the rest.
+ * Containers on two hosts of an overlay, as docs/cni.md sets them up: Debian's podman and containerd call our plugin, and the agent does the rest.
  */
 import tap, { test } from "tap";
 import { Cluster, skipReason } from "./cluster.ts";
+import { containerdSkipReason, runPod, startContainerd, stopPod } from "./containerd.ts";
 import { type Host, Lab, until } from "./hosts.ts";
 import { Overlay } from "./overlay.ts";
 import { podmanSkipReason, preparePodman } from "./podman.ts";
@@ -67,6 +68,21 @@ test("podman's containers on two hosts", { skip: reason ?? false }, async (t) =>
     t.equal(await say(one, `podman exec client ${ask(two.ip)}`), "hello");
     t.equal(await say(two, `podman exec server ${ask(two.ip)}`), "hello", "even itself");
   });
+
+  await t.test(
+    "a pod of containerd has its port published",
+    { skip: containerdSkipReason() ?? false },
+    async (t) => {
+      await cluster.agent(two, "net", "cni", "install");
+      await cluster.agent(two, "net", "cni", "install", "--name", "loopback");
+      await startContainerd(two, await cluster.agent(two, "net", "cni", "config", "--name", "pods"));
+      const pod = await runPod(two, 8081);
+      const ask = `busybox nc -w 2 ${two.ip} 8081 </dev/null`;
+      t.equal(await until(ask, async () => (await one.exec(ask)).stdout.trim() || undefined), "hello");
+      await stopPod(two, pod);
+      t.notMatch(await two.must("nft list ruleset"), /\b8081\b/, "until it stops");
+    },
+  );
 
   await t.test("an agent that is away is missed by new containers only", async (t) => {
     await one.must("systemctl stop argosy");

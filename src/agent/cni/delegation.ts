@@ -8,6 +8,7 @@ import { cniError } from "../../network/cni/errors.ts";
 import { pathOf } from "../../network/cni/fields.ts";
 import { type CniReply, silence } from "../../network/cni/reply.ts";
 import type { SubnetFacts } from "../../network/cni/subnet-facts.ts";
+import { fieldOf } from "../../network/json.ts";
 
 /** A delegate may wait for others' locks, or for a DHCP server. */
 const timeoutMs = 60_000;
@@ -63,5 +64,5 @@ export class Delegation {
 }
 
 function filesOf({ config }: CniCall): DelegateFiles {
-  return new DelegateFiles(pathOf(config.dataDir, "dataDir", "/var/lib/cni/flannel"));
+  return new DelegateFiles(pathOf(fieldOf(config, "dataDir"), "dataDir", "/var/lib/cni/flannel"));
 }

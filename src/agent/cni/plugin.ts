@@ -20,6 +20,7 @@ import type { PortMapping } from "../../network/cni/port-mapping.ts";
 import { type CniReply, failure, silence, success, versions } from "../../network/cni/reply.ts";
 import { type AddResult, containerOf, formatResult } from "../../network/cni/result.ts";
 import { parseSubnetFacts, type SubnetFacts } from "../../network/cni/subnet-facts.ts";
+import { fieldOf, hasField } from "../../network/json.ts";
 import type { Delegation } from "./delegation.ts";
 
 export interface CniPluginModules {
@@ -128,8 +129,8 @@ export class CniPlugin {
 
   async #check(call: CniCall, place: Place): Promise<CniReply> {
     const network: BridgeNetwork = parseBridgeNetwork(call, await this.#facts(call, "tryLater"));
-    const previous = fieldsOf(call.config.prevResult, "prevResult");
-    if (call.config.prevResult === undefined) throw cniError("configuration", "CHECK needs prevResult");
+    const previous = fieldsOf(fieldOf(call.config, "prevResult"), "prevResult");
+    if (!hasField(call.config, "prevResult")) throw cniError("configuration", "CHECK needs prevResult");
     const expected = containerOf(previous, call.attachment.ifname);
     const problems = await this.#modules.jobs.run({ type: "check", place, network, expected });
     if (problems.length > 0) throw cniError("generic", problems[0]!, problems.slice(1).join("; "));
@@ -164,7 +165,7 @@ export class CniPlugin {
 
   /** What subnet.env says. Without it the error is of the given kind. */
   async #facts({ config }: CniCall, kind: "tryLater" | "notAvailable"): Promise<SubnetFacts> {
-    const path = pathOf(config.subnetFile, "subnetFile", this.#subnetFile);
+    const path = pathOf(fieldOf(config, "subnetFile"), "subnetFile", this.#subnetFile);
     try {
       return parseSubnetFacts(await readFile(path, "utf8"), path);
     } catch (error) {
@@ -182,9 +183,12 @@ export class CniPlugin {
 /** `cni.dev/valid-attachments`: `[{containerID, ifname}]`. Without the field GC would take everything. */
 function validAttachments({ config }: CniCall): Attachment[] {
   const field = "cni.dev/valid-attachments";
-  if (config[field] === undefined) throw cniError("configuration", `GC needs ${field}`);
-  return listOf(config[field], field).map((entry) => {
-    const { containerID, ifname } = fieldsOf(entry, field);
-    return { containerId: textOf(containerID, "containerID", ""), ifname: textOf(ifname, "ifname", "") };
+  if (!hasField(config, field)) throw cniError("configuration", `GC needs ${field}`);
+  return listOf(fieldOf(config, field), field).map((entry) => {
+    const fields = fieldsOf(entry, field);
+    return {
+      containerId: textOf(fieldOf(fields, "containerID"), "containerID", ""),
+      ifname: textOf(fieldOf(fields, "ifname"), "ifname", ""),
+    };
   });
 }

@@ -10,6 +10,7 @@ import {
   type PrefixText,
   prefixParts,
 } from "../address.ts";
+import { fieldOf } from "../json.ts";
 import type { CniCall } from "./call.ts";
 import { cniError } from "./errors.ts";
 import {
@@ -65,33 +66,34 @@ const unsupported = ["vlan", "vlanTrunk", "promiscMode", "macspoofchk"];
 /** Throws CniError. */
 export function parseBridgeNetwork(call: CniCall, facts: SubnetFacts): BridgeNetwork {
   const { config, args } = call;
-  for (const field of unsupported) if (config[field]) throw unsupportedField(field);
-  const routes = parseIpam(config.ipam);
-  const runtime = fieldsOf(config.runtimeConfig, "runtimeConfig");
-  const isDefaultGateway = flagOf(config.isDefaultGateway, "isDefaultGateway", true);
+  for (const field of unsupported) if (fieldOf(config, field)) throw unsupportedField(field);
+  const routes = parseIpam(fieldOf(config, "ipam"));
+  const runtime = fieldsOf(fieldOf(config, "runtimeConfig"), "runtimeConfig");
+  const isDefaultGateway = flagOf(fieldOf(config, "isDefaultGateway"), "isDefaultGateway", true);
   return {
-    bridge: bridgeOf(textOf(config.bridge, "bridge", "cni0")),
-    mtu: config.mtu ? numberOf(config.mtu, "mtu", [68, 65535]) : facts.mtu,
-    isGateway: isDefaultGateway || flagOf(config.isGateway, "isGateway", true),
+    bridge: bridgeOf(textOf(fieldOf(config, "bridge"), "bridge", "cni0")),
+    mtu: fieldOf(config, "mtu") ? numberOf(fieldOf(config, "mtu"), "mtu", [68, 65535]) : facts.mtu,
+    isGateway: isDefaultGateway || flagOf(fieldOf(config, "isGateway"), "isGateway", true),
     isDefaultGateway,
-    forceAddress: flagOf(config.forceAddress, "forceAddress", false),
-    hairpin: flagOf(config.hairpinMode, "hairpinMode", true),
-    isolated: flagOf(config.portIsolation, "portIsolation", false),
-    masquerade: flagOf(config.ipMasq, "ipMasq", !facts.masquerades),
+    forceAddress: flagOf(fieldOf(config, "forceAddress"), "forceAddress", false),
+    hairpin: flagOf(fieldOf(config, "hairpinMode"), "hairpinMode", true),
+    isolated: flagOf(fieldOf(config, "portIsolation"), "portIsolation", false),
+    masquerade: flagOf(fieldOf(config, "ipMasq"), "ipMasq", !facts.masquerades),
     subnets: facts.subnets,
     overlay: facts.networks,
     routes: [...routes, ...facts.networks.map((destination) => ({ destination, gateway: null }))],
     addressDirectory: addressDirectoryOf(call),
     requested: requestedAddresses(config, runtime, args),
-    mac: macOf(textOf(runtime.mac, "runtimeConfig.mac", args.get("MAC") ?? null)),
-    portMappings: parsePortMappings(runtime.portMappings),
-    dns: fieldsOf(config.dns, "dns"),
+    mac: macOf(textOf(fieldOf(runtime, "mac"), "runtimeConfig.mac", args.get("MAC") ?? null)),
+    portMappings: parsePortMappings(fieldOf(runtime, "portMappings")),
+    dns: fieldsOf(fieldOf(config, "dns"), "dns"),
   };
 }
 
 /** Where host-local keeps the addresses of a network. Throws CniError. */
 export function addressDirectoryOf({ name, config }: CniCall): string {
-  return `${pathOf(fieldsOf(config.ipam, "ipam").dataDir, "ipam.dataDir", "/var/lib/cni/networks")}/${name}`;
+  const ipam = fieldsOf(fieldOf(config, "ipam"), "ipam");
+  return `${pathOf(fieldOf(ipam, "dataDir"), "ipam.dataDir", "/var/lib/cni/networks")}/${name}`;
 }
 
 function bridgeOf(name: string): string {
@@ -101,10 +103,13 @@ function bridgeOf(name: string): string {
 
 function parseIpam(value: unknown): ContainerRoute[] {
   const ipam = fieldsOf(value, "ipam");
-  if (textOf(ipam.type, "ipam.type", "host-local") !== "host-local") throw unsupportedField("ipam.type");
+  if (textOf(fieldOf(ipam, "type"), "ipam.type", "host-local") !== "host-local")
+    throw unsupportedField("ipam.type");
   for (const field of ["subnet", "ranges", "rangeStart", "rangeEnd"])
-    if (ipam[field]) throw unsupportedField(`ipam.${field}`);
-  return listOf(ipam.routes, "ipam.routes").map((route) => parseRoute(fieldsOf(route, "ipam.routes")));
+    if (fieldOf(ipam, field)) throw unsupportedField(`ipam.${field}`);
+  return listOf(fieldOf(ipam, "routes"), "ipam.routes").map((route) =>
+    parseRoute(fieldsOf(route, "ipam.routes")),
+  );
 }
 
 function unsupportedField(field: string): Error {
@@ -115,9 +120,9 @@ function unsupportedField(field: string): Error {
   );
 }
 
-function parseRoute({ dst, gw }: Fields): ContainerRoute {
-  const destination = textOf(dst, "dst of ipam.routes", "");
-  const gateway = textOf(gw, "gw of ipam.routes", null);
+function parseRoute(route: Fields): ContainerRoute {
+  const destination = textOf(fieldOf(route, "dst"), "dst of ipam.routes", "");
+  const gateway = textOf(fieldOf(route, "gw"), "gw of ipam.routes", null);
   if (!prefixParts(destination)) throw invalid(`the route's destination ${JSON.stringify(destination)}`);
   if (gateway !== null && (!addressBytes(gateway) || familyOf(gateway) !== familyOf(destination)))
     throw invalid(`the route's gateway ${gateway}`);
@@ -130,10 +135,10 @@ function requestedAddresses(
   runtime: Fields,
   args: ReadonlyMap<string, string>,
 ): AddressText[] {
-  const cni = fieldsOf(fieldsOf(config.args, "args").cni, "args.cni");
+  const cni = fieldsOf(fieldOf(fieldsOf(fieldOf(config, "args"), "args"), "cni"), "args.cni");
   const given = [
-    ...listOf(runtime.ips, "runtimeConfig.ips"),
-    ...listOf(cni.ips, "args.cni.ips"),
+    ...listOf(fieldOf(runtime, "ips"), "runtimeConfig.ips"),
+    ...listOf(fieldOf(cni, "ips"), "args.cni.ips"),
     ...(args.get("IP") ?? "").split(",").filter((text) => text !== ""),
   ];
   return given.map((text) => {

@@ -2,7 +2,7 @@
  * A call to the plugin as the runtime makes it: variables of the environment and a configuration on standard input (flannel.md 6.1).
  * Everything that does not depend on the kind of plugin is judged here.
  */
-import { messageOf } from "../../base/errors.ts";
+import { fieldOf, parseJson } from "../json.ts";
 import { cniError } from "./errors.ts";
 import { type Fields, isFields, isInterfaceName } from "./fields.ts";
 import { type CniVersion, isSince, versionOf } from "./version.ts";
@@ -38,8 +38,8 @@ export interface CniCall {
 
 /** What each command cannot do without, and the first version that has it. */
 const commands: Readonly<Record<CniCommand, { needs: readonly string[]; since: CniVersion }>> = {
-  ADD: { needs: ["CNI_CONTAINERID", "CNI_NETNS", "CNI_IFNAME"], since: "0.3.0" },
-  DEL: { needs: ["CNI_CONTAINERID", "CNI_IFNAME"], since: "0.3.0" },
+  ADD: { needs: ["CNI_CONTAINERID", "CNI_NETNS", "CNI_IFNAME"], since: "0.1.0" },
+  DEL: { needs: ["CNI_CONTAINERID", "CNI_IFNAME"], since: "0.1.0" },
   CHECK: { needs: ["CNI_CONTAINERID", "CNI_NETNS", "CNI_IFNAME"], since: "0.4.0" },
   STATUS: { needs: [], since: "1.1.0" },
   GC: { needs: [], since: "1.1.0" },
@@ -52,17 +52,18 @@ export function parseCall(environment: Environment, input: string): CniCall {
   if (missing.length > 0)
     throw cniError("environment", `${command} needs ${missing.join(", ")} in the environment`);
   const config = parseConfig(input);
-  const version = versionOf(config.cniVersion);
+  const version = versionOf(fieldOf(config, "cniVersion"));
   if (!isSince(version, commands[command].since))
     throw cniError(
       "incompatibleVersion",
       `${command} needs cniVersion ${commands[command].since} or later; the configuration says ${version}`,
     );
+  const type = fieldOf(config, "type");
   return {
     command,
     version,
-    name: networkName(config.name),
-    type: typeof config.type === "string" ? config.type : "",
+    name: networkName(fieldOf(config, "name")),
+    type: typeof type === "string" ? type : "",
     attachment: {
       containerId: containerIdOf(environment.CNI_CONTAINERID ?? ""),
       ifname: interfaceNameOf(environment.CNI_IFNAME ?? ""),
@@ -82,15 +83,13 @@ function commandOf(value: string | undefined): CniCommand {
 
 /** The configuration on standard input. Throws CniError. */
 export function parseConfig(input: string): Fields {
-  let config: unknown;
-  try {
-    config = JSON.parse(input);
-  } catch (error) {
+  const parsed = parseJson(input);
+  if (!parsed.ok) {
     const problem =
       input.trim() === "" ? "there is no configuration on standard input" : "the configuration is not JSON";
-    throw cniError("decoding", problem, messageOf(error));
+    throw cniError("decoding", problem, parsed.problem);
   }
-  if (isFields(config)) return config;
+  if (isFields(parsed.value)) return parsed.value;
   throw cniError("decoding", "the configuration is not a JSON object");
 }
 

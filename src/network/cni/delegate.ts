@@ -3,6 +3,7 @@
  * work to it (flannel.md 6.2).
  */
 import { addressText, type PrefixText, prefixParts } from "../address.ts";
+import { fieldOf, hasField } from "../json.ts";
 import type { CniCall } from "./call.ts";
 import { cniError } from "./errors.ts";
 import { type Fields, fieldsOf, listOf, textOf } from "./fields.ts";
@@ -10,38 +11,45 @@ import type { SubnetFacts } from "./subnet-facts.ts";
 
 /** The delegate's configuration for ADD. Throws CniError. */
 export function delegateConfig({ config, name }: CniCall, facts: SubnetFacts): Fields & { type: string } {
-  const delegate = fieldsOf(config.delegate, "delegate");
+  const delegate = fieldsOf(fieldOf(config, "delegate"), "delegate");
   for (const field of ["name", "ipam"])
-    if (delegate[field] !== undefined)
+    if (fieldOf(delegate, field) !== undefined)
       throw cniError(
         "configuration",
         `delegate must not have the field ${field}`,
         "it is made from the outer configuration",
       );
   const type = delegateType(delegate);
-  const ipam = fieldsOf(config.ipam, "ipam");
-  const routes = [...listOf(ipam.routes, "ipam.routes"), ...facts.networks.map((dst) => ({ dst }))];
-  return {
+  const ipam = fieldsOf(fieldOf(config, "ipam"), "ipam");
+  const routes = [
+    ...listOf(fieldOf(ipam, "routes"), "ipam.routes"),
+    ...facts.networks.map((dst) => ({ dst })),
+  ];
+  const ranges = facts.subnets.map((subnet) => [{ subnet: networkText(subnet) }]);
+  const cniVersion = fieldOf(config, "cniVersion");
+  const runtimeConfig = fieldOf(config, "runtimeConfig");
+  const defaults = {
     ipMasq: !facts.masquerades,
     mtu: facts.mtu,
     ...(type === "bridge" ? { isGateway: true } : {}),
-    ...delegate,
-    type,
-    name,
-    ...(config.cniVersion === undefined ? {} : { cniVersion: config.cniVersion }),
-    ...(config.runtimeConfig === undefined ? {} : { runtimeConfig: config.runtimeConfig }),
-    ipam: {
-      type: "host-local",
-      ...ipam,
-      ranges: facts.subnets.map((subnet) => [{ subnet: networkText(subnet) }]),
-      routes,
-    },
   };
+  const inherited = {
+    name,
+    ...(cniVersion ? { cniVersion } : {}),
+    ...(runtimeConfig === undefined ? {} : { runtimeConfig }),
+    ipam: merge(merge({ type: "host-local" }, ipam), { ranges, routes }),
+  };
+  return merge(merge(defaults, delegate), { type, ...inherited });
+}
+
+/** A field of `over` replaces the field of `base` with the same name in any letter case. */
+function merge<Over extends Fields>(base: Fields, over: Over): Fields & Over {
+  return { ...Object.fromEntries(Object.entries(base).filter(([key]) => !hasField(over, key))), ...over };
 }
 
 /** The name of a file in CNI_PATH. Throws CniError. */
 export function delegateType(delegate: Fields): string {
-  const type = textOf(delegate.type, "delegate.type", "bridge");
+  const type = textOf(fieldOf(delegate, "type"), "delegate.type", "bridge");
   if (/^[\w.-]+$/.test(type) && type !== "flannel") return type;
   throw cniError("configuration", `delegate.type ${JSON.stringify(type)} is not valid`);
 }

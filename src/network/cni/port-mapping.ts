@@ -1,5 +1,6 @@
 /** Published ports: what the runtime passes to a plugin with the capability portMappings. */
 import { type AddressText, addressBytes } from "../address.ts";
+import { fieldOf } from "../json.ts";
 import { cniError } from "./errors.ts";
 import { fieldsOf, listOf, numberOf, textOf } from "./fields.ts";
 
@@ -20,12 +21,12 @@ export function parsePortMappings(value: unknown): PortMapping[] {
     fieldsOf(entry, "runtimeConfig.portMappings"),
   );
   return mappings
-    .filter(({ hostPort }) => hostPort !== 0)
+    .filter((mapping) => fieldOf(mapping, "hostPort") !== 0)
     .map((mapping) => ({
-      protocol: protocolOf(textOf(mapping.protocol, "protocol", "tcp").toLowerCase()),
-      hostPort: numberOf(mapping.hostPort, "hostPort", [1, 65535]),
-      containerPort: numberOf(mapping.containerPort, "containerPort", [1, 65535]),
-      hostIp: hostIpOf(textOf(mapping.hostIP, "hostIP", null)),
+      protocol: protocolOf(textOf(fieldOf(mapping, "protocol"), "protocol", "tcp").toLowerCase()),
+      hostPort: numberOf(fieldOf(mapping, "hostPort"), "hostPort", [1, 65535]),
+      containerPort: numberOf(fieldOf(mapping, "containerPort"), "containerPort", [1, 65535]),
+      hostIp: hostIpOf(textOf(fieldOf(mapping, "hostIP"), "hostIP", null)),
     }));
 }
 

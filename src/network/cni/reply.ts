@@ -1,5 +1,6 @@
 /** What the runtime gets back: text for standard output and an exit status (flannel.md 6.1). */
 import { messageOf } from "../../base/errors.ts";
+import { fieldOf } from "../json.ts";
 import { CniError, cniCode } from "./errors.ts";
 import { isFields } from "./fields.ts";
 import { cniVersions, newestVersion } from "./version.ts";
@@ -37,7 +38,8 @@ export function versions(input: string): CniReply {
 function versionAsked(input: string): string {
   try {
     const config: unknown = JSON.parse(input);
-    if (isFields(config) && typeof config.cniVersion === "string") return config.cniVersion;
+    const version = isFields(config) && fieldOf(config, "cniVersion");
+    if (typeof version === "string" && version !== "") return version;
   } catch {
     // What is wrong with it is said elsewhere.
   }

@@ -38,12 +38,20 @@ test("DEL of a container whose namespace is gone", async (t) => {
   t.equal(netns, null);
 });
 
+test("ADD and DEL accept the oldest versions, and no version means 0.1.0", async (t) => {
+  for (const CNI_COMMAND of ["ADD", "DEL"])
+    for (const cniVersion of [undefined, null, "", "0.1.0", "0.2.0"]) {
+      const call = parseCall({ ...environment, CNI_COMMAND }, JSON.stringify({ ...config, cniVersion }));
+      t.equal(call.version, cniVersion || "0.1.0");
+    }
+});
+
 /** What is changed, the error's number, and a part of its message. */
 const wrong: ReadonlyArray<[change: object, input: string, number: number, message: string]> = [
   [{}, "", 6, "no configuration on standard input"],
   [{}, "{", 6, "not JSON"],
   [{}, "[]", 6, "not a JSON object"],
-  [{}, '{"name":"net"}', 1, "cniVersion is missing"],
+  [{ CNI_COMMAND: "CHECK" }, '{"name":"net"}', 1, "the configuration says 0.1.0"],
   [{}, '{"cniVersion":"2.0.0","name":"net"}', 1, '"2.0.0" is not supported'],
   [{}, '{"cniVersion":"1.0.0"}', 7, "the network's name is missing"],
   [{}, '{"cniVersion":"1.0.0","name":"../x"}', 7, '"../x" is not valid'],
@@ -79,7 +87,7 @@ test("errors and versions are in the version that was asked for", async (t) => {
   t.equal(JSON.parse(failure(new Error("x"), input).output).cniVersion, "0.4.0");
   t.same(JSON.parse(versions(input).output), {
     cniVersion: "0.4.0",
-    supportedVersions: ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"],
+    supportedVersions: ["0.1.0", "0.2.0", "0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"],
   });
   t.equal(JSON.parse(failure(new Error("x"), "").output).cniVersion, "1.1.0");
 });

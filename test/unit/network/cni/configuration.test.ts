@@ -126,3 +126,53 @@ test("a subnet.env of both families, and ones that are not whole", async (t) => 
       detail: { number: 50 },
     });
 });
+
+/** The same JSON value with every key respelled. */
+function respelled(value: object, spell: (key: string) => string): object {
+  return JSON.parse(JSON.stringify(value).replace(/"\w+":/g, spell));
+}
+
+test("every key matches in any letter case", async (t) => {
+  const config = {
+    cniVersion: "0.4.0",
+    name: "other",
+    type: "argosy",
+    bridge: "br7",
+    mtu: 1300,
+    isGateway: false,
+    isDefaultGateway: false,
+    forceAddress: true,
+    hairpinMode: false,
+    portIsolation: true,
+    ipMasq: false,
+    ipam: { type: "host-local", dataDir: "/d", routes: [{ dst: "1.2.3.0/24", gw: "10.5.56.9" }] },
+    args: { cni: { ips: ["10.5.56.8"] } },
+    runtimeConfig: {
+      ips: ["10.5.56.7/24"],
+      mac: "0a:00:00:00:00:01",
+      portMappings: [
+        { hostPort: 8080, containerPort: 80, protocol: "udp", hostIP: "192.0.2.1" },
+        { hostPort: 0, containerPort: 81 },
+      ],
+    },
+  };
+  const expected = parseBridgeNetwork(callWith(config), facts);
+  for (const spell of [(key: string) => key.toUpperCase(), (key: string) => key.toLowerCase()]) {
+    const call = callWith(respelled(config, spell));
+    t.match(call, { version: "0.4.0", name: "other", type: "argosy" });
+    t.strictSame(parseBridgeNetwork(call, facts), expected);
+  }
+  t.throws(() => parseBridgeNetwork(callWith({ VLAN: 7 }), facts), /vlan is not supported/);
+});
+
+test("the delegate gets each field once, however it was spelled", async (t) => {
+  const config = {
+    delegate: { type: "macvlan", ipMasq: false, mtu: 1300 },
+    ipam: { type: "dhcp", routes: [{ dst: "1.2.3.0/24" }] },
+    runtimeConfig: { mac: "0a:00:00:00:00:01" },
+  };
+  const read = (given: object) =>
+    respelled(delegateConfig(callWith(given), facts), (key) => key.toLowerCase());
+  t.strictSame(read(respelled(config, (key) => key.toUpperCase())), read(config));
+  t.notOk("cniVersion" in delegateConfig(callWith({ cniVersion: undefined }), facts));
+});

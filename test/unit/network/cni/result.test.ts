@@ -34,3 +34,18 @@ test("CHECK finds in it what ADD has said", async (t) => {
   t.same(read, { mac: "0a:00:00:00:00:03", addresses: ["10.5.56.2/24", "fc00::2/64"] });
   t.same(containerOf({}, "eth0"), { mac: null, addresses: [] });
 });
+
+test("versions before 0.3.0 have one address per family", async (t) => {
+  for (const cniVersion of ["0.1.0", "0.2.0"] as const)
+    t.strictSame(formatResult(result, cniVersion), {
+      cniVersion,
+      ip4: { ip: "10.5.56.2/24", gateway: "10.5.56.1", routes: [{ dst: "10.5.0.0/16" }] },
+      ip6: { ip: "fc00::2/64", gateway: "fc00::1" },
+      dns: {},
+    });
+});
+
+test("keys of a previous result match in any letter case", async (t) => {
+  const previous = { Interfaces: [{ Name: "eth0", Mac: "m", Sandbox: "/n" }], IPs: [{ Address: "a" }] };
+  t.same(containerOf(previous, "eth0"), { mac: "m", addresses: ["a"] });
+});
