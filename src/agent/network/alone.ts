@@ -13,7 +13,7 @@ import type { Clock, Logger } from "../../base/ports.ts";
 import { Scope } from "../../base/scope.ts";
 import { RemoteKv } from "../../host/kv-remote/remote-kv.ts";
 import { type Login, SignedInKv } from "../../host/kv-remote/signed-in-kv.ts";
-import { SubnetEnvFile } from "../../host/network/subnet-env-file.ts";
+import { WriteOnceSubnetFile } from "../../host/network/subnet-env-file.ts";
 import { assertListenable } from "../../host/port-probe.ts";
 import { dialing } from "../../host/tls/dialing.ts";
 import type { KvClient } from "../../store/kv.ts";
@@ -70,7 +70,8 @@ async function open(
   const subnetFile = new AwaitedFile(place.subnetFile);
   const options = { ...config.network, machineId: machineIdOf(config.dataDir) };
   // Several networks have a file each, and none that others would wait for.
-  const awaited = others.length === 0 ? { subnetFile } : {};
+  const openSubnetFile = (path: string): WriteOnceSubnetFile => new WriteOnceSubnetFile(path);
+  const awaited = others.length === 0 ? { subnetFile } : { openSubnetFile };
   const network = await openNetwork(options, { ...modules, ...awaited, kv });
   scope.defer(() => network.close());
   // A network that begins has no problem yet.
@@ -111,7 +112,7 @@ function openKv(config: AgentConfig, login: Login | null, modules: AgentModules,
 }
 
 /** subnet.env, and when it was first written: from then on containers can be attached. */
-class AwaitedFile extends SubnetEnvFile {
+class AwaitedFile extends WriteOnceSubnetFile {
   readonly #first = Promise.withResolvers<void>();
   readonly written: Promise<void> = this.#first.promise;
   isThere = false;

@@ -72,6 +72,8 @@ export interface NetworkModules {
   readonly firewall?: Firewall;
   /** Absent: the file that the options name. */
   readonly subnetFile?: SubnetFile;
+  /** Opens the file that the options name. Absent: a file that is repaired whenever it changes. */
+  readonly openSubnetFile?: (path: string) => SubnetFile;
 }
 
 /** Starts the overlay; returns at once, since a configuration may come hours later. `status` tells how far it is. */
@@ -112,7 +114,8 @@ class Network implements NetworkModule {
     this.#name = options.name ?? "default";
     this.#keys = new NetworkKeys(prefix);
     this.#store = new LeaseStore({ keys: this.#keys, signal }, modules);
-    this.#subnetFile = modules.subnetFile ?? new SubnetEnvFile(subnetFile);
+    this.#subnetFile =
+      modules.subnetFile ?? modules.openSubnetFile?.(subnetFile) ?? new SubnetEnvFile(subnetFile);
     this.#territoryFile = modules.subnetFile ? null : new TerritoryFile(subnetFile);
     const sink = {
       configured: (text: string | null) => this.#configured(text),

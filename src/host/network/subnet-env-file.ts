@@ -97,3 +97,23 @@ export class SubnetEnvFile {
     return new SubnetFileError(`cannot ${verb} ${this.path}: ${messageOf(cause)}`, detail, { cause });
   }
 }
+
+/**
+ * flanneld's way: the file is written once per lease. Unit files rely on that when they run `mk-docker-opts.sh -d` on this very file. A later change
+ * of the MTU or the masquerade is recorded only while no other program has replaced or removed the file.
+ */
+export class WriteOnceSubnetFile extends SubnetEnvFile {
+  #written: string | null = null;
+
+  override write(content: string): void {
+    if (content === this.#written) return;
+    const isSameLease = this.#written !== null && leaseLines(content) === leaseLines(this.#written);
+    if (isSameLease && this.read() !== this.#written) return;
+    super.write(content);
+    this.#written = content;
+  }
+}
+
+function leaseLines(content: string): string | undefined {
+  return content.match(/^FLANNEL_(IPV6_)?(NETWORK|SUBNET)=.*$/gm)?.join();
+}

@@ -2,7 +2,11 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
-import { SubnetEnvFile, SubnetFileError } from "../../../../src/host/network/subnet-env-file.ts";
+import {
+  SubnetEnvFile,
+  SubnetFileError,
+  WriteOnceSubnetFile,
+} from "../../../../src/host/network/subnet-env-file.ts";
 import { until } from "../../../support/until.ts";
 
 test("subnet.env is written whole, and not again for the same content", async (t) => {
@@ -45,4 +49,23 @@ test("who removes or changes subnet.env is heard, even if the whole directory go
     t.pass(`${damage}`);
   }
   watching.close();
+});
+
+test("flanneld's subnet.env is written once per lease", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "argosy-subnet-env-"));
+  t.teardown(() => rmSync(root, { recursive: true }));
+  const file = new WriteOnceSubnetFile(join(root, "subnet.env"));
+  const content = (subnet: number, mtu: number) => `FLANNEL_SUBNET=10.5.${subnet}.1/24\nFLANNEL_MTU=${mtu}\n`;
+  const docker = 'DOCKER_NETWORK_OPTIONS="--bip=10.5.1.1/24"\n';
+  writeFileSync(file.path, docker);
+  file.write(content(1, 1450));
+  t.equal(file.read(), content(1, 1450), "the file of an earlier run is replaced");
+  file.write(content(1, 1400));
+  t.equal(file.read(), content(1, 1400), "an untouched file follows the MTU");
+  writeFileSync(file.path, docker);
+  file.write(content(1, 1400));
+  file.write(content(1, 1300));
+  t.equal(file.read(), docker, "Docker's options stay");
+  file.write(content(2, 1300));
+  t.equal(file.read(), content(2, 1300), "a new lease is written");
 });
