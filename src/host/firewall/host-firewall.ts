@@ -10,6 +10,7 @@ import type { Ruleset } from "../../network/firewall/rules.ts";
 import { Commands } from "../command/commands.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { NftError } from "../nft/errors.ts";
+import { extensionNames } from "../nft/extension-names.ts";
 import { Nft } from "../nft/nft.ts";
 import { DeadEnds } from "./dead-ends.ts";
 import { forwardingSwitch } from "./forwarding.ts";
@@ -23,7 +24,10 @@ const checkMs = { told: 30_000, silent: 5_000 } as const;
 export class HostFirewall implements FirewallPort {
   readonly #modules: { libc: Libc; clock: Clock };
   readonly #commands = new Commands();
-  readonly #nft = new Nft({ commands: this.#commands });
+  readonly #nft = new Nft({
+    commands: this.#commands,
+    extensionNames: (...chain) => extensionNames(this.#modules.libc, ...chain),
+  });
   readonly #switches: readonly RulePlace[];
   #obstacle: string | null = null;
   /** How many former places of the masquerade were cleared at the last look. */

@@ -1,6 +1,7 @@
 /** The overlay's rules in nftables: the masquerade in our own table, and the way through FORWARD where iptables has one. */
 import { dockerChain, forwardGate, type Gate, repairGate, rulesAt } from "../../network/firewall/gate.ts";
-import { readNftGate, repairNftGate } from "../../network/firewall/nft-gate.ts";
+import { calledChains, readNftGate, repairNftGate } from "../../network/firewall/nft-gate.ts";
+import type { NftListing } from "../../network/firewall/nft-json.ts";
 import { ownTable, ownTableFits, replaceOwnTable } from "../../network/firewall/own-table.ts";
 import { type Family, rulesFor } from "../../network/firewall/rules.ts";
 import { NftError } from "../nft/errors.ts";
@@ -39,7 +40,11 @@ export function nftGate(nft: Nft, family: Family, gate: Gate): RulePlace {
       const base = await list(gate.base);
       if (base === null) return false;
       const docker = gate === forwardGate ? await list(dockerChain) : null;
-      const state = readNftGate({ base, docker, own: await list(gate.own) });
+      const called = new Map<string, NftListing>();
+      // The jump rule goes into Docker's chain where there is one, whatever the others do.
+      for (const chain of gate === forwardGate && docker === null ? calledChains(base) : [])
+        if (chain !== gate.own) called.set(chain, (await list(chain)) ?? []);
+      const state = readNftGate({ base, docker, called, own: await list(gate.own) });
       const repair = repairGate(gate, state, rulesFor(family, rulesAt(gate, rules)));
       if (repair === null) return false;
       await nft.apply(`let the overlay through ${name}`, repairNftGate(gate, family, repair));

@@ -6,7 +6,7 @@ export type NftDetail =
   | { readonly code: "nft.unavailable" }
   /** nft or the kernel refused the transaction. */
   | { readonly code: "nft.refused"; readonly operation: string }
-  /** A listing is no JSON. nft 1.0.6 writes such a thing for a table with flags. */
+  /** A listing is incomplete or is not JSON, as that of nft 1.0.6 for a table with flags. */
   | { readonly code: "nft.malformed"; readonly operation: string };
 
 export class NftError extends AgentError<NftDetail> {

@@ -21,11 +21,22 @@ export type NftObject = Readonly<Record<string, unknown>>;
 
 export type NftFamily = "inet" | "ip" | "ip6";
 
-export class Nft {
-  readonly #commands: Pick<Commands, "run">;
+/** Names of the iptables extensions in each rule, in order, by the rule's handle. */
+export type ExtensionNames = ReadonlyMap<number, readonly string[]>;
 
-  constructor(modules: { commands: Pick<Commands, "run"> }) {
+export interface NftModules {
+  readonly commands: Pick<Commands, "run">;
+  /** Needed to list iptables' chains with nft before 1.0.6. */
+  readonly extensionNames?: (family: NftFamily, table: string, chain: string) => ExtensionNames;
+}
+
+export class Nft {
+  readonly #commands: NftModules["commands"];
+  readonly #extensionNames: NftModules["extensionNames"];
+
+  constructor(modules: NftModules) {
     this.#commands = modules.commands;
+    this.#extensionNames = modules.extensionNames;
   }
 
   /** Carries out all commands or none. `operation` names it in errors: "open port 8080". Throws NftError. */
@@ -41,7 +52,11 @@ export class Nft {
 
   /** One chain with its rules, or null if there is no such chain or table. Throws NftError. */
   async listChain(family: NftFamily, table: string, name: string): Promise<readonly NftObject[] | null> {
-    return this.#list(["chain", family, table, name]);
+    const listing = await this.#list(["chain", family, table, name]);
+    if (!listing?.some((object) => unnamedExtensions(object).length > 0)) return listing;
+    const names = this.#extensionNames?.(family, table, name);
+    for (const object of listing) nameExtensions(object, names, `list chain ${family} ${table} ${name}`);
+    return listing;
   }
 
   /**
@@ -84,6 +99,24 @@ export class Nft {
       throw new NftError(`${messageOf(error)}${hint}`, { code: "nft.unavailable" }, { cause: error });
     }
   }
+}
+
+function unnamedExtensions({ rule }: NftObject): { xt?: unknown }[] {
+  const expressions = (rule as { expr?: { xt?: unknown }[] } | undefined)?.expr ?? [];
+  return expressions.filter((expression) => expression.xt === null);
+}
+
+/** Completes a listed rule to the form of nft 1.0.6. A guess could put our jump rule behind a REJECT, so a mismatch throws NftError. */
+function nameExtensions(object: NftObject, names: ExtensionNames | undefined, operation: string): void {
+  const unnamed = unnamedExtensions(object);
+  if (unnamed.length === 0) return;
+  const { handle } = object.rule as { handle: number };
+  const own = names?.get(handle);
+  if (own?.length !== unnamed.length) {
+    const problem = `cannot identify the iptables extensions of rule ${handle}; if this persists, upgrade nft to 1.0.6 or later`;
+    throw new NftError(`${operation}: ${problem}`, { code: "nft.malformed", operation });
+  }
+  for (const [at, expression] of unnamed.entries()) expression.xt = { name: own[at] };
 }
 
 function parseListing(operation: string, output: string): readonly NftObject[] {

@@ -31,15 +31,29 @@ function rulesIn(lines: readonly string[], chain: string): string[] {
 function gateRules(lines: readonly string[], chain: string): GateRule[] {
   return rulesIn(lines, chain).map((rule, index) => {
     const comment = /--comment (?:"([^"]*)"|(\S+))/.exec(rule);
-    const rest = rule.replace(/-m comment --comment (?:"[^"]*"|\S+) /, "");
+    const rest = withoutComment(rule);
+    const called = /^-j (\S+)$/.exec(rest)?.[1];
     return {
       at: index + 1,
       comment: comment?.[1] ?? comment?.[2] ?? null,
       jump: /(?:^| )-[jg] (\S+)/.exec(rest)?.[1] ?? null,
       drops: /(?:^| )-j (DROP|REJECT)\b/.test(rest),
-      final: /^-j (ACCEPT|DROP|REJECT|RETURN)\b/.test(rest),
+      final:
+        /^-(g |j (ACCEPT|DROP|REJECT|RETURN)( |$))/.test(rest) ||
+        (called !== undefined && rejectsAll(lines, called)),
     };
   });
+}
+
+function withoutComment(rule: string): string {
+  return rule.replace(/-m comment --comment (?:"(?:[^"\\]|\\.)*"|\S+) /g, "");
+}
+
+/** True if the chain rejects what it does not accept, so that no packet returns to its caller. */
+function rejectsAll(lines: readonly string[], chain: string): boolean {
+  const rules = rulesIn(lines, chain).map(withoutComment);
+  const end = rules.findIndex((rule) => /^-j (DROP|REJECT)( |$)/.test(rule));
+  return end >= 0 && !rules.slice(0, end).some((rule) => /(^| )-(j RETURN$|g )/.test(rule));
 }
 
 /**

@@ -9,10 +9,15 @@ export function readNftGate(listings: {
   readonly base: NftListing;
   readonly docker: NftListing | null;
   readonly own: NftListing | null;
+  /** The chains of `calledChains(base)`, by name. */
+  readonly called?: ReadonlyMap<string, NftListing>;
 }): GateState {
   const [chain = {}] = objectsOf(listings.base, "chain");
+  const rejecting = [...(listings.called ?? [])]
+    .filter(([, rules]) => rejectsAll(rules))
+    .map(([name]) => name);
   return {
-    base: gateRules(listings.base),
+    base: gateRules(listings.base, rejecting),
     drops: fieldOf(chain, "policy") === "drop",
     docker: listings.docker && gateRules(listings.docker),
     own: listings.own && gateRules(listings.own),
@@ -21,21 +26,46 @@ export function readNftGate(listings: {
 
 type Part = Readonly<Record<string, unknown>>;
 
-/** The rules of a listing, in their order. */
-export function gateRules(listing: NftListing): GateRule[] {
+/** The chains that every packet is sent to, as with ufw's `-j ufw-reject-forward`. */
+export function calledChains(listing: NftListing): string[] {
+  return objectsOf(listing, "rule").flatMap((rule) => {
+    const parts = partsOf(rule);
+    return parts.length === 1 ? (jumpOf(parts) ?? []) : [];
+  });
+}
+
+/** True if the chain rejects what it does not accept, so that no packet returns to its caller. */
+function rejectsAll(listing: NftListing): boolean {
+  const rules = objectsOf(listing, "rule").map(partsOf);
+  const end = rules.findIndex((parts) => parts.length === 1 && isDrop(parts[0]!));
+  const returns = (part: Part): boolean => "return" in part || "goto" in part;
+  return end >= 0 && !rules.slice(0, end).flat().some(returns);
+}
+
+/** Matches and verdict of a rule. Counters and comments select no packets. */
+function partsOf(rule: object): Part[] {
+  const expressions = fieldOf(rule, "expr");
+  const parts = (Array.isArray(expressions) ? expressions : []) as Part[];
+  return parts.filter((part) => !("counter" in part) && !isXt(part, "comment"));
+}
+
+function jumpOf(parts: readonly Part[]): string | null {
+  return (parts.at(-1)?.jump as { target?: string } | undefined)?.target ?? null;
+}
+
+/** The rules of a listing, in their order. An unconditional jump to one of the `rejecting` chains is final. */
+export function gateRules(listing: NftListing, rejecting: readonly string[] = []): GateRule[] {
   return objectsOf(listing, "rule").map((rule) => {
-    const expressions = fieldOf(rule, "expr");
-    const parts = (Array.isArray(expressions) ? expressions : []) as Part[];
-    // Counters and comments choose no packets.
-    const telling = parts.filter((part) => !("counter" in part) && !isXt(part, "comment"));
-    const verdict = telling.at(-1) ?? {};
-    const jump = parts.find((part) => "jump" in part)?.jump as { target?: string } | undefined;
+    const parts = partsOf(rule);
+    const verdict = parts.at(-1) ?? {};
+    const jump = jumpOf(parts);
+    const ends = isDrop(verdict) || "accept" in verdict || "return" in verdict || "goto" in verdict;
     return {
       at: Number(fieldOf(rule, "handle")),
       comment: textOf(rule, "comment"),
-      jump: jump?.target ?? null,
+      jump,
       drops: isDrop(verdict),
-      final: telling.length === 1 && (isDrop(verdict) || "accept" in verdict || "return" in verdict),
+      final: parts.length === 1 && (ends || (jump !== null && rejecting.includes(jump))),
     };
   });
 }

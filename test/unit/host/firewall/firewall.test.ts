@@ -7,7 +7,9 @@
  */
 import { type ChildProcessByStdio, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import tap, { type Test, test } from "tap";
@@ -101,9 +103,15 @@ class Place {
   }
 
   /** Starts the firewall's keeper, which tells whether it masquerades, and its problem. */
-  keep({ without }: { without?: string } = {}): ChildProcessByStdio<Writable, Readable, null> {
+  keep({
+    without,
+    path = "",
+  }: {
+    without?: string;
+    path?: string;
+  } = {}): ChildProcessByStdio<Writable, Readable, null> {
     const hidden = without ? `mount --bind /dev/null "$(command -v ${without})" && ` : "";
-    const command = `${hidden}exec ${process.execPath} ${helper}`;
+    const command = `${hidden}PATH=${path && `${path}:`}$PATH exec ${process.execPath} ${helper}`;
     const args = ["netns", "exec", this.namespace, "unshare", "-m", "sh", "-c", command];
     return spawn("ip", args, { stdio: ["pipe", "pipe", "inherit"] });
   }
@@ -148,6 +156,67 @@ test("a host that has no address yet", { skip: whyNot() }, async (t) => {
   t.equal(await firstWords(agent), "true null\n");
   agent.stdin.end();
   await once(agent, "exit");
+});
+
+/** A directory with an nft that lists iptables' extensions without their names, as versions before 1.0.6 do. */
+function oldNft(t: Test): string {
+  const directory = mkdtempSync(join(tmpdir(), "argosy-old-nft-"));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const script = `#!/bin/bash
+set -o pipefail
+${run("which nft").trim()} "$@" | sed -E 's/"xt": \\{[^}]*\\}/"xt": null/g'
+`;
+  writeFileSync(join(directory, "nft"), script, { mode: 0o755 });
+  return directory;
+}
+
+/** Rules of FORWARD that stay in front of the jump rule, and those that must come behind it. */
+const endings: Record<string, [front: string[], behind: string[]]> = {
+  REJECT: [
+    ["-j LOG", "-m conntrack --ctstate INVALID -j REJECT"],
+    ["-j REJECT", "-s 1.2.3.4 -j ACCEPT"],
+  ],
+  "DROP with a comment": [["-m conntrack --ctstate INVALID -j DROP"], ["-m comment --comment end -j DROP"]],
+  "a chain that rejects": [
+    ["-j filtering", "-s 1.2.3.4 -j rejecting"],
+    ["-j rejecting", "-j LOG"],
+  ],
+  "a goto": [[], ["-g rejecting"]],
+};
+
+const needsIptables = whyNot() || (isThere("iptables --version") ? false : "needs the program iptables");
+test("the jump rule goes in front of the rule that ends FORWARD", { skip: needsIptables }, async (t) => {
+  const tools = { nft: {}, "nft before 1.0.6": { path: oldNft(t) }, iptables: { without: "nft" } };
+  for (const [tool, options] of Object.entries(tools)) {
+    const host = new Place("ending");
+    try {
+      const chains = [
+        "-N rejecting",
+        "-A rejecting -j REJECT",
+        "-N filtering",
+        "-A filtering -s 10.0.0.0/8 -j RETURN",
+        "-A filtering -j DROP",
+      ];
+      const jumpAt = (): number =>
+        host
+          .run("iptables -S FORWARD")
+          .split("\n")
+          .findIndex((line) => line.includes("-j ARGOSY-FORWARD")) - 1;
+      for (const [ending, [front, behind]] of Object.entries(endings)) {
+        // An earlier run may have left the jump rule where no packet reaches it.
+        const forward = [...front, ...behind, "-j ARGOSY-FORWARD"].map((rule) => `-A FORWARD ${rule}`);
+        const input = ["*filter", "-N ARGOSY-FORWARD", ...chains, ...forward, "COMMIT", ""].join("\n");
+        execFileSync("ip", ["netns", "exec", host.namespace, "iptables-restore"], { input });
+        const agent = host.keep(options);
+        t.equal(await firstWords(agent), "true null\n");
+        agent.stdin.end();
+        await once(agent, "exit");
+        t.equal(jumpAt(), front.length, `${ending}, read by ${tool}`);
+      }
+    } finally {
+      run(`ip netns del ${host.namespace}`);
+    }
+  }
 });
 
 test("a host's firewall", { skip: whyNot() }, async (t) => {

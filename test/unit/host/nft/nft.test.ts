@@ -59,3 +59,8 @@ test("a host without nft", async (t) => {
     message: "the program nft is not installed; install the package nftables",
   });
 });
+
+test("extensions that neither nft nor the kernel names are an error", async (t) => {
+  const output = JSON.stringify({ nftables: [{ rule: { handle: 4, expr: [{ xt: null }] } }] });
+  await t.rejects(nftThat({ output }).nft.listChain("ip", "filter", "FORWARD"), /extensions of rule 4/);
+});
