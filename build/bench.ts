@@ -1,6 +1,6 @@
 /** `npm run bench -- [start] [memory] [put]`: measures dist/agent, brought up to date first, beside Debian's etcd. */
 import process from "node:process";
-import { runTask } from "./task.ts";
+import { importTest, runTask } from "./task.ts";
 import { bringUpToDate } from "./up-to-date.ts";
 
 const usage = `
@@ -16,13 +16,13 @@ npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [contain
 `;
 await runTask(usage, async () => {
   if (process.argv[2] === "scale") {
-    await import("../test/bench/scale.ts");
+    await importTest("bench/scale.ts");
     return;
   }
   await bringUpToDate();
   if (process.argv[2] === "network") {
-    await import("../test/bench/network/main.ts");
+    await importTest("bench/network/main.ts");
     return;
   }
-  await import("../test/bench/main.ts");
+  await importTest("bench/main.ts");
 });

@@ -1,21 +1,24 @@
 /**
  * `npm test [-- GROUP | FILE ...]`: everything that this machine can run, as many files at a time as keep its processors busy. `--times`
- * tells at the end where the time went.
+ * tells at the end where the time went. A whole run begins with the type checker and the linter.
  */
 import process from "node:process";
 import { select } from "./groups.ts";
 import { root } from "./platform.ts";
+import { runStaticChecks } from "./static-checks.ts";
 import { printOutcomes, runGroups } from "./suite.ts";
 import { describeTimes } from "./times.ts";
 import { bringUpToDate, executablePath } from "./up-to-date.ts";
 
 const words = process.argv.slice(2);
-const selection = await select(words.filter((word) => word !== "--times")).catch((error: Error) => {
+const names = words.filter((word) => word !== "--times");
+const selection = await select(names).catch((error: Error) => {
   console.error(`npm test: ${error.message}`);
   process.exit(2);
 });
 if (process.getuid?.() !== 0)
   console.log("Not root: tests that need it are skipped, the reasons are listed at the end.");
+const found = names.length === 0 ? await runStaticChecks() : [];
 if (selection.some(({ group, files }) => group.needsExecutable && files.length > 0)) {
   try {
     await bringUpToDate();
@@ -31,4 +34,4 @@ if (words.includes("--times")) {
   const groups = selection.map(({ group }) => group);
   console.log(`\n${describeTimes(groups, outcomes)}`);
 }
-process.exitCode = printOutcomes(outcomes);
+process.exitCode = printOutcomes(outcomes, found);
