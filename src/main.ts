@@ -5,34 +5,66 @@
  * worlds, and the name called by (a symbolic link's, perhaps) is process.argv0. Run from source that is `node`, which no front has, and so
  * `agent`; whoever starts it may say another (`exec -a etcd node src/main.ts`).
  */
+import { fstatSync, writeSync } from "node:fs";
 import { basename } from "node:path";
 import { text } from "node:stream/consumers";
+import { errnoOf, messageOf } from "./base/errors.ts";
+import { printable, printableLines } from "./base/printable.ts";
 import { frontFor } from "./cli/fronts.ts";
+import { OutputQueue } from "./cli/output-queue.ts";
 import type { Terminal } from "./cli/terminal.ts";
 
+const stdout = 1;
+const stderr = 2;
+const name = basename(process.argv0);
+
+const output = new OutputQueue((descriptor, error) => {
+  // There is nowhere to report a failure of standard error.
+  if (descriptor === stderr) return;
+  // A reader that has seen enough (`agent status | head -1`) is not a failure.
+  if (errnoOf(error) === "EPIPE") process.exit(0);
+  try {
+    writeSync(stderr, `${name}: cannot write to standard output: ${messageOf(error)}\n`);
+  } finally {
+    process.exit(1);
+  }
+});
+
 const terminal: Terminal = {
-  out: (chunk) => void process.stdout.write(chunk),
-  write: (bytes) => void process.stdout.write(bytes),
-  complain: (line) => void process.stderr.write(`${line}\n`),
+  out: (chunk) => output.push(stdout, Buffer.from(printableLines(chunk))),
+  write: (bytes) => output.push(stdout, bytes),
+  document(content) {
+    const shown = fstatSync(stdout).isCharacterDevice() ? printableLines(content) : content;
+    output.push(stdout, Buffer.from(shown));
+  },
+  complain: (...lines) => output.push(stderr, Buffer.from(`${lines.map(errorLine).join("\n")}\n`)),
+  flushed: () => output.flushed(),
   input: () => text(process.stdin),
   chunks: () => process.stdin,
-  secret: async (prompt) => (await import("./cli/secret-prompt.ts")).askSecret(prompt),
+  async secret(prompt) {
+    await output.flushed();
+    return (await import("./cli/secret-prompt.ts")).askSecret(prompt);
+  },
   environment: process.env,
 };
 
-// A reader that has seen enough (`agent status | head -1`) is not a failure.
-process.stdout.on("error", (error: NodeJS.ErrnoException) => process.exit(error.code === "EPIPE" ? 0 : 1));
-
-async function main(): Promise<number> {
-  const front = await frontFor(basename(process.argv0))();
-  return front(process.argv.slice(2), terminal);
+/** Some of etcdctl's error lines are indented by a tab. */
+function errorLine(line: string): string {
+  return line.split("\t").map(printable).join("\t");
 }
 
-main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
+async function main(): Promise<number> {
+  try {
+    const front = await frontFor(name)();
+    return await front(process.argv.slice(2), terminal);
+  } catch (error) {
     // A bug: the stack is what its finder needs.
-    process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`);
-    process.exit(70);
-  },
-);
+    terminal.complain(...String(error instanceof Error ? error.stack : error).split("\n"));
+    return 70;
+  }
+}
+
+void main().then(async (code) => {
+  await output.flushed();
+  process.exit(code);
+});

@@ -1,6 +1,8 @@
 /** The agent as the whole of a process: its log, the signals that end it, and what the service manager hears. */
+
 import { AssertionFailure } from "../base/assert.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
+import { printableLines } from "../base/printable.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
 import { openLogger } from "../host/logger.ts";
@@ -80,7 +82,7 @@ export async function runAgent(
   if (configure) process.on("SIGHUP", reconfigure);
   // Otherwise Node opens its debugger on this signal.
   process.on("SIGUSR1", () => {
-    const told = running?.status().then((status) => process.stdout.write(`${JSON.stringify(status)}\n`));
+    const told = running?.status().then((status) => console.log(printableLines(JSON.stringify(status))));
     told?.catch((error: unknown) => logger.warn({ error }, "the state cannot be told"));
   });
   // Not a failure, as in etcd: a service manager that starts what fails again would do so for ever.

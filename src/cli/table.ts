@@ -1,9 +1,12 @@
 /** Columns for people. */
+import { printable } from "../base/printable.ts";
 
 /** Rows under a header, each column as wide as its widest cell, two blanks between; an empty cell prints as `-`. */
 export function table(header: readonly string[], rows: ReadonlyArray<readonly string[]>): string {
-  const all = [header, ...rows.map((row) => row.map((cell) => (cell === "" ? "-" : cell)))];
-  const widths = header.map((_, column) => Math.max(...all.map((row) => (row[column] ?? "").length)));
+  const all = [header, ...rows.map((row) => row.map((cell) => (cell === "" ? "-" : printable(cell))))];
+  const widths = header.map((_, column) =>
+    all.reduce((width, row) => Math.max(width, row[column]?.length ?? 0), 0),
+  );
   return all
     .map(
       (row) =>

@@ -2,8 +2,10 @@
  * The log of the process, on stderr unless told otherwise: pino, synchronous, without worker threads. JSON lines for machines; `text`
  * for a person at a terminal; `etcd` has the keys that readers of etcd's log look for. Fields are listed in docs/logging.md.
  */
+
 import pino, { type DestinationStream } from "pino";
 import type { Logger } from "../base/ports.ts";
+import { escaping, printableLines } from "../base/printable.ts";
 
 export type LogFormat = "json" | "text" | "etcd";
 
@@ -33,7 +35,7 @@ export function openLogger(options: LogOptions): { logger: Logger; setLevel(leve
 
 function createRoot(options: LogOptions, family: pino.Logger[]): Logger {
   const raw = open(options.outputs ?? ["stderr"]);
-  const destination = options.format === "text" ? textDestination(raw) : raw;
+  const destination = options.format === "text" ? textDestination(raw) : jsonDestination(raw);
   const serializers = { error: (error: unknown) => (error instanceof Error ? error.message : error) };
   const onChild = (child: pino.Logger): void => void family.push(child);
   const common = { level: options.level, base: null, serializers, onChild };
@@ -86,16 +88,26 @@ function open(outputs: readonly string[]): DestinationStream {
     if (typeof dest === "string") stream.on("error", () => {});
     return stream;
   });
-  if (streams.length === 1) return streams[0]!;
-  return pino.multistream(streams.map((stream) => ({ stream, level: "trace" })));
+  return {
+    write(line) {
+      for (const stream of streams) stream.write(line);
+    },
+  };
 }
+
+/** JSON itself leaves C1 controls and bidirectional overrides raw, and a log is often read on a terminal. */
+const jsonDestination = (raw: DestinationStream): DestinationStream => ({
+  write: (line: string): void => raw.write(printableLines(line)),
+});
 
 /** `12:00:01.123 info  raft role changed  module=raft role=leader` */
 const textDestination = (raw: DestinationStream): DestinationStream => ({
   write(line: string): void {
     const { level, time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
     const rest = Object.entries(fields).map(([name, value]) => ` ${name}=${plain(value)}`);
-    raw.write(`${String(time).slice(11, 23)} ${String(level).padEnd(5)} ${msg} ${rest.join("")}\n`);
+    raw.write(
+      escaping`${String(time).slice(11, 23)} ${String(level).padEnd(5)} ${String(msg)} ${rest.join("")}\n`,
+    );
   },
 });
 

@@ -23,7 +23,9 @@ export async function callOurs(
   const exitCode = await etcdctlFront(words, {
     out: (text) => void out.write(text),
     write: (bytes) => void out.write(Buffer.from(bytes)),
-    complain: (line) => void err.write(`${line}\n`),
+    document: (text) => void out.write(text),
+    complain: (...lines) => void err.write(`${lines.join("\n")}\n`),
+    flushed: async () => {},
     input: async () => input,
     async *chunks() {
       yield Buffer.from(input);

@@ -1,7 +1,6 @@
 /** `agent debug wal`: the log of a member, a line a record. Exit code 1 if a start would refuse it. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { errnoOf } from "../../base/errors.ts";
 import { memberDirectory } from "../../host/data-dir/data-directory.ts";
 import { inspectLog, type LogFinding } from "../../host/wal/inspect.ts";
@@ -29,8 +28,7 @@ export const handleWal: Handler = async (given, terminal) => {
       if (piece.length < pieceLength) continue;
       terminal.out(piece);
       piece = "";
-      // Lets the reader of a pipe take it, and an interrupt arrive.
-      await nextTurn();
+      await terminal.flushed();
     }
   } catch (error) {
     const errno = errnoOf(error);

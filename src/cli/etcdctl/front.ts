@@ -35,7 +35,7 @@ const etcdctl: Caller = {
   withEnvironment,
   async refuse({ message }, path, terminal) {
     await showHelp(path, terminal, etcdctl);
-    terminal.complain(`Error: ${message}\n\nError: ${message}`);
+    terminal.complain(`Error: ${message}`, "", `Error: ${message}`);
     return exitCode.failed;
   },
 };
@@ -59,7 +59,8 @@ export async function runLine(line: readonly string[], terminal: Terminal, calle
   } catch (error) {
     if (!(error instanceof CtlError)) throw error;
     // Twice, as etcdctl says it: what reads the last line and what reads the first are both served.
-    terminal.complain(`Error: ${error.message}\nRun 'etcdctl --help' for usage.\nError: ${error.message}`);
+    const lines = `Error: ${error.message}`.split("\n");
+    terminal.complain(...lines, "Run 'etcdctl --help' for usage.", ...lines);
     return error.detail.exit;
   }
   const { command, path, rest } = found;

@@ -20,7 +20,7 @@ export function runProgram(
   environment: Readonly<Record<string, string | undefined>>,
   signal?: AbortSignal,
 ): Promise<string | null> {
-  return new Promise((resolve) => {
+  return new Promise<string | null>((resolve) => {
     const child = spawn(program, words, {
       stdio: ["ignore", "inherit", "inherit"],
       env: environment,
@@ -34,7 +34,8 @@ export function runProgram(
       else if (killed !== null) resolve(`signal: ${signalNames[killed] ?? killed}`);
       else resolve(`exit status ${code}`);
     });
-  });
+    // Node throws for a variable that is too long or holds a NUL, which a stored value can do.
+  }).catch((error: Error) => startProblem(program, error));
 }
 
 function startProblem(program: string, error: Error): string {

@@ -24,7 +24,7 @@ export const etcdutlFront: Front = async (words, terminal) => {
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
     const message = error instanceof KvError ? statusOfKvError(error).message : error.message;
-    terminal.complain(`Error: ${message}`);
+    terminal.complain(...`Error: ${message}`.split("\n"));
     return error instanceof CtlError ? error.detail.exit : exitCode.failed;
   }
 };

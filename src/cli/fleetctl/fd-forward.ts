@@ -8,16 +8,16 @@ import { messageOf } from "../../base/errors.ts";
 import type { Handler } from "../command.ts";
 import { failure } from "../errors.ts";
 
-export const handleFdForward: Handler = async (given) => {
+export const handleFdForward: Handler = async (given, terminal) => {
   const path = given.text("socket");
   const socket = connect({ path, allowHalfOpen: true });
   try {
     await once(socket, "connect");
     process.stdin.pipe(socket);
-    socket.pipe(process.stdout, { end: false });
-    await once(socket, "end");
-    // What is still on its way out would be lost with the process.
-    await new Promise<void>((resolve) => process.stdout.write("", () => resolve()));
+    for await (const chunk of socket) {
+      terminal.write(chunk);
+      await terminal.flushed();
+    }
     return 0;
   } catch (error) {
     throw failure(`${path}: ${messageOf(error)}`);

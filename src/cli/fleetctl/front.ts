@@ -15,7 +15,7 @@ export const fleetctlFront: Front = async (words, terminal) => {
   const own: Terminal = {
     ...terminal,
     // The commands speak as the agent.
-    complain: (line) => terminal.complain(line.replace(/^agent: /, "")),
+    complain: (...lines) => terminal.complain(...lines.map((line) => line.replace(/^agent: /, ""))),
   };
   try {
     const parsed = await parse(fleetctlCommands, arranged(words), terminal.environment, fleetctlVariable);

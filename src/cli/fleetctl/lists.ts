@@ -1,4 +1,5 @@
 /** `list-machines`, `list-units`, `list-unit-files`: the columns that fleetctl's users and scripts know (fleet.md 2.4). */
+import { printable } from "../../base/printable.ts";
 import { hashOfUnitText } from "../../units/unit-file.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { failure } from "../errors.ts";
@@ -59,7 +60,7 @@ function list<Row>(columns: Columns<Row>, read: (fleet: FleetApi) => Promise<rea
     const fleet = await connectFleet(given, terminal);
     const rows = await read(fleet);
     const context = { full: given.flag("full"), machines: await new Machines(fleet).list() };
-    const lines = rows.map((row) => fields.map((field) => columns[field]!(row, context) || "-"));
+    const lines = rows.map((row) => fields.map((field) => printable(columns[field]!(row, context) || "-")));
     const legend = given.flag("no-legend") ? [] : [fields.map((field) => field.toUpperCase())];
     terminal.out(tabbed([...legend, ...lines]));
     return 0;

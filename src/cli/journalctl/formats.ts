@@ -1,5 +1,8 @@
 /** Forms of journalctl's output. */
+
 import { hostname } from "node:os";
+import { stripVTControlCharacters } from "node:util";
+import { printable } from "../../base/printable.ts";
 import type { LogLine } from "../../host/supervisor/log-frame.ts";
 import type { UnitLog } from "./unit-log.ts";
 
@@ -15,9 +18,14 @@ function clock(date: Date): string {
   return `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
 }
 
+/** journalctl drops colour sequences as well; the terminal layer escapes any other control character. */
+function withoutColours(text: string): string {
+  return stripVTControlCharacters(text).replace(/\r$/, "");
+}
+
 function withTime(time: (date: Date, wallMs: number) => string): Format {
   return ({ wallMs, pid, text }, { identifier }) =>
-    `${time(new Date(wallMs), wallMs)} ${hostname()} ${identifier}[${pid}]: ${text}\n`;
+    `${time(new Date(wallMs), wallMs)} ${hostname()} ${printable(identifier)}[${pid}]: ${withoutColours(text)}\n`;
 }
 
 function day(date: Date): string {

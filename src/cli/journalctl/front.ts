@@ -64,11 +64,14 @@ export const journalctlFront: Front = async (words, terminal) => {
     const until = momentOf(flags.until, Number.POSITIVE_INFINITY);
     const all = (await entriesOf(logs)).filter(({ line }) => line.wallMs >= since && line.wallMs <= until);
     const chosen = lastOf(all, flags.lines ?? (flags.follow && !flags["no-tail"] ? "10" : "all"));
-    terminal.out(textOf(flags.reverse ? chosen.reverse() : chosen, format));
+    // `-o cat` is the unit's output as it wrote it.
+    const print = flags.output === "cat" ? terminal.document : terminal.out;
+    print(textOf(flags.reverse ? chosen.reverse() : chosen, format));
     if (all.length === 0 && !flags.quiet && !flags.follow) terminal.out("-- No entries --\n");
     while (flags.follow) {
       await sleep(lookMs);
-      terminal.out(textOf(await newEntries(logs), format));
+      print(textOf(await newEntries(logs), format));
+      await terminal.flushed();
     }
     return 0;
   } catch (error) {

@@ -1,4 +1,5 @@
 /** `agent machine metadata`: metadata that is set while a machine runs (fleet.md 1.6), without a restart of its agent. */
+import { escaping } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";
@@ -20,6 +21,6 @@ export const handleMetadata: Handler = async (given, terminal) => {
   // The leader, who is asked, may not have seen the change yet.
   const metadata = Object.entries({ ...machine?.metadata, ...Object.fromEntries(pairs) });
   const shown = Object.fromEntries(metadata.filter(([, value]) => value !== ""));
-  terminal.out(`${id} ${metadataText(shown) || "-"}\n`);
+  terminal.out(escaping`${id} ${metadataText(shown) || "-"}\n`);
   return 0;
 };

@@ -1,10 +1,13 @@
 /** `agent member add`, `remove`, `update` and `promote`. A member is named by its id in hex, or by its name where that is clear. */
+
 import { isPeerUrl } from "../../agent/membership/peer-urls.ts";
 import { hex } from "../../base/ids.ts";
+import { escaping } from "../../base/printable.ts";
 import type { RemoteKv } from "../../host/kv-remote/remote-kv.ts";
 import type { CallOptions, Member } from "../../store/kv.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
+import { quoted } from "../ssh/options.ts";
 import { askMajority } from "./ask.ts";
 
 /** Prints what the new server has to be started with. */
@@ -30,7 +33,7 @@ export const handleAdd: Handler = async (given, terminal) => {
   );
   terminal.out(
     `member ${hex(added.ID)} added${added.isLearner ? " as a learner" : ""}; start it with\n` +
-      `  agent run --name ${name} --data-dir /var/lib/argosy --initial-cluster-state existing --initial-cluster ${cluster.join(",")}\n`,
+      escaping`  agent run --name ${quoted(name)} --data-dir /var/lib/argosy --initial-cluster-state existing --initial-cluster ${quoted(cluster.join(","))}\n`,
   );
   return 0;
 };
@@ -89,7 +92,7 @@ async function withMember(
       const why = nameless ? ", but one that has not started has no name yet" : "";
       throw failure(`no member has the name or id ${word}${why}; give the id: ${listed(members)}`);
     }
-    return `member ${hex(member.ID)}${member.name ? ` (${member.name})` : ""} ${await work(remote, member, options)}\n`;
+    return escaping`member ${hex(member.ID)}${member.name ? ` (${member.name})` : ""} ${await work(remote, member, options)}\n`;
   });
   terminal.out(outcome);
   return 0;

@@ -1,6 +1,8 @@
 /** `agent net check`: whether every other host answers through the overlay, how fast, with which sizes, and what to do where one does not. */
+
 import type { HostReport, LeaseReport, PeerCheck } from "../../api/agent/network.ts";
 import { peersPerCheckMax } from "../../api/agent/network-request.ts";
+import { escaping } from "../../base/printable.ts";
 import { addressBytes, isWithin } from "../../network/address.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -97,6 +99,6 @@ function advices(checks: readonly PeerCheck[]): string[] {
     if (advice !== null) about.set(advice, [...(about.get(advice) ?? []), publicIp]);
   return [...about].map(([advice, hosts]) => {
     const more = hosts.length > 3 ? ` and ${hosts.length - 3} more` : "";
-    return `${hosts.slice(0, 3).join(", ")}${more}: ${advice}\n`;
+    return escaping`${hosts.slice(0, 3).join(", ")}${more}: ${advice}\n`;
   });
 }

@@ -24,7 +24,7 @@ export const handleConfigGet: Handler = async (given, terminal) => {
   if (answer.status !== 200) throw client.refusal(answer);
   // Printed as stored, but only if it is what an agent would answer.
   client.json(answer);
-  terminal.out(answer.text.endsWith("\n") ? answer.text : `${answer.text}\n`);
+  terminal.document(answer.text.endsWith("\n") ? answer.text : `${answer.text}\n`);
   return 0;
 };
 

@@ -1,4 +1,5 @@
 /** `agent net explain`: where a packet from this host would go, and what is missing on its way. */
+import { printable } from "../../base/printable.ts";
 import type { Explanation } from "../../network/explain.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -24,7 +25,10 @@ function screen({ destination, lease, steps, mtu, advice }: Explanation): string
     mtu && `  packets of up to ${mtu} bytes`,
     advice,
   ];
-  return `${lines.filter((line) => line !== null).join("\n")}\n`;
+  return `${lines
+    .filter((line) => line !== null)
+    .map((line) => printable(String(line)))
+    .join("\n")}\n`;
 }
 
 const marks = { present: "ok      ", missing: "MISSING ", foreign: "FOREIGN " } as const;

@@ -1,5 +1,7 @@
 /** `agent net status` and `agent net leases`. */
+
 import type { HostReport, LeaseReport, NetworkReport } from "../../api/agent/network.ts";
+import { escaping, printable } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { table } from "../table.ts";
@@ -17,7 +19,8 @@ export const handleNetStatus: Handler = async (given, terminal) => {
 /** Names are of interest where there are several. */
 function hostScreen(report: HostReport): string {
   if (report.others.length === 0) return statusScreen(report);
-  const named = (one: NetworkReport): string => `${"name".padEnd(9)}  ${one.name}\n${statusScreen(one)}`;
+  const named = (one: NetworkReport): string =>
+    `${"name".padEnd(9)}  ${printable(one.name)}\n${statusScreen(one)}`;
   return [report, ...report.others].map(named).join("\n");
 }
 
@@ -36,7 +39,7 @@ function statusScreen(report: NetworkReport): string {
   ];
   const lines = rows
     .filter(([, value]) => value !== null)
-    .map(([name, value]) => `${name.padEnd(9)}  ${value}\n`);
+    .map(([name, value]) => escaping`${name.padEnd(9)}  ${value!}\n`);
   return lines.length > 0 ? lines.join("") : "the overlay is switched off on this host\n";
 }
 

@@ -26,6 +26,8 @@ export async function runOnMachine(
   machine: FleetMachine,
   words: readonly [string, ...string[]],
 ): Promise<number> {
+  // The program shares our output.
+  await terminal.flushed();
   if (await isThisHost(machine.id, terminal)) return (await runOurs(words, terminal)) ?? run(words);
   return runBySsh(given, terminal, machine, words.map(quoted).join(" "));
 }

@@ -1,5 +1,7 @@
 /** The status as tables for people. */
+
 import type { AgentStatus, SubnetStatus } from "../../api/agent/status.ts";
+import { printable } from "../../base/printable.ts";
 import { metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
 
@@ -12,7 +14,9 @@ export function screen(status: AgentStatus): string {
     `${self.name} (${self.role}${self.memberId ? ` ${self.memberId}` : ""}, version ${self.version})`,
     `cluster ${cluster.id}, leader ${leads}, term ${cluster.term}, revision ${cluster.revision}`,
     ...problems.map((problem) => `problem: ${problem}`),
-  ].join("\n");
+  ]
+    .map(printable)
+    .join("\n");
   return [`${head}\n`, members(status), machines(status), units(status), subnetTable(status.subnets)].join(
     "\n",
   );

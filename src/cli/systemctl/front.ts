@@ -99,7 +99,8 @@ function act(verb: ControlVerb, onlyActive = false): (call: Call) => Promise<num
         (unit!.active === "failed" || unit!.sub === "auto-restart");
       if (broke)
         terminal.complain(
-          `Job for ${name} failed.\nSee "systemctl status ${name}" and "journalctl -u ${name}" for details.`,
+          `Job for ${name} failed.`,
+          `See "systemctl status ${name}" and "journalctl -u ${name}" for details.`,
         );
       return broke ? exit.failed : 0;
     });
@@ -136,9 +137,9 @@ async function show(call: Call): Promise<number> {
 function cat(call: Call): Promise<number> {
   return each(call, async (name) => {
     const unit = await unitNamed(name, call);
-    if (unit) return say(call.terminal, `# ${unit.path}\n${unit.text}`);
-    call.terminal.complain(`No files found for ${name}.`);
-    return exit.failed;
+    if (unit) call.terminal.document(`# ${unit.path}\n${unit.text}`);
+    else call.terminal.complain(`No files found for ${name}.`);
+    return unit ? 0 : exit.failed;
   });
 }
 

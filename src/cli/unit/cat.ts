@@ -9,6 +9,6 @@ export const handleCat: Handler = async (given, terminal) => {
   const { name } = unitWord(given.text("unit"));
   const unit = await (await connectFleet(given, terminal)).unit(name);
   if (!unit) throw failure(`unit ${name}: the cluster does not know it`);
-  terminal.out(unitText(unit.options ?? []));
+  terminal.document(unitText(unit.options ?? []));
   return 0;
 };

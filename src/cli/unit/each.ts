@@ -1,5 +1,7 @@
 /** One command for several units: each is tried, each failure is one line, one failure makes the command fail. */
+
 import { AgentError } from "../../base/errors.ts";
+import { escaping } from "../../base/printable.ts";
 import type { Terminal } from "../terminal.ts";
 
 /**
@@ -21,7 +23,7 @@ export async function each<Item>(
   for (const pending of outcomes) {
     const outcome = await pending;
     if ("line" in outcome) {
-      if (outcome.line !== undefined) terminal.out(`${outcome.line}\n`);
+      if (outcome.line !== undefined) terminal.out(escaping`${outcome.line}\n`);
     } else if (outcome.error instanceof AgentError) {
       terminal.complain(`agent: ${outcome.error.message}`);
       code = 1;

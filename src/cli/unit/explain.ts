@@ -1,4 +1,5 @@
 /** `agent unit explain`: why a unit is where it is, or nowhere, machine by machine. */
+import { escaping } from "../../base/printable.ts";
 import type { UnitExplanation } from "../../units/explain.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -21,7 +22,7 @@ export const handleExplain: Handler = async (given, terminal) => {
 
 function sentences({ unit, desiredState, machineId, reason, machines }: UnitExplanation): string {
   const where = machineId === null ? "" : `, on ${machineId}`;
-  const head = `${unit} is to be ${desiredState}${where}: ${reason}\n`;
+  const head = escaping`${unit} is to be ${desiredState}${where}: ${reason}\n`;
   if (machines.length === 0) return head;
   const rows = machines.map(({ id, name, units, obstacle }) => [
     id.slice(0, 8),

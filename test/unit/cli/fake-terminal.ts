@@ -24,7 +24,9 @@ export async function call(
   const terminal: Terminal = {
     out: (text) => void out.push(text),
     write: (bytes) => void out.push(Buffer.from(bytes).toString()),
-    complain: (text) => void err.push(`${text}\n`),
+    document: (text) => void out.push(text),
+    complain: (...lines) => void err.push(`${lines.join("\n")}\n`),
+    flushed: async () => {},
     input: async () => input,
     async *chunks() {
       yield Buffer.from(input);

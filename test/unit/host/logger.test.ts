@@ -55,3 +55,15 @@ test("a file that cannot be written to is an error at once", async (t) => {
     code: "ENOENT",
   });
 });
+
+test("a field cannot forge a line or drive the terminal", async (t) => {
+  const directory = t.testdir();
+  const key = "\x1b[2J\u009b\nFORGED";
+  for (const format of ["text", "json", "etcd"] as const) {
+    const path = join(directory, format);
+    createLogger({ level: "info", format, outputs: [path] }).warn({ key, error: new Error(key) }, key);
+    const text = await readFile(path, "utf8");
+    t.match(text, /^[ -~]+\n$/, format);
+    t.equal(text.split("\\u001b[2J\\u009b\\nFORGED").length, 4);
+  }
+});

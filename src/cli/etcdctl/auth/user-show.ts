@@ -1,4 +1,5 @@
 /** `etcdctl user get | list`. */
+import { escaping } from "../../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";
@@ -20,7 +21,7 @@ export const handleUserGet: Handler = async (call) => {
     return undefined;
   }
   // The name is told in this form whatever the form of the roles.
-  call.terminal.out(`User: ${name}\n`);
+  call.terminal.out(escaping`User: ${name}\n`);
   for (const role of found.roles) {
     call.terminal.out("\n");
     await show(call, "role", role);

@@ -1,7 +1,9 @@
 /** `etcdctl member add`: the new member, and the settings that it has to be started with. */
+
 import type { MemberAddResponse } from "../../../store/wire/admin-messages.ts";
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
+import { doubleQuoted } from "../print/pieces.ts";
 import { show } from "../print/show.ts";
 import { withServers } from "../servers.ts";
 import { inSentence } from "./member-change.ts";
@@ -29,8 +31,8 @@ function textOf(name: string, { header, member, members }: MemberAddResponse): s
   );
   return `Member ${inSentence(member?.ID)} added to cluster ${inSentence(header?.cluster_id)}
 
-ETCD_NAME="${name}"
-ETCD_INITIAL_CLUSTER="${cluster.join(",")}"
-ETCD_INITIAL_ADVERTISE_PEER_URLS="${member?.peerURLs.join(",") ?? ""}"
+ETCD_NAME=${doubleQuoted(name)}
+ETCD_INITIAL_CLUSTER=${doubleQuoted(cluster.join(","))}
+ETCD_INITIAL_ADVERTISE_PEER_URLS=${doubleQuoted(member?.peerURLs.join(",") ?? "")}
 ETCD_INITIAL_CLUSTER_STATE="existing"`;
 }

@@ -46,8 +46,10 @@ async function follow(call: Call, { kv, options }: Servers, name: Uint8Array): P
   const stop = (): void => stopped.abort();
   process.once("SIGINT", stop).once("SIGTERM", stop);
   try {
-    for await (const { header, kv: leader } of observe(kv, name, { ...options, signal: stopped.signal }))
+    for await (const { header, kv: leader } of observe(kv, name, { ...options, signal: stopped.signal })) {
       await show(call, "get", RangeResponse.create({ header, kvs: leader ? [leader] : [] }));
+      await call.terminal.flushed();
+    }
   } catch (error) {
     if (!stopped.signal.aborted || !(error instanceof KvError)) throw error;
   } finally {

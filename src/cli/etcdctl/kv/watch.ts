@@ -40,6 +40,7 @@ async function follow(
       const isProgress = response.events.length === 0 && !response.canceled;
       if (isProgress) call.terminal.out(`progress notify: ${response.header?.revision ?? 0}\n`);
       await show(call, "watch", { ...response, created: false });
+      await call.terminal.flushed();
       if (response.canceled) break;
       await runFor(response, program, call);
     }

@@ -16,6 +16,8 @@ export const handleKeepAlive: Handler = async (call) => {
   const ID = parseLeaseId(text);
   const once = given.yes("once");
   await withServers(call, async ({ kv, options }) => {
+    // A stalled reader must not stop the renewals, so it misses lines instead.
+    let isPrinting = false;
     for (;;) {
       const answer = await kv.leaseKeepAlive({ ID }, options);
       if (answer.TTL <= 0) {
@@ -24,7 +26,13 @@ export const handleKeepAlive: Handler = async (call) => {
         terminal.out(`lease ${leaseId(ID)} expired or revoked.\n`);
         return;
       }
-      await show(call, "leaseKeepAlive", answer);
+      if (!isPrinting) {
+        await show(call, "leaseKeepAlive", answer);
+        isPrinting = true;
+        void terminal.flushed().then(() => {
+          isPrinting = false;
+        });
+      }
       if (once) return;
       await pause((answer.TTL * 1000) / 3);
     }

@@ -1,6 +1,6 @@
 /** A range of keys as the auth commands write it: `[b, bz)`, `[c, d) (prefix c)`, `[d, <open ended>`. */
 import { prefixEnd } from "../../../base/bytes.ts";
-import type { Piece } from "./pieces.ts";
+import { keyText, type Piece } from "./pieces.ts";
 
 /** `naming`: says which prefix a range is. */
 export function intervalText(
@@ -8,7 +8,8 @@ export function intervalText(
   rangeEnd: Uint8Array,
   { naming }: { naming: boolean } = { naming: false },
 ): Piece[] {
-  if (rangeEnd.length === 1 && rangeEnd[0] === 0) return ["[", key, ", <open ended>"];
+  const start = keyText(key);
+  if (rangeEnd.length === 1 && rangeEnd[0] === 0) return ["[", start, ", <open ended>"];
   const isPrefix = naming && Buffer.from(prefixEnd(key)).equals(rangeEnd);
-  return ["[", key, ", ", rangeEnd, ")", ...(isPrefix ? [" (prefix ", key, ")"] : [])];
+  return ["[", start, ", ", keyText(rangeEnd), ")", ...(isPrefix ? [" (prefix ", start, ")"] : [])];
 }

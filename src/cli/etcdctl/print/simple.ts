@@ -1,10 +1,11 @@
 /** `-w simple`: keys and values a line each, and sentences. */
+import { escaping, printable, printableLines } from "../../../base/printable.ts";
 import { PermissionType } from "../../../store/wire/admin-messages.ts";
 import { EventType, type KeyValue } from "../../../store/wire/messages.ts";
 import { leaseId } from "../ids.ts";
 import type { Answers, Printer, Style } from "./answers.ts";
 import { intervalText } from "./interval.ts";
-import { hexOf, type Piece } from "./pieces.ts";
+import { hexOf, keyText, type Piece } from "./pieces.ts";
 import { hashRows, memberRows, type Rows, snapshotRows, statusRows } from "./rows.ts";
 
 function keyValue(kv: KeyValue | undefined, { hex }: Style, valueOnly = false): Piece[] {
@@ -13,8 +14,8 @@ function keyValue(kv: KeyValue | undefined, { hex }: Style, valueOnly = false): 
   return valueOnly ? [value, "\n"] : [key, "\n", value, "\n"];
 }
 
-const told = ({ text }: { text: string }): Piece[] => [text, "\n"];
-const lines = (texts: readonly string[]): Piece[] => texts.map((text) => `${text}\n`);
+const told = ({ text }: { text: string }): Piece[] => [printableLines(text), "\n"];
+const lines = (texts: readonly string[]): Piece[] => texts.map((text) => `${printable(text)}\n`);
 const withCommas = ({ rows }: Rows): Piece[] => lines(rows.map((row) => row.join(", ")));
 
 export const simple: Printer = {
@@ -52,14 +53,17 @@ export const simple: Printer = {
       ),
     ),
   role: ({ name, perm }) => [
-    `Role ${name}\n`,
+    escaping`Role ${name}\n`,
     "KV Read:\n",
     ...permissions(perm, PermissionType.READ),
     "KV Write:\n",
     ...permissions(perm, PermissionType.WRITE),
   ],
   roles: ({ roles }) => lines(roles),
-  user: ({ name, roles }) => [`User: ${name}\n`, `Roles:${roles.map((role) => ` ${role}`).join("")}\n`],
+  user: ({ name, roles }) => [
+    escaping`User: ${name}\n`,
+    escaping`Roles:${roles.map((role) => ` ${role}`).join("")}\n`,
+  ],
   users: ({ users }) => lines(users),
   endpointStatus: (all) => withCommas(statusRows(all)),
   endpointHash: (all) => withCommas(hashRows(all)),
@@ -79,7 +83,7 @@ function leaseTimeToLive(answer: Answers["leaseTimeToLive"]): Piece[] {
   if (grantedTTL === 0 && TTL === -1) return [`lease ${leaseId(ID)} already expired\n`];
   const text = `lease ${leaseId(ID)} granted with TTL(${grantedTTL}s), remaining(${TTL}s)`;
   if (!keysAsked) return [text, "\n"];
-  return [text, ", attached keys([", ...keys.flatMap((key, i) => (i === 0 ? [key] : [" ", key])), "])\n"];
+  return [text, ", attached keys([", keys.map(keyText).join(" "), "])\n"];
 }
 
 /** Those that allow `wanted`, READWRITE being both. */
@@ -87,7 +91,7 @@ function permissions(perm: Answers["role"]["perm"], wanted: number): Piece[] {
   return perm
     .filter(({ permType }) => permType === wanted || permType === PermissionType.READWRITE)
     .flatMap(({ key, range_end }) => {
-      const text = range_end.length === 0 ? [key] : intervalText(key, range_end, { naming: true });
+      const text = range_end.length === 0 ? [keyText(key)] : intervalText(key, range_end, { naming: true });
       return ["\t", ...text, "\n"];
     });
 }

@@ -1,4 +1,5 @@
 /** `-w table`: lists in a frame, header in the middle of its column, cells to the right, texts of many words on several lines. */
+import { printable } from "../../../base/printable.ts";
 import type { Printer } from "./answers.ts";
 import type { Piece } from "./pieces.ts";
 import { hashRows, healthRows, memberRows, type Rows, snapshotRows, statusRows } from "./rows.ts";
@@ -7,7 +8,8 @@ import { wrapped } from "./wrap.ts";
 /** Of a text that has blanks to be broken at. */
 const cellWidthMax = 30;
 
-export function framed({ header, rows }: Rows): Piece[] {
+export function framed({ header, rows: raw }: Rows): Piece[] {
+  const rows = raw.map((row) => row.map(printable));
   const cells = rows.map((row) => row.map((cell) => wrapped(cell, cellWidthMax)));
   const widths = header.map((name, column) =>
     Math.max(name.length, ...rows.map((row) => widthOf(row[column]!))),

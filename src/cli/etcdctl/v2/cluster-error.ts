@@ -1,5 +1,7 @@
 /** Why a request to the cluster failed, in the words of etcd's v2 client library. */
+
 import { AgentError, errnoOf, messageOf } from "../../../base/errors.ts";
+import { escaping, printable } from "../../../base/printable.ts";
 import { V2Failure } from "./exit.ts";
 
 /** Nobody served the request. `problems` has one for each server that was asked. */
@@ -9,7 +11,7 @@ export class ClusterError extends AgentError<{
 }> {
   override readonly name = "ClusterError";
   constructor(problems: readonly string[]) {
-    const list = problems.map((problem, i) => `error #${i}: ${problem}\n`);
+    const list = problems.map((problem, i) => escaping`error #${i}: ${problem}\n`);
     super(`client: etcd cluster is unavailable or misconfigured; ${list.join("; ")}`, {
       code: "etcdctl.v2-cluster",
       problems,
@@ -21,7 +23,7 @@ export class ClusterError extends AgentError<{
 export class AnswerError extends AgentError<{ readonly code: "etcdctl.v2-answer"; readonly status: number }> {
   override readonly name = "AnswerError";
   constructor(message: string, status = 0) {
-    super(message, { code: "etcdctl.v2-answer", status });
+    super(printable(message), { code: "etcdctl.v2-answer", status });
   }
 }
 
@@ -29,7 +31,7 @@ export class AnswerError extends AgentError<{ readonly code: "etcdctl.v2-answer"
 export function failed(exit: number, error: unknown): V2Failure {
   const details =
     error instanceof ClusterError
-      ? `\n${error.detail.problems.map((problem, i) => `error #${i}: ${problem}\n`).join("")}`
+      ? `\n${error.detail.problems.map((problem, i) => escaping`error #${i}: ${problem}\n`).join("")}`
       : "";
   return new V2Failure(exit, `Error:  ${messageOf(error)}${details}`, { cause: error });
 }

@@ -24,6 +24,7 @@ async function execWatch(call: Call, { key, program }: Words): Promise<undefined
   for await (const { action, node } of changesOf(call, key)) {
     if (node.dir) {
       terminal.complain(`Ignored dir ${node.key} change`);
+      await terminal.flushed();
       continue;
     }
     const failure = await runProgram(program, {

@@ -69,7 +69,7 @@ async function runCommand(
     return (await handle({ given: new Given([...v2GlobalFlags, ...flags], all), terminal })) ?? 0;
   } catch (error) {
     if (!(error instanceof V2Failure || error instanceof CtlError)) throw error;
-    terminal.complain(error.message);
+    terminal.complain(...error.message.split("\n"));
     return error.detail.exit;
   }
 }

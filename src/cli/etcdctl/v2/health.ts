@@ -1,5 +1,7 @@
 /** `cluster-health`: asks each member whether it could write. */
+
 import { setTimeout as pause } from "node:timers/promises";
+import { escaping } from "../../../base/printable.ts";
 import type { Call, Handler } from "../command.ts";
 import { untilInterrupted } from "./changes.ts";
 import type { V2Cluster } from "./cluster.ts";
@@ -50,14 +52,14 @@ async function isHealthy(
   for (const url of clientURLs) {
     const answer = await healthAt(cluster, url);
     if ("problem" in answer) {
-      terminal.out(`failed to check the health of member ${id} on ${url}: ${answer.problem}\n`);
+      terminal.out(escaping`failed to check the health of member ${id} on ${url}: ${answer.problem}\n`);
       continue;
     }
     const state = answer.healthy ? "healthy" : "unhealthy";
-    terminal.out(`member ${id} is ${state}: got ${state} result from ${url}\n`);
+    terminal.out(escaping`member ${id} is ${state}: got ${state} result from ${url}\n`);
     return answer.healthy;
   }
-  terminal.out(`member ${id} is unreachable: [${clientURLs.join(" ")}] are all unreachable\n`);
+  terminal.out(escaping`member ${id} is unreachable: [${clientURLs.join(" ")}] are all unreachable\n`);
   return false;
 }
 

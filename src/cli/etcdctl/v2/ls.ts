@@ -1,4 +1,5 @@
 /** `ls`: the names in a directory. */
+import { escaping, printable } from "../../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { ask } from "./key-command.ts";
 import type { V2Node } from "./keys.ts";
@@ -13,10 +14,12 @@ export const handleLs: Handler = async (call) => {
   });
   if (given.text("output") !== "simple") showAnswer(call, answer);
   else if (answer.node.dir) terminal.out(namesBelow(answer.node, given.yes("p") ? "/" : ""));
-  else terminal.out(`${answer.node.key}\n`);
+  else terminal.out(escaping`${answer.node.key ?? ""}\n`);
   return undefined;
 };
 
 function namesBelow({ nodes = [] }: V2Node, slash: string): string {
-  return nodes.map((node) => `${node.key}${node.dir ? slash : ""}\n${namesBelow(node, slash)}`).join("");
+  return nodes
+    .map((node) => `${printable(node.key ?? "")}${node.dir ? slash : ""}\n${namesBelow(node, slash)}`)
+    .join("");
 }

@@ -1,6 +1,9 @@
 /** `member`: who is in the cluster, and changing it. */
+
 import { messageOf } from "../../../base/errors.ts";
+import { escaping } from "../../../base/printable.ts";
 import type { Call, Handler } from "../command.ts";
+import { doubleQuoted } from "../print/pieces.ts";
 import { connect } from "./connect.ts";
 import { V2Failure, v2Exit } from "./exit.ts";
 import { addMember, leaderOf, membersOf, removeMember, updateMember, type V2Member } from "./members.ts";
@@ -13,7 +16,7 @@ export const handleList: Handler = admin(async (call) => {
   const leader = await leaderOf(cluster).catch((error: unknown) => {
     throw plain(`Failed to get leader:  ${messageOf(error)}`);
   });
-  for (const member of members) call.terminal.out(`${lineOf(member, leader)}\n`);
+  for (const member of members) call.terminal.out(escaping`${lineOf(member, leader)}\n`);
 });
 
 function lineOf({ id, name, peerURLs, clientURLs }: V2Member, leader: string): string {
@@ -36,8 +39,8 @@ export const handleAdd: Handler = admin(async (call) => {
   );
   call.terminal.out(
     `Added member named ${name} with ID ${added.id} to cluster\n\n` +
-      `ETCD_NAME=${JSON.stringify(name)}\n` +
-      `ETCD_INITIAL_CLUSTER=${JSON.stringify(everybody.join(","))}\n` +
+      `ETCD_NAME=${doubleQuoted(name)}\n` +
+      `ETCD_INITIAL_CLUSTER=${doubleQuoted(everybody.join(","))}\n` +
       `ETCD_INITIAL_CLUSTER_STATE="existing"\n`,
   );
 });
@@ -57,7 +60,8 @@ export const handleRemove: Handler = admin(async (call) => {
 function unknownMember({ terminal }: Call, id: string, members: readonly V2Member[]): V2Failure {
   for (const { id: meant } of members.filter(({ name }) => name === id))
     terminal.complain(
-      `Found a member named ${id}; if this is correct, please use its ID, eg:\n\tetcdctl member remove ${meant}`,
+      `Found a member named ${id}; if this is correct, please use its ID, eg:`,
+      `\tetcdctl member remove ${meant}`,
     );
   return new V2Failure(v2Exit.badArguments, `Couldn't find a member in the cluster with an ID of ${id}.`);
 }

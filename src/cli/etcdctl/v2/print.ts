@@ -1,4 +1,5 @@
 /** An answer about a key in the format of `--output`. */
+import { escaping } from "../../../base/printable.ts";
 import type { Call } from "../command.ts";
 import { array, object, string } from "../print/go-json.ts";
 import type { KeyAnswer, V2Node } from "./keys.ts";
@@ -6,7 +7,7 @@ import type { KeyAnswer, V2Node } from "./keys.ts";
 export function showAnswer({ given, terminal }: Call, answer: KeyAnswer): void {
   const format = given.text("output");
   const printer = printers[format];
-  if (printer) terminal.out(printer(answer));
+  if (printer) terminal.write(Buffer.from(printer(answer)));
   else terminal.complain(`Unsupported output format: ${format}`);
 }
 
@@ -19,7 +20,7 @@ function simple({ action, node, prevNode }: KeyAnswer): string {
 
 function extended({ action, node, prevNode, index }: KeyAnswer): string {
   const lines = [
-    `Key: ${node.key ?? ""}`,
+    escaping`Key: ${node.key ?? ""}`,
     `Created-Index: ${node.createdIndex ?? 0}`,
     `Modified-Index: ${node.modifiedIndex ?? 0}`,
     ...(prevNode ? [`PrevNode.Value: ${prevNode.value ?? ""}`] : []),

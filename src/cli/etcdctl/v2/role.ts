@@ -1,4 +1,5 @@
 /** `role`. */
+import { escaping, printable } from "../../../base/printable.ts";
 import type { Call, Handler } from "../command.ts";
 import { type Permissions, putRole, removeRole, roleNamed, rolesOf } from "./auth-api.ts";
 import { AnswerError } from "./cluster-error.ts";
@@ -10,7 +11,7 @@ const nothing: Permissions = { kv: { read: null, write: null } };
 
 export const handleList: Handler = admin(async (call) => {
   noWords(call);
-  for (const { role } of await rolesOf(await connect(call))) call.terminal.out(`${role}\n`);
+  for (const { role } of await rolesOf(await connect(call))) call.terminal.out(escaping`${role}\n`);
 });
 
 export const handleAdd: Handler = admin(async (call) => {
@@ -28,9 +29,9 @@ export const handleAdd: Handler = admin(async (call) => {
 export const handleGet: Handler = admin(async (call) => {
   const { role, permissions } = await roleNamed(await connect(call), roleName(call));
   const lines = (patterns: readonly string[] | null): string =>
-    (patterns ?? []).map((pattern) => `\t${pattern}\n`).join("");
+    (patterns ?? []).map((pattern) => escaping`\t${pattern}\n`).join("");
   const { read, write } = permissions.kv;
-  call.terminal.out(`Role: ${role}\nKV Read:\n${lines(read)}KV Write:\n${lines(write)}`);
+  call.terminal.out(`Role: ${printable(role)}\nKV Read:\n${lines(read)}KV Write:\n${lines(write)}`);
 });
 
 export const handleRemove: Handler = admin(async (call) => {

@@ -1,4 +1,5 @@
 /** `user`. */
+import { escaping } from "../../../base/printable.ts";
 import type { Call, Handler } from "../command.ts";
 import { askPassword } from "../servers.ts";
 import { putUser, removeUser, userNamed, usersOf } from "./auth-api.ts";
@@ -9,7 +10,7 @@ const username = (call: Call): string => nameOf(call, "username");
 
 export const handleList: Handler = admin(async (call) => {
   noWords(call);
-  for (const { user } of await usersOf(await connect(call))) call.terminal.out(`${user}\n`);
+  for (const { user } of await usersOf(await connect(call))) call.terminal.out(escaping`${user}\n`);
 });
 
 /** `name:password`, or a name whose password is asked for. */
@@ -27,7 +28,7 @@ export const handleGet: Handler = admin(async (call) => {
   const { user, roles } = await userNamed(await connect(call), username(call));
   const names = (roles ?? []).map(({ role }) => role);
   // A blank for each role before the first, as etcd's has it.
-  call.terminal.out(`User: ${user}\nRoles: ${" ".repeat(names.length)}${names.join(" ")}\n`);
+  call.terminal.out(escaping`User: ${user}\nRoles: ${" ".repeat(names.length)}${names.join(" ")}\n`);
 });
 
 export const handleRemove: Handler = admin(async (call) => {
