@@ -31,9 +31,10 @@ import { openServer, type Server } from "./server.ts";
 import { StatusGatherer } from "./status.ts";
 import { storeProblem } from "./store-problem.ts";
 import { assertTlsUsable, openClientTls } from "./tls/open.ts";
+import { UncertifiedRelay } from "./tls/uncertified-relay.ts";
 import type { LeaderLocator } from "./units/ports.ts";
 import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
-import { assertApart } from "./urls.ts";
+import { assertApart, isTls } from "./urls.ts";
 
 /** A running agent. */
 export interface Agent {
@@ -91,17 +92,17 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const modules = { ...given, turn };
   const metrics = new MetricsOfAgent({ scope, clock });
   const servers = dialing(config.tls.servers, modules);
-  const { kv, admin, server } = await openStore(config, modules, scope, { metrics, servers });
+  const { kv, admin, server, uncertified } = await openStore(config, modules, scope, { metrics, servers });
   const machineId = machineIdOf(config.dataDir);
   const leader = openLeaderLocator(config, machineId, { kv, server }, modules, scope);
 
   let units: UnitsOfAgent | null = null;
   let network: NetworkModule | null = null;
+  const storePass = new StorePass({ machineId }, { kv, clock, logger });
   const status = new StatusGatherer(
     { name: config.name, role: config.role },
-    { kv, server, units: () => units, network: () => network },
+    { kv, server, pass: storePass, units: () => units, network: () => network },
   );
-  const storePass = new StorePass({ machineId }, { kv, clock, logger });
   const pass = {
     // What servers know never ends, and needs no room in the store.
     header: () => server?.httpAuthority.agentPass() ?? storePass.header(),
@@ -122,6 +123,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     units,
     metrics,
     servers,
+    uncertified,
     tls,
     clock,
     turn,
@@ -132,9 +134,8 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     await openMonitors(config.metrics.listen, { ...opsOf({ kv, server, metrics, clock }), tls, logger }),
   );
   const access = accessOf(config);
-  scope.defer(
-    await openFleetPorts(config.fleet, { kv, admin, server, units, metrics, access, tls, clock, logger }),
-  );
+  const shared = { kv, admin, server, uncertified, units, metrics, access, tls, clock, logger };
+  scope.defer(await openFleetPorts(config, shared));
   await units.start();
   network = metrics.network = await openNetworkOf(config, machineId, kv, modules, scope);
   metrics.overlay = new PeerPings({
@@ -162,7 +163,12 @@ async function openStore(
   modules: AgentModules,
   scope: Scope,
   { metrics, servers }: { metrics: MetricsOfAgent; servers: Dialing },
-): Promise<{ kv: KvClient; admin: AdminClient; server: Server | null }> {
+): Promise<{
+  kv: KvClient;
+  admin: AdminClient;
+  server: Server | null;
+  uncertified: UncertifiedRelay | null;
+}> {
   const { store } = config;
   if (store.type === "member") {
     const server = await openServer(
@@ -175,7 +181,7 @@ async function openStore(
       { ...modules, scope, meters: metrics.serverMeters() },
     );
     metrics.observe(server);
-    return { kv: server.kv, admin: server.admin, server };
+    return { kv: server.kv, admin: server.admin, server, uncertified: null };
   }
   const kv = new RemoteKv({ endpoints: store.endpoints, requestTimeoutMs, tls: servers }, modules);
   scope.defer(() => kv.close());
@@ -184,7 +190,13 @@ async function openStore(
     const fields = { endpoints: store.endpoints, error: storeProblem(error) };
     modules.logger.warn(fields, "the store cannot be used; this agent waits for it");
   });
-  return { kv, admin: kv, server: null };
+  const { servers: dial, shareServersCert } = config.tls;
+  const hasCertificate = dial.tls.certFile !== undefined && store.endpoints.some(isTls);
+  if (!hasCertificate || shareServersCert) return { kv, admin: kv, server: null, uncertified: null };
+  const options = { endpoints: store.endpoints, requestTimeoutMs, dial };
+  const uncertified = new UncertifiedRelay(options, { ...modules, own: kv });
+  scope.defer(() => uncertified.kv.close());
+  return { kv, admin: kv, server: null, uncertified };
 }
 
 function openLeaderLocator(

@@ -26,7 +26,10 @@ import { connectionsMax, receiveLimit } from "./limits.ts";
 import { opsOf } from "./maintenance/ops.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import type { Server } from "./server.ts";
+import { certificateUserOf } from "./tls/certificate-user.ts";
+import { verifiesAllClients } from "./tls/config.ts";
 import { refuseCertified } from "./tls/refuse-certified.ts";
+import type { UncertifiedRelay } from "./tls/uncertified-relay.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 import { openV2 } from "./v2.ts";
 
@@ -40,6 +43,8 @@ export interface ApiModules {
   readonly metrics: MetricsOfAgent;
   /** How to reach the servers of an agent that is none. */
   readonly servers: Dialing;
+  /** On a worker that keeps its certificate to itself: the connection for clients that presented none. */
+  readonly uncertified: UncertifiedRelay | null;
   /** Speaks TLS where addresses ask for it. */
   readonly tls: TlsPort | null;
   readonly clock: Clock;
@@ -52,7 +57,13 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
   const { kv, server, metrics, clock, turn } = modules;
   const logger = modules.logger.child({ module: "api" });
   const health = new Health();
-  const methods = v3Methods({ kv, admin: modules.admin, gate: server?.gate ?? gateElsewhere, health });
+  const uncertified = verifiesAllClients(config.tls, config.listenClient) ? null : modules.uncertified;
+  const methods = v3Methods({
+    kv: uncertified?.kv ?? kv,
+    admin: uncertified?.kv ?? modules.admin,
+    gate: server?.gate ?? uncertified ?? gateElsewhere,
+    health,
+  });
   const now = config.metrics.extensive ? () => clock.now() : null;
   const observer = grpcMetrics(metrics.registry, methods, { now });
   const grpc = new DirectGrpcServer(
@@ -72,14 +83,17 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
   const { places } = config.network;
   const networkPrefix = places[0].prefix;
   const networks = new Map(places.map(({ name, prefix }) => [name, prefix]));
-  const guard = server?.httpAuthority ?? new RemoteAuthority(modules);
-  http.addHook("onRequest", guardHttp({ networkPrefix }, guard));
+  const guard = server?.httpAuthority ?? new RemoteAuthority({ ...modules, uncertified });
+  http.addHook(
+    "onRequest",
+    guardHttp({ networkPrefix, certificateUser: certificateUserOf(config.tls) }, guard),
+  );
   await http.register(opsPlugin(opsOf(modules)));
   await http.register(
     agentApi({ networkPrefix, networks }, { kv, status: modules.status, network: modules.network }),
   );
   await modules.units.routes(http);
-  const v2 = await openV2(http, config, { ...modules, access, logger });
+  const v2 = await openV2(http, config, { ...modules, uncertified, access, logger });
   await http.ready();
   const streams = {
     close(): void {

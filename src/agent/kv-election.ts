@@ -6,10 +6,11 @@
  */
 
 import { utf8 } from "../base/bytes.ts";
-import { messageOf } from "../base/errors.ts";
 import type { Instant } from "../base/ids.ts";
 import type { Clock, Logger, Timer } from "../base/ports.ts";
 import type { KvClient } from "../store/kv.ts";
+import { registryPrefix } from "../units/registry.ts";
+import { storeProblem } from "./store-problem.ts";
 import type { LeaderLocator } from "./units/ports.ts";
 
 /** fleet.md 6.1: 5 engine reconcile intervals of 2 s. */
@@ -66,7 +67,7 @@ export class KvElection implements LeaderLocator {
       await this.#renewLease();
       await this.#tryToHold(asked);
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "engine election round failed");
+      this.#logger.warn({ error: storeProblem(error, registryPrefix) }, "engine election round failed");
     }
     if (this.#closed) return;
     const next = (this.#clock.now() + (ttlSeconds * 1000) / 3) as Instant;

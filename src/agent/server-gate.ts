@@ -1,6 +1,6 @@
 /** Who may come in at a server's gRPC front (api/v3/gate.ts): is there a leader, does a learner answer this, who calls. */
 import { isUtf8 } from "node:buffer";
-import type { Metadata } from "../api/transport/grpc-method.ts";
+import { authenticatePath, type Metadata } from "../api/transport/grpc-method.ts";
 import { anonymous, callerWithToken, type Gate, tokenOf } from "../api/v3/gate.ts";
 import { KvError } from "../store/errors.ts";
 import { type Caller, relayedHeader } from "../store/kv.ts";
@@ -44,10 +44,10 @@ export class ServerGate implements Gate {
     if (!isText(metadata.get("client-api-version"))) throw new KvError("kv.invalid-client-api-version");
     if (metadata.get("hasleader") === "true" && !hasLeader()) throw new KvError("kv.no-leader");
     const token = tokenOf(metadata);
+    // To authenticate is how a client gets rid of a token that is not good any more.
+    if (path === authenticatePath) return { ...callerWithToken(metadata), address: metadata.address };
     if (token === undefined) return this.#certified(metadata) ?? anonymous;
     if (streamPaths.has(path)) return this.#streamCaller(token);
-    // To authenticate is how a client gets rid of a token that is not good any more.
-    if (path === "/etcdserverpb.Auth/Authenticate") return callerWithToken(metadata);
     if (!authEnabled()) return hasLeader() ? this.#judgedLater(token, metadata) : callerWithToken(metadata);
     const identity = tokens.identify(token);
     return identity instanceof Promise ? identity.then((known) => known.caller()) : identity.caller();

@@ -4,6 +4,7 @@ import { hex, type MemberId } from "../base/ids.ts";
 import { agentVersion } from "../base/version.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
+import type { StorePass } from "./auth/store-pass.ts";
 import type { NetworkModule } from "./network/module.ts";
 import type { Server } from "./server.ts";
 import { storeProblem } from "./store-problem.ts";
@@ -13,6 +14,7 @@ export class StatusGatherer implements StatusSource {
   readonly #self: { readonly name: string; readonly role: "server" | "worker" };
   readonly #kv: KvClient;
   readonly #server: Server | null;
+  readonly #pass: Pick<StorePass, "problem"> | undefined;
   readonly #units: () => UnitsOfAgent | null;
   readonly #network: () => NetworkModule | null;
 
@@ -22,6 +24,7 @@ export class StatusGatherer implements StatusSource {
     modules: {
       kv: KvClient;
       server: Server | null;
+      pass?: Pick<StorePass, "problem">;
       units: () => UnitsOfAgent | null;
       network: () => NetworkModule | null;
     },
@@ -29,6 +32,7 @@ export class StatusGatherer implements StatusSource {
     this.#self = options;
     this.#kv = modules.kv;
     this.#server = modules.server;
+    this.#pass = modules.pass;
     this.#units = modules.units;
     this.#network = modules.network;
   }
@@ -39,6 +43,8 @@ export class StatusGatherer implements StatusSource {
       this.#cluster(signal, problems),
       this.#unitStatus(problems),
     ]).catch(throwExplained);
+    const passProblem = this.#pass?.problem;
+    if (passProblem) problems.push(`units: ${passProblem}`);
     const network = this.#network();
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)
@@ -59,7 +65,7 @@ export class StatusGatherer implements StatusSource {
           self: lease.self,
         }),
       ),
-      problems,
+      problems: [...new Set(problems)],
     };
   }
 

@@ -1,5 +1,4 @@
 /** The v2 API of this agent: over its own member, or passed on to who has one (etcd.md 14). */
-import { TLSSocket } from "node:tls";
 import type { FastifyInstance } from "fastify";
 import type { Access } from "../api/gateway/access.ts";
 import { everyMethod } from "../api/ops/go-text.ts";
@@ -13,11 +12,12 @@ import type { TurnBudget } from "../base/turn-budget.ts";
 import { openSocketCalls } from "../host/direct-socket/calls.ts";
 import { OnDemandSockets } from "../host/direct-socket/on-demand.ts";
 import { HttpRelay } from "../host/http-relay.ts";
-import { commonName } from "../host/tls/admission.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { relayedHeader } from "../store/kv.ts";
 import type { AgentConfig } from "./config.ts";
 import type { Server } from "./server.ts";
+import { certificateUserOf } from "./tls/certificate-user.ts";
+import { certificateRequired, type UncertifiedRelay } from "./tls/uncertified-relay.ts";
 import { statsOf } from "./v2-stats.ts";
 
 export interface V2OfAgent {
@@ -31,6 +31,7 @@ export interface V2Modules {
   readonly server: Server | null;
   /** How to reach the servers of an agent that is none. */
   readonly servers: Dialing;
+  readonly uncertified: UncertifiedRelay | null;
   readonly access: Access;
   readonly clock: Clock;
   readonly turn: TurnBudget;
@@ -44,10 +45,10 @@ export async function openV2(
   modules: V2Modules,
 ): Promise<V2OfAgent> {
   if (!config.v2) return { port: null, close: () => {} };
-  const { server, servers, logger } = modules;
+  const { server, servers, uncertified, logger } = modules;
   if (server !== null) return serveV2(http, config, { ...modules, server });
   const endpoints = config.store.type === "member" ? [] : config.store.endpoints;
-  const relay = relayV2(http, { endpoints }, { tls: servers, logger });
+  const relay = relayV2(http, { endpoints }, { tls: uncertified?.tls ?? servers, uncertified, logger });
   return { port: null, close: () => relay.close() };
 }
 
@@ -60,12 +61,7 @@ async function serveV2(
   const clusterId = hex(server.identity.clusterId);
   const statistics = new KeysStatistics();
   const keys = new Keys({ ...modules, v2: server.v2, callers: server.v2Callers, statistics });
-  const namesUser = config.tls.client?.namesUser === true;
-  const certificateUser = ({ socket }: { readonly socket: unknown }): string | null => {
-    const certificate =
-      namesUser && socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
-    return certificate ? commonName(certificate) || null : null;
-  };
+  const certificateUser = certificateUserOf(config.tls);
   const stats = statsOf(config.name, { server, keys, statistics, clock: modules.clock });
   const plugin = {
     ...{ keys, certificateUser, stats },
@@ -86,7 +82,7 @@ async function serveV2(
 export function relayV2(
   http: FastifyInstance,
   options: { readonly endpoints: readonly string[] },
-  modules: { readonly tls: Dialing; readonly logger: Logger },
+  modules: { readonly tls: Dialing; readonly uncertified?: UncertifiedRelay | null; readonly logger: Logger },
 ): HttpRelay {
   // So that the server does not take every client for the one that this agent's certificate names.
   const relay = new HttpRelay({ ...options, headers: { [relayedHeader]: "true" } }, modules);
@@ -95,7 +91,11 @@ export function relayV2(
     url: "/v2/*",
     exposeHeadRoute: false,
     // In a hook: fastify would read the body first.
-    onRequest: (request, reply) => {
+    onRequest: async (request, reply) => {
+      if (await modules.uncertified?.isRejected()) {
+        await reply.code(403).send({ message: certificateRequired });
+        return;
+      }
       reply.hijack();
       relay.relay(request.raw, reply.raw);
     },

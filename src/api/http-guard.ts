@@ -8,14 +8,23 @@
  *   POST /argosy/v1/machines/ID/report           for agents: who reports gets units, with all that is in their files
  *   GET /argosy/v1/engine/                       asked by agents of each other, too; both have a pass for it
  */
+
+import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from "fastify";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
+import { relayedHeader } from "../store/kv.ts";
 import { registryPrefix } from "../units/registry.ts";
 import { networkConfigKey } from "./agent/network-config.ts";
 
 export type HttpVerdict =
   | { readonly ok: true }
-  | { readonly ok: false; readonly status: 401 | 403 | 503; readonly problem: string };
+  | {
+      readonly ok: false;
+      readonly status: 401 | 403 | 503;
+      readonly problem: string;
+      /** Set if the cause is the client's certificate or its absence, so that a command does not suggest a password. */
+      readonly reason?: "certificate";
+    };
 
 /** An interval as the API has it. */
 export interface HttpKeys {
@@ -33,9 +42,16 @@ export type HttpNeed =
   /** READ on all of these; `agents`: or to be an agent of this cluster. */
   | { readonly type: "read"; readonly keys: readonly HttpKeys[]; readonly agents: boolean };
 
+/** What the connection says about the client. */
+export interface HttpClient {
+  /** The common name of its certificate, where that names a user. */
+  readonly certificateUser?: string | null;
+  readonly address?: string | undefined;
+}
+
 export interface HttpGuard {
-  /** Judges by the Authorization header. */
-  judge(need: HttpNeed, authorization: string | undefined): Promise<HttpVerdict>;
+  /** Authorizes by the Authorization header, or without one by the client certificate. */
+  judge(need: HttpNeed, authorization: string | undefined, client?: HttpClient): Promise<HttpVerdict>;
 }
 
 const reading: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
@@ -46,12 +62,20 @@ const checkRoute = "/argosy/v1/network/check";
 const fleetRoutes = /^\/(?:fleet\/v1|v1-alpha)(?:\/|$)/;
 
 /** A hook for the root instance. `networkPrefix` is the path of the overlay's keys. */
-export function guardHttp(options: { networkPrefix: string }, guard: HttpGuard): onRequestAsyncHookHandler {
+export function guardHttp(
+  options: { networkPrefix: string; certificateUser?: (request: IncomingMessage) => string | null },
+  guard: HttpGuard,
+): onRequestAsyncHookHandler {
   const needOf = needs(options);
   return async (request, reply) => {
     const need = needOf(request.method, request.routeOptions.url);
     if (need === null) return;
-    const verdict = await guard.judge(need, request.headers.authorization);
+    // A relayed request arrives with the certificate of the worker, not of its client.
+    const isRelayed = request.headers[relayedHeader] !== undefined;
+    const verdict = await guard.judge(need, request.headers.authorization, {
+      certificateUser: isRelayed ? null : (options.certificateUser?.(request.raw) ?? null),
+      address: request.socket.remoteAddress,
+    });
     if (!verdict.ok) await refuse(request, reply, verdict);
   };
 }
@@ -103,9 +127,9 @@ const codes = {
 async function refuse(
   request: FastifyRequest,
   reply: FastifyReply,
-  { status, problem }: HttpVerdict & { ok: false },
+  { status, problem, reason }: HttpVerdict & { ok: false },
 ): Promise<void> {
   if (status === 401) reply.header("www-authenticate", 'Basic realm="argosy"');
   const code = fleetRoutes.test(request.routeOptions.url ?? "") ? status : codes[status];
-  await reply.code(status).send({ error: { code, message: problem } });
+  await reply.code(status).send({ error: { code, message: problem, reason } });
 }

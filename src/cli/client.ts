@@ -129,7 +129,7 @@ export class ApiClient {
 
   /** The error to throw for an answer that is a refusal: the message it carries, if it is in the API's form. */
   refusal(answer: Answer): CliError {
-    let error: string | { message?: unknown } | null | undefined;
+    let error: string | { message?: unknown; reason?: unknown } | null | undefined;
     try {
       error = (JSON.parse(answer.text) as { error?: typeof error }).error;
     } catch {
@@ -142,7 +142,9 @@ export class ApiClient {
     const message = typeof error === "string" ? undefined : error?.message;
     const said = typeof message === "string" && message !== "" ? message : `HTTP status ${answer.status}`;
     const more = said === storeAway ? "; agent status says what is missing" : "";
-    const text = identityProblem(answer.status, this.#credentials?.name) ?? `answers: ${said}${more}`;
+    const isCertificate = typeof error !== "string" && error?.reason === "certificate";
+    const identity = isCertificate ? null : identityProblem(answer.status, this.#credentials?.name);
+    const text = identity ?? `answers: ${said}${more}`;
     return new CliError(`${this.endpoint} ${text}`, { code: "cli.refused", status: answer.status });
   }
 

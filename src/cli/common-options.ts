@@ -1,14 +1,21 @@
 /** Options that several commands share. */
 import type { Options } from "yargs";
+import type { Arguments } from "./command.ts";
 
 export const defaultEndpoint = "http://127.0.0.1:2379";
+
+/** `--endpoint`, or this host: with TLS if a TLS flag is given. */
+export function endpointOf(given: Arguments): string {
+  const wantsTls = given.maybe("cacert") || given.maybe("cert");
+  return given.maybe("endpoint") ?? (wantsTls ? defaultEndpoint.replace("http:", "https:") : defaultEndpoint);
+}
 
 /** Where the agent's API is, and who asks (connect.ts). */
 export const connectionOptions: Readonly<Record<string, Options>> = {
   endpoint: {
     alias: "endpoints",
     type: "string",
-    default: defaultEndpoint,
+    defaultDescription: `${defaultEndpoint}, with --cacert or --cert https`,
     describe: "client URL of any agent of the cluster; of several, with commas, the first that is there",
   },
   user: {
@@ -26,7 +33,6 @@ export const storeConnectionOptions: Readonly<Record<string, Options>> = {
   ...connectionOptions,
   endpoint: {
     ...connectionOptions.endpoint,
-    default: undefined,
     defaultDescription: `$ETCDCTL_ENDPOINTS, else ${defaultEndpoint}`,
   },
 };

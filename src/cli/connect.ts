@@ -2,6 +2,7 @@
 import type { ConnectionOptions } from "node:tls";
 import { ApiClient, type Credentials } from "./client.ts";
 import type { Arguments } from "./command.ts";
+import { endpointOf } from "./common-options.ts";
 import { usageError } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -10,7 +11,7 @@ export const passwordVariable = "AGENT_PASSWORD";
 
 /** Asks for the password if nothing says it. Throws `cli.usage`. */
 export async function connect(given: Arguments, terminal: Terminal): Promise<ApiClient> {
-  const endpoints = given.text("endpoint");
+  const endpoints = endpointOf(given);
   return new ApiClient(endpoints, await credentialsOf(given, terminal), await tlsOf(endpoints, given));
 }
 

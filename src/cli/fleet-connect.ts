@@ -1,5 +1,6 @@
 /** From a command line to fleet's API: directly, or through an ssh tunnel (`--tunnel`). */
 import type { Arguments } from "./command.ts";
+import { endpointOf } from "./common-options.ts";
 import { connect } from "./connect.ts";
 import { usageError } from "./errors.ts";
 import { FleetApi } from "./fleet-api.ts";
@@ -9,7 +10,7 @@ import type { Terminal } from "./terminal.ts";
 export async function connectFleet(given: Arguments, terminal: Terminal): Promise<FleetApi> {
   const tunnel = given.maybe("tunnel");
   if (!tunnel) return new FleetApi(await connect(given, terminal));
-  const endpoint = given.text("endpoint").split(",")[0]!;
+  const endpoint = endpointOf(given).split(",")[0]!;
   if (/^https:/.test(endpoint))
     throw usageError("--tunnel: give an --endpoint without TLS; ssh protects the way there");
   const { openTunnel } = await import("./ssh/tunnel.ts");

@@ -20,7 +20,14 @@ export function withEtcdctlVariables(
     environment,
     () => {},
   );
-  const { endpoints = defaultEndpoint, user, password, cacert, cert, key } = Object.fromEntries(values);
+  const {
+    endpoints = new URL(defaultEndpoint).host,
+    user,
+    password,
+    cacert,
+    cert,
+    key,
+  } = Object.fromEntries(values);
   const scheme = cacert || cert ? "https" : "http";
   const urls = endpointsOf(endpoints).map((each) =>
     /:\/|^unixs?:/.test(each) ? each : `${scheme}://${each}`,

@@ -225,10 +225,7 @@ function failed(manager: SubnetManager, problem: string, now: Instant): SubnetEf
   const { activity } = manager;
   const renewal = activity.type === "overwriting" && activity.renewal;
   const pause = renewal ? renewRetryMs : retryMs;
-  return [
-    { type: "report", problem: `the store does not answer: ${problem}` },
-    ...rest(manager, Instant(now + pause), renewal ? "renew" : "list"),
-  ];
+  return [{ type: "report", problem }, ...rest(manager, Instant(now + pause), renewal ? "renew" : "list")];
 }
 
 /** Our lease may be younger than the backup, and its revision says nothing any more. What is under way finds that out by itself. */

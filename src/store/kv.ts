@@ -33,6 +33,8 @@ export interface Caller {
   readonly isRelayed?: boolean;
   /** The client wants an error where there is no leader (`hasleader`, etcd.md 1); likewise for who passes the call on. */
   readonly requiresLeader?: boolean;
+  /** The IP address of a client that logs in. */
+  readonly address?: string | undefined;
 }
 
 /** The header by which the server knows a call that is passed on: etcd's own gateway sends it, and etcd heeds it (etcd.md 9.11). */

@@ -99,6 +99,7 @@ test("a worker's certificate speaks for the worker, not for its clients", {
     "servers-ca-file": own.ca,
     "servers-cert-file": root.cert,
     "servers-key-file": root.key,
+    "share-servers-cert": "true",
     "data-dir": join(own.directory, "w1"),
     "listen-client-urls": `http://127.0.0.1:${port}`,
     units: "off",

@@ -2,9 +2,10 @@
 
 import { utf8 } from "../../base/bytes.ts";
 import type { CancelSignal } from "../../base/cancel.ts";
+import type { LimitedLog } from "../../base/limited-log.ts";
 import type { AuthTable } from "../../store/auth/auth-table.ts";
-import { KvError } from "../../store/errors.ts";
-import type { Passwords } from "./passwords.ts";
+import { KvError, type KvErrorCode } from "../../store/errors.ts";
+import type { LoginSource, Passwords } from "./passwords.ts";
 import type { Tokens } from "./tokens.ts";
 
 export interface AuthenticatorModules {
@@ -12,10 +13,19 @@ export interface AuthenticatorModules {
   readonly passwords: Passwords;
   readonly tokens: Tokens;
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
+  readonly failures: LimitedLog;
 }
 
 /** The auth store may change while a password is being checked; it is then checked again, so often at most. */
 const attemptsMax = 10;
+/** Characters of a user name that reach the log. */
+const loggedNameMax = 128;
+const reasons: Partial<Record<KvErrorCode, string>> = {
+  "auth.user-empty": "empty user name",
+  "auth.no-password-user": "the user has no password",
+  "auth.failed": "wrong password",
+  "kv.too-many-requests": "too many logins are waiting",
+};
 
 export class Authenticator {
   readonly #modules: AuthenticatorModules;
@@ -25,12 +35,12 @@ export class Authenticator {
   }
 
   /** A token for whoever knows the password. Throws KvError. */
-  async authenticate(name: string, password: string, signal?: CancelSignal): Promise<string> {
+  async authenticate(name: string, password: string, source: LoginSource = {}): Promise<string> {
     const { table, tokens, barrier } = this.#modules;
-    await barrier(signal);
+    await barrier(source.signal);
     for (let attempt = 1; ; attempt++) {
       const { revision } = table;
-      await this.checkPassword(name, password);
+      await this.checkPassword(name, password, source);
       try {
         return await tokens.assign(name, revision);
       } catch (error) {
@@ -44,7 +54,20 @@ export class Authenticator {
    * Throws KvError, in etcd's order, if this is not the user's password in the state that this member has when the promise
    * resolves: a user that was changed while the password was being checked is looked at again.
    */
-  async checkPassword(name: string, password: string): Promise<void> {
+  async checkPassword(name: string, password: string, source: LoginSource = {}): Promise<void> {
+    try {
+      await this.#check(name, password, source);
+    } catch (error) {
+      const { table, failures } = this.#modules;
+      const code = error instanceof KvError ? error.detail.code : null;
+      const reason = code === "auth.failed" && !table.user(name) ? "unknown user" : code && reasons[code];
+      if (reason)
+        failures.warn({ user: name.slice(0, loggedNameMax), remoteAddress: source.address, reason });
+      throw error;
+    }
+  }
+
+  async #check(name: string, password: string, source: LoginSource): Promise<void> {
     const { table, passwords } = this.#modules;
     for (let attempt = 1; ; attempt++) {
       if (!table.enabled) throw new KvError("auth.not-enabled");
@@ -52,7 +75,7 @@ export class Authenticator {
       const user = table.user(name);
       if (user?.options?.no_password) throw new KvError("auth.no-password-user");
       const hash = user === undefined ? null : utf8.decode(user.password);
-      const right = await passwords.verify(name, password, hash);
+      const right = await passwords.verify(name, password, hash, source);
       if (table.user(name) !== user && attempt < attemptsMax) continue;
       if (!right) throw new KvError("auth.failed");
       return;

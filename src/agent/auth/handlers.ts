@@ -68,9 +68,9 @@ export function authHandlers(modules: AuthHandlersModules): Pick<AdminHandlers, 
       await barrier(signal);
       return { header, enabled: table.enabled, authRevision: table.revision };
     },
-    Authenticate: async ({ name, password }, { signal }) => ({
+    Authenticate: async ({ name, password }, { signal, caller }) => ({
       header,
-      token: await authenticator.authenticate(name, password, signal),
+      token: await authenticator.authenticate(name, password, { signal, address: caller?.address }),
     }),
     UserAdd: async (request, { signal, caller }) => {
       if (request.name === "") throw new KvError("auth.user-empty");

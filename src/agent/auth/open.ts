@@ -1,6 +1,7 @@
 /** Auth of a server, put together: tokens, passwords, handlers, and who may come in. */
 import type { CancelSignal } from "../../base/cancel.ts";
-import type { Clock, Random } from "../../base/ports.ts";
+import { LimitedLog } from "../../base/limited-log.ts";
+import type { Clock, Logger, Random } from "../../base/ports.ts";
 import type { Scope } from "../../base/scope.ts";
 import { PasswordThread } from "../../host/password/password-thread.ts";
 import type { AdminHandlers, AdminRequest, AdminRpc } from "../../store/admin.ts";
@@ -20,8 +21,6 @@ import { StorePassCheck } from "./store-pass.ts";
 import type { Tokens } from "./tokens.ts";
 import { V2Callers } from "./v2-callers.ts";
 
-/** Checks of passwords that wait; a check takes some 80 ms at cost 10. */
-const passwordJobsMax = 100;
 /** The thread ends when no password was checked for so long. */
 const passwordIdleMs = 10_000;
 
@@ -84,18 +83,21 @@ export interface ServerAuthModules {
   readonly scope: Scope;
   readonly clock: Clock;
   readonly random: Random;
+  readonly logger: Logger;
 }
 
 export function openAuth(base: AuthBase, modules: ServerAuthModules): ServerAuth {
   const { store, kv, scope, clock } = modules;
   const { auth } = store;
-  const limits = { jobsPendingMax: passwordJobsMax, idleMs: passwordIdleMs };
+  // Further checks wait in the fair queue of Passwords.
+  const limits = { jobsPendingMax: 1, idleMs: passwordIdleMs };
   const hasher = new PasswordThread(limits, { clock });
   scope.defer(() => hasher.close());
   const passwords = new Passwords({ cost: base.options.bcryptCost }, { hasher });
   const tokens = tokensOf(base, modules);
   const barrier = (signal?: CancelSignal): Promise<void> => kv.barrier(signal);
-  const authenticator = new Authenticator({ table: auth.table, passwords, tokens, barrier });
+  const failures = new LimitedLog({ message: "authentication failed", counter: "failures" }, modules);
+  const authenticator = new Authenticator({ table: auth.table, passwords, tokens, barrier, failures });
   const handlers = authHandlers({
     auth,
     authenticator,

@@ -2,11 +2,13 @@
  * Passwords (etcd.md 9.3): hashed and verified by bcrypt in another thread. A password that was found right is remembered, so
  * that clients which authenticate often do not cost a bcrypt each: as an HMAC, under a key that only this process has, over the
  * user, the stored hash and the password. A changed password has another stored hash and is not found. A wrong one is never
- * remembered and always costs a bcrypt; how many of those can wait is bounded by the thread's queue.
+ * remembered and always costs a bcrypt; checks wait in a fair queue, so a flood delays mostly its own sender.
  */
 import { createHmac, randomBytes } from "node:crypto";
+import type { CancelSignal } from "../../base/cancel.ts";
 import { AgentError } from "../../base/errors.ts";
 import { KvError } from "../../store/errors.ts";
+import { FairQueue } from "./fair-queue.ts";
 
 /** What does the work (host/password). Rejects with AgentError codes `password.*`. */
 export interface PasswordHasher {
@@ -14,6 +16,18 @@ export interface PasswordHasher {
   verify(password: string, hash: string): Promise<boolean>;
 }
 
+/** Where a login comes from. */
+export interface LoginSource {
+  readonly address?: string | undefined;
+  /** A login that was canceled while it waited costs no bcrypt. */
+  readonly signal?: CancelSignal | undefined;
+}
+
+/** Called once: with true when its turn has come, with false if the queue was full. */
+type Waiter = (admitted: boolean) => void;
+
+/** Checks that may wait; one takes about 80 ms at cost 10. */
+const waitingMax = 1000;
 /** Right passwords that are remembered. */
 const rememberedMax = 1000;
 /** What bcrypt looks at; a longer password would silently count as its first 72 bytes. */
@@ -28,6 +42,8 @@ export class Passwords {
   readonly #hasher: PasswordHasher;
   readonly #key: Buffer = randomBytes(32);
   readonly #remembered = new Set<string>();
+  readonly #waiting = new FairQueue<Waiter>(waitingMax);
+  #isWorking = false;
   /** For users that do not exist, who cost what the others cost, from the first time on: the hash of no password. */
   readonly #nobody: string;
 
@@ -43,7 +59,7 @@ export class Passwords {
     if (Buffer.byteLength(password) > passwordBytesMax) {
       throw new KvError("kv.unknown", `password is longer than ${passwordBytesMax} bytes`);
     }
-    const text = await this.#work(this.#hasher.hash(password, this.#cost));
+    const text = await this.#work(["new passwords", "", ""], () => this.#hasher.hash(password, this.#cost));
     return Buffer.from(text, "latin1").toString("base64");
   }
 
@@ -57,23 +73,30 @@ export class Passwords {
   }
 
   /** Whether the password is the one of `hash`, the stored text of this user; null: there is no such user. */
-  async verify(user: string, password: string, hash: string | null): Promise<boolean> {
-    if (hash === null) {
-      await this.#work(this.#hasher.verify(password, this.#nobody));
-      return false;
-    }
-    const mark = this.#mark(user, password, hash);
+  async verify(
+    user: string,
+    password: string,
+    hash: string | null,
+    source: LoginSource = {},
+  ): Promise<boolean> {
+    const mark = this.#mark(user, password, hash ?? this.#nobody);
     if (this.#remembered.delete(mark)) {
       this.#remembered.add(mark);
       return true;
     }
-    const right = await this.#work(this.#hasher.verify(password, hash));
-    if (!right) return false;
-    if (this.#remembered.size >= rememberedMax) {
-      this.#remembered.delete(this.#remembered.keys().next().value!);
-    }
-    this.#remembered.add(mark);
-    return true;
+    // Unknown users share one turn, or a sender could multiply its share by inventing names.
+    const path = [source.address ?? "", hash === null ? "" : user, mark];
+    return this.#work(path, async () => {
+      if (source.signal?.aborted) throw new KvError("kv.canceled");
+      if (this.#remembered.has(mark)) return true;
+      const right = await this.#hasher.verify(password, hash ?? this.#nobody);
+      if (!right || hash === null) return false;
+      if (this.#remembered.size >= rememberedMax) {
+        this.#remembered.delete(this.#remembered.keys().next().value!);
+      }
+      this.#remembered.add(mark);
+      return true;
+    });
   }
 
   #mark(user: string, password: string, hash: string): string {
@@ -83,15 +106,25 @@ export class Passwords {
       .digest("base64");
   }
 
-  async #work<Value>(job: Promise<Value>): Promise<Value> {
+  /** Runs `job` in its turn, one at a time. */
+  async #work<Value>(path: readonly string[], job: () => Promise<Value>): Promise<Value> {
+    if (this.#isWorking) {
+      const admitted = await new Promise<boolean>((waiter) => this.#waiting.add(path, waiter)?.(false));
+      if (!admitted) throw new KvError("kv.too-many-requests");
+    }
+    this.#isWorking = true;
     try {
-      return await job;
+      return await job();
     } catch (error) {
-      if (!(error instanceof AgentError)) throw error;
+      if (!(error instanceof AgentError) || error instanceof KvError) throw error;
       if (error.code === "password.busy")
         throw new KvError("kv.too-many-requests", undefined, { cause: error });
       if (error.code === "password.stopped") throw new KvError("kv.stopped", undefined, { cause: error });
       throw new KvError("auth.failed", undefined, { cause: error });
+    } finally {
+      const next = this.#waiting.take();
+      this.#isWorking = next !== undefined;
+      next?.(true);
     }
   }
 }

@@ -11,13 +11,16 @@ import type { AdminClient } from "../../store/admin.ts";
 import { type Caller, type KvClient, KvError } from "../../store/kv.ts";
 import { registryPrefix } from "../../units/registry.ts";
 import { storeProblem } from "../store-problem.ts";
+import { certificateRequired, type UncertifiedRelay } from "../tls/uncertified-relay.ts";
 import { basicOf } from "./basic.ts";
-import { refusalOf } from "./http-authority.ts";
+import { isForAgents, refusalOf } from "./http-authority.ts";
 import { StorePassCheck } from "./store-pass.ts";
 
 export interface RemoteAuthorityModules {
   readonly kv: Pick<KvClient, "range">;
   readonly admin: Pick<AdminClient, "call">;
+  /** Where present, the rights of clients are checked over this connection. */
+  readonly uncertified?: UncertifiedRelay | null;
   readonly clock: Clock;
 }
 
@@ -36,13 +39,26 @@ export class RemoteAuthority implements HttpGuard {
   readonly #passes: StorePassCheck;
 
   constructor(modules: RemoteAuthorityModules) {
-    this.#modules = modules;
+    const relay = modules.uncertified?.kv;
+    this.#modules = relay ? { ...modules, kv: relay, admin: relay } : modules;
     this.#passes = new StorePassCheck(modules);
   }
 
   async judge(need: HttpNeed, authorization: string | undefined): Promise<HttpVerdict> {
     try {
-      await this.#judge(need, authorization);
+      const isAgent =
+        isForAgents(need) && authorization !== undefined && (await this.#passes.accepts(authorization));
+      if (!isAgent && (await this.#modules.uncertified?.isRejected())) {
+        this.#open = false;
+        // An agent sends its token only after a 401.
+        return {
+          ok: false,
+          status: isForAgents(need) ? 401 : 403,
+          problem: certificateRequired,
+          reason: "certificate",
+        };
+      }
+      if (!isAgent) await this.#judge(need, authorization);
       // Whoever is let in without a name could be anybody.
       this.#open = authorization === undefined;
       return { ok: true };
@@ -59,8 +75,6 @@ export class RemoteAuthority implements HttpGuard {
   }
 
   async #judge(need: HttpNeed, authorization: string | undefined): Promise<void> {
-    const forAgents = need.type === "agent" || (need.type === "read" && need.agents);
-    if (forAgents && authorization !== undefined && (await this.#passes.accepts(authorization))) return;
     const key = createHash("sha256")
       .update(authorization ?? "")
       .digest("base64");

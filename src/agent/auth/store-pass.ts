@@ -8,8 +8,8 @@ import { utf8 } from "../../base/bytes.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { KvClient } from "../../store/kv.ts";
-import { registryKeys } from "../../units/registry.ts";
-import { storeProblem } from "../store-problem.ts";
+import { registryKeys, registryPrefix } from "../../units/registry.ts";
+import { lacksRights, storeFailure, storeProblem } from "../store-problem.ts";
 
 const scheme = "Machine ";
 /** A pass that is refused soon after it was written is refused for another reason. */
@@ -39,10 +39,16 @@ export class StorePass {
   #againAt = Instant(Number.NEGATIVE_INFINITY);
   #failures = 0;
   #written = false;
+  #problem: string | null = null;
 
   constructor({ machineId }: { readonly machineId: string }, modules: StorePassModules) {
     this.#machineId = machineId;
     this.#modules = modules;
+  }
+
+  /** Set while the store does not let this agent write its token, without which it cannot report as a machine. */
+  get problem(): string | null {
+    return this.#problem;
   }
 
   /** For the Authorization header; undefined until somebody has asked for it. */
@@ -64,11 +70,13 @@ export class StorePass {
       await kv.put({ key: utf8.encode(key), value: utf8.encode(digestOf(this.#secret)), lease });
       this.#written = true;
       this.#failures = 0;
+      this.#problem = null;
       return true;
     } catch (error) {
       this.#againAt = Instant(clock.now() + Math.min(againMs, retryFirstMs * 2 ** this.#failures++));
+      this.#problem = lacksRights(error) ? storeFailure(error, registryPrefix) : null;
       logger.warn(
-        { key, problem: storeProblem(error) },
+        { key, problem: storeProblem(error, registryPrefix) },
         "this agent cannot prove to the others that it is one of them",
       );
       return false;

@@ -25,19 +25,19 @@ export class V2Callers implements Callers {
     this.#modules = modules;
   }
 
-  identify({ authorization, certificateUser }: Credentials): Caller | Promise<Caller> {
+  identify({ authorization, certificateUser, address }: Credentials): Caller | Promise<Caller> {
     const { table } = this.#modules;
     if (!table.enabled) return anonymous;
-    if (authorization !== undefined) return this.#userOf(authorization);
+    if (authorization !== undefined) return this.#userOf(authorization, address);
     if (certificateUser !== null && table.user(certificateUser)) return current(certificateUser, table);
     return table.user(guestName)?.options?.no_password ? current(guestName, table) : anonymous;
   }
 
-  async #userOf(authorization: string): Promise<Caller> {
+  async #userOf(authorization: string, address: string | undefined): Promise<Caller> {
     const { table, authenticator } = this.#modules;
     const basic = basicOf(authorization);
     if (basic === null) throw new KvError("auth.failed");
-    await authenticator.checkPassword(basic.name, basic.password);
+    await authenticator.checkPassword(basic.name, basic.password, { address });
     // As old as the check: after a change of users the password counts anew.
     return { user: basic.name, authRevision: table.revision };
   }

@@ -18,9 +18,13 @@ import { readAccounts } from "../../host/supervisor/accounts.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { RemoteAuthority } from "../auth/remote-authority.ts";
+import type { AgentConfig } from "../config.ts";
 import { noGrpc } from "../maintenance/ops.ts";
 import type { MetricsOfAgent } from "../metrics.ts";
 import type { Server } from "../server.ts";
+import { certificateUserOf } from "../tls/certificate-user.ts";
+import { type TlsConfig, verifiesAllClients } from "../tls/config.ts";
+import type { UncertifiedRelay } from "../tls/uncertified-relay.ts";
 import type { UnitsOfAgent } from "../units-of-agent.ts";
 import type { FleetPortConfig } from "./config.ts";
 
@@ -28,6 +32,7 @@ interface FleetPortModules {
   readonly kv: KvClient;
   readonly admin: AdminClient;
   readonly server: Server | null;
+  readonly uncertified: UncertifiedRelay | null;
   readonly units: UnitsOfAgent;
   readonly metrics: MetricsOfAgent;
   /** A page that reaches a port by a name of its own could write units otherwise. */
@@ -44,13 +49,13 @@ const drainMs = 500;
 
 /** Returns how to close them. Throws ListenError for an address of `listen`; a socket that cannot be made is only logged. */
 export async function openFleetPorts(
-  config: FleetPortConfig,
+  { fleet: config, tls }: Pick<AgentConfig, "fleet" | "tls">,
   modules: FleetPortModules,
 ): Promise<() => Promise<void>> {
   const closings: (() => Promise<void>)[] = [];
   const handed = activatedSockets(process.env, process.pid);
   const listen = [...config.listen, ...handed.map((descriptor) => ({ host: "", port: 0, descriptor }))];
-  if (listen.length > 0) closings.push(await openGuarded(listen, modules));
+  if (listen.length > 0) closings.push(await openGuarded(listen, tls, modules));
   // A `fleet.socket` is the usual one already, unless another is asked for.
   const socket = handed.length > 0 && !config.socket?.isAsked ? null : config.socket;
   if (socket) closings.push(await openSocket(socket, modules));
@@ -61,16 +66,18 @@ export async function openFleetPorts(
 
 async function openGuarded(
   listen: readonly ListenAddress[],
+  tls: TlsConfig,
   modules: FleetPortModules,
 ): Promise<() => Promise<void>> {
   const app = newApp();
-  const guard = modules.server?.httpAuthority ?? new RemoteAuthority(modules);
+  const uncertified = verifiesAllClients(tls, listen) ? null : modules.uncertified;
+  const guard = modules.server?.httpAuthority ?? new RemoteAuthority({ ...modules, uncertified });
   app.addHook("onRequest", (request, reply, done) => {
     if (modules.access.refused(request.raw, reply.raw)) reply.hijack();
     else done();
   });
   // The overlay's keys are not served here.
-  app.addHook("onRequest", guardHttp({ networkPrefix: "" }, guard));
+  app.addHook("onRequest", guardHttp({ networkPrefix: "", certificateUser: certificateUserOf(tls) }, guard));
   return serve(app, listen, modules);
 }
 

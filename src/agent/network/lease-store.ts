@@ -3,12 +3,12 @@
  * operations"). An error of the store becomes `failed`; nothing is thrown.
  */
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
-import { messageOf } from "../../base/errors.ts";
 import { LeaseId } from "../../base/ids.ts";
 import type { SubnetLease } from "../../network/lease.ts";
 import { parseLeaseRecord } from "../../network/lease-set.ts";
 import type { SubnetEffect } from "../../network/subnet-event.ts";
 import { type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
+import { storeFailure } from "../store-problem.ts";
 import type { NetworkKeys } from "./keys.ts";
 
 /** What a call came to: the manager's event without what only the shell knows. */
@@ -58,7 +58,7 @@ export class LeaseStore {
       if (effect.type === "list") return await this.#list();
       return await this.#write(effect);
     } catch (error) {
-      return { type: "failed", problem: messageOf(error) };
+      return { type: "failed", problem: storeFailure(error, this.#keys.root) };
     }
   }
 

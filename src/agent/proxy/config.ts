@@ -2,6 +2,7 @@
 import { hostname } from "node:os";
 import type { HostPort } from "../../host/gateway/tcp-gateway.ts";
 import { type AgentConfig, ConfigError, integer, parseConfig, type RunFlags } from "../config.ts";
+import { verifiesAllClients } from "../tls/config.ts";
 
 const defaultAddress = "127.0.0.1:23790";
 
@@ -79,9 +80,12 @@ export function parseProxy(flags: RunFlags, found: readonly string[] | null): Pr
     "servers-key-file": flags.key,
   });
   const { servers } = agent.tls;
+  // The certificate of an open port is not presented to the servers, or every client could use it.
+  const isOpen = flags.cert === undefined && !verifiesAllClients(agent.tls, agent.listenClient);
+  const withoutPair = isOpen ? { certFile: undefined, keyFile: undefined } : {};
   const tls = {
     ...agent.tls,
-    servers: { ...servers, tls: { ...servers.tls, insecureSkipVerify: skipsVerify } },
+    servers: { ...servers, tls: { ...servers.tls, ...withoutPair, insecureSkipVerify: skipsVerify } },
   };
   const prefix = flags["resolver-prefix"] ?? "";
   const advertise = flags["advertise-client-url"] ?? defaultAddress;

@@ -21,6 +21,7 @@ import { accessOf, registerGateway } from "../gateway.ts";
 import { connectionsMax } from "../limits.ts";
 import { openMonitors, opsOf } from "../maintenance/ops.ts";
 import { MetricsOfAgent } from "../metrics.ts";
+import { verifiesAllClients } from "../tls/config.ts";
 import { assertTlsUsable, openClientTls } from "../tls/open.ts";
 import { relayV2 } from "../v2.ts";
 import type { ProxyConfig } from "./config.ts";
@@ -63,6 +64,12 @@ async function open(
   const { agent, endpoints, namespace } = config;
   const { clock, logger } = modules;
   const tls = dialing(agent.tls.servers, modules);
+  // As in etcd, where terminating TLS is a documented use of the proxy.
+  if (agent.tls.servers.tls.certFile !== undefined && !verifiesAllClients(agent.tls, agent.listenClient))
+    logger.warn(
+      { flag: "cert" },
+      "every client of this proxy reaches the servers with its certificate; require client certificates with --cert-file, --key-file and --trusted-ca-file",
+    );
   const shared = new SharedKv({ endpoints, requestTimeoutMs, tls }, modules);
   scope.defer(() => shared.close());
   const kv = namespace === "" ? shared : new NamespacedKv({ prefix: namespace }, { kv: shared });

@@ -7,14 +7,17 @@ import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
-import type { Event, KeyValue, KvClient, KvError, WatchStream } from "../../store/kv.ts";
+import { type Event, type KeyValue, type KvClient, KvError, type WatchStream } from "../../store/kv.ts";
 import { EventType, type WatchResponse } from "../../store/wire/messages.ts";
+import { lacksRights, storeFailure } from "../store-problem.ts";
 
 export interface Follower {
   /** Everything there is, as of `revision`; what was known before is void. No change comes before this is resolved. */
   reset(pairs: readonly KeyValue[], revision: number): Promise<void>;
   /** Changes in order, whole revisions; the last one is `revision`. */
   change(events: readonly Event[], revision: number): void;
+  /** The store rejects this agent's user, with the remedy in the message; null once the keys can be read again. */
+  denied?(error: KvError | null): void;
 }
 
 export interface FollowOptions {
@@ -63,7 +66,13 @@ class Following {
   }
 
   list(): void {
-    this.#list().catch((error: unknown) => this.#again(error, () => this.list()));
+    this.#list().catch((error: unknown) => {
+      if (lacksRights(error)) {
+        const message = storeFailure(error, utf8.decode(this.#key));
+        this.#modules.follower.denied?.(new KvError(error.detail.code, message, { cause: error }));
+      }
+      this.#again(error, () => this.list());
+    });
   }
 
   async #list(): Promise<void> {
@@ -71,6 +80,7 @@ class Following {
     const signal = this.#abort.signal;
     const response = await kv.range({ key: this.#key, range_end: this.#end }, { signal });
     if (signal.aborted) return;
+    follower.denied?.(null);
     this.#revision = response.header!.revision;
     this.#clusterId = response.header!.cluster_id;
     await follower.reset(response.kvs, this.#revision);
@@ -98,7 +108,8 @@ class Following {
       this.#stream?.close();
       this.#stream = null;
       if (response.compact_revision > 0) this.list();
-      else this.#again(response.cancel_reason, () => this.#watch());
+      // The reason is only text; if it is a lack of rights, a list fails with the code.
+      else this.#again(response.cancel_reason, () => this.list());
       return true;
     }
     if (this.#isOtherCluster(response.header)) {

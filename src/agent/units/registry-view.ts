@@ -24,6 +24,7 @@ export class RegistryView {
   readonly #following: { close(): void };
   readonly #modules: { readonly clock: Clock };
   #closed = false;
+  #denied: KvError | null = null;
 
   constructor(modules: { readonly kv: KvClient; readonly clock: Clock; readonly logger: Logger }) {
     this.#modules = modules;
@@ -38,6 +39,11 @@ export class RegistryView {
         );
         this.#changed(this.registry.apply(changes, revision));
       },
+      denied: (error: KvError | null): void => {
+        if (error !== null && this.#denied === null)
+          modules.logger.warn({ problem: error.message }, "units cannot be read from the store");
+        this.#denied = error;
+      },
     };
     this.#following = followPrefix({ prefix: registryPrefix }, { ...modules, follower });
   }
@@ -47,8 +53,9 @@ export class RegistryView {
     this.#listeners.push(listener);
   }
 
-  /** Resolves once the copy stands at `revision` or later, or when the view is closed. KvError `kv.timeout` after 5 s. */
+  /** Resolves once the copy stands at `revision` or later, or when the view is closed. KvError `kv.timeout` after 5 s, or the cause if this agent may not read it. */
   async reached(revision: number): Promise<void> {
+    if (this.#denied !== null) throw this.#denied;
     if (this.registry.revision >= revision || this.#closed) return;
     const { clock } = this.#modules;
     await new Promise<void>((resolve, reject) => {

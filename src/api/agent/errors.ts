@@ -34,5 +34,10 @@ const statusOf: Readonly<Record<string, number>> = {
 export function replyWithError(reply: FastifyReply, error: unknown): FastifyReply {
   if (!(error instanceof AgentError)) throw error;
   const status = statusOf[error.code] ?? 503;
-  return reply.code(status).send({ error: { code: error.code, message: error.message } });
+  // The client has passed the guard, so it is the agent's own user that the store rejects.
+  const more =
+    error.code === "auth.permission-denied"
+      ? " for the user of this agent; agent status says which rights it lacks"
+      : "";
+  return reply.code(status).send({ error: { code: error.code, message: error.message + more } });
 }

@@ -20,6 +20,8 @@ const storeIsAway = new Set<string>([
 /** What the caller or an operator can mend; of other failures of the store fleet says nothing. */
 const mendable: Readonly<Record<string, string>> = {
   "kv.no-space": "the store is full and takes nothing new; agent status says what to do",
+  "auth.permission-denied":
+    "the user of this agent lacks rights on the keys of units; agent status says which",
   "kv.request-too-large": "this is more than the store takes at once",
 };
 

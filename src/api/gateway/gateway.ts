@@ -72,8 +72,8 @@ export class Gateway implements CallContext {
   }
 
   /** Serves one call; the carrier is told everything from here on. */
-  open(route: Route, headers: IncomingHttpHeaders, carrier: Carrier): void {
-    const metadata = metadataOf(headers);
+  open(route: Route, headers: IncomingHttpHeaders, carrier: Carrier, address?: string): void {
+    const metadata = metadataOf(headers, address);
     const method = this.#methods.get(route.rpc);
     const modules = { carrier, context: this };
     if (method === undefined) {

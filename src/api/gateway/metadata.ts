@@ -2,8 +2,9 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Metadata } from "../transport/grpc-method.ts";
 
-export function metadataOf(headers: IncomingHttpHeaders): Metadata {
+export function metadataOf(headers: IncomingHttpHeaders, address?: string): Metadata {
   return {
+    address,
     get(name) {
       const value =
         (name === "authorization" ? headers.authorization : undefined) ?? headers[`grpc-metadata-${name}`];

@@ -58,7 +58,8 @@ function serve(gateway: Gateway, request: IncomingMessage, response: ServerRespo
     response.setHeader("allow", "POST");
     refuse(response, 405, GrpcCode.UNIMPLEMENTED, "Method Not Allowed");
   } else {
-    gateway.open(route, request.headers, new HttpCarrier(request, response, { turns: gateway.input }));
+    const carrier = new HttpCarrier(request, response, { turns: gateway.input });
+    gateway.open(route, request.headers, carrier, request.socket.remoteAddress);
   }
 }
 

@@ -62,7 +62,8 @@ export class WebSocketCalls {
       scheme === bearer && token
         ? { ...request.headers, authorization: `${bearer} ${token}` }
         : request.headers;
-    this.#gateway.open(route, headers, new WebSocketCarrier(socket, { turns: this.#gateway.input }));
+    const carrier = new WebSocketCarrier(socket, { turns: this.#gateway.input });
+    this.#gateway.open(route, headers, carrier, request.socket.remoteAddress);
   }
 }
 

@@ -163,7 +163,10 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     }
     const method = this.#methods.get(headers.path);
     const observer = method ? this.#observer : noObserver;
-    const call = new GrpcCall({ headers, user: connection.user }, { stream, context: this, observer });
+    const call = new GrpcCall(
+      { headers, user: connection.user, address: connection.address },
+      { stream, context: this, observer },
+    );
     stream.listener = call;
     if (!method) {
       call.end(unknownMethod(headers.path, this.#methods));

@@ -22,7 +22,14 @@ import {
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import { answerHeaders, okTrailers, trailersOf, trailersOnly } from "./answer-headers.ts";
 import { GrpcError } from "./errors.ts";
-import type { GrpcObserver, GrpcStream, Metadata, UnaryCall, UnaryMethod } from "./grpc-method.ts";
+import {
+  authenticatePath,
+  type GrpcObserver,
+  type GrpcStream,
+  type Metadata,
+  type UnaryCall,
+  type UnaryMethod,
+} from "./grpc-method.ts";
 import { grpcPieces } from "./grpc-pieces.ts";
 import type { Inflater } from "./inflate.ts";
 import { moreMessages, noMessage } from "./refusals.ts";
@@ -76,11 +83,14 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
   #ended = false;
 
   constructor(
-    options: { headers: RequestHeaders; user?: string | null },
+    options: { headers: RequestHeaders; user?: string | null; address?: string | undefined },
     modules: { stream: Http2Stream; context: CallContext; observer: GrpcObserver },
   ) {
-    const { headers, user = null } = options;
-    this.metadata = user === null ? headers : { get: (name) => headers.get(name), certificateUser: user };
+    const { headers, user = null, address } = options;
+    this.metadata =
+      user === null && headers.path !== authenticatePath
+        ? headers
+        : { get: (name) => headers.get(name), certificateUser: user ?? undefined, address };
     this.path = headers.path;
     this.#stream = modules.stream;
     this.#context = modules.context;

@@ -35,6 +35,7 @@ export interface GrpcConnectionOwner {
 export class GrpcConnection implements Http2Sink, InputReader {
   /** Who the client's certificate says it is. */
   readonly user: string | null;
+  readonly address: string | undefined;
   readonly #socket: Socket;
   readonly #owner: GrpcConnectionOwner;
   readonly #flusher: Flusher;
@@ -62,6 +63,7 @@ export class GrpcConnection implements Http2Sink, InputReader {
     },
   ) {
     this.user = options.user ?? null;
+    this.address = modules.socket.remoteAddress;
     this.#socket = modules.socket;
     this.#owner = modules.owner;
     this.#flusher = modules.flusher;

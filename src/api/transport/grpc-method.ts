@@ -8,9 +8,13 @@ import type { GrpcStatus } from "../../store/wire/status.ts";
 /** Request metadata; names are lower-case. A name sent several times gives its values joined by comma, as in HTTP. */
 export interface Metadata {
   /** Who the certificate of the connection says the client is. */
-  readonly certificateUser?: string;
+  readonly certificateUser?: string | undefined;
+  /** The client's IP address. May be absent except for `authenticatePath`, to save other calls an allocation. */
+  readonly address?: string | undefined;
   get(name: string): string | undefined;
 }
+
+export const authenticatePath = "/etcdserverpb.Auth/Authenticate";
 
 /** One unary call. `message` is the request without framing or compression, a view that is valid for good. */
 export interface UnaryCall {

@@ -37,6 +37,7 @@ interface Sender {
 
 export class KeysConnection implements Http1Sink, InputReader {
   readonly #user: string | null;
+  readonly #address: string | undefined;
   readonly #port: KeysPort;
   readonly #socket: HotSocket;
   readonly #giveAway: () => void;
@@ -55,6 +56,7 @@ export class KeysConnection implements Http1Sink, InputReader {
 
   constructor(options: { readonly user: string | null }, modules: KeysConnectionModules) {
     this.#user = options.user;
+    this.#address = modules.socket.remoteAddress;
     this.#port = modules.port;
     this.#socket = new HotSocket({ socket: modules.socket, loans: modules.port.loans, reader: this });
     this.#giveAway = modules.giveAway;
@@ -142,7 +144,7 @@ export class KeysConnection implements Http1Sink, InputReader {
   #senderOf(head: RequestHead): Sender {
     if (this.#sender?.head === head) return this.#sender;
     const certificateUser = head.get(relayedHeader) === undefined ? this.#user : null;
-    const credentials = { authorization: head.get("authorization"), certificateUser };
+    const credentials = { authorization: head.get("authorization"), certificateUser, address: this.#address };
     const sendsForms = isFormType(head.get("content-type"));
     this.#sender = { head, credentials, sendsForms, isServed: this.#port.serves(head.host) };
     return this.#sender;

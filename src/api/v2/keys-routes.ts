@@ -99,6 +99,7 @@ export function credentialsOf(
   return {
     authorization: request.headers.authorization,
     certificateUser: isRelayed ? null : certificateUser(request),
+    address: request.socket.remoteAddress,
   };
 }
 

@@ -23,6 +23,8 @@ export interface Credentials {
   readonly authorization: string | undefined;
   /** Who the client's certificate says it is. */
   readonly certificateUser: string | null;
+  /** The client's IP address. */
+  readonly address?: string | undefined;
 }
 
 export interface Callers {

@@ -1,12 +1,13 @@
 /** Asks until the agent says that it has left; or is gone, which it is soon after. */
 import { endpointsOf } from "../client.ts";
 import type { Handler } from "../command.ts";
+import { endpointOf } from "../common-options.ts";
 import { connect } from "../connect.ts";
 import { CliError, usageError } from "../errors.ts";
 
 export const handleLeave: Handler = async (given, terminal) => {
   // Once the first has gone the next would be asked, and would leave as well.
-  if (endpointsOf(given.text("endpoint")).length > 1)
+  if (endpointsOf(endpointOf(given)).length > 1)
     throw usageError("leave: --endpoint names several agents; name the one that is to leave");
   const client = await connect(given, terminal);
   for (let asked = false; ; asked = true) {

@@ -52,6 +52,14 @@ export class RemoteKv implements KvClient, AdminClient {
     });
   }
 
+  /** True if a connection is open, or one attempt at each endpoint opens one. */
+  canConnect(): Promise<boolean> {
+    return this.#connections.get().then(
+      () => true,
+      () => false,
+    );
+  }
+
   range(request: Init<wire.RangeRequest>, options?: CallOptions): Promise<wire.RangeResponse> {
     return this.#call("read", "KV/Range", wire.RangeRequest, wire.RangeResponse, request, options);
   }

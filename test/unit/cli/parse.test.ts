@@ -64,7 +64,7 @@ test("flag, environment, default", async (t) => {
     const parsed = await parse(agentCommands, line.split(" "), environment);
     return parsed.type === "run" ? parsed.given.maybe(name) : undefined;
   };
-  t.equal(await given("status", {}, "endpoint"), "http://127.0.0.1:2379");
+  t.equal(await given("status", {}, "output"), "table");
   t.equal(await given("status", { AGENT_ENDPOINT: "http://e:1" }, "endpoint"), "http://e:1");
   t.equal(
     await given("status --endpoint http://f:1", { AGENT_ENDPOINT: "http://e:1" }, "endpoint"),

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { test } from "tap";
 import { Arguments } from "../../../src/cli/command.ts";
+import { endpointOf } from "../../../src/cli/common-options.ts";
 import { withEtcdctlVariables } from "../../../src/cli/store-connection.ts";
 import { startCluster } from "../../support/agents.ts";
 import { call } from "./fake-terminal.ts";
@@ -33,4 +34,16 @@ test("the commands reach the cluster of ETCDCTL_ENDPOINTS", async (t) => {
   const environment = { ETCDCTL_ENDPOINTS: endpoint };
   t.match((await call("member list", environment)).out, peerUrl);
   t.equal((await call(["snapshot", "save", join(dataDir, "saved.db")], environment)).code, 0);
+});
+
+test("the default endpoint uses TLS if a TLS flag is given", async (t) => {
+  const cases: [Record<string, string>, string][] = [
+    [{}, "http://127.0.0.1:2379"],
+    [{ cacert: "ca.pem" }, "https://127.0.0.1:2379"],
+    [{ cacert: "ca.pem", endpoint: "http://127.0.0.1:2379" }, "http://127.0.0.1:2379"],
+  ];
+  for (const [flags, expected] of cases) {
+    t.equal(endpointOf(new Arguments(flags)), expected);
+    t.equal(withEtcdctlVariables(new Arguments(flags), { environment: {} }).text("endpoint"), expected);
+  }
 });

@@ -3,6 +3,7 @@ import { hashSync } from "bcryptjs";
 import { test } from "tap";
 import { openAuth, prepareAuth } from "../../../../src/agent/auth/open.ts";
 import type { Member } from "../../../../src/agent/member.ts";
+import { silent } from "../../../../src/base/ports.ts";
 import { Scope } from "../../../../src/base/scope.ts";
 import type { AdminRequest, AdminRpc } from "../../../../src/store/admin.ts";
 import { adminRpcs } from "../../../../src/store/admin.ts";
@@ -31,7 +32,7 @@ async function world(t: { teardown(done: () => unknown): void }) {
   const scope = new Scope();
   t.teardown(() => scope.close());
   const base = await prepareAuth({ token: { type: "simple", ttlMs: 1000 }, bcryptCost: 4 }, { clock });
-  const auth = openAuth(base, { store, kv, scope, clock, random: seededRandom(1) });
+  const auth = openAuth(base, { store, kv, scope, clock, random: seededRandom(1), logger: silent });
   const authorize = async <Name extends AdminRpc>(name: Name, caller: Caller): Promise<void> => {
     const request = adminRpcs[name].request.create({}) as AdminRequest<Name>;
     await auth.authorize(name, request, { caller });

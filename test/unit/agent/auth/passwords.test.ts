@@ -71,3 +71,42 @@ test("a full queue is the client's too many requests", async (t) => {
   state.fail = null;
   t.notOk(await passwords.verify("u", "pw", null), "a failure is not kept");
 });
+
+/** The place in which a right password is answered, when it arrives behind 150 wrong ones. */
+async function placeBehindFlood(flood: (at: number) => Parameters<Passwords["verify"]>): Promise<number> {
+  const { counts, passwords } = world();
+  const wrong = Array.from({ length: 150 }, (_, at) => passwords.verify(...flood(at)));
+  await passwords.verify("u", "pw", "hash 10 pw", { address: "10.0.0.1" });
+  const place = counts.verified;
+  await Promise.all(wrong);
+  return place;
+}
+
+test("a flood of wrong passwords does not delay other logins", async (t) => {
+  const here = { address: "10.0.0.1" };
+  const floods: Record<string, Parameters<typeof placeBehindFlood>[0]> = {
+    "another user": (at) => ["root", `guess ${at}`, "hash 10 other", here],
+    "invented users": (at) => [`user ${at}`, "guess", null, here],
+    "the same user, one stale password": () => ["u", "stale", "hash 10 pw", here],
+    "the same user from another address": (at) => ["u", `guess ${at}`, "hash 10 pw", { address: "10.0.0.2" }],
+  };
+  for (const [name, flood] of Object.entries(floods)) t.ok((await placeBehindFlood(flood)) <= 5, name);
+});
+
+test("a full queue drops the checks of the sender that filled it", async (t) => {
+  const { passwords } = world();
+  const flood = Array.from({ length: 1100 }, (_, at) => passwords.verify("root", `${at}`, "hash 10 pw"));
+  const outcomes = Promise.allSettled(flood);
+  t.ok(await passwords.verify("u", "pw", "hash 10 pw"));
+  const dropped = (await outcomes).flatMap((each) => (each.status === "rejected" ? each.reason.code : []));
+  t.same(dropped, Array(100).fill("kv.too-many-requests"));
+});
+
+test("logins that were canceled, or repeat a right password, cost no bcrypt", async (t) => {
+  const { counts, passwords } = world();
+  const same = Array.from({ length: 20 }, () => passwords.verify("u", "pw", "hash 10 pw"));
+  const canceled = passwords.verify("v", "pw", "hash 10 pw", { signal: AbortSignal.abort() });
+  await t.rejects(canceled, { code: "kv.canceled" });
+  t.same(await Promise.all(same), Array(20).fill(true));
+  t.equal(counts.verified, 1);
+});

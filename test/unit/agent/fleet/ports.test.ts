@@ -31,7 +31,7 @@ async function open(config: FleetPortConfig): Promise<Port> {
   const logger = { ...silent, info: (_: object, line: string) => void said.push(line) };
   const service = { unitNames: async () => [], unitsNamed: async () => [] };
   const judge = async () => ({ ok: false, status: 401, problem: "who are you" }) as const;
-  const close = await openFleetPorts(config, {
+  const close = await openFleetPorts({ fleet: config, tls: parseConfig({}).tls }, {
     units: {
       fleetRoutes: async (app: Parameters<ReturnType<typeof fleetApi>>[0]) => {
         await app.register(fleetApi({ version: "1.0.0" }, { units: service as never }));
