@@ -137,8 +137,9 @@ async function threadProgram(entry: string, arch: Arch): Promise<string> {
 }
 
 function addonModule(name: string, arch: Arch): string {
-  const file = platform(arch).addons[name];
+  const { addons } = platform(arch);
+  const file = addons[name];
   if (file === undefined) throw new Error(`build/platform.ts names no file for the addon ${name}`);
-  const load = `require("./build/runtime/native-addon.ts").loadNativeAddon("${name}","${sha256(readFileSync(file))}")`;
+  const load = `require("./build/runtime/native-addon.ts").loadNativeAddon("${name}",${Object.keys(addons).indexOf(name)},"${sha256(readFileSync(file))}")`;
   return name === "classic-level" ? `module.exports=()=>${load};` : `module.exports=${load};`;
 }

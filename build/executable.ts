@@ -9,6 +9,7 @@ import { relative } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
 import { bundle } from "./bundle.ts";
+import { installEntryPoint } from "./entry-point.ts";
 import { type Arch, platform, root } from "./platform.ts";
 import { type Report, sourceDigest, writeStamp } from "./sources.ts";
 
@@ -61,6 +62,7 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   await copyStripped(parts.runtime, next, report);
   // As a program of its own: the library writes LIEF's harmless warnings straight to our standard error.
   await run(`${root}node_modules/.bin/postject`, [next, "NODE_SEA_BLOB", blob, "--sentinel-fuse", fuse]);
+  await installEntryPoint(next, options.arch);
   const { size } = await stat(next);
   await rename(next, `${root}${options.output}`);
   await writeStamp(options.output, digest);

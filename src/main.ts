@@ -8,8 +8,9 @@
 import { fstatSync, writeSync } from "node:fs";
 import { basename } from "node:path";
 import { text } from "node:stream/consumers";
-import { errnoOf, messageOf } from "./base/errors.ts";
+import { AgentError, errnoOf, messageOf } from "./base/errors.ts";
 import { printable, printableLines } from "./base/printable.ts";
+import { originalEnvironment } from "./base/runtime-variables.ts";
 import { frontFor } from "./cli/fronts.ts";
 import { OutputQueue } from "./cli/output-queue.ts";
 import type { Terminal } from "./cli/terminal.ts";
@@ -45,7 +46,7 @@ const terminal: Terminal = {
     await output.flushed();
     return (await import("./cli/secret-prompt.ts")).askSecret(prompt);
   },
-  environment: process.env,
+  environment: originalEnvironment(),
 };
 
 /** Some of etcdctl's error lines are indented by a tab. */
@@ -58,6 +59,11 @@ async function main(): Promise<number> {
     const front = await frontFor(name)();
     return await front(process.argv.slice(2), terminal);
   } catch (error) {
+    // A native addon that cannot be loaded fails an import, before any command can handle the error.
+    if (error instanceof AgentError && error.code === "addon.not-loaded") {
+      terminal.complain(`${name}: ${error.message}`);
+      return 1;
+    }
     // A bug: the stack is what its finder needs.
     terminal.complain(...String(error instanceof Error ? error.stack : error).split("\n"));
     return 70;

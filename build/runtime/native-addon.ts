@@ -1,37 +1,38 @@
 /**
- * Loads a native addon that travels inside the executable. The kernel's loader wants a file, so the addon is written
- * once to a private directory (see the neighbours) and opened from there. The digest is a constant of the bundle, so
- * even the asset is not believed without a check.
+ * Loads a native addon that is embedded in the executable. dlopen(3) needs a file: a memory file if possible, which works with a read-only
+ * root and noexec mounts. Without /proc or memfd_create(2), the addon is written once to a private directory and checked against its digest.
  */
 import { constants } from "node:os";
 import process from "node:process";
 import { getRawAsset } from "node:sea";
+import { AgentError, messageOf } from "../../src/base/errors.ts";
 import { contentFile } from "./content-file.ts";
+import { memoryFile } from "./memory-file.ts";
 import { candidateDirectories, openPrivateDirectory } from "./private-directory.ts";
 
-/** Loads the asset `name` (SHA-256 `digest`) and returns its exports. Throws one line with every place that was tried. */
-export function loadNativeAddon(name: string, digest: string): unknown {
+/** Loads the asset `name` (SHA-256 `digest`), the addon at position `index`, and returns its exports. Throws AgentError with every attempt. */
+export function loadNativeAddon(name: string, index: number, digest: string): unknown {
   const uid = process.geteuid?.() ?? 0;
-  const refused: string[] = [];
-  for (const candidate of candidateDirectories({ uid, env: process.env })) {
+  const content = (): Uint8Array => new Uint8Array(getRawAsset(`${name}.node`));
+  const inDirectory = (path: string) => (): string =>
+    contentFile(openPrivateDirectory(path, uid), name, digest, uid, content);
+  const files = [
+    () => memoryFile(index, content()),
+    ...candidateDirectories({ uid, env: process.env }).map(inDirectory),
+  ];
+  const failures: string[] = [];
+  for (const file of files) {
     try {
-      const directory = openPrivateDirectory(candidate, uid);
-      const path = contentFile(
-        directory,
-        name,
-        digest,
-        uid,
-        () => new Uint8Array(getRawAsset(`${name}.node`)),
-      );
       const module = { exports: {} };
-      process.dlopen(module, path, constants.dlopen.RTLD_NOW);
+      process.dlopen(module, file(), constants.dlopen.RTLD_NOW);
       return module.exports;
     } catch (error) {
-      refused.push(error instanceof Error ? (error.message.split("\n")[0] ?? "") : String(error));
+      failures.push(messageOf(error).split("\n")[0] ?? "");
     }
   }
-  throw new Error(
-    `cannot keep the native part "${name}" anywhere (${refused.join("; ")}); ` +
-      "give a directory that only this user can write to, on a file system without noexec, in CACHE_DIRECTORY",
+  throw new AgentError(
+    `cannot load the native addon ${name} (${failures.join("; ")}); mount /proc and permit memfd_create, ` +
+      "or set CACHE_DIRECTORY to a directory that only this user can write to, on a file system without noexec",
+    { code: "addon.not-loaded" },
   );
 }

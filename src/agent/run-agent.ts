@@ -10,6 +10,7 @@ import { MemoryKeeper } from "../host/memory-keeper.ts";
 import { nameProcess } from "../host/process-name.ts";
 import { ProcessMemory } from "../host/spare-memory.ts";
 import { notifyReady } from "../host/systemd/notify.ts";
+import { unblockSigusr1 } from "../host/unblock-signal.ts";
 import { type Agent, type AgentModules, startAgent } from "./agent.ts";
 import { asWorker } from "./bootstrap/as-worker.ts";
 import { type AgentConfig, ConfigError } from "./config.ts";
@@ -80,7 +81,6 @@ export async function runAgent(
     }
   };
   if (configure) process.on("SIGHUP", reconfigure);
-  // Otherwise Node opens its debugger on this signal.
   process.on("SIGUSR1", () => {
     const told = running?.status().then((status) => console.log(printableLines(JSON.stringify(status))));
     told?.catch((error: unknown) => logger.warn({ error }, "the state cannot be told"));
@@ -107,6 +107,7 @@ export async function runAgent(
   running = agent;
   if (latest !== config) agent.reconfigure(latest);
   paceCollector();
+  unblockSigusr1(logger);
   const memory = new MemoryKeeper({ clock: systemClock, host: new ProcessMemory() });
   void agent.ready.then(() => notifyReady(logger));
   const ending = await ended.promise;

@@ -6,8 +6,8 @@ import type { LibraryHandle } from "koffi";
 
 /** Longer than posix_spawn_file_actions_t and posix_spawnattr_t of any C library. */
 const structureBytes = 512;
-/** POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK */
-const setSignals = 0x0c;
+const POSIX_SPAWN_SETSIGDEF = 0x04;
+const POSIX_SPAWN_SETSIGMASK = 0x08;
 const signalSetBytes = 128;
 
 export interface SpawnRequest {
@@ -17,7 +17,7 @@ export interface SpawnRequest {
   readonly environment: readonly string[];
   /** What becomes its 0, 1, 2 and so on. */
   readonly descriptors: readonly number[];
-  /** Threads of the pool block signals, and Node ignores SIGPIPE: whether the child begins with all of them as usual, or sees to that itself. */
+  /** Resets the signals that Node ignores, such as SIGPIPE. The signal mask is always cleared, since Node blocks SIGUSR1. */
   readonly freshSignals: boolean;
 }
 
@@ -35,14 +35,14 @@ export function posixSpawn(library: LibraryHandle): PosixSpawn {
   return ({ path, argv, environment, descriptors, freshSignals }) =>
     new Promise((resolve, reject) => {
       const actions = Buffer.allocUnsafeSlow(structureBytes);
-      const attributes = freshSignals ? attributesOf() : null;
+      const attributes = attributesOf(POSIX_SPAWN_SETSIGMASK | (freshSignals ? POSIX_SPAWN_SETSIGDEF : 0));
       const pid = [0];
       initialize(actions);
       for (const [to, from] of descriptors.entries()) duplicate(actions, from, to);
       const done = (error: unknown, errno: number): void => {
         destroy(actions);
         // koffi holds no buffer for the thread that reads it; who is named here is not collected before.
-        attributes?.fill(0);
+        attributes.fill(0);
         if (error) reject(error);
         else resolve(errno === 0 ? pid[0]! : -errno);
       };
@@ -50,16 +50,16 @@ export function posixSpawn(library: LibraryHandle): PosixSpawn {
     });
 }
 
-/** Makes attributes with which no signal is blocked or ignored. */
-function signalAttributes(library: LibraryHandle): () => Buffer {
+/** Makes attributes with an empty signal mask and default actions; the flags select which of the two apply. */
+function signalAttributes(library: LibraryHandle): (flags: number) => Buffer {
   const initialize = library.func("int posix_spawnattr_init(void *)");
   const setFlags = library.func("int posix_spawnattr_setflags(void *, short)");
   const setMask = library.func("int posix_spawnattr_setsigmask(void *, const void *)");
   const setDefault = library.func("int posix_spawnattr_setsigdefault(void *, const void *)");
-  return () => {
+  return (flags) => {
     const attributes = Buffer.allocUnsafeSlow(structureBytes);
     initialize(attributes);
-    setFlags(attributes, setSignals);
+    setFlags(attributes, flags);
     setMask(attributes, Buffer.alloc(signalSetBytes));
     setDefault(attributes, Buffer.alloc(signalSetBytes, 0xff));
     return attributes;

@@ -35,8 +35,7 @@ test("it serves keys and says once what it cannot do here", { skip }, async (t) 
     "nothing is an error",
   );
 
-  const native = (await readdir(join(root.path, "tmp/argosy-0")).catch(() => [])).length;
-  t.ok(native > 0, "the native parts went to /tmp, the only place that there is");
+  t.same(await readdir(join(root.path, "tmp")), [], "the native addons need no files");
   t.equal(await agent.stop(), 0, "SIGTERM ends it in good order");
 });
 
@@ -50,11 +49,32 @@ test("etcdctl from outside works against it", { skip: skip || noEtcdctl }, async
   t.equal(await agent.inNetwork("/usr/bin/etcdctl", "get", "greeting"), "greeting\nhello\n");
 });
 
-test("with nowhere to put the native parts, one line says so", { skip }, async (t) => {
+test("it serves where no directory is both writable and executable", { skip }, async (t) => {
   await using root = await MinimalRoot.make();
-  const { code, err, out } = await root.agentWithoutTmp("run", "--data-dir", "/data/x");
-  t.not(code, 0);
-  t.match(err + out, /CACHE_DIRECTORY/);
+  // The data volume has the mode of a Kubernetes emptyDir.
+  const mounts =
+    "busybox mount -t tmpfs -o ro none /tmp && busybox mount -t tmpfs -o noexec,mode=777 none /data";
+  await using agent = root.startAfter(mounts, "--units", "off");
+  await agent.until("the agent is healthy", () => agent.isHealthy());
+  t.equal(await agent.stop(), 0);
+});
+
+test("without /proc the native addons go to a directory; without that too, one line says so", {
+  skip,
+}, async (t) => {
+  await using root = await MinimalRoot.make();
+  const hideProc = "busybox mount -t tmpfs none /proc";
+  const restore = ["snapshot", "restore", "/absent", "--data-dir", "/data/x"];
+  t.notMatch((await root.agentAfter(hideProc, ...restore)).err, /native addon/);
+  t.match(await readdir(join(root.path, "tmp/argosy-0")), [/^classic-level-/]);
+  const { code, err } = await root.agentAfter(
+    `${hideProc} && busybox mount -t tmpfs -o noexec none /tmp`,
+    "run",
+    "--data-dir",
+    "/data/x",
+  );
+  t.equal(code, 1);
+  t.match(err, /^agent: cannot load the native addon .*mount \/proc.*CACHE_DIRECTORY.*\n$/);
 });
 
 test("passwords work without a file of the thread that hashes them", {

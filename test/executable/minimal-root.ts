@@ -54,25 +54,33 @@ export class MinimalRoot implements AsyncDisposable {
   }
 
   /** Runs the agent with these arguments to its end. */
-  async agent(...args: string[]): Promise<{ code: number; out: string; err: string }> {
-    const child = this.#spawn(["/bin/agent", ...args]);
+  agent(...args: string[]): Promise<{ code: number; out: string; err: string }> {
+    return this.#run(["/bin/agent", ...args]);
+  }
+
+  /** Runs the agent after a shell command that changes the mounts of the root. */
+  agentAfter(command: string, ...args: string[]): Promise<{ code: number; out: string; err: string }> {
+    return this.#run(["/bin/busybox", "sh", "-c", `${command} && exec agent ${args.join(" ")}`]);
+  }
+
+  async #run(command: string[]): Promise<{ code: number; out: string; err: string }> {
+    const child = this.#spawn(command);
     const [out, err] = [collect(child, "stdout"), collect(child, "stderr")];
     const [code] = await once(child, "close");
     return { code: code ?? 128, out: out.text, err: err.text };
   }
 
-  /** The same, after taking away /tmp, the last place for the native parts. */
-  async agentWithoutTmp(...args: string[]): Promise<{ code: number; out: string; err: string }> {
-    await rm(join(this.path, "tmp"), { recursive: true });
-    return this.agent(...args);
-  }
-
   /** Starts `agent run` in the background, with a loopback interface and nothing else. */
   start(...args: string[]): RunningAgent {
+    return this.startAfter("busybox true", ...args);
+  }
+
+  /** The same, after a shell command that changes the mounts of the root. */
+  startAfter(command: string, ...args: string[]): RunningAgent {
     const flags = ["run", "--name", "small", "--data-dir", "/data/small", ...args].join(" ");
     // The PATH's only programs are busybox's and the agent: what the host has is out of reach.
     return new RunningAgent(
-      this.#spawn(["/bin/busybox", "sh", "-c", `busybox ifconfig lo up; exec agent ${flags}`]),
+      this.#spawn(["/bin/busybox", "sh", "-c", `busybox ifconfig lo up; ${command} && exec agent ${flags}`]),
     );
   }
 

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
+import { originalEnvironment } from "../../base/runtime-variables.ts";
 import type { Arguments } from "../command.ts";
 import { CliError, failure } from "../errors.ts";
 import type { FleetMachine } from "../fleet-api.ts";
@@ -81,7 +82,7 @@ async function run([program, ...words]: readonly [string, ...string[]]): Promise
   for (const signal of passedOn) process.on(signal, passOn);
   try {
     return await new Promise((resolve, reject) => {
-      child = spawn(program, words, { stdio: "inherit" });
+      child = spawn(program, words, { stdio: "inherit", env: originalEnvironment() });
       child.once("error", reject);
       child.once("exit", (code, signal) => resolve(signal === null ? (code ?? 1) : 1));
     });

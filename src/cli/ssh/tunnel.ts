@@ -6,6 +6,7 @@ import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { originalEnvironment } from "../../base/runtime-variables.ts";
 import type { Arguments } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
 import { sshFlags, sshPlace } from "./options.ts";
@@ -25,7 +26,7 @@ export async function openTunnel(given: Arguments, host: string, endpoint: strin
     ...sshPlace("tunnel", host),
     "echo open; cat >/dev/null",
   ];
-  const child = spawn("ssh", words, { stdio: ["pipe", "pipe", "inherit"] });
+  const child = spawn("ssh", words, { stdio: ["pipe", "pipe", "inherit"], env: originalEnvironment() });
   child.stdin.on("error", () => {});
   await new Promise<void>((resolve, reject) => {
     child.once("error", () => reject(failure("--tunnel: there is no ssh program on this host")));

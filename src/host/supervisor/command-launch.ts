@@ -2,9 +2,11 @@
  * From the settings of a service to one launch: who it runs as, its environment and arguments, where its output goes. What is
  * wrong with the host (an unknown user, a directory that cannot be made) becomes the exit status that systemd gives for it.
  */
+
 import { access, constants, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
+import { originalEnvironment } from "../../base/runtime-variables.ts";
 import { type Command, searchPath } from "../../units/directives/command.ts";
 import { processEnvironment } from "../../units/directives/environment.ts";
 import { parseEnvironmentFile } from "../../units/directives/environment-file.ts";
@@ -89,7 +91,7 @@ async function personal(
   for (const [name, value] of account ? personOf(account) : []) given.set(name, value);
   for (const [name, value] of variables) given.set(name, value);
   const files = await environmentFiles(exec);
-  const environment = processEnvironment(exec, { given, inherited: process.env, files });
+  const environment = processEnvironment(exec, { given, inherited: originalEnvironment(), files });
   const home = account?.home ?? process.env.HOME ?? "/root";
   const { path, optional } = exec.workingDirectory;
   return {

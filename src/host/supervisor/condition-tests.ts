@@ -1,7 +1,9 @@
 /** The tests behind ConditionX= and AssertX= (fleet.md 11.5) on hosts without systemd. */
+
 import { access, constants, glob, lstat, readdir, readFile, stat } from "node:fs/promises";
 import { availableParallelism, totalmem } from "node:os";
 import { dirname } from "node:path";
+import { originalEnvironment } from "../../base/runtime-variables.ts";
 import { compareVersions, conditionsHold, readComparison } from "../../units/directives/conditions.ts";
 import type { SpecifierHost } from "../../units/directives/specifiers.ts";
 import type { Condition } from "../../units/directives/unit-settings.ts";
@@ -109,7 +111,8 @@ const tests: Readonly<Record<string, Test>> = {
     (/^(?:flags|Features)\s*:(.*)$/m.exec(await text("/proc/cpuinfo"))?.[1] ?? "").split(" ").includes(flag),
   Environment: (parameter) => {
     const [name, value] = parameter.split(/=(.*)/s) as [string, string?];
-    return value === undefined ? process.env[name] !== undefined : process.env[name] === value;
+    const actual = originalEnvironment()[name];
+    return value === undefined ? actual !== undefined : actual === value;
   },
   OSRelease: isOsRelease,
   User: isUser,

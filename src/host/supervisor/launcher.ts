@@ -166,8 +166,14 @@ function elfHeader(machine: number): Buffer {
   return header;
 }
 
-/** Flags: 4 readable, 2 writable, 1 executable. */
-function segment(flags: number, offset: number, address: number, fileBytes: number, bytes: number): Buffer {
+/** The program header of a loadable segment. Flags: 4 readable, 2 writable, 1 executable. */
+export function segment(
+  flags: number,
+  offset: number,
+  address: number,
+  fileBytes: number,
+  bytes: number,
+): Buffer {
   const header = Buffer.alloc(56);
   header.writeUInt32LE(1, 0);
   header.writeUInt32LE(flags, 4);
