@@ -173,7 +173,7 @@ export function identityProblem(status: number, user: string | undefined): strin
       : `does not accept user ${user} with this password; check --user`;
   }
   if (status !== 403) return null;
-  return `does not let user ${user ?? "of this call"} do this; a user with role root may do everything`;
+  return `does not let ${user === undefined ? "the user of the client certificate" : `user ${user}`} do this; a user with role root may do everything`;
 }
 
 /** The error to throw when the peer port answers at `endpoint`. */
@@ -195,13 +195,24 @@ export function unreachable(endpoint: string, cause: unknown): CliError {
   const errno = errnoOf(cause);
   const late = cause instanceof Error && (cause.name === "AbortError" || cause.name === "TimeoutError");
   const [reason, remedy] = problemsThere[errno ?? ""] ?? [reasons[errno ?? ""], undefined];
-  const why = late ? `no answer within ${answerMs / 1000} s` : (reason ?? errno ?? "no HTTP answer");
+  const why = late
+    ? `no answer within ${answerMs / 1000} s`
+    : (reason ?? certificateProblem(cause) ?? errno ?? "no HTTP answer");
   const reset = endpoint.startsWith("https:")
     ? "it may ask for a client certificate: give --cert and --key"
     : "if it serves TLS, write https:// in --endpoint";
   const start = 'start the agent there with "agent run", or name another with --endpoint';
-  const message = `cannot reach ${endpoint} (${why}); ${remedy ?? (errno === "ECONNRESET" ? reset : start)}`;
+  const message = `cannot reach ${endpoint} (${why}); ${remedy ?? (certificateProblem(cause) ? "check the certificates of both sides" : errno === "ECONNRESET" ? reset : start)}`;
   return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });
+}
+
+/** OpenSSL's text for a rejected certificate, of which the codes are too many to list. */
+function certificateProblem(cause: unknown): string | undefined {
+  const isTls =
+    cause instanceof Error &&
+    errnoOf(cause) !== "ECONNRESET" &&
+    /certificate|constraint|subtree|critical ext/i.test(cause.message);
+  return isTls ? cause.message : undefined;
 }
 
 function authorizationOf(credentials: Credentials | null): { authorization?: string } {
@@ -224,10 +235,7 @@ const reasons: Readonly<Record<string, string>> = {
 
 type Problem = readonly [why: string, remedy: string];
 
-const untrusted: Problem = [
-  "its certificate is signed by nobody who is trusted here",
-  "name the authority that signed it with --cacert",
-];
+const untrusted: Problem = ["certificate signed by unknown authority", "pass its CA with --cacert"];
 
 /** Somebody is there, so that starting an agent is no advice. */
 const problemsThere: Readonly<Record<string, Problem>> = {
@@ -236,6 +244,12 @@ const problemsThere: Readonly<Record<string, Problem>> = {
   SELF_SIGNED_CERT_IN_CHAIN: untrusted,
   DEPTH_ZERO_SELF_SIGNED_CERT: ["its certificate is self-signed", "to trust it, give it with --cacert"],
   ERR_HTTP2_ERROR: ["it does not speak gRPC", "if this is a peer port, give a client URL with --endpoint"],
+  UNABLE_TO_GET_ISSUER_CERT: untrusted,
+  CERT_NOT_YET_VALID: ["its certificate is not valid yet", "check the clocks of both hosts"],
+  INVALID_PURPOSE: [
+    "its certificate is not for TLS servers",
+    "reissue it with the usages digitalSignature and serverAuth",
+  ],
   CERT_HAS_EXPIRED: ["its certificate has expired", "renew it there"],
   ERR_TLS_CERT_ALTNAME_INVALID: [
     "its certificate is not for this name",

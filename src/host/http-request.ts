@@ -6,6 +6,7 @@ import {
   type RequestOptions,
 } from "node:http";
 import { request as httpsRequest } from "node:https";
+import { clientTlsOptions } from "./tls/client-tls.ts";
 import type { Dialing } from "./tls/dialing.ts";
 
 /** `base` is a URL without a path. `tls` is asked only where it is needed; throws what it throws. */
@@ -16,7 +17,7 @@ export function startRequest(
 ): ClientRequest {
   const { tls, ...rest } = options;
   const [, scheme, place] = /^(\w+):\/\/(.*)$/.exec(base) ?? [];
-  const secure = scheme === "https" || scheme === "unixs" ? (tls?.() ?? {}) : null;
+  const secure = scheme === "https" || scheme === "unixs" ? (tls?.() ?? clientTlsOptions({})) : null;
   const target = scheme?.startsWith("unix") ? { socketPath: place } : hostOf(new URL(base));
   if (secure === null) return httpRequest({ ...rest, ...target }, answered);
   return httpsRequest({ ...rest, ...secure, ...target }, answered);

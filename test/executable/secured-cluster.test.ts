@@ -79,7 +79,7 @@ test("with auth on, a client certificate names the user of every command", async
   for (const line of [...lines, "member list", "put a 1"])
     t.match(await run([...line.split(" "), ...server.as("root")]), { ok: true }, line);
   t.match(await run(["unit", "list", ...server.as("viewer")]), { ok: true });
-  t.match(await run(["unit", "default-lost", "run", ...server.as("viewer")]), {
+  t.match(await run(["leave", ...server.as("viewer")]), {
     ok: false,
     text: /"viewer": only .* root/,
   });
@@ -140,4 +140,48 @@ test("wrong passwords are logged on every path", async (t) => {
     })),
   );
   t.notMatch(server.log(), /hunter2/);
+});
+
+test("without a CA file the host's trust store counts, and Node's variables do not", async (t) => {
+  const server = await securedServer(t, { verifies: false });
+  const { ca, directory } = server.own;
+  const environments: [Record<string, string>, trusts: boolean][] = [
+    [{}, false],
+    [{ NODE_EXTRA_CA_CERTS: ca, NODE_TLS_REJECT_UNAUTHORIZED: "0" }, false],
+    [{ SSL_CERT_FILE: ca }, true],
+    [{ SSL_CERT_DIR: `/nonexistent:${directory}` }, true],
+  ];
+  for (const [environment, trusts] of environments) {
+    // The gRPC commands would retry until their timeout.
+    const lines = trusts ? ["status", "member list", "get a"] : ["status"];
+    for (const line of lines) {
+      const outcome = await run([...line.split(" "), `--endpoint=${server.url}`], environment);
+      t.match(
+        outcome,
+        trusts ? { ok: true } : { ok: false, text: /certificate/ },
+        `${line}, ${Object.keys(environment)}`,
+      );
+    }
+  }
+  await until("the server logs the cause", () => /may not trust this port's certificate/.test(server.log()));
+
+  const worker = async (name: string, environment: Record<string, string>) => {
+    const url = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    const flags = [
+      `--servers=${server.url}`,
+      `--data-dir=${directory}/${name}`,
+      `--listen-client-urls=${url}`,
+    ];
+    return {
+      url,
+      ...(await serve(t, ["run", "--role=worker", "--units=off", "--network=off", ...flags], {
+        environment,
+      })),
+    };
+  };
+  t.ok((await fetch(`${(await worker("w1", { SSL_CERT_FILE: ca })).url}/health`)).ok);
+  const { log } = await worker("w2", environments[1]![0]);
+  await until("the worker logs the cause", () =>
+    /issuer certificate.*TLS handshake with the store failed/.test(log()),
+  );
 });

@@ -1,6 +1,8 @@
 /** A discovery service such as discovery.etcd.io was: keys of etcd's v2 API below the URL of a token (etcd.md 14.9). */
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
+import type { ConnectionOptions } from "node:tls";
+import { clientTlsOptions } from "../../host/tls/client-tls.ts";
 import type { Registration, Registry } from "./registry.ts";
 
 interface Node {
@@ -25,6 +27,7 @@ const waitMs = 60_000;
 
 export class ServiceRegistry implements Registry {
   readonly place: string;
+  readonly #tls: ConnectionOptions = clientTlsOptions({});
   #index = 0;
 
   /** `url` is that of the token, without a slash at its end. */
@@ -71,7 +74,13 @@ export class ServiceRegistry implements Registry {
     const headers = { "content-type": "application/x-www-form-urlencoded" };
     const signal = AbortSignal.timeout(options.limitMs ?? answerMs);
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      send(url, { method, headers: options.body ? headers : {}, agent: false, signal })
+      send(url, {
+        ...(url.protocol === "https:" && this.#tls),
+        method,
+        headers: options.body ? headers : {},
+        agent: false,
+        signal,
+      })
         .on("response", resolve)
         .on("error", reject)
         .end(options.body);

@@ -8,6 +8,7 @@ import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { Event, KeyValue, KvClient, WatchResponse } from "../../store/kv.ts";
+import { storeFailure } from "../store-problem.ts";
 
 /** Pause before listing again after a failure: doubled each time up to the second (flannel.md 2). */
 const backoffMs = { first: 100, max: 5_000 } as const;
@@ -47,7 +48,7 @@ export async function watchKeys(
       logger.debug({ reason: ended }, "watch of the network's keys ended; listing again");
     } catch (error) {
       if (signal.aborted) return;
-      sink.problem(messageOf(error));
+      sink.problem(storeFailure(error, options.prefix));
       logger.debug({ reason: messageOf(error) }, "network's keys cannot be listed");
     }
     await pause(clock, pauseMs, signal);

@@ -121,8 +121,7 @@ class Network implements NetworkModule {
       configured: (text: string | null) => this.#configured(text),
       leased: (name: string | undefined, isOther: boolean) => this.#leased(name, isOther),
       setBack: () => this.#overlay?.setBack(),
-      problem: (problem: string | null) =>
-        this.#report("store", problem && `the store does not answer: ${problem}`),
+      problem: (problem: string | null) => this.#report("store", problem),
     };
     this.#view = new StoreView({ keys: this.#keys }, { logger: modules.logger, sink });
     this.#scope.defer(() => this.#timer?.cancel());
@@ -139,7 +138,7 @@ class Network implements NetworkModule {
     const leases = this.#view.leases();
     return {
       name: this.#name,
-      isWanted: this.#isWanted,
+      isWanted: this.#isWanted || store !== null,
       config,
       subnet: subnets?.ipv4 ?? null,
       subnet6: subnets?.ipv6 ?? null,
@@ -149,6 +148,8 @@ class Network implements NetworkModule {
       publicIp: overlay?.host.publicIps.ipv4 ?? null,
       peers: config && overlay?.subnets ? this.#peers.list(config, overlay.subnets, leases) : [],
       problem:
+        // While the keys cannot be read, it is unknown whether a network has been configured meanwhile.
+        (this.#configText === null ? store : null) ??
         configProblem ??
         overlay?.plane?.problem ??
         lease ??

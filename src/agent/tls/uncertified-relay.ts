@@ -5,7 +5,7 @@
 
 import type { Metadata } from "../../api/transport/grpc-method.ts";
 import { type Gate, gateElsewhere } from "../../api/v3/gate.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
+import { type Clock, type Logger, silent } from "../../base/ports.ts";
 import { RemoteKv } from "../../host/kv-remote/remote-kv.ts";
 import { type Dialing, dialing } from "../../host/tls/dialing.ts";
 import type { DialTls } from "../../host/tls/port-tls.ts";
@@ -33,7 +33,8 @@ export class UncertifiedRelay implements Gate {
   ) {
     const { dial, ...remote } = options;
     this.tls = dialing({ ...dial, tls: { ...dial.tls, certFile: undefined, keyFile: undefined } }, modules);
-    this.kv = new RemoteKv({ ...remote, tls: this.tls }, modules);
+    // Rejected handshakes are expected here, and each client is told the cause.
+    this.kv = new RemoteKv({ ...remote, tls: this.tls }, { clock: modules.clock, logger: silent });
     this.#own = modules.own;
   }
 

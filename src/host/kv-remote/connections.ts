@@ -3,7 +3,7 @@
  * the last that failed.
  */
 import type { ConnectionOptions } from "node:tls";
-import { messageOf } from "../../base/errors.ts";
+import { errnoOf, messageOf } from "../../base/errors.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { KvError } from "../../store/kv.ts";
 import { type Endpoint, parseEndpoint } from "./endpoint.ts";
@@ -29,6 +29,8 @@ export class Connections {
   readonly #options: ConnectionsOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  /** The last one that was logged for each endpoint. */
+  readonly #handshakeProblems = new Map<Endpoint, string>();
   #next = 0;
   #current: GrpcConnection | null = null;
   #pending: Promise<GrpcConnection> | null = null;
@@ -82,15 +84,28 @@ export class Connections {
           break;
         }
         this.#logger.debug({ endpoint: endpoint.name }, "connected to etcd endpoint");
+        this.#handshakeProblems.delete(endpoint);
         this.#current = connection;
         return connection;
       } catch (error) {
         last = error;
+        this.#logHandshake(endpoint, error);
         this.#next++;
       }
     }
     if (this.#closed) throw new KvError("kv.stopped");
     throw new KvError("kv.unavailable", `no endpoint could be reached: ${messageOf(last)}`, { cause: last });
+  }
+
+  /** Logs a failed TLS handshake even if another endpoint works, once until the reason changes. An endpoint that is down is no such failure. */
+  #logHandshake(endpoint: Endpoint, error: unknown): void {
+    const cause = error instanceof Error ? error.cause : undefined;
+    const isDown = cause === undefined || /^E(?!RR_|CONNRESET|PROTO)[A-Z_]+$/.test(errnoOf(cause) ?? "");
+    if (endpoint.origin.protocol !== "https:" || isDown) return;
+    const reason = messageOf(cause);
+    if (this.#handshakeProblems.get(endpoint) === reason) return;
+    this.#handshakeProblems.set(endpoint, reason);
+    this.#logger.warn({ endpoint: endpoint.name, reason }, "TLS handshake with the store failed");
   }
 
   #open(endpoint: Endpoint): Promise<GrpcConnection> {

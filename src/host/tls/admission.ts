@@ -3,6 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { lookup, reverse } from "node:dns/promises";
 import { isIP } from "node:net";
 import { plainSerial } from "./revocation-list.ts";
+import { isSignedBy } from "./trust.ts";
 
 export interface Admission {
   readonly allowedNames: readonly string[];
@@ -46,15 +47,13 @@ export function revocationOf(
     if (revoked.has(serial)) return `certificate ${serial} was revoked`;
     if (isSignedBy(each, each)) return null;
     const signer = each.issuerCertificate ?? authorities.find((one) => isSignedBy(each, one));
+    // An intermediate CA in the file of trusted ones may be the end of the chain.
+    if (signer === undefined && authorities.some(({ raw }) => raw.equals(each.raw))) return null;
     if (signer === undefined) break;
     each = signer;
   }
   const issuer = each.issuer.replaceAll("\n", ", ");
   return `cannot tell whether ${issuer} was revoked: add its certificate to the file of trusted authorities`;
-}
-
-function isSignedBy(certificate: X509Certificate, signer: X509Certificate): boolean {
-  return certificate.checkIssued(signer) && certificate.verify(signer.publicKey);
 }
 
 /** Empty if it has none. */

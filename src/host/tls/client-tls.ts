@@ -1,7 +1,17 @@
 /** How a client shows itself over TLS, and whom it believes: paths in, options of node's tls.connect out. */
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { type ConnectionOptions, createSecureContext } from "node:tls";
+import { isIP } from "node:net";
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  createSecureContext,
+  type PeerCertificate,
+  type SecureContext,
+} from "node:tls";
 import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
+import { shortKeyProblem } from "./client-chain.ts";
+import { asAnchor, certificateBlocks, hostAuthorities, likeGo } from "./trust.ts";
 
 export interface ClientTls {
   /** Authorities that may have signed the server's certificate; those of the system unless given. */
@@ -43,33 +53,86 @@ export function clientTlsOptions(tls: ClientTls, flags: ClientTlsFlags = etcdctl
     throw new TlsFileError(flags.certFile, certFile, `needs its private key: give --${flags.keyFile} too`);
   if (keyFile !== undefined && certFile === undefined)
     throw new TlsFileError(flags.keyFile, keyFile, `needs its certificate: give --${flags.certFile} too`);
-  const options: ConnectionOptions = { minVersion: "TLSv1.2" };
-  if (caFile !== undefined) options.ca = readCertificates(flags.caFile, caFile);
+  const options: ConnectionOptions = {
+    minVersion: "TLSv1.2",
+    ciphers: likeGo(null),
+    // As in Go, every certificate of the CA file is a trust anchor, also an intermediate CA.
+    allowPartialTrustChain: true,
+    // Always explicit: Node takes its default from the environment.
+    rejectUnauthorized: !tls.insecureSkipVerify,
+    checkServerIdentity: checkServerName,
+  };
+  if (caFile !== undefined)
+    options.ca = readAuthorities(flags.caFile, caFile).map(({ certificate }) =>
+      asAnchor(certificate, "serverAuth"),
+    );
   if (certFile !== undefined && keyFile !== undefined) {
     options.cert = readCertificates(flags.certFile, certFile);
     options.key = readPrivateKey(flags.keyFile, keyFile);
-    assertPair(options, { flag: flags.keyFile, path: keyFile }, certFile);
+    assertPair({ cert: options.cert, key: options.key }, { flag: flags.keyFile, path: keyFile }, certFile);
   }
   if (tls.serverName !== undefined) options.servername = tls.serverName;
-  if (tls.insecureSkipVerify) options.rejectUnauthorized = false;
-  return options;
+  let context: SecureContext | undefined;
+  return {
+    ...options,
+    // Made at the first connection, since the host's trust store is slow to load and a command may never use TLS.
+    get secureContext(): SecureContext {
+      context ??= createSecureContext({
+        ...options,
+        ca: options.ca ?? (tls.insecureSkipVerify ? [] : hostAuthorities()),
+      });
+      return context;
+    },
+  };
 }
 
-/** A file of PEM certificates. Throws TlsFileError. */
-export function readCertificates(flag: string, path: string): Buffer {
-  const bytes = readTlsFile(flag, path);
-  if (!bytes.includes("-----BEGIN CERTIFICATE-----"))
+/** Node's check, and also what only Go accepts: a wildcard directly below a top-level domain, such as `*.internal`. */
+export function checkServerName(host: string, certificate: PeerCertificate): Error | undefined {
+  const error = checkServerIdentity(host, certificate);
+  if (error === undefined) return undefined;
+  if (isIP(host) !== 0) return new X509Certificate(certificate.raw).checkIP(host) ? undefined : error;
+  const [, domain] = /^[^.]+\.([\w-]+)\.?$/.exec(host.toLowerCase()) ?? [];
+  const names = certificate.subjectaltname?.toLowerCase().split(", ") ?? [];
+  return domain !== undefined && names.includes(`dns:*.${domain}`) ? undefined : error;
+}
+
+/** The certificates of a PEM file, at least one. Throws TlsFileError. */
+export function readAuthorities(flag: string, path: string): { pem: string; certificate: X509Certificate }[] {
+  const blocks = certificateBlocks(readTlsFile(flag, path));
+  if (blocks.length === 0)
     throw new TlsFileError(
       flag,
       path,
       "holds no certificate (a block that begins -----BEGIN CERTIFICATE-----)",
     );
+  return blocks.map((pem, at) => {
+    try {
+      return { pem, certificate: new X509Certificate(pem) };
+    } catch (cause) {
+      throw new TlsFileError(
+        flag,
+        path,
+        `holds a damaged certificate (number ${at + 1}: ${messageOf(cause)})`,
+        cause,
+      );
+    }
+  });
+}
+
+/** A certificate to present, followed by its chain. Throws TlsFileError. */
+export function readCertificates(flag: string, path: string): Buffer {
+  const chain = readAuthorities(flag, path);
+  const cert = Buffer.from(chain.map(({ pem }) => `${pem}\n`).join(""), "latin1");
   try {
-    createSecureContext({ ca: bytes, cert: bytes });
+    createSecureContext({ ca: [], cert, ciphers: likeGo(null) });
   } catch (cause) {
-    throw new TlsFileError(flag, path, `holds a damaged certificate (${messageOf(cause)})`, cause);
+    const short = chain.map(({ certificate }) => shortKeyProblem(certificate)).find(Boolean);
+    const problem = /md too weak/.test(messageOf(cause))
+      ? "is signed with SHA-1 or MD5, which is insecure; reissue it with SHA-256"
+      : (short ?? `cannot be used (${messageOf(cause)})`);
+    throw new TlsFileError(flag, path, `holds a certificate that ${problem}`, cause);
   }
-  return bytes;
+  return cert;
 }
 
 /** A file with a PEM key. Throws TlsFileError. */
@@ -81,17 +144,26 @@ export function readPrivateKey(flag: string, path: string): Buffer {
       path,
       "holds no private key (a block that begins -----BEGIN PRIVATE KEY-----)",
     );
+  if (/BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED/.test(bytes.toString("latin1")))
+    throw new TlsFileError(
+      flag,
+      path,
+      "is encrypted with a passphrase; decrypt it with: openssl pkey -in FILE -out NEW",
+    );
   return bytes;
 }
 
 /** Throws TlsFileError unless the key, which `file` names, is that of the certificate. */
 export function assertPair(
-  pair: Pick<ConnectionOptions, "cert" | "key">,
+  pair: { readonly cert: Buffer; readonly key: Buffer },
   file: { readonly flag: string; readonly path: string },
   certFile: string,
 ): void {
   try {
-    createSecureContext({ cert: pair.cert, key: pair.key });
+    createSecureContext({ ca: [], cert: pair.cert, key: pair.key, ciphers: likeGo(null) });
+    // OpenSSL compares only keys of the same type.
+    if (!new X509Certificate(pair.cert).checkPrivateKey(createPrivateKey(pair.key)))
+      throw new Error("key type mismatch");
   } catch (cause) {
     const problem =
       errnoOf(cause) === "ERR_OSSL_X509_KEY_VALUES_MISMATCH" || /mismatch/.test(messageOf(cause))

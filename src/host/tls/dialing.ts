@@ -1,9 +1,9 @@
 /** TLS on connections that this process opens: how it shows itself, and whom it takes for the right one. */
 import { X509Certificate } from "node:crypto";
-import { type ConnectionOptions, checkServerIdentity } from "node:tls";
+import type { ConnectionOptions } from "node:tls";
 import type { Logger } from "../../base/ports.ts";
 import { type Admission, refusalOf } from "./admission.ts";
-import { clientTlsOptions } from "./client-tls.ts";
+import { checkServerName, clientTlsOptions } from "./client-tls.ts";
 import { FreshFiles } from "./fresh-files.ts";
 import type { DialTls } from "./port-tls.ts";
 
@@ -21,7 +21,7 @@ export function dialing(
   return () => ({
     ...files.current(),
     checkServerIdentity(host, certificate) {
-      const stranger = checkServerIdentity(host, certificate);
+      const stranger = checkServerName(host, certificate);
       if (stranger) return stranger;
       const refusal = refusalOf(new X509Certificate(certificate.raw), { allowedNames, allowedHosts });
       return refusal === null ? undefined : new Error(refusal);

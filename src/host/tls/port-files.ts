@@ -1,14 +1,23 @@
 /** The files behind a port that speaks TLS, and what they say. */
 import { X509Certificate } from "node:crypto";
-import { rootCertificates, type SecureContextOptions } from "node:tls";
+import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "../../base/ports.ts";
 import type { Revocation } from "./admission.ts";
-import { assertPair, readCertificates, readPrivateKey, readTlsFile, TlsFileError } from "./client-tls.ts";
+import {
+  assertPair,
+  readAuthorities,
+  readCertificates,
+  readPrivateKey,
+  readTlsFile,
+  TlsFileError,
+} from "./client-tls.ts";
 import { FreshFiles } from "./fresh-files.ts";
 import type { CertificateFiles, NamedFile, PortTls } from "./port-tls.ts";
 import { revokedSerials } from "./revocation-list.ts";
+import { hostAuthorities, likeGo } from "./trust.ts";
 
 export interface PortSecrets extends Revocation {
+  /** Without `ca`, which depends on the time (`clientAnchors`). */
   readonly context: SecureContextOptions;
 }
 
@@ -21,17 +30,18 @@ export function readPort(options: PortTls, files: CertificateFiles, logger?: Log
   };
   assertPair(pair, key, certificate.path);
   const { ca, revoked, minVersion, maxVersion, ciphers } = options;
-  const trusted = ca === null ? null : readCertificates(ca.flag, ca.path);
+  const authorities = ca
+    ? readAuthorities(ca.flag, ca.path).map((each) => each.certificate)
+    : authoritiesOfHost(options);
   const secrets = {
     context: {
       ...pair,
       minVersion,
       maxVersion,
-      ...(ciphers === null ? {} : { ciphers }),
-      ...(trusted === null ? {} : { ca: trusted }),
+      ciphers: likeGo(ciphers),
     },
     revoked: revoked === null ? new Set<string>() : readRevoked(revoked),
-    authorities: revoked === null ? [] : authoritiesOf(trusted),
+    authorities,
   };
   if (logger) judge(certificate, new X509Certificate(pair.cert), logger);
   return secrets;
@@ -53,11 +63,15 @@ export function portFiles(
   );
 }
 
-/** Of a PEM file; null: the system's. */
-function authoritiesOf(file: Buffer | null): X509Certificate[] {
-  const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
-  const texts = file === null ? rootCertificates : (file.toString("latin1").match(block) ?? []);
-  return texts.map((text) => new X509Certificate(text));
+/** None for a port that asks for no certificate. A damaged entry of the host's store is skipped, as in Go. */
+function authoritiesOfHost({ requireCertificate }: PortTls): X509Certificate[] {
+  return (requireCertificate ? hostAuthorities() : []).flatMap((text) => {
+    try {
+      return new X509Certificate(text);
+    } catch {
+      return [];
+    }
+  });
 }
 
 function readRevoked({ flag, path }: NamedFile): Set<string> {

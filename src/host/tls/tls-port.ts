@@ -2,21 +2,23 @@
  * TLS on connections that somebody else accepts: raw sockets in, plain ones out, once their clients are let in. What they
  * speak then is not this module's business.
  */
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import { createServer, type TLSSocket } from "node:tls";
+import { createServer, type DetailedPeerCertificate, type TLSSocket } from "node:tls";
 import { errnoOf, messageOf } from "../../base/errors.ts";
+import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { comesFrom, commonName, refusalOf, revocationOf } from "./admission.ts";
+import { chainMax, clientChainProblem } from "./client-chain.ts";
 import type { FreshFiles } from "./fresh-files.ts";
 import { HandshakeTurns } from "./handshake-turns.ts";
 import { type PortSecrets, portFiles, readPort } from "./port-files.ts";
 import type { PortTls } from "./port-tls.ts";
 import { selfSignedFiles } from "./self-signed.ts";
+import { clientAnchors } from "./trust.ts";
 
 /** For the whole handshake. */
 const handshakeMs = 10_000;
-/** Refused clients are told of in the log no more often than this. */
-const quietMs = 10_000;
 
 /** Takes a connection over. `user` is the common name of its certificate, where that says who calls. */
 export type Secured = (socket: Socket, user: string | null) => void;
@@ -25,9 +27,7 @@ export class TlsPort {
   readonly #options: PortTls;
   readonly #files: FreshFiles<PortSecrets>;
   readonly #clock: Clock;
-  readonly #logger: Logger;
-  #refusals = 0;
-  #quietUntil = Number.NEGATIVE_INFINITY;
+  readonly #refusals: LimitedLog;
 
   /** Reads the files, or makes them. Throws TlsFileError. */
   constructor(options: PortTls, modules: { readonly clock: Clock; readonly logger: Logger }) {
@@ -35,7 +35,7 @@ export class TlsPort {
     const files = identity.type === "files" ? identity : selfSignedFiles(identity);
     this.#options = options;
     this.#clock = modules.clock;
-    this.#logger = modules.logger;
+    this.#refusals = new LimitedLog({ message: "TLS connection refused", counter: "refusals" }, modules);
     this.#files = portFiles(options, { files, logger: modules.logger });
     this.#files.current();
   }
@@ -43,22 +43,29 @@ export class TlsPort {
   /** What to do with raw connections, so that `secured` gets them. Those that are refused are closed. */
   server(secured: Secured): (raw: Socket) => void {
     let secrets = this.#files.current();
+    let anchors = clientAnchors(secrets.authorities, Date.now());
     const server = createServer({
       ...secrets.context,
+      ca: anchors.ca,
       requestCert: this.#options.requireCertificate,
       // Judged below, to say why in the log.
       rejectUnauthorized: false,
       handshakeTimeout: handshakeMs,
-      ALPNCallback: ({ protocols }) => protocolOf(protocols),
+      ALPNCallback(this: TLSSocket, { protocols }) {
+        // Node remembers the address once it was read, and has none for a socket that is already closed.
+        void this.remoteAddress;
+        return protocolOf(protocols);
+      },
     });
     server.on("secureConnection", (socket) => void this.#admit(socket, secured));
-    server.on("tlsClientError", (error, socket) => {
-      // Whoever only looks whether the port is open is no failure.
-      if (errnoOf(error) !== "ECONNRESET") this.#refuse(socket, messageOf(error));
-    });
+    // A client that only checks whether the port is open sends nothing, and never gets this far.
+    server.on("tlsClientError", (error, socket) => this.#refuse(socket, handshakeProblem(error)));
     const begin = (raw: Socket): void => {
       const now = this.#files.current();
-      if (now !== secrets) server.setSecureContext(now.context);
+      if (now !== secrets || Date.now() >= anchors.untilMs) {
+        anchors = clientAnchors(now.authorities, Date.now());
+        server.setSecureContext({ ...now.context, ca: anchors.ca });
+      }
       secrets = now;
       server.emit("connection", raw);
     };
@@ -74,13 +81,18 @@ export class TlsPort {
       secured(socket, null);
       return;
     }
+    // First, because Node forgets the rest of the chain in getPeerX509Certificate (nodejs/node#65579).
+    const presented = socket.authorized ? null : socket.getPeerCertificate(true);
     const certificate = socket.getPeerX509Certificate();
-    if (certificate === undefined || !socket.authorized) {
-      const problem = certificate === undefined ? "no certificate" : String(socket.authorizationError);
-      this.#refuse(socket, problem);
+    if (certificate === undefined) {
+      this.#refuse(socket, "no certificate");
       return;
     }
-    const problem = revocationOf(certificate, this.#files.current()) ?? refusalOf(certificate, this.#options);
+    const secrets = this.#files.current();
+    const problem =
+      (presented && verifyAgain(presented, String(socket.authorizationError), secrets)) ??
+      revocationOf(certificate, secrets) ??
+      refusalOf(certificate, this.#options);
     if (problem !== null) {
       this.#refuse(socket, problem);
       return;
@@ -96,12 +108,39 @@ export class TlsPort {
   #refuse(socket: Socket, error: string): void {
     const { remoteAddress } = socket;
     socket.destroy();
-    this.#refusals++;
-    const now = this.#clock.now();
-    if (now < this.#quietUntil) return;
-    this.#quietUntil = now + quietMs;
-    this.#logger.warn({ remoteAddress, error, refusals: this.#refusals }, "TLS connection refused");
+    this.#refusals.warn({ remoteAddress, error }, error);
   }
+}
+
+/** Null if Go would accept the certificate that OpenSSL has rejected; else the reason, with OpenSSL's code. */
+function verifyAgain(
+  presented: DetailedPeerCertificate,
+  code: string,
+  { authorities }: PortSecrets,
+): string | null {
+  try {
+    const leaf = new X509Certificate(presented.raw);
+    const sent: X509Certificate[] = [];
+    for (
+      let next = presented.issuerCertificate;
+      next?.raw && sent.length < chainMax;
+      next = next.issuerCertificate
+    )
+      sent.push(new X509Certificate(next.raw));
+    const problem = clientChainProblem(leaf, { sent, authorities }, Date.now());
+    return problem && `${problem} (${code})`;
+  } catch (error) {
+    return `the certificate cannot be parsed: ${messageOf(error)} (${code})`;
+  }
+}
+
+function handshakeProblem(error: Error & { reason?: string }): string {
+  const code = errnoOf(error);
+  if (code === "ECONNRESET")
+    return "the client closed the connection during the handshake; it may not trust this port's certificate";
+  if (code === "ERR_SSL_HTTP_REQUEST" || code === "ERR_SSL_WRONG_VERSION_NUMBER")
+    return `the client does not speak TLS (${error.reason}); it must use https://`;
+  return error.reason ?? messageOf(error);
 }
 
 /** Throws TlsFileError for files that cannot be used. Changes nothing. */

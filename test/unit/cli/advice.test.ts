@@ -26,7 +26,7 @@ test("members cannot be changed or shown now", async (t) => {
 
 test("a certificate that is not trusted is no reason to start an agent", (t) => {
   for (const [code, advice] of [
-    ["SELF_SIGNED_CERT_IN_CHAIN", /; name the authority that signed it with --cacert$/],
+    ["SELF_SIGNED_CERT_IN_CHAIN", /; pass its CA with --cacert$/],
     ["ERR_TLS_CERT_ALTNAME_INVALID", /not for this name\); write a name or address in --endpoint/],
     ["ECONNREFUSED", /; start the agent there/],
   ] as const) {

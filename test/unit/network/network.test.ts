@@ -53,6 +53,20 @@ test("configuration: awaited, refused with the field's name, corrected", async (
   });
 });
 
+test("a lack of rights is reported, and not as a missing configuration", async (t) => {
+  const { kv, start } = world(t);
+  const { network } = start(1);
+  await until(() => /no network is configured/.test(network.status().problem ?? ""));
+  kv.fail({ code: "auth.permission-denied", method: "range", count: 1000 });
+  kv.breakWatches();
+  await until(() =>
+    /rejects this agent.*read and write access to \/coreos.com\/network\//.test(
+      network.status().problem ?? "",
+    ),
+  );
+  t.ok(network.status().isWanted, "so that agent status shows it");
+});
+
 test("a restart, and a host that comes back after its lease ended, keep their subnet", async (t) => {
   const { kv, start } = world(t);
   await kv.put({ key: key("config"), value: bytes('{"Network":"10.5.0.0/16"}') });

@@ -5,7 +5,7 @@ import { text as readText } from "node:stream/consumers";
 import { messageOf } from "../../../base/errors.ts";
 import type { Call, Handler } from "../command.ts";
 import { Told } from "../exit.ts";
-import { type Target, targetOf, withAuthorities, withScheme, withTarget } from "../servers.ts";
+import { type Target, targetOf, withScheme, withTarget } from "../servers.ts";
 import { putMany, refuseKeys, sayRefusals, sizeOf, telling, tidyUp } from "./load.ts";
 
 const sizes = {
@@ -63,10 +63,8 @@ function metricsOf({ endpoints, tls }: Target): Promise<string> {
   const url = new URL("/metrics", withScheme(endpoints[0]!, tls));
   return new Promise((resolve, reject) => {
     const get = url.protocol === "https:" ? getSecure : getPlain;
-    get(
-      url,
-      { ...(url.protocol === "https:" ? withAuthorities(tls.options) : {}), agent: false },
-      (response) => resolve(readText(response)),
+    get(url, { ...(url.protocol === "https:" ? tls.options : {}), agent: false }, (response) =>
+      resolve(readText(response)),
     ).on("error", reject);
   });
 }

@@ -10,7 +10,7 @@ test("good files become options of node", async (t) => {
   const options = clientTlsOptions({ caFile: ca, certFile: cert, keyFile: key, serverName: "etcd" });
   t.ok(options.ca && options.cert && options.key);
   t.equal(options.servername, "etcd");
-  t.equal(options.rejectUnauthorized, undefined, "the server is checked unless somebody says no");
+  t.equal(options.rejectUnauthorized, true, "explicit, so that the environment cannot change it");
   t.equal(clientTlsOptions({ insecureSkipVerify: true }).rejectUnauthorized, false);
 });
 
