@@ -2,6 +2,7 @@
 import { Agent } from "node:http";
 import { requirementsOf } from "../units/requirements.ts";
 import type { UnitOption } from "../units/unit-file.ts";
+import { regroupOptions } from "../units/unit-options.ts";
 import type { ApiClient } from "./client.ts";
 
 export interface FleetUnit {
@@ -78,7 +79,12 @@ export class FleetApi {
 
   /** Creates, replaces, or changes the desired state (fleet.md 1.5). */
   async put(name: string, change: { options?: readonly UnitOption[]; desiredState?: string }): Promise<void> {
-    const answer = await this.#client.send("PUT", unitPath(name), JSON.stringify({ name, ...change }));
+    const options = change.options && regroupOptions(change.options);
+    const answer = await this.#client.send(
+      "PUT",
+      unitPath(name),
+      JSON.stringify({ name, ...change, options }),
+    );
     if (answer.status !== 201 && answer.status !== 204) throw this.#client.refusal(answer);
   }
 

@@ -76,13 +76,6 @@ export const fleetOptions: ReadonlySet<string> = new Set([
   "Lost",
 ]);
 
-/** Options of [X-Fleet] that nobody will read: misspelt, most likely. They are accepted, as fleet does. */
-export function unknownOptions(options: readonly UnitOption[]): string[] {
-  return options
-    .filter(({ section, name }) => section === "X-Fleet" && !fleetOptions.has(name))
-    .map(({ name }) => name);
-}
-
 /** Whether either of two different units forbids the other on its machine. */
 export function inConflict(one: string, a: Requirements, other: string, b: Requirements): boolean {
   if (one === other) return false;
@@ -152,7 +145,7 @@ function valuesOf(options: readonly UnitOption[], name: string): string[] {
 }
 
 /** `"a=b" "c=d"` is two values; anything that is not quoted as a whole is one (fleet.md 4.1). */
-function splitValue(value: string): string[] {
+export function splitValue(value: string): string[] {
   if (value.length < 2 || !value.startsWith('"') || !value.endsWith('"')) return [value];
   const values: string[] = [];
   let current = "";

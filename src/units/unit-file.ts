@@ -94,7 +94,7 @@ class UnitFileParser {
     const name = this.#text.slice(this.#at, end);
     this.#at = end + 1;
     const garbage = this.#line().trim();
-    if (garbage !== "") this.#fail(`found garbage after section name ${name}: "${garbage}"`);
+    if (garbage !== "") this.#fail(`found garbage after section name ${name}: "${garbage}"`, end);
     return name;
   }
 
@@ -145,8 +145,8 @@ class UnitFileParser {
     return rest;
   }
 
-  #fail(problem: string): never {
-    const line = this.#text.slice(0, this.#at).split("\n").length;
+  #fail(problem: string, at: number = this.#at): never {
+    const line = this.#text.slice(0, at).split("\n").length;
     throw new UnitsError(problem, { code: "units.file-malformed", line });
   }
 }

@@ -16,6 +16,7 @@ import type { MetadataChange, UnitChange } from "../../units/service.ts";
 import { type DesiredState, desiredStateOf } from "../../units/state.ts";
 import { hashOfUnitText, parseUnitFile, serializeUnitFile, type UnitOption } from "../../units/unit-file.ts";
 import { isReservedUnitName, isTemplate, unitNameParts, unitNameProblem } from "../../units/unit-name.ts";
+import { optionsProblem } from "../../units/unit-options.ts";
 
 /** A unit as the store has it now. */
 export interface StoredUnit {
@@ -162,7 +163,7 @@ function contentProblem(unit: string, text: string, options: readonly UnitOption
     if (error instanceof AgentError) return error.message;
     throw error;
   }
-  return requirementsProblem(options);
+  return optionsProblem(options) ?? requirementsProblem(options);
 }
 
 function no(status: 400 | 409, message: string): Plan {

@@ -8,12 +8,14 @@ import { unitNameProblem } from "../../units/unit-name.ts";
 import { failure } from "../errors.ts";
 import { type FleetApi, type FleetUnit, type Goal, isGlobal } from "../fleet-api.ts";
 import type { UnitWord } from "./unit-name.ts";
-import { readUnitFile, sameUnit } from "./unit-source.ts";
+import { type LocalUnitFile, readUnitFile, sameUnit } from "./unit-source.ts";
 
 export interface Plan {
   readonly name: string;
   /** Absent when the cluster's own copy is to be used. */
   readonly options: readonly UnitOption[] | undefined;
+  /** The local file that the options come from. */
+  readonly file?: LocalUnitFile | undefined;
   /** Something the user should know; the plan still holds. */
   readonly warning: string | undefined;
   /** As a warning, but as it should be. */
@@ -32,26 +34,33 @@ const replaceableFrom: Readonly<Record<Goal, readonly string[]>> = {
 export async function plan(fleet: FleetApi, word: UnitWord, goal: Goal, replace: boolean): Promise<Plan> {
   const problem = unitNameProblem(word.name);
   if (problem) throw failure(`${word.name}: ${problem}`);
-  const local = readUnitFile(word.path) ?? (word.template && readUnitFile(word.template.path));
+  const file = readUnitFile(word.path) ?? (word.template && readUnitFile(word.template.path));
   const known = await fleet.unit(word.name);
-  if (known) return planKnown(known, word, local, goal, replace);
-  const options = local ?? (word.template && (await fleet.unit(word.template.name))?.options);
+  if (known) return planKnown(known, word, file, goal, replace);
+  const options = file?.options ?? (word.template && (await fleet.unit(word.template.name))?.options);
   if (options)
-    return { name: word.name, options, warning: undefined, global: isGlobal({ name: word.name, options }) };
+    return {
+      name: word.name,
+      options,
+      file,
+      warning: undefined,
+      global: isGlobal({ name: word.name, options }),
+    };
   throw failure(`unit ${word.name}: the cluster does not know it, and there is no file ${word.path}`);
 }
 
 function planKnown(
   known: FleetUnit,
   { name, path }: UnitWord,
-  local: readonly UnitOption[] | undefined,
+  file: LocalUnitFile | undefined,
   goal: Goal,
   replace: boolean,
 ): Plan {
   const keep = (warning?: string): Plan => {
     return { name, options: undefined, warning, global: isGlobal(known) };
   };
-  if (!local) return keep();
+  if (!file) return keep();
+  const local = file.options;
   if (sameUnit(local, known.options ?? []))
     return replace ? { ...keep(), remark: `Found same Unit(${name}) in Registry, nothing to do` } : keep();
   if (!replace)
@@ -62,5 +71,5 @@ function planKnown(
     return keep(
       `Warning: can not replace Unit(${name}) in state '${known.desiredState}', use the appropriate command`,
     );
-  return { name, options: local, warning: undefined, global: isGlobal({ name, options: local }) };
+  return { name, options: local, file, warning: undefined, global: isGlobal({ name, options: local }) };
 }

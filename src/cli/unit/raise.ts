@@ -1,9 +1,7 @@
 /** `submit`, `load` and `start`: make the unit known if needed, say what is wanted, wait for it (fleet.md 2.3, 2.5). */
-import { fleetOptions, unknownOptions } from "../../units/requirements.ts";
 import type { Handler } from "../command.ts";
 import type { Goal } from "../fleet-api.ts";
 import { connectFleet } from "../fleet-connect.ts";
-import { nearest } from "../nearest.ts";
 import { each } from "./each.ts";
 import { Patience } from "./patience.ts";
 import { launchedText, Machines, placeText } from "./place.ts";
@@ -21,15 +19,11 @@ function raise(verb: string, goal: Goal): Handler {
     const plans: Plan[] = [];
     for (const word of given.list("unit"))
       plans.push(await plan(fleet, unitWord(word), goal, given.flag("replace")));
-    for (const { name, options, warning, remark, global } of plans) {
+    for (const { name, options, file, warning, remark, global } of plans) {
       if (warning) terminal.complain(`agent: ${warning}`);
-      for (const option of unknownOptions(options ?? [])) {
-        const near = nearest(option, [...fleetOptions]);
-        const advice = near ? `; did you mean ${near}?` : "";
-        terminal.complain(`agent: unit ${name}: [X-Fleet] has no option ${option}, it is ignored${advice}`);
-      }
-      if (options && given.program !== "fleetctl")
-        for (const typo of typos(name, options)) terminal.complain(`agent: unit ${name}: ${typo}`);
+      if (file)
+        for (const { line, problem } of typos(name, file.text, file.options))
+          terminal.complain(`agent: ${file.path}, line ${line}: ${problem}`);
       if (remark) terminal.out(`${remark}\n`);
       // A submitted unit that runs already stays as it is: to submit is to hand the file in, not to stop.
       if (options) await fleet.put(name, { options, desiredState: goal });

@@ -1,16 +1,25 @@
 /** Unit files on this machine. Reading and writing their text is the unit core's; here are only the files. */
 import { readFileSync } from "node:fs";
 import { errnoOf, messageOf } from "../../base/errors.ts";
+import { decodeTextFile } from "../../base/text-file.ts";
+import { readUnitText } from "../../units/directives/unit-text.ts";
 import { UnitsError } from "../../units/errors.ts";
 import { requirementsProblem } from "../../units/requirements.ts";
-import { parseUnitFile, serializeUnitFile, type UnitOption } from "../../units/unit-file.ts";
+import { parseSubmittedFile } from "../../units/submitted-file.ts";
+import { serializeUnitFile, type UnitOption } from "../../units/unit-file.ts";
 import { CliError } from "../errors.ts";
 
-/** The options in the file, undefined if there is none. Throws `cli.file` naming a file that cannot be used. */
-export function readUnitFile(path: string): readonly UnitOption[] | undefined {
+export interface LocalUnitFile {
+  readonly path: string;
+  readonly text: string;
+  readonly options: readonly UnitOption[];
+}
+
+/** Undefined if there is no such file. Throws `cli.file` naming a file that cannot be used. */
+export function readUnitFile(path: string): LocalUnitFile | undefined {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = decodeTextFile(readFileSync(path));
   } catch (error) {
     if (errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR") return undefined;
     throw new CliError(`${path}: ${messageOf(error)}`, { code: "cli.file", path }, { cause: error });
@@ -20,19 +29,35 @@ export function readUnitFile(path: string): readonly UnitOption[] | undefined {
     options.length === 0
       ? "has no section such as [Service] with an option in it; nothing was handed in"
       : requirementsProblem(options);
-  if (problem) throw new CliError(`${path}: ${problem}`, { code: "cli.file", path });
-  return options;
+  if (problem)
+    throw new CliError(`${place(path, lineOfRequirement(text, problem))}: ${problem}`, {
+      code: "cli.file",
+      path,
+    });
+  return { path, text, options };
 }
 
 function parse(path: string, text: string): readonly UnitOption[] {
   try {
-    return parseUnitFile(text);
+    return parseSubmittedFile(text);
   } catch (error) {
     if (!(error instanceof UnitsError)) throw error;
-    const line = error.detail.code === "units.file-malformed" ? `, line ${error.detail.line}` : "";
-    const message = `${path}${line}: ${error.message}`;
-    throw new CliError(message, { code: "cli.file", path }, { cause: error });
+    const line = error.detail.code === "units.file-malformed" ? error.detail.line : undefined;
+    throw new CliError(
+      `${place(path, line)}: ${error.message}`,
+      { code: "cli.file", path },
+      { cause: error },
+    );
   }
+}
+
+/** The line of the [X-Fleet] option that causes `problem` by itself, if there is one. */
+function lineOfRequirement(text: string, problem: string): number | undefined {
+  return readUnitText(text)?.options.find((option) => requirementsProblem([option]) === problem)?.line;
+}
+
+function place(path: string, line: number | undefined): string {
+  return line === undefined ? path : `${path}, line ${line}`;
 }
 
 /** Whether two lists of options are the same unit: equal canonical text, and so equal hash (fleet.md 3.3). */

@@ -3,10 +3,12 @@
  * wrong with the host (an unknown user, a directory that cannot be made) becomes the exit status that systemd gives for it.
  */
 
+import { isUtf8 } from "node:buffer";
 import { access, constants, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf } from "../../base/errors.ts";
+import { errnoOf, messageOf } from "../../base/errors.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
+import { decodeTextFile, undecodable } from "../../base/text-file.ts";
 import { type Command, searchPath } from "../../units/directives/command.ts";
 import { processEnvironment } from "../../units/directives/environment.ts";
 import { parseEnvironmentFile } from "../../units/directives/environment-file.ts";
@@ -30,6 +32,8 @@ export interface CommandContext {
   readonly sockets: PassedSockets;
   /** RootDirectory= applies. */
   readonly rooted: boolean;
+  /** Reports a problem in an environment file. */
+  readonly warn: (fields: object, message: string) => void;
 }
 
 /** Ends the command with this status before its program begins. */
@@ -76,7 +80,7 @@ export async function launchOf(context: CommandContext): Promise<Launch> {
 
 /** What depends on User= and the files of the host. */
 async function personal(
-  { exec, command, variables }: CommandContext,
+  { exec, command, variables, warn }: CommandContext,
   rootDirectory: string | null,
 ): Promise<Partial<Launch>> {
   const accounts = await readAccounts();
@@ -90,7 +94,7 @@ async function personal(
   const given = new Map([["PATH", searchPath.join(":")], ...localeOf(), ...directories]);
   for (const [name, value] of account ? personOf(account) : []) given.set(name, value);
   for (const [name, value] of variables) given.set(name, value);
-  const files = await environmentFiles(exec);
+  const files = await environmentFiles(exec, warn);
   const environment = processEnvironment(exec, { given, inherited: originalEnvironment(), files });
   const home = account?.home ?? process.env.HOME ?? "/root";
   const { path, optional } = exec.workingDirectory;
@@ -130,19 +134,43 @@ function localeOf(): Array<[string, string]> {
 }
 
 /** In order; a missing one refuses the command unless it is optional. */
-async function environmentFiles(exec: ExecSettings): Promise<Assignment[][]> {
+async function environmentFiles(exec: ExecSettings, warn: CommandContext["warn"]): Promise<Assignment[][]> {
   const files: Assignment[][] = [];
   for (const { path, optional } of exec.environmentFiles) {
     for (const file of await filesLike(path)) {
       try {
-        files.push(parseEnvironmentFile(await readFile(file, "utf8")));
-      } catch {
+        files.push(await readEnvironmentFile(file, warn));
+      } catch (error) {
+        if (!optional || errnoOf(error) !== "ENOENT")
+          warn({ file, problem: messageOf(error) }, "cannot read an environment file");
         // systemd has no status of its own for this; the start fails for want of a resource.
         if (!optional) throw new Refusal(exitStatus.exec);
       }
     }
   }
   return files;
+}
+
+/** Like systemd, refuses the whole file if a value is not text. Reports one line of each kind, since a unit may restart in a loop. */
+async function readEnvironmentFile(file: string, warn: CommandContext["warn"]): Promise<Assignment[]> {
+  const bytes = await readFile(file);
+  const text = decodeTextFile(bytes);
+  const reported = new Set<string>();
+  const assignments = parseEnvironmentFile(text, (line, problem) => {
+    if (!reported.has(problem)) warn({ file, line, problem }, "check a line of an environment file");
+    reported.add(problem);
+  });
+  const invalid = assignments.find(
+    ({ value }) => value.includes("\0") || (value.includes(undecodable) && !isUtf8(bytes)),
+  );
+  if (!invalid) return assignments;
+  const line =
+    text
+      .split("\n")
+      .findIndex((each) => each.trimStart().startsWith(invalid.name) && /[\0\ufffd]/.test(each)) + 1;
+  throw new Error(
+    `${line > 0 ? `line ${line}: ` : ""}the value of ${invalid.name} is not valid UTF-8 text; save the file as UTF-8`,
+  );
 }
 
 async function filesLike(pattern: string): Promise<string[]> {

@@ -268,6 +268,7 @@ export class ServiceRunner implements UnitRunner {
         log,
         sockets: run.list === "start" ? this.#options.sockets() : { descriptors: [], names: [] },
         rooted: run.list === "start" || !settings.rootDirectoryStartOnly,
+        warn: (fields, message) => logger.warn({ unit: name, ...fields }, message),
       });
       await pace.turn();
       await launches.start(launch, name, this.#watcher(run.id));

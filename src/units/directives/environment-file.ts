@@ -9,22 +9,46 @@
 import { parseAssignment } from "./environment.ts";
 import type { Assignment } from "./exec-settings.ts";
 
-/** The valid assignments, in order. */
-export function parseEnvironmentFile(text: string): Assignment[] {
+/** The valid assignments, in order. `warn` receives each line that is ignored or probably misread, without its value, which may be secret. */
+export function parseEnvironmentFile(
+  text: string,
+  warn: (line: number, problem: string) => void = () => {},
+): Assignment[] {
   const assignments: Assignment[] = [];
+  let line = 1;
+  let counted = 0;
+  const warnAt = (at: number, problem: string): void => {
+    for (; counted < at; counted++)
+      if (text[counted] === "\n" || (text[counted] === "\r" && text[counted + 1] !== "\n")) line++;
+    warn(line, problem);
+  };
   for (let at = 0; at < text.length; ) {
+    const start = at;
     const char = text[at]!;
     if (/\s/.test(char)) at++;
-    else if (char === "#" || char === ";") at = endOfComment(text, at);
-    else {
+    else if (char === "#" || char === ";") {
+      at = endOfComment(text, at);
+      if (/\\[\r\n]\s*\w+=/.test(text.slice(start, at)))
+        warnAt(start, "the comment ends in a backslash, so the next line is ignored");
+    } else {
       // The first character belongs to the name even if it is an equals sign.
       const [, name, mark] = /(.[^=\n\r]*)([=\n\r]?)/y.exec(text.slice(at))!;
       at += name!.length + 1;
-      if (mark !== "=") continue;
+      if (mark !== "=") {
+        warnAt(start, "the line is ignored: it is not of the form NAME=VALUE");
+        continue;
+      }
       const value = readValue(text, at);
       at = value.end;
       const assignment = parseAssignment(`${name!.trimEnd()}=${value.value}`);
       if (assignment) assignments.push(assignment);
+      else warnAt(start, 'the line is ignored: a name consists of letters, digits and "_", without "export"');
+      if (/^[^=]*=(?:[^"']*|"[^"]*"|'[^']*')[ \t]#[ \t]/.test(text.slice(start, at)))
+        warnAt(start, "the comment is part of the value; move it to a line of its own");
+      if (value.end > text.length + 1)
+        warnAt(start, "the value runs to the end of the file: a quote or a continued line is not closed");
+      if (text.startsWith("\\\r\n", value.end - 3))
+        warnAt(start, "a backslash before CRLF does not continue the line; use LF line ends");
     }
   }
   return assignments;

@@ -225,7 +225,7 @@ test("a misspelt option of [X-Fleet] is told of, and taken", async (t) => {
   const { file, unit } = await world(t);
   t.match(await unit("submit", file("a.service", `${text}\n[X-Fleet]\nConflict=b\n`)), {
     code: 0,
-    err: "agent: unit a.service: [X-Fleet] has no option Conflict, it is ignored; did you mean Conflicts?\n",
+    err: /a\.service, line \d+: \[X-Fleet\] has no option Conflict, it is ignored; did you mean Conflicts\?\n$/,
   });
 });
 
@@ -302,12 +302,12 @@ test("a mistyped section or peer is handed in with a warning", async (t) => {
     [
       "a.service",
       "[X-fleet]\nGlobal=true\nLost=stop",
-      "section [X-fleet] is ignored; did you mean [X-Fleet]?",
+      "line 3: section [X-fleet] is ignored; did you mean [X-Fleet]?",
     ],
     [
       "b.service",
       "[X-Fleet]\nMachineOf=hello",
-      "MachineOf=hello needs a unit's whole name; did you mean hello.service?",
+      "line 4: MachineOf=hello needs a unit's whole name; did you mean hello.service?",
     ],
     [
       "c@.service",
@@ -315,10 +315,11 @@ test("a mistyped section or peer is handed in with a warning", async (t) => {
       "",
     ],
   ] as const) {
-    t.same(await unit("submit", file(name, `${text}${rest}\n`)), {
+    const path = file(name, `${text}${rest}\n`);
+    t.same(await unit("submit", path), {
       code: 0,
       out: `Unit ${name} inactive\n`,
-      err: warning && `agent: unit ${name}: ${warning}\n`,
+      err: warning && `agent: ${path}, ${warning}\n`,
     });
   }
 });

@@ -337,6 +337,12 @@ test("input that would harm whoever takes it", async (t) => {
     await ask("PUT", hello, exec("/bin/echo a\0b")),
     refusal(400, "unit file contains a NUL character"),
   );
+  t.match(await ask("PUT", hello, exec("/bin/true\n[X-Fleet]\nGlobal=true")), [
+    400,
+    {
+      error: { message: /^invalid option "ExecStart" in section \[Service\]: the value contains a newline/ },
+    },
+  ]);
   const lines = Array.from({ length: 1100 }, () => exec("x".repeat(1000)).options[0]);
   t.strictSame(
     await ask("PUT", hello, { options: lines }),

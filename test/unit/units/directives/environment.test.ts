@@ -25,6 +25,22 @@ test("environment files", async (t) => {
     );
 });
 
+test("lines of an environment file that are ignored or misread are reported", async (t) => {
+  const cases: [text: string, ...lines: number[]][] = [
+    ["# a\r\nA=1\r\n\r\nB='2'"],
+    ["A=1\r\nexport B=2\r\nC\r\n", 2, 3],
+    ["A='1 # a'\nB=2 # b\n", 2],
+    ["A=1\r# a \\\rB=2\r", 2],
+    ["A=1\nB=a \\\r\n b\r\n", 2, 3],
+    ['A=1\nB="a\nC=2\n', 2],
+  ];
+  for (const [text, ...lines] of cases) {
+    const reported: number[] = [];
+    parseEnvironmentFile(text, (line) => reported.push(line));
+    t.same(reported, lines, JSON.stringify(text));
+  }
+});
+
 test("later sources win, and what is unset goes last", async (t) => {
   const text = `[Service]
 ExecStart=/bin/true
