@@ -1,12 +1,19 @@
 /**
- * Where a restored data directory, or the log of one, is made, and how it gets its name: beside the directory, by one rename. Of a mount point, or of a
- * directory that holds something of the host, nothing can take the place; there it is made inside, and comes out of it name by name. A data
- * directory has one name, `member`.
+ * Where a restored data directory, or the log of one, is built: in a staging directory inside it, from which the finished files are renamed.
+ * A data directory has one entry to rename, `member`. After an interrupted restore the staging directory remains: it keeps a server from
+ * starting there with an empty store (host/data-dir), and the next restore takes it over.
  */
 import { randomBytes } from "node:crypto";
-import { mkdir, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { readdir, rename, rm, rmdir } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
+import {
+  isRestoreStaging,
+  makeWithParents,
+  restoreStagingPrefix,
+} from "../../host/data-dir/data-directory.ts";
+import { DataDirError } from "../../host/data-dir/errors.ts";
+import { type DirectoryLock, lockDirectory } from "../../host/data-dir/lock.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import { RestoreError } from "./errors.ts";
 
@@ -21,75 +28,87 @@ export interface Place {
   readonly directory: string;
   /** The directory to fill. */
   readonly aside: string;
-  /** It is filled and durable: gives it its name. */
+  /** Moves the files, which must be complete and durable, into `directory`. */
   settle(): Promise<void>;
-  /** It was not to be, after `settle` too. */
+  /** Removes the staging directory, once every place of the restore has settled. */
+  finish(): Promise<void>;
+  /** Undoes everything, also after `settle`. The remains of an earlier restore go on marking the directory. */
   clear(): Promise<void>;
 }
 
-/** Throws RestoreError unless `directory`, which `flag` named, is empty or does not exist. */
-export async function placeFor(directory: string, flag: string): Promise<Place> {
-  const others = await othersIn(directory, flag);
-  const parent = dirname(directory);
-  const isKept = others > 0 || (await isMountPoint(directory));
-  const aside = join(isKept ? directory : parent, `.restore-${randomBytes(6).toString("hex")}`);
-  const existed = (await deviceOf(directory)) !== null;
-  /** What of `directory` is ours. */
-  const made: string[] = [];
+/**
+ * Makes the staging directory. Throws RestoreError unless `directory`, which `flag` named, is empty, does not exist, or holds only the
+ * remains of an interrupted restore. For the place of a log, `data` is the place of its data directory.
+ */
+export async function placeFor(directory: string, flag: string, data?: Place): Promise<Place> {
+  const names = await namesIn(directory, flag);
+  const found = (names ?? []).filter((name) => !notOfTheMember.has(name));
+  const staging = data
+    ? basename(data.aside)
+    : (found.find(isRestoreStaging) ?? restoreStagingPrefix + randomBytes(6).toString("hex"));
+  // The same name in both directories shows that a log was moved into place for data that never were.
+  const isUnfinishedLog = data !== undefined && found.includes(staging);
+  if (!isUnfinishedLog && !found.every(isRestoreStaging)) {
+    throw new RestoreError(
+      `${directory} is not empty: a snapshot is restored into a new directory; give ${flag} another, or move this one away`,
+      { code: "restore.not-empty", path: directory },
+    );
+  }
+  const aside = join(directory, staging);
+  await makeWithParents(aside);
+  const lock = await lockStaging(aside, directory);
+  const contents = async (): Promise<string[]> => (await readdir(aside)).filter((name) => name !== "lock");
+  await removeAll(aside, await contents());
+  await removeAll(
+    directory,
+    found.filter((name) => name !== staging),
+  );
+  const moved: string[] = [];
   return {
     directory,
     aside,
     async settle() {
-      if (isKept) return empty(aside, directory, made);
-      const names = await readdir(aside);
-      await mkdir(parent, { recursive: true });
-      await rename(aside, directory);
-      made.push(...names);
-      await syncDirectory(parent);
+      for (const name of await contents()) {
+        await rename(join(aside, name), join(directory, name));
+        moved.push(name);
+      }
+      await syncDirectory(directory);
+    },
+    async finish() {
+      await lock.release();
+      await removeAll(directory, [staging]);
     },
     async clear() {
-      await rm(aside, { recursive: true, force: true });
-      for (const name of made) await rm(join(directory, name), { recursive: true, force: true });
-      if (made.length > 0 && !existed) await rmdir(directory);
+      await removeAll(directory, moved);
+      await removeAll(aside, await contents());
+      await lock.release();
+      if (!found.includes(staging)) await rmdir(aside);
+      if (names === null) await rmdir(directory);
     },
   };
 }
 
-async function empty(aside: string, directory: string, made: string[]): Promise<void> {
-  const move = async (name: string): Promise<void> => {
-    await rename(join(aside, name), join(directory, name));
-    made.push(name);
-  };
-  for (const name of await readdir(aside)) await move(name);
-  await syncDirectory(directory);
-  await rmdir(aside);
-}
-
-async function isMountPoint(directory: string): Promise<boolean> {
-  const own = await deviceOf(directory);
-  return own !== null && own !== (await deviceOf(dirname(directory)));
-}
-
-/** Of the file system that `path` is on; null if there is no such file. */
-function deviceOf(path: string): Promise<number | null> {
-  return stat(path).then(
-    ({ dev }) => dev,
-    () => null,
-  );
-}
-
-/** How many files are there that may stay. Throws RestoreError if there are others. */
-async function othersIn(directory: string, flag: string): Promise<number> {
+async function lockStaging(aside: string, directory: string): Promise<DirectoryLock> {
   try {
-    const names = await readdir(directory);
-    if (names.every((name) => notOfTheMember.has(name))) return names.length;
+    return await lockDirectory(aside);
+  } catch (cause) {
+    if (!(cause instanceof DataDirError)) throw cause;
+    const problem = `another snapshot restore is writing to ${directory}: wait for it, or stop it`;
+    throw new RestoreError(problem, { code: "restore.not-empty", path: directory }, { cause });
+  }
+}
+
+async function removeAll(directory: string, names: readonly string[]): Promise<void> {
+  for (const name of names) await rm(join(directory, name), { recursive: true, force: true });
+}
+
+/** Null if the directory does not exist. Throws RestoreError. */
+async function namesIn(directory: string, flag: string): Promise<string[] | null> {
+  try {
+    return await readdir(directory);
   } catch (error) {
-    if (errnoOf(error) === "ENOENT") return 0;
+    if (errnoOf(error) === "ENOENT") return null;
     const problem = `${directory} cannot be read (${errnoOf(error)}): give ${flag} another directory`;
     throw new RestoreError(problem, { code: "restore.not-empty", path: directory }, { cause: error });
   }
-  throw new RestoreError(
-    `${directory} is not empty: a snapshot is restored into a new directory; give ${flag} another, or move this one away`,
-    { code: "restore.not-empty", path: directory },
-  );
 }

@@ -7,7 +7,7 @@
  * begun empty because somebody forgot to restore it: their logs look alike, and it would take them for equal. Of another cluster they
  * are refused at the first word.
  *
- * All is made beside the directory and gets its name at the end: nobody can start on half of it and take it for a new member.
+ * Everything is built in a staging directory (place.ts), so that a server never starts on half of it.
  */
 import { symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
@@ -67,10 +67,13 @@ export async function restoreSnapshot(
 ): Promise<RestoredMember> {
   const { name, dataDir } = options;
   const directory = resolve(dataDir);
-  const place = await placeFor(directory, "--data-dir");
-  const log = await placeOfLog(directory, options.walDir);
   const file = SnapshotFile.open(options.file);
+  let place: Place | null = null;
+  let log: Place | null = null;
   try {
+    // Before the checksum, which takes long: from here on an interruption leaves a mark.
+    place = await placeFor(directory, "--data-dir");
+    log = await placeOfLog(place, options.walDir);
     if (!options.skipHashCheck) file.verify();
     file.assertEtcd();
     const contents = `${file.digest().toString("hex")}+${options.bumpRevisions}`;
@@ -84,10 +87,11 @@ export async function restoreSnapshot(
       await log.settle();
     }
     await place.settle();
+    await Promise.allSettled([log?.finish(), place.finish()]);
     return { ...identity, name, dataDir, rows };
   } catch (error) {
-    await place.clear().catch(() => {});
     await log?.clear().catch(() => {});
+    await place?.clear().catch(() => {});
     throw meant(options.file, unwritable(directory, error));
   } finally {
     file.close();
@@ -95,11 +99,11 @@ export async function restoreSnapshot(
 }
 
 /** A log inside the data directory needs no place of its own. */
-async function placeOfLog(dataDir: string, walDir: string | null): Promise<Place | null> {
+async function placeOfLog(data: Place, walDir: string | null): Promise<Place | null> {
   if (walDir === null) return null;
   const directory = resolve(walDir);
-  if (`${directory}/`.startsWith(`${dataDir}/`)) return null;
-  return placeFor(directory, "--wal-dir");
+  if (`${directory}/`.startsWith(`${data.directory}/`)) return null;
+  return placeFor(directory, "--wal-dir", data);
 }
 
 async function fill(

@@ -42,6 +42,13 @@ export function memberDirectory(dataDir: string): string {
   return join(dataDir, "member");
 }
 
+/** `snapshot restore` builds its files in a directory with this prefix (agent/restore/place.ts). */
+export const restoreStagingPrefix = ".restore-";
+
+export function isRestoreStaging(name: string): boolean {
+  return name.startsWith(restoreStagingPrefix) && /-[0-9a-f]{12}$/.test(name);
+}
+
 /** The member that `path` holds, or null for a directory without one, empty or not existing. Creates nothing. */
 export async function inspect(path: string): Promise<MemberRecord | null> {
   const former = await formerMember(path);
@@ -64,6 +71,13 @@ export async function inspect(path: string): Promise<MemberRecord | null> {
       `${path} holds data in etcd's own form: while etcd still runs on them, save them with etcdctl snapshot save FILE; then ` +
         "agent snapshot restore FILE makes a directory for this program",
       { code: "data-dir.foreign", path },
+    );
+  }
+  const staging = member === null ? (await list(path)).find(isRestoreStaging) : undefined;
+  if (staging !== undefined) {
+    throw new DataDirError(
+      `${path} holds an unfinished snapshot restore: run snapshot restore again, or remove ${join(path, staging)} to start with an empty store`,
+      { code: "data-dir.restoring", path },
     );
   }
   return member;

@@ -12,6 +12,8 @@ export type DataDirErrorDetail =
   | { readonly code: "data-dir.version"; readonly path: string; readonly version: number }
   /** It holds no member and the caller did not say which one to make. Nothing was changed. */
   | { readonly code: "data-dir.empty"; readonly path: string }
+  /** A snapshot restore into it is running, or was interrupted. Nothing was changed. */
+  | { readonly code: "data-dir.restoring"; readonly path: string }
   /** The file system refused. */
   | { readonly code: "data-dir.unusable"; readonly path: string };
 

@@ -64,8 +64,12 @@ export class DrillHost {
     return join(this.#root, this.name);
   }
 
+  get #scheme(): string {
+    return this.#more["cert-file"] === undefined ? "http" : "https";
+  }
+
   get endpoint(): string {
-    return `http://${this.#prefix}.${this.name.slice(1)}:2379`;
+    return `${this.#scheme}://${this.#prefix}.${this.name.slice(1)}:2379`;
   }
 
   get isRunning(): boolean {
@@ -139,6 +143,7 @@ export class DrillHost {
   /** The page's addresses and paths as they are here. */
   #local(line: string): string {
     return line
+      .replaceAll("http://", `${this.#scheme}://`)
       .replaceAll("10.0.0.", `${this.#prefix}.`)
       .replaceAll("/var/lib/", `${join(this.directory, "var/lib")}/`);
   }

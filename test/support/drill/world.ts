@@ -1,7 +1,10 @@
 /** The hosts of one drill, and what happens to them: the words after `world:` on the page. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import type { Authority } from "../certificates.ts";
 import { until as within } from "../until.ts";
 import { DrillHost, patienceMs, writePrograms } from "./host.ts";
 import type { Step } from "./page.ts";
@@ -22,6 +25,10 @@ export class DrillWorld {
   readonly #root = mkdtempSync(join(tmpdir(), "argosy-drill-"));
   readonly #prefix: string;
   readonly #hosts = new Map<string, DrillHost>();
+  /** Null: plain HTTP, without auth. */
+  readonly #authority: Authority | null;
+  /** Flags of every host and command for TLS. */
+  readonly #tls: Record<string, string>;
   #more: Record<string, string> = {};
   #starting: { readonly host: DrillHost; readonly fails: boolean }[] = [];
   #dead: DrillHost | null = null;
@@ -29,7 +36,9 @@ export class DrillWorld {
   #keys = 0;
 
   /** Drills with different `prefix` (three numbers of 127.x.y) may run at the same time. */
-  constructor(prefix: string) {
+  constructor(prefix: string, authority: Authority | null) {
+    this.#authority = authority;
+    this.#tls = authority ? tlsFlags(prefix, authority) : {};
     this.#prefix = prefix;
     writePrograms(this.#root);
   }
@@ -114,6 +123,10 @@ export class DrillWorld {
       await this.#type(name, line, false);
     }
     await this.#settle();
+    if (this.#authority) {
+      for (const words of ["user add root:secret", "user grant-role root root", "auth enable"])
+        await this.#host(names[0]!).run(`agent ${words}`);
+    }
     for (this.#keys = 0; this.#keys < keysAtFirst; this.#keys++) {
       await this.#put(this.#host(names[0]!));
     }
@@ -181,7 +194,17 @@ export class DrillWorld {
     return (answer?.members as ListedMember[] | undefined) ?? null;
   }
 
+  /** With auth on, the login also shows that auth has survived the drill: it fails while auth is off. */
   async #post(host: DrillHost, method: string, body: object): Promise<Record<string, unknown>> {
+    if (this.#authority) {
+      const { token } = await postOverTls(this.#authority, `${host.endpoint}/v3/auth/authenticate`, {
+        name: "root",
+        password: "secret",
+      });
+      return postOverTls(this.#authority, `${host.endpoint}/v3/${method}`, body, {
+        authorization: String(token),
+      });
+    }
     const response = await fetch(`${host.endpoint}/v3/${method}`, {
       method: "POST",
       body: JSON.stringify(body),
@@ -193,10 +216,52 @@ export class DrillWorld {
   #host(name: string): DrillHost {
     const known = this.#hosts.get(name);
     if (known) return known;
-    const host = new DrillHost(name, { root: this.#root, prefix: this.#prefix, more: this.#more });
+    const host = new DrillHost(name, {
+      root: this.#root,
+      prefix: this.#prefix,
+      more: { ...this.#tls, ...this.#more },
+    });
     this.#hosts.set(name, host);
     return host;
   }
+}
+
+/** Both ports require certificates. Commands present root's; the hosts' own names no user. */
+function tlsFlags(prefix: string, { ca, issue }: Authority): Record<string, string> {
+  // Connections between loopback addresses come from 127.0.0.1.
+  const host = issue("host", { hosts: ["127.0.0.1", ...[1, 2, 3, 4, 5, 13].map((at) => `${prefix}.${at}`)] });
+  const root = issue("root");
+  // The JSON gateway rejects a certificate with a common name while auth is on.
+  issue("gateway", { commonName: undefined as never, organization: "drills" });
+  const port = {
+    "cert-file": host.cert,
+    "key-file": host.key,
+    "trusted-ca-file": ca,
+    "client-cert-auth": "true",
+  };
+  const peerPort = Object.fromEntries(Object.entries(port).map(([flag, value]) => [`peer-${flag}`, value]));
+  return { ...port, ...peerPort, "bcrypt-cost": "4", cacert: ca, cert: root.cert, key: root.key };
+}
+
+function postOverTls(
+  { directory }: Authority,
+  url: string,
+  body: object,
+  headers = {},
+): Promise<Record<string, unknown>> {
+  const [ca, cert, key] = ["ca.pem", "gateway.pem", "gateway.key"].map((name) =>
+    readFileSync(join(directory, name)),
+  );
+  return new Promise((resolve, reject) => {
+    request(url, { method: "POST", headers, ca, cert, key }, (response) => {
+      text(response).then(
+        (answer) => (response.statusCode === 200 ? resolve(JSON.parse(answer)) : reject(new Error(answer))),
+        reject,
+      );
+    })
+      .on("error", reject)
+      .end(JSON.stringify(body));
+  });
 }
 
 function named(members: readonly ListedMember[]): string {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Test, test } from "tap";
 import { placeFor } from "../../../../src/agent/restore/place.ts";
+import { inspect } from "../../../../src/host/data-dir/data-directory.ts";
 
 function room(t: Test): string {
   const directory = mkdtempSync(join(tmpdir(), "argosy-place-"));
@@ -22,8 +23,9 @@ test("a directory gets its name when it is whole, and nothing is left otherwise"
   const data = join(directory, "new", "data");
   const place = await placeFor(data, "--data-dir");
   fill(place.aside);
-  t.strictSame(readdirSync(join(directory, "new")).includes("data"), false);
+  t.notOk(readdirSync(data).includes("member"));
   await place.settle();
+  await place.finish();
   t.strictSame(readdirSync(data).sort(), ["member"]);
   t.strictSame(readdirSync(join(directory, "new")), ["data"]);
   await t.rejects(placeFor(data, "--data-dir"), {
@@ -47,7 +49,36 @@ test("what the host has there stays", async (t) => {
   const place = await placeFor(data, "--data-dir");
   fill(place.aside);
   await place.settle();
+  await place.finish();
   t.strictSame(readdirSync(data).sort(), ["fixtures", "member"]);
+});
+
+test("an interrupted restore keeps a server out, and can be repeated", async (t) => {
+  const [data, log] = [room(t), room(t)];
+  const staging = ".restore-0123456789ab";
+  fill(join(data, staging));
+  // The log was already in place.
+  mkdirSync(join(log, staging));
+  writeFileSync(join(log, "segment"), "");
+  const unfinished = { code: "data-dir.restoring", message: /run snapshot restore again/ };
+  await t.rejects(inspect(data), unfinished);
+
+  const other = await placeFor(room(t), "--data-dir");
+  await t.rejects(placeFor(log, "--wal-dir", other), { message: /not empty/ }, "the log of other data stays");
+  await other.clear();
+
+  const failed = await placeFor(data, "--data-dir");
+  await t.rejects(placeFor(data, "--data-dir"), { message: /another snapshot restore is writing/ });
+  await failed.clear();
+  await t.rejects(inspect(data), unfinished, "also after a retry that failed");
+
+  const place = await placeFor(data, "--data-dir");
+  t.strictSame(readdirSync(place.aside), ["lock"]);
+  const logPlace = await placeFor(log, "--wal-dir", place);
+  fill(place.aside);
+  for (const each of [logPlace, place]) await each.settle();
+  for (const each of [logPlace, place]) await each.finish();
+  t.strictSame([readdirSync(data), readdirSync(log)], [["member"], []]);
 });
 
 const cannotMount = process.getuid?.() !== 0 && "needs root: a mount point";
@@ -69,5 +100,6 @@ test("a mount point is filled from inside", { skip: cannotMount }, async (t) => 
   const place = await placeFor(data, "--data-dir");
   fill(place.aside);
   await place.settle();
+  await place.finish();
   t.strictSame(readdirSync(data).sort(), ["lost+found", "member"]);
 });
