@@ -2,6 +2,7 @@
  * Operating errors: things that happen to correct code (a full disk, a refused connection, a bad file). Each module
  * declares a closed union of details, distinguished by `code`, in its own `errors.ts`; catch by code, never by text.
  */
+import { withoutUserInfo } from "./secrets.ts";
 
 /** What every detail has: a code such as `storage.corrupt`, unique in the program. */
 export interface ErrorDetail {
@@ -14,7 +15,8 @@ export class AgentError<Detail extends ErrorDetail = ErrorDetail> extends Error 
   readonly detail: Detail;
 
   constructor(message: string, detail: Detail, options?: { cause?: unknown }) {
-    super(message, options);
+    // Messages quote URLs as they were given, and end up in logs.
+    super(withoutUserInfo(message), options);
     this.detail = detail;
   }
 

@@ -114,7 +114,7 @@ test("a worker that lacks rights says which, and recovers", async (t) => {
 test("wrong passwords are logged on every path", async (t) => {
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
-  const server = await securedServer(t, { alsoListen: url });
+  const server = await securedServer(t, { alsoListen: url, more: ["--discovery-password", "hunter2"] });
   await server.enableAuth();
   const basic = (user: string) => ({ headers: { authorization: `Basic ${btoa(`${user}:hunter2`)}` } });
   await run(["get", "a", "--user=root:hunter2", `--endpoint=${url}`]);
@@ -140,6 +140,8 @@ test("wrong passwords are logged on every path", async (t) => {
     })),
   );
   t.notMatch(server.log(), /hunter2/);
+  const { cmdline } = (await (await fetch(`${url}/debug/vars`)).json()) as { cmdline: string[] };
+  t.same(cmdline.slice(-2), ["--discovery-password", "xxxxx"]);
 });
 
 test("without a CA file the host's trust store counts, and Node's variables do not", async (t) => {
@@ -184,4 +186,16 @@ test("without a CA file the host's trust store counts, and Node's variables do n
   await until("the worker logs the cause", () =>
     /issuer certificate.*TLS handshake with the store failed/.test(log()),
   );
+});
+
+test("every program restores a snapshot for https peers, without certificates", async (t) => {
+  const server = await securedServer(t);
+  const file = `${server.own.directory}/backup.db`;
+  await server.asRoot(`snapshot save ${file}`);
+  const url = "https://127.0.0.1:2380";
+  const member = ["--name=h1", `--initial-cluster=h1=${url}`, `--initial-advertise-peer-urls=${url}`];
+  for (const name of ["agent", "etcdctl", "etcdutl"]) {
+    const words = ["snapshot", "restore", file, `--data-dir=${server.own.directory}/${name}`, ...member];
+    t.match(await run(words, {}, name), { ok: true }, name);
+  }
 });

@@ -1,6 +1,8 @@
 /** The program as real processes, around one server that requires client certificates. */
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import type { Test } from "tap";
 import { authority, loopback } from "./certificates.ts";
 import { freePorts } from "./ports.ts";
@@ -13,13 +15,23 @@ export interface Outcome {
   readonly text: string;
 }
 
-export function run(words: readonly string[], environment: Record<string, string> = {}): Promise<Outcome> {
+export async function run(
+  words: readonly string[],
+  environment: Record<string, string> = {},
+  argv0 = "agent",
+): Promise<Outcome> {
   const [command, ...first] = program;
-  return new Promise((resolve) => {
-    execFile(command, [...first, ...words], { env: environment }, (error, stdout, stderr) =>
-      resolve({ ok: error === null, text: stdout + stderr }),
-    );
+  const child = spawn(command, [...first, ...words], {
+    env: environment,
+    argv0,
+    stdio: ["ignore", "pipe", "pipe"],
   });
+  const [out, errors, [code]] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, "exit"),
+  ]);
+  return { ok: code === 0, text: out + errors };
 }
 
 /** Starts a long-running command, which is killed with the test. Resolves once its log matches `ready`. */
@@ -49,7 +61,10 @@ export async function serve(
   return { log: () => log };
 }
 
-export async function securedServer(t: Test, { verifies = true, alsoListen = "" } = {}) {
+export async function securedServer(
+  t: Test,
+  { verifies = true, alsoListen = "", more = [] as string[] } = {},
+) {
   const own = authority(t);
   const host = own.issue("host", { hosts: loopback });
   const [peerPort, port] = await freePorts(2);
@@ -70,7 +85,7 @@ export async function securedServer(t: Test, { verifies = true, alsoListen = "" 
       `--listen-client-urls=${url},${alsoListen}`,
       ...portFlags,
     ],
-    ...[`--initial-cluster=h1=http://127.0.0.1:${peerPort}`, ...(verifies ? verifying : [])],
+    ...[`--initial-cluster=h1=http://127.0.0.1:${peerPort}`, ...(verifies ? verifying : []), ...more],
   ]);
   const issued = new Map<string, ReturnType<typeof own.issue>>();
   const pairOf = (user: string) => issued.get(user) ?? issued.set(user, own.issue(user)).get(user)!;

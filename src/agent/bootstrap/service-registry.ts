@@ -2,6 +2,7 @@
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { ConnectionOptions } from "node:tls";
+import { withoutUserInfo } from "../../base/secrets.ts";
 import { clientTlsOptions } from "../../host/tls/client-tls.ts";
 import type { Registration, Registry } from "./registry.ts";
 
@@ -27,12 +28,14 @@ const waitMs = 60_000;
 
 export class ServiceRegistry implements Registry {
   readonly place: string;
+  readonly #url: string;
   readonly #tls: ConnectionOptions = clientTlsOptions({});
   #index = 0;
 
   /** `url` is that of the token, without a slash at its end. */
   constructor(url: string) {
-    this.place = url;
+    this.#url = url;
+    this.place = withoutUserInfo(url);
   }
 
   async size(): Promise<string | null> {
@@ -69,7 +72,7 @@ export class ServiceRegistry implements Registry {
     path: string,
     options: { readonly body?: string; readonly limitMs?: number } = {},
   ): Promise<Answer> {
-    const url = new URL(this.place + path);
+    const url = new URL(this.#url + path);
     const send = url.protocol === "https:" ? httpsRequest : httpRequest;
     const headers = { "content-type": "application/x-www-form-urlencoded" };
     const signal = AbortSignal.timeout(options.limitMs ?? answerMs);

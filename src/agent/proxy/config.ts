@@ -21,7 +21,7 @@ export interface ProxyConfig {
 /** `host:port` of an address, in whatever way it is written. Throws ConfigError. */
 export function hostPort(flag: string, text: string): HostPort {
   const [, host, port] = /^(?:\w+:\/\/)?(.*):(\d{1,5})\/?$/.exec(text.trim()) ?? [];
-  if (host === undefined || Number(port) > 65_535)
+  if (host === undefined || host.includes("@") || Number(port) > 65_535)
     throw new ConfigError(flag, `"${text}" is not an address such as 10.0.0.1:2379`);
   return { host: host.replace(/^\[|\]$/g, "") || "0.0.0.0", port: Number(port) };
 }

@@ -2,6 +2,7 @@
  * GET /debug/vars (etcd.md section 13): process variables in the shape of Go's expvar, a JSON object with one variable to a
  * line. `raft.status` has the fields of etcd's raft library; `memstats` those of Go's that V8 has a number for.
  */
+import { withoutSecrets } from "../../base/secrets.ts";
 
 /** etcd's `raft.status`. Ids in hexadecimal, "0" for nobody. */
 export interface RaftStatus {
@@ -21,7 +22,7 @@ export interface RaftStatus {
 export function debugVars(raftStatus: RaftStatus | null, fileDescriptorLimit: number): string {
   const { rss, heapTotal, heapUsed, external, arrayBuffers } = process.memoryUsage();
   const variables: Record<string, unknown> = {
-    cmdline: process.argv,
+    cmdline: withoutSecrets(process.argv),
     file_descriptor_limit: Number.isFinite(fileDescriptorLimit) ? fileDescriptorLimit : 0,
     memstats: {
       Alloc: heapUsed,
