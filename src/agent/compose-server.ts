@@ -20,10 +20,11 @@ import { guardDisk } from "./disk-alarm.ts";
 import { dropped } from "./dropped.ts";
 import { handOver } from "./hand-over.ts";
 import type { ClusterIdentity } from "./identity.ts";
+import { LargeRequests } from "./large-requests.ts";
 import { LeaderLoss } from "./leader-loss.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseExpiry } from "./lease-expiry.ts";
-import { receiveSlackBytes } from "./limits.ts";
+import { receiveSlackBytes, uncommittedBytesMax } from "./limits.ts";
 import { LogCompaction, snapshotMetaAt } from "./log-compaction.ts";
 import { hashKvOf } from "./maintenance/hash-kv.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
@@ -131,6 +132,7 @@ export async function composeServer(
     seed: random.uint32(),
     heartbeatMs: options.heartbeatMs,
     electionMs: options.electionMs,
+    uncommittedBytesMax: uncommittedBytesMax(options.limits),
     trace: options.trace,
   });
 
@@ -142,7 +144,12 @@ export async function composeServer(
     return new KvError(lost ? "kv.timeout-leader-lost" : "kv.timeout");
   };
   const pending = new PendingProposals(
-    { memberId: identity.memberId, proposalsPendingMax, timeoutMs },
+    {
+      memberId: identity.memberId,
+      proposalsPendingMax,
+      bytesMax: uncommittedBytesMax(options.limits),
+      timeoutMs,
+    },
     { clock, propose: (bytes) => shell.propose(bytes), timeoutError },
   );
   scope.defer(() => pending.close());
@@ -240,6 +247,15 @@ export async function composeServer(
       logger,
     },
   );
+  const largeRequests = new LargeRequests(
+    { timeoutMs: options.electionMs },
+    {
+      others: () =>
+        store.members.list().flatMap(({ ID }) => (ID === identity.memberId ? [] : [ID as MemberId])),
+      call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
+      logger,
+    },
+  );
   const kv = new Member(
     {
       clusterId: identity.clusterId,
@@ -265,6 +281,7 @@ export async function composeServer(
       installing: () => snapshots.installing,
       isJoining: () => membership.isJoining,
       isLearner: () => membership.isLearner,
+      admitLarge: () => largeRequests.admit(),
       quota,
       clock,
     },

@@ -4,34 +4,90 @@
  *
  *     # comment
  *     metadata = "region=eu,disk=ssd"
- *     public_ip = 10.0.0.1
+ *     public_ip = 10.0.0.1    # comment
  */
 import { readFileSync } from "node:fs";
 import { messageOf } from "../base/errors.ts";
+import { decodeTextFile, textProblem, withLineFeeds } from "../base/text-file.ts";
 import { ConfigError } from "./config.ts";
 
-/** Reads the file. Throws ConfigError for one that cannot be read, or a line that is no flag of `known`. */
-export function readConfigFile(path: string, known: ReadonlySet<string>): Record<string, string> {
-  let text: string;
+export interface Setting {
+  readonly flag: string;
+  readonly value: string;
+  /** Where it starts, counted from 1. */
+  readonly line: number;
+}
+
+/** The settings of the file, in order. Throws ConfigError for a file that cannot be read, or a line that sets no flag of `known`. */
+export function readConfigFile(path: string, known: ReadonlySet<string>): Setting[] {
+  let bytes: Buffer;
   try {
-    text = readFileSync(path, "utf8");
+    bytes = readFileSync(path);
   } catch (error) {
     throw new ConfigError("config-file", `cannot be read: ${messageOf(error)}`);
   }
-  return parseConfigFile(text, known);
+  return settingsOf(decodeTextFile(bytes), known);
 }
 
+/** By flag; the last of equal ones wins. Throws ConfigError. */
 export function parseConfigFile(text: string, known: ReadonlySet<string>): Record<string, string> {
-  const flags: Record<string, string> = {};
-  for (const line of text.replace(/\\\r?\n/g, "").split(/\r?\n/)) {
-    const trimmed = line.trim();
-    if (trimmed === "" || trimmed.startsWith("#") || trimmed.startsWith(";")) continue;
-    const [, key, value] = /^([\w-]+)\s*=\s*(.*)$/.exec(trimmed) ?? [];
+  return flagsOf(settingsOf(text, known));
+}
+
+export function flagsOf(settings: readonly Setting[]): Record<string, string> {
+  return Object.fromEntries(settings.map(({ flag, value }) => [flag, value]));
+}
+
+export function lineError(line: number, problem: string): ConfigError {
+  return new ConfigError("config-file", `line ${line}: ${problem}`);
+}
+
+function settingsOf(text: string, known: ReadonlySet<string>): Setting[] {
+  return joinedLines(text).map(({ line, text }) => {
+    const problem = textProblem(text);
+    if (problem !== null) throw lineError(line, `the line ${problem}`);
+    const [, key, value] = /^([\w-]+)\s*=(.*)$/.exec(text) ?? [];
     if (key === undefined || value === undefined)
-      throw new ConfigError("config-file", `"${trimmed}" is not of the form name=value`);
-    const flag = key.toLowerCase().replaceAll("_", "-");
-    if (!known.has(flag)) throw new ConfigError("config-file", `"${key}" is no flag of agent run`);
-    flags[flag] = /^(["'])(.*)\1$/.exec(value)?.[2] ?? value;
+      throw lineError(line, `"${text}" is not of the form name=value`);
+    const flag = key.toLowerCase().replaceAll("_", "-").replace(/^--/, "");
+    if (!known.has(flag)) throw lineError(line, `"${key}" is no flag of agent run`);
+    return { flag, value: unquoted(value, line), line };
+  });
+}
+
+/** A backslash at the end joins a line to the next one that is not a comment. It has no effect at the end of a comment. */
+function joinedLines(text: string): { line: number; text: string }[] {
+  const joined: { line: number; text: string }[] = [];
+  let continues = false;
+  for (const [index, raw] of withLineFeeds(text).split("\n").entries()) {
+    if (/^\s*[#;]/.test(raw)) continue;
+    if (!continues) joined.push({ line: index + 1, text: "" });
+    const current = joined.at(-1)!;
+    const before = current.text;
+    if (/\\\s+[#;]/.test(raw))
+      throw lineError(index + 1, "a comment follows the backslash; move it to a line of its own");
+    current.text += raw.replace(/\\\s*$/, "");
+    const endsInComment = /^[^"']*\s#|^[^=]*=\s*("[^"]*"|'[^']*')\s*#/.test(before + raw);
+    continues = /\\\s*$/.test(raw) && !endsInComment;
   }
-  return flags;
+  return joined.map(({ line, text }) => ({ line, text: text.trim() })).filter(({ text }) => text !== "");
+}
+
+/** What follows the equals sign, without its quotes and without a comment. */
+function unquoted(text: string, line: number): string {
+  if (/^\s*[\u2018-\u201f]/.test(text))
+    throw lineError(line, 'the value has typographic quotes; use " instead');
+  if (/^\s*["']/.test(text)) {
+    const quoted = /^\s*(?:"([^"]*)"|'([^']*)')\s*(?:[#;].*)?$/.exec(text);
+    if (quoted) return quoted[1] ?? quoted[2]!;
+    throw lineError(line, 'the quotes do not enclose the whole value; write name = "value"');
+  }
+  const [, value = "", comment = ""] = /^(.*?)(\s[#;].*)?$/.exec(text)!;
+  if (/^\s(;\s*[\w-]+=|[#;]\w.*,\w+=)/.test(comment))
+    throw lineError(
+      line,
+      `"${comment.trim()}" could be a comment or part of the value; put the value in quotes`,
+    );
+  if (/^[^"]*"\s*$/.test(value)) throw lineError(line, "the value has a closing quote but no opening one");
+  return value.trim();
 }

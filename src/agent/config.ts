@@ -4,6 +4,7 @@
  */
 import { hostname } from "node:os";
 import type { GrpcServerOptions } from "../api/transport/grpc-server-options.ts";
+import { durationOf } from "../base/duration.ts";
 import { AgentError } from "../base/errors.ts";
 import type { LogOptions } from "../host/logger.ts";
 import type { PeerTls } from "../host/tls/port-tls.ts";
@@ -18,7 +19,15 @@ import { type MaintenanceConfig, parseMaintenance, parseMetrics } from "./mainte
 import { type MembershipConfig, parseMembership } from "./membership/config.ts";
 import { type NetworkFlags, parseNetwork } from "./network/flags.ts";
 import { flagAskingForTls, parsePeerTls, parseTls, type TlsConfig } from "./tls/config.ts";
-import { isTls, type ListenAddress, listenAddresses, placeOf, urls } from "./urls.ts";
+import {
+  endpointUrls,
+  isTls,
+  type ListenAddress,
+  limitWildcards,
+  listenAddresses,
+  placeOf,
+  urls,
+} from "./urls.ts";
 
 /** A flag that cannot be used as given. `flag` is its name without dashes. Nothing has been read or written yet. */
 export class ConfigError extends AgentError<{ code: "config.invalid"; flag: string }> {
@@ -103,12 +112,17 @@ export interface AgentConfig {
   readonly grpc: GrpcServerOptions;
 }
 
+export interface NameRules {
+  /** Accept any printable member name, as etcd does. */
+  readonly anyName?: boolean;
+}
+
 /** sun_path of unix(7), with the zero byte at its end. */
 const socketPathBytesMax = 107;
 
 /** Checks the flags and fills in defaults. Throws ConfigError with the first flag that cannot stand. */
-export function parseConfig(flags: RunFlags): AgentConfig {
-  const { name, dataDir } = parseNameAndDirectory(flags);
+export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig {
+  const { name, dataDir } = parseNameAndDirectory(flags, rules);
   const role = oneOf(flags, "role", ["server", "worker"] as const, "server");
   const store = parseStore(flags, name, role, dataDir);
   const client = parseClient(flags, store);
@@ -116,6 +130,7 @@ export function parseConfig(flags: RunFlags): AgentConfig {
   const units = oneOf(flags, "units", ["auto", "off"] as const, "auto");
   const fleet = parseFleetPort(flags, { units });
   const listen = [...client.listenClient, ...metrics.listen, ...fleet.listen];
+  limitWildcards([...listen, ...(store.type === "member" ? store.server.listenPeer : [])]);
   return {
     name,
     role: store.type === "member" ? "server" : "worker",
@@ -144,9 +159,12 @@ export function parseConfig(flags: RunFlags): AgentConfig {
 }
 
 /** Throws ConfigError. */
-export function parseNameAndDirectory(flags: RunFlags): Pick<AgentConfig, "name" | "dataDir"> {
+export function parseNameAndDirectory(
+  flags: RunFlags,
+  { anyName = false }: NameRules = {},
+): Pick<AgentConfig, "name" | "dataDir"> {
   const name = flags.name ?? hostname();
-  if (!/^[A-Za-z0-9._-]+$/.test(name)) {
+  if (!(anyName ? /^\P{Cc}+$/u : /^[A-Za-z0-9._-]+$/).test(name)) {
     throw new ConfigError("name", `"${name}" is not a name; use letters, digits, dot, dash and underscore`);
   }
   const dataDir = flags["data-dir"] ?? "data";
@@ -168,6 +186,7 @@ function parseCniSocket(flags: RunFlags): string | null {
 function parseStore(flags: RunFlags, name: string, role: "server" | "worker", dataDir: string): StoreConfig {
   const servers = flags.servers;
   const etcd = flags["etcd-endpoints"];
+  const hasTlsFiles = Boolean(flags["servers-ca-file"] || flags["servers-cert-file"]);
   if (servers !== undefined && etcd !== undefined) {
     throw new ConfigError("etcd-endpoints", "cannot be given together with --servers; choose one store");
   }
@@ -178,13 +197,13 @@ function parseStore(flags: RunFlags, name: string, role: "server" | "worker", da
         "has no meaning with --etcd-endpoints: the store is elsewhere",
       );
     }
-    return { type: "etcd", endpoints: urls("etcd-endpoints", etcd) };
+    return { type: "etcd", endpoints: endpointUrls("etcd-endpoints", etcd, hasTlsFiles) };
   }
   if (role === "worker") {
     if (servers === undefined) {
       throw new ConfigError("servers", "is needed by a worker: give the client URLs of the servers");
     }
-    return { type: "servers", endpoints: urls("servers", servers) };
+    return { type: "servers", endpoints: endpointUrls("servers", servers, hasTlsFiles) };
   }
   if (servers !== undefined) {
     throw new ConfigError(
@@ -424,8 +443,6 @@ export function integer(
   return value;
 }
 
-const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-
 /** A Go-style duration: `30s`, `1m30s`, `500ms`. Milliseconds. */
 export function duration(
   flags: RunFlags,
@@ -435,9 +452,8 @@ export function duration(
 ): number {
   const text = flags[flag];
   if (text === undefined) return fallback;
-  const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)];
-  const valueMs = parts.reduce((sum, [, count, unit]) => sum + Number(count) * unitMs[unit!]!, 0);
-  if (parts.length === 0 || parts.map(([whole]) => whole).join("") !== text) {
+  const { ms: valueMs, problem } = durationOf(text);
+  if (problem !== undefined) {
     throw new ConfigError(flag, `"${text}" is not a duration such as 30s or 1m30s`);
   }
   if (valueMs < range.min || valueMs > range.max) {

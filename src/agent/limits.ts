@@ -15,8 +15,15 @@ export const receiveSlackBytes: number = 512 * 1024;
 
 const quotaFlag = "quota-backend-bytes";
 const defaultQuotaBytes = 2 * 2 ** 30;
-/** A proposal crosses the wire between members in one frame of at most 64 MiB. */
-const requestBytesCeiling = 32 * 2 ** 20;
+/** A proposal must fit into one frame between members and of a snapshot file (256 MiB), beside other proposals. */
+export const requestBytesCeiling: number = 128 * 2 ** 20;
+/** The ceiling of the first release, whose frames have at most 64 MiB. Larger requests need every member to be newer (large-requests.ts). */
+export const largeRequestBytes: number = 32 * 2 ** 20;
+
+/** Bytes of proposals that may wait to be committed: 64 MiB, and one large request besides. */
+export function uncommittedBytesMax({ requestBytesMax }: LimitsConfig): number {
+  return 64 * 2 ** 20 + (requestBytesMax > largeRequestBytes ? requestBytesMax : 0);
+}
 
 /** Throws ConfigError. */
 export function parseLimits(flags: RunFlags): LimitsConfig {

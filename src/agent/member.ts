@@ -35,7 +35,7 @@ import { LeaseRenewals } from "./lease-renewals.ts";
 import { statusErrors } from "./maintenance/status-errors.ts";
 import type { LeaderMethod } from "./peer-calls.ts";
 import type { PendingProposals } from "./pending.ts";
-import { Proposals } from "./proposals.ts";
+import { Proposals, type ProposalsModules } from "./proposals.ts";
 import type { Quota } from "./quota.ts";
 import type { RaftShell } from "./raft-shell.ts";
 import { ReadBarriers } from "./read-barriers.ts";
@@ -78,6 +78,7 @@ export interface MemberModules {
   readonly isJoining: () => boolean;
   /** Whether this member answers clients only what a learner does (membership.ts). */
   readonly isLearner: () => boolean;
+  readonly admitLarge: ProposalsModules["admitLarge"];
   readonly quota: Quota;
   readonly clock: Clock;
 }

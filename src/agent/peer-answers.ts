@@ -5,6 +5,7 @@ import type { Message, Proposal } from "../raft/message.ts";
 import { decodeCommand } from "../store/command.ts";
 import { CommandError, KvError } from "../store/errors.ts";
 import type { Store } from "../store/store.ts";
+import { largeRequestsMethod } from "./large-requests.ts";
 import type { LeaderAnswers } from "./leader-answers.ts";
 import type { Member } from "./member.ts";
 import { clusterViewJson, clusterViewPath, confirmedViewPath } from "./membership/cluster-view.ts";
@@ -52,6 +53,7 @@ export async function answerPeer(
   payload: Uint8Array,
 ): Promise<Uint8Array> {
   try {
+    if (method === largeRequestsMethod) return encodeResult(new Uint8Array());
     if (!isLeaderMethod(method)) throw new KvError("kv.unimplemented", `peers do not offer ${method}`);
     return encodeResult(await leader.answer(method, payload));
   } catch (error) {

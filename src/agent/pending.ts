@@ -70,15 +70,17 @@ export class PendingProposals {
   readonly #open = new ShortLivedMap<bigint, PendingProposal>();
   #held = new Set<bigint>();
   #nextId: bigint;
+  readonly #bytesMax: number;
   #bytes = 0;
   /** Proposals whose owner got an error instead of an applied entry. */
   failed = 0;
 
   constructor(
-    options: { memberId: MemberId; proposalsPendingMax: number; timeoutMs: number },
+    options: { memberId: MemberId; proposalsPendingMax: number; bytesMax?: number; timeoutMs: number },
     modules: { clock: Clock; propose: (data: Uint8Array) => void; timeoutError: () => KvError },
   ) {
     this.#max = options.proposalsPendingMax;
+    this.#bytesMax = options.bytesMax ?? proposalBytesPendingMax;
     this.#deadlines = new Deadlines({ lengthMs: options.timeoutMs }, { clock: modules.clock });
     this.#propose = modules.propose;
     this.#timeoutError = modules.timeoutError;
@@ -88,7 +90,7 @@ export class PendingProposals {
 
   /** Whether one more of `bytes` would be too much. */
   #isFull(bytes: number): boolean {
-    return this.#open.size >= this.#max || this.#bytes + bytes > proposalBytesPendingMax;
+    return this.#open.size >= this.#max || this.#bytes + bytes > this.#bytesMax;
   }
 
   get size(): number {

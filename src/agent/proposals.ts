@@ -18,6 +18,7 @@ import type { CallOptions } from "../store/kv.ts";
 import type { Store } from "../store/store.ts";
 import * as wire from "../store/wire/messages.ts";
 import { asOfNow, permitted } from "./auth/permitted.ts";
+import { largeRequestBytes } from "./limits.ts";
 import type { PendingProposals } from "./pending.ts";
 import type { RaftShell } from "./raft-shell.ts";
 
@@ -27,6 +28,8 @@ export interface ProposalsModules {
   readonly pending: PendingProposals;
   /** Until everything acknowledged before is applied here. */
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
+  /** Rejects unless the other members can store a request above `largeRequestBytes`. */
+  readonly admitLarge: () => Promise<void>;
   readonly clock: Clock;
 }
 
@@ -87,12 +90,15 @@ export class Proposals {
   #submit<Response extends object>(
     kind: CommandKind,
     body: Uint8Array,
-    { signal, caller }: Pick<CallOptions, "signal" | "caller"> = {},
+    options: Pick<CallOptions, "signal" | "caller"> = {},
+    isAdmitted = body.length <= largeRequestBytes,
   ): Promise<Response> {
     if (this.#closed) return Promise.reject(new KvError("kv.stopped"));
     if (body.length > this.#requestBytesMax) return Promise.reject(new KvError("kv.request-too-large"));
+    if (!isAdmitted) return this.#modules.admitLarge().then(() => this.#submit(kind, body, options, true));
     if (this.#modules.shell.applyBacklog > applyBacklogMax)
       return Promise.reject(new KvError("kv.too-many-requests"));
+    const { signal, caller } = options;
     const wallMs = this.#modules.clock.wallMs();
     return this.#modules.pending.submit<Response>(
       (requestId) => encodeCommand({ kind, requestId, wallMs, caller }, body),

@@ -1,4 +1,5 @@
 /** The URLs of flags (etcd.md section 1): http, https, unix and unixs, with nothing behind the host and port. */
+import { withHost } from "../base/address-text.ts";
 import { ConfigError } from "./config.ts";
 
 /** Where to listen: a host name or address and a port, or the file of a unix socket. */
@@ -13,6 +14,8 @@ export interface ListenAddress {
   readonly path?: string;
   /** Absent: plain. `optional`: the address was given under both schemes, and a connection's first byte decides. */
   readonly tls?: "only" | "optional";
+  /** `0.0.0.0` covers IPv6 too, unless `limitWildcards` sets this. */
+  ipv4Only?: boolean;
 }
 
 /** A comma list of http://host:port, https://host:port, unix://path and unixs://path. */
@@ -23,7 +26,21 @@ export function urls(flag: string, text: string): string[] {
     .filter((piece) => piece !== "");
   if (list.length === 0)
     throw new ConfigError(flag, `is empty; give URLs such as http://10.0.0.1:${usualPort(flag)}`);
-  return list.map((piece) => canonical(flag, piece));
+  const withHosts = flag.includes("listen") ? list.map((piece) => withHost(piece, "0.0.0.0")) : list;
+  return [...new Set(withHosts.map((piece) => canonical(flag, piece)))];
+}
+
+/** Servers to connect to: URLs, `host:port`, or `:port` for this host. `secure` chooses the scheme where there is none. */
+export function endpointUrls(flag: string, text: string, secure: boolean): string[] {
+  const complete = (piece: string): string =>
+    withHost(/^[^/]*:\d+$/.test(piece) ? `${secure ? "https" : "http"}://${piece}` : piece);
+  return urls(
+    flag,
+    text
+      .split(",")
+      .map((piece) => complete(piece.trim()))
+      .join(),
+  );
 }
 
 /** What servers or clients usually call, whichever the flag is about. */
@@ -76,6 +93,13 @@ export function listenAddresses(flag: string, list: readonly string[]): ListenAd
   return [...byPlace.values()];
 }
 
+/** Keeps `0.0.0.0` to IPv4 on each port for which an IPv6 address is listed too; otherwise that address could not be bound. */
+export function limitWildcards(addresses: readonly ListenAddress[]): void {
+  const ipv6Ports = addresses.filter(({ host }) => host.includes(":")).map(({ port }) => port);
+  for (const address of addresses)
+    if (address.host === "0.0.0.0" && ipv6Ports.includes(address.port)) address.ipv4Only = true;
+}
+
 /** Where an address is, as people write it. */
 export function placeOf(address: {
   readonly host: string;
@@ -110,7 +134,7 @@ function overlap(one: ListenAddress, other: ListenAddress): boolean {
   return one.host === other.host || covers(one, other) || covers(other, one);
 }
 
-/** Whether the first is all addresses, the second among them. `::` is those of IPv4, too. */
+/** True if the first address is a wildcard that includes the second. `0.0.0.0` gives way to an IPv6 address. */
 function covers({ host }: ListenAddress, other: ListenAddress): boolean {
   return host === "::" || (host === "0.0.0.0" && !other.host.includes(":"));
 }

@@ -8,6 +8,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { assert } from "../base/assert.ts";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
+import { listenOn } from "../base/listen.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { ListenError } from "./transport/errors.ts";
 import type { GrpcServer } from "./transport/grpc-server.ts";
@@ -140,20 +141,14 @@ export class ClientListener {
     timer.cancel();
   }
 
-  #openServer(address: ListenAddress): Promise<Server> {
-    const { host, port, path, descriptor, tls } = address;
+  async #openServer(address: ListenAddress): Promise<Server> {
     const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: tcpKeepaliveMs };
-    const server = createServer(options, (socket) => this.#accept(socket, tls));
-    return new Promise((resolve, reject) => {
-      server.once("error", (error) => reject(listenError(address, error)));
-      const place = path === undefined ? { host, port } : { path };
-      server.listen({ ...(descriptor === undefined ? place : { fd: descriptor }), backlog }, () => {
-        server.removeAllListeners("error");
-        server.on("error", (error) => {
-          this.#logger.warn({ error: messageOf(error) }, "client listener failed to accept");
-        });
-        resolve(server);
-      });
+    const server = createServer(options, (socket) => this.#accept(socket, address.tls));
+    await listenOn(server, address, backlog).catch((error) => {
+      throw listenError(address, error);
+    });
+    return server.on("error", (error) => {
+      this.#logger.warn({ error: messageOf(error) }, "client listener failed to accept");
     });
   }
 

@@ -12,3 +12,18 @@ export function decodeTextFile(bytes: Uint8Array): string {
     return new TextDecoder("utf-16be").decode(bytes);
   return new TextDecoder().decode(bytes);
 }
+
+/** The text with line feeds as line ends, and without the byte order marks that joining files leaves at the start of lines. */
+export function withLineFeeds(text: string): string {
+  return text.replace(/\r+\n|[\r\u0085\u2028\u2029]/g, "\n").replace(/^\ufeff+/gm, "");
+}
+
+/** Why a line or a value cannot be what the operator typed; null if it can. */
+export function textProblem(text: string): string | null {
+  if (text.includes("\0")) return "contains a zero byte; save the file as UTF-8";
+  if (text.includes(undecodable)) return "is not valid UTF-8; save the file as UTF-8";
+  const invisible = /[^\P{Cc}\t\n]|[\u200b\u2060\ufeff]/u.exec(text)?.[0];
+  if (invisible === undefined) return null;
+  const code = invisible.codePointAt(0)!.toString(16).toUpperCase().padStart(4, "0");
+  return `contains the invisible character U+${code}; remove it`;
+}

@@ -2,9 +2,11 @@
  * The CLI's way to the agent: plain HTTP with JSON bodies, as any client would. Uses node:http rather than fetch, whose
  * first use costs a short command more than everything else it does.
  */
+
 import { type Agent, type ClientRequest, request as httpRequest, type IncomingMessage } from "node:http";
 import { text as readText } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
+import { localUrl } from "../base/address-text.ts";
 import { errnoOf } from "../base/errors.ts";
 import { CliError, usageError } from "./errors.ts";
 
@@ -155,7 +157,7 @@ export class ApiClient {
 }
 
 function placeOf(endpoint: string): Place {
-  const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
+  const url = URL.parse(localUrl(endpoint));
   if (url?.hostname && (url.protocol === "http:" || url.protocol === "https:")) return { url };
   if (url?.protocol === "unix:" || url?.protocol === "file:") {
     const socketPath = decodeURIComponent(url.pathname);

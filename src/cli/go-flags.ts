@@ -2,11 +2,21 @@
  * A command line as Go's flag package reads it: `-x v`, `--x v`, `-x=v`; a switch is only `-x` or `-x=false`. The first word that is no
  * flag ends the flags. The last of equal ones counts.
  */
+import { durationOf } from "../base/duration.ts";
 import { type CliError, usageError } from "./errors.ts";
+import { truthOf, wholeOf } from "./etcdctl/flags.ts";
 import { nearest } from "./nearest.ts";
 
-/** How the value is read: a list is that of the words allowed. */
-export type FlagKind = "text" | "switch" | "number" | "duration" | "urls" | readonly string[];
+/** The type of a value. `number` has a sign, `count` has none, `ignored` is a switch that takes any value, and a list names the allowed words. */
+export type FlagKind =
+  | "text"
+  | "switch"
+  | "ignored"
+  | "number"
+  | "count"
+  | "duration"
+  | "urls"
+  | readonly string[];
 
 export interface GoFlag {
   readonly name: string;
@@ -41,9 +51,10 @@ export function readGoFlags(words: readonly string[], flags: GoFlags): GivenFlag
     const [, name, text] = /^--?([^=]*)(?:=(.*))?$/s.exec(word)!;
     const flag = flags.find(name!);
     if (flag === undefined) throw unknown(word, name!, flags);
-    if (text === undefined && flag.kind !== "switch" && at + 1 === words.length)
+    const isSwitch = flag.kind === "switch" || flag.kind === "ignored";
+    if (text === undefined && !isSwitch && at + 1 === words.length)
       throw usageError(`flag needs an argument: -${name}`);
-    const value = text ?? (flag.kind === "switch" ? "true" : words[++at]!);
+    const value = text ?? (isSwitch ? "true" : words[++at]!);
     each.push([flag.name, checked(flag, value, `flag -${name}`)]);
   }
   return end([]);
@@ -55,21 +66,29 @@ export function checked(flag: GoFlag, value: string, where: string): string {
   const refuse = (wanted: string): CliError =>
     usageError(`invalid value "${value}" for ${where}: it takes ${wanted}`);
   if (kind === "switch") {
-    const on = ["1", "t", "T", "true", "TRUE", "True"].includes(value);
-    if (!on && !["0", "f", "F", "false", "FALSE", "False"].includes(value)) throw refuse("true or false");
+    const on = truthOf(value);
+    if (on === null) throw refuse("true or false");
     return String(on);
   }
-  if (kind === "number" && !/^-?\d+(\.\d+)?$/.test(value)) throw refuse("a number");
-  if (kind === "duration" && !/^(0|(\d+(\.\d+)?(ns|us|\u00b5s|ms|s|m|h))+)$/.test(value))
-    throw refuse("a duration such as 30s or 1m30s");
+  if (kind === "number" || kind === "count") {
+    const integer = wholeOf(value, kind === "number" ? "ParseInt" : "ParseUint");
+    if (integer.problem)
+      throw refuse(
+        kind === "number"
+          ? "a number without a fraction, of at most 64 bits"
+          : "a number without a sign or a fraction, of at most 64 bits",
+      );
+    return String(integer.value);
+  }
+  if (kind === "duration" && durationOf(value).problem) throw refuse("a duration such as 30s or 1m30s");
   // An empty list is as none: templates write it.
   if (
     kind === "urls" &&
     value !== "" &&
-    value.split(",").some((url) => !/^\s*(https?|unixs?):\/\//.test(url))
+    value.split(",").some((url) => !/^\s*(https?|unixs?):\/\//i.test(url))
   )
     throw refuse("URLs with http://, https://, unix:// or unixs://");
-  if (typeof kind !== "string" && !kind.includes(value)) throw refuse(kind.join(" or "));
+  if (typeof kind !== "string" && !kind.includes(value)) throw refuse(kind.filter(Boolean).join(" or "));
   return value;
 }
 

@@ -5,6 +5,7 @@
 import { rmSync, statSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
+import { type ListenPlace, listenOn } from "../base/listen.ts";
 
 /** `flag` (without dashes) is the one that named the address. */
 export class PortError extends AgentError<{
@@ -35,18 +36,12 @@ const socketProblems: Readonly<Record<string, string>> = {
  * Throws PortError if a listener cannot be opened at this address now. The file of a unix socket that its process left behind
  * is removed.
  */
-export async function assertListenable(
-  flag: string,
-  address: { readonly host: string; readonly port: number; readonly path?: string },
-): Promise<void> {
+export async function assertListenable(flag: string, address: ListenPlace): Promise<void> {
   const { host, port, path } = address;
   const server = createServer();
   try {
     if (path !== undefined) await removeStale(path);
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(path === undefined ? { host, port } : { path }, resolve);
-    });
+    await listenOn(server, address);
   } catch (cause) {
     const known = path === undefined ? problems : socketProblems;
     const problem = known[errnoOf(cause) ?? ""] ?? messageOf(cause);

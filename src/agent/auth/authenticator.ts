@@ -1,5 +1,6 @@
 /** From a name and a password to a user and a token (etcd.md 9.3). */
 
+import { unmapped } from "../../base/address-text.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { LimitedLog } from "../../base/limited-log.ts";
@@ -62,7 +63,11 @@ export class Authenticator {
       const code = error instanceof KvError ? error.detail.code : null;
       const reason = code === "auth.failed" && !table.user(name) ? "unknown user" : code && reasons[code];
       if (reason)
-        failures.warn({ user: name.slice(0, loggedNameMax), remoteAddress: source.address, reason });
+        failures.warn({
+          user: name.slice(0, loggedNameMax),
+          remoteAddress: source.address && unmapped(source.address),
+          reason,
+        });
       throw error;
     }
   }

@@ -1,7 +1,8 @@
 /** How a new member learns who else is in its cluster, where `--initial-cluster` does not say it (etcd.md 17.2, 17.3). */
+import { withHost } from "../../base/address-text.ts";
 import type { DialTls } from "../../host/tls/port-tls.ts";
 import { boolean, ConfigError, oneOf, type RunFlags } from "../config.ts";
-import { urls } from "../urls.ts";
+import { endpointUrls } from "../urls.ts";
 
 export type Bootstrap =
   | { readonly type: "service"; readonly url: string; readonly whenFull: "exit" | "proxy" }
@@ -30,7 +31,7 @@ export function parseBootstrap(flags: RunFlags): Bootstrap | undefined {
   if (given.length > 1) throw new ConfigError(given[1]!, `cannot be given together with --${given[0]}`);
   const { discovery, "discovery-srv": domain, "discovery-token": token } = flags;
   const whenFull = oneOf(flags, "discovery-fallback", ["exit", "proxy"] as const, "exit");
-  if (discovery) return { type: "service", url: serviceUrl(discovery), whenFull };
+  if (discovery) return { type: "service", url: serviceUrl(withHost(discovery)), whenFull };
   if (domain) return { type: "dns", domain, suffix: suffix(flags["discovery-srv-name"]) };
   if (!flags["discovery-endpoints"]) {
     if (!token) return undefined;
@@ -40,7 +41,8 @@ export function parseBootstrap(flags: RunFlags): Bootstrap | undefined {
     );
   }
   if (!token) throw new ConfigError("discovery-token", "is needed with --discovery-endpoints");
-  const endpoints = urls("discovery-endpoints", flags["discovery-endpoints"]);
+  const secure = Boolean(flags["discovery-cacert"] || flags["discovery-cert"]);
+  const endpoints = endpointUrls("discovery-endpoints", flags["discovery-endpoints"], secure);
   return { type: "cluster", token, endpoints, dial: dialOf(flags), user: userOf(flags) };
 }
 

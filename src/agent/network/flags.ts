@@ -1,5 +1,6 @@
 /** The flags of `agent run` that concern the overlay. They have flannel's names where flannel has them (flannel.md 5). */
 import { isIPv4, isIPv6 } from "node:net";
+import { goRegExp } from "../../base/go-regexp.ts";
 import { type AddressText, addressBytes, addressText, type PerFamily } from "../../network/address.ts";
 import type { FirewallOptions } from "../../network/firewall/rules.ts";
 import type { ExternalChoice } from "../../network/kernel-port.ts";
@@ -28,7 +29,7 @@ export interface NetworkFlags {
 export function parseNetwork(flags: RunFlags): NetworkFlags {
   const usual: NetworkPlace = {
     name: "default",
-    prefix: absolutePath(flags, "network-prefix", "/coreos.com/network"),
+    prefix: parsePrefix(flags),
     subnetFile: absolutePath(flags, "subnet-file", "/run/flannel/subnet.env"),
   };
   const words = listOf(flags, "network");
@@ -52,6 +53,14 @@ export function parseNetwork(flags: RunFlags): NetworkFlags {
     renewMarginMinutes: integer(flags, "subnet-lease-renew-margin", 60, { min: 1, max: 1439 }),
     firewall: parseFirewall(flags),
   };
+}
+
+/** In an external etcd the keys may lack the leading slash, as flannel allows. Our own store needs it to show them through the v2 API too. */
+function parsePrefix(flags: RunFlags): string {
+  const given = flags["network-prefix"];
+  if (given && !given.startsWith("/") && flags["etcd-endpoints"] !== undefined)
+    return given.replace(/\/+$/, "");
+  return absolutePath(flags, "network-prefix", "/coreos.com/network");
 }
 
 /** `NAME=PREFIX`. The file is where flannel had that of several networks (flannel.md 3.7). */
@@ -78,7 +87,7 @@ function parseChoice(flags: RunFlags): ExternalChoice {
 
 function pattern(source: string): RegExp {
   try {
-    return new RegExp(source);
+    return goRegExp(source);
   } catch (error) {
     throw new ConfigError("iface-regex", (error as SyntaxError).message);
   }

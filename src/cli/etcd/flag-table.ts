@@ -23,23 +23,23 @@ const member: readonly Row[] = [
   ["name", "text", "default", "name of this member"],
   ["data-dir", "text", "NAME.etcd", "directory of its data"],
   ["wal-dir", "text", "", "directory of the log of a new member, if it is to be elsewhere"],
-  ["snapshot-count", "number", "10000", "entries after which the log is cut"],
-  ["snapshot-catchup-entries", "number", "5000", "entries kept for slow members", "5000 are kept"],
-  ["heartbeat-interval", "number", "100", "milliseconds between the leader's heartbeats"],
-  ["election-timeout", "number", "1000", "milliseconds of silence before an election"],
+  ["snapshot-count", "count", "10000", "entries after which the log is cut"],
+  ["snapshot-catchup-entries", "count", "5000", "entries kept for slow members", "5000 are kept"],
+  ["heartbeat-interval", "count", "100", "milliseconds between the leader's heartbeats"],
+  ["election-timeout", "count", "1000", "milliseconds of silence before an election"],
   ["initial-election-tick-advance", "switch", "true", "elect sooner at the start", "it always does"],
   ["listen-peer-urls", "urls", "http://localhost:2380", "where to accept the other members"],
   ["listen-client-urls", "urls", "http://localhost:2379", "where to serve clients"],
   ["listen-client-http-urls", "urls", "", "more such addresses; all serve HTTP and gRPC"],
-  ["max-snapshots", "number", "5", "snapshot files to keep", "what is needed is kept"],
-  ["max-wals", "number", "5", "files of the log to keep", logCut],
+  ["max-snapshots", "count", "5", "snapshot files to keep", "what is needed is kept"],
+  ["max-wals", "count", "5", "files of the log to keep", logCut],
   ["quota-backend-bytes", "number", "0", "size from which writes are refused; 0: 2 GiB"],
   ["backend-batch-interval", "duration", "", "time between commits of the database", ownDatabase],
   ["backend-batch-limit", "number", "0", "operations between them", ownDatabase],
   ["backend-bbolt-freelist-type", "text", "map", "how free pages are kept", ownDatabase],
-  ["max-txn-ops", "number", "128", "most operations in a transaction"],
-  ["max-request-bytes", "number", "1572864", "largest request"],
-  ["max-concurrent-streams", "number", "65536", "calls that one gRPC connection may have open"],
+  ["max-txn-ops", "count", "128", "most operations in a transaction"],
+  ["max-request-bytes", "count", "1572864", "largest request, in bytes; at most 128 MiB"],
+  ["max-concurrent-streams", "count", "65536", "calls that one gRPC connection may have open"],
   ["grpc-keepalive-min-time", "duration", "5s", "how often clients may ping at most"],
   ["grpc-keepalive-interval", "duration", "2h", "silence after which a client is asked whether it is there"],
   ["grpc-keepalive-timeout", "duration", "20s", "how long it has to answer"],
@@ -115,7 +115,7 @@ const security: readonly Row[] = [
   ["peer-crl-file", "text", "", "members' certificates that were revoked"],
   ["peer-auto-tls", "switch", "false", "make a certificate for the peer port"],
   ["peer-skip-client-san-verification", "switch", "false", "do not compare a certificate with its address"],
-  ["self-signed-cert-validity", "number", "1", "years that a certificate made here is good for"],
+  ["self-signed-cert-validity", "count", "1", "years that a certificate made here is good for"],
   ["cipher-suites", "text", "", "suites of TLS 1.2 to offer, by their names in Go"],
   ["tls-min-version", "text", "TLS1.2", "TLS1.2 or TLS1.3"],
   ["tls-max-version", "text", "TLS1.3", "TLS1.2 or TLS1.3"],
@@ -125,8 +125,8 @@ const security: readonly Row[] = [
 
 const auth: readonly Row[] = [
   ["auth-token", "text", "simple", "simple, or jwt with its options"],
-  ["auth-token-ttl", "number", "300", "seconds that a simple token lives since its last use"],
-  ["bcrypt-cost", "number", "10", "rounds for passwords, as a power of two"],
+  ["auth-token-ttl", "count", "300", "seconds that a simple token lives since its last use"],
+  ["bcrypt-cost", "count", "10", "rounds for passwords, as a power of two"],
 ];
 
 const monitoring: readonly Row[] = [
@@ -145,8 +145,8 @@ const monitoring: readonly Row[] = [
 const logging: readonly Row[] = [
   ["log-level", "text", "info", "debug, info, warn, error, panic or fatal"],
   ["log-outputs", "text", "default", "stderr, stdout, or paths of files, with commas"],
-  ["log-format", ["json", "console"], "json", "console: for people"],
-  ["logger", ["zap", "capnslog"], "zap", "form of the log", "it is that of zap"],
+  ["log-format", ["json", "console", ""], "json", "console: for people"],
+  ["logger", ["zap", "capnslog", ""], "zap", "form of the log", "it is that of zap"],
   ["debug", "switch", "false", "as --log-level=debug"],
   ["log-package-levels", "text", "", "levels of single packages", "there is one level"],
   ["enable-log-rotation", "switch", "false", "rotate log files", "leave that to logrotate's copytruncate"],
@@ -165,7 +165,7 @@ const integrity: readonly Row[] = [
   ["enable-lease-checkpoint-persist", "switch", "false", "also over restarts", "it always does"],
   ["downgrade-check-time", "duration", "5s", "how often to look for a downgrade", "there are none"],
   ["txn-mode-write-with-shared-buffer", "switch", "true", "read from a shared buffer", ownDatabase],
-  ["bootstrap-defrag-threshold-megabytes", "number", "0", "defragment at the start", ownDatabase],
+  ["bootstrap-defrag-threshold-megabytes", "count", "0", "defragment at the start", ownDatabase],
   ["stop-grpc-service-on-defrag", "switch", "false", "answer no calls meanwhile", "it answers them"],
   ["feature-gates", "text", "", "InitialCorruptCheck=true,CompactHashCheck=true"],
 ];
@@ -179,11 +179,11 @@ const others: readonly Row[] = [
   ],
   ["enable-grpc-gateway", "switch", "true", "serve the JSON gateway under /v3"],
   ["proxy", ["off", "readonly", "on"], "off", "only off"],
-  ["proxy-failure-wait", "number", "5000", "milliseconds", noProxy],
-  ["proxy-refresh-interval", "number", "30000", "milliseconds", noProxy],
-  ["proxy-dial-timeout", "number", "1000", "milliseconds", noProxy],
-  ["proxy-write-timeout", "number", "5000", "milliseconds", noProxy],
-  ["proxy-read-timeout", "number", "0", "milliseconds", noProxy],
+  ["proxy-failure-wait", "count", "5000", "milliseconds", noProxy],
+  ["proxy-refresh-interval", "count", "30000", "milliseconds", noProxy],
+  ["proxy-dial-timeout", "count", "1000", "milliseconds", noProxy],
+  ["proxy-write-timeout", "count", "5000", "milliseconds", noProxy],
+  ["proxy-read-timeout", "count", "0", "milliseconds", noProxy],
   ["version", "switch", "false", "show the version"],
   ["help", "switch", "false", "show this"],
 ];
@@ -207,13 +207,27 @@ function flagOf([name, kind, initial, help, idle]: Row): EtcdFlag {
   return { name, kind, initial, help, ...(idle === undefined ? {} : { idle }) };
 }
 
+/** Flags of etcd 0.4 that etcd still accepts and ignores. The help omits them. */
+const obsolete: readonly EtcdFlag[] = [
+  ...["cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force"],
+  ...["max-result-buffer", "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout"],
+  ...["retry-interval", "snapshot", "v", "vv"],
+].map((name) => flagOf([name, "ignored", "", "", "etcd ignores it too"]));
+
 export const etcdFlags: ReadonlyMap<string, EtcdFlag> = new Map(
-  [...flagGroups.values()].flat().map((flag) => [flag.name, flag]),
+  [...flagGroups.values(), obsolete].flat().map((flag) => [flag.name, flag]),
 );
 
-/** By its name or an older one: up to 3.6 many began with `experimental-`; `-h` is short for help. */
+const aliases: ReadonlyMap<string, string> = new Map([
+  ["h", "help"],
+  ["log-output", "log-outputs"],
+  ["snapshot-catch-up-entries", "snapshot-catchup-entries"],
+]);
+
+/** By its name or an older one: up to 3.6 many began with `experimental-`. */
 export function flagNamed(name: string): EtcdFlag | undefined {
-  return etcdFlags.get(name === "h" ? "help" : name.replace(/^experimental-/, ""));
+  const plain = name.replace(/^experimental-/, "");
+  return etcdFlags.get(aliases.get(plain) ?? plain);
 }
 
 /** For reading a command line. */

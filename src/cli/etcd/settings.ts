@@ -4,7 +4,7 @@ import { messageOf } from "../../base/errors.ts";
 import { failure } from "../errors.ts";
 import { checked, readGoFlags } from "../go-flags.ts";
 import { readConfigFile } from "./config-file.ts";
-import { etcdFlags, etcdGoFlags } from "./flag-table.ts";
+import { etcdGoFlags, flagNamed } from "./flag-table.ts";
 
 export type Settings =
   | { readonly type: "help" | "version" }
@@ -34,12 +34,11 @@ function strayWord(word: string): string {
 }
 
 async function fromFile(path: string): Promise<Settings> {
-  const { values, unknown } = await readConfigFile(path);
+  const { values, remarks: own } = await readConfigFile(path);
   const remarks: Remark[] = [
     { message: "settings come from a file; other flags and ETCD_* variables are ignored", fields: { path } },
+    ...own,
   ];
-  if (unknown.length > 0)
-    remarks.push({ message: "keys of the configuration file mean nothing", fields: { keys: unknown } });
   return { type: "start", values, remarks };
 }
 
@@ -51,7 +50,7 @@ function withEnvironment(given: ReadonlyMap<string, string>, environment: Enviro
   for (const [variable, value] of Object.entries(environment)) {
     if (!variable.startsWith("ETCD_") || variable === "ETCD_UNSUPPORTED_ARCH" || !value) continue;
     const name = variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
-    const flag = etcdFlags.get(name.replace(/^experimental-/, ""));
+    const flag = flagNamed(name);
     if (flag === undefined || ["help", "version", "config-file"].includes(flag.name)) unknown.push(variable);
     else if (given.has(flag.name)) shadowed.push(variable);
     else {
@@ -62,7 +61,9 @@ function withEnvironment(given: ReadonlyMap<string, string>, environment: Enviro
       }
     }
   }
-  if (values.get("listen-client-urls") && !values.get("advertise-client-urls"))
+  // A member that may fall back to being a proxy needs nothing to advertise.
+  const mayBeProxy = Boolean(values.get("discovery")) && values.get("discovery-fallback") !== "exit";
+  if (values.get("listen-client-urls") && !values.get("advertise-client-urls") && !mayBeProxy)
     throw failure("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   const remarks: Remark[] = [];
   if (shadowed.length > 0)

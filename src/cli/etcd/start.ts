@@ -3,13 +3,24 @@ import { stat } from "node:fs/promises";
 import { parseConfig, type RunFlags } from "../../agent/config.ts";
 import { storedPeerUrls } from "../../agent/membership/later-start.ts";
 import { type Remark, runAgent } from "../../agent/run-agent.ts";
+import { inspect } from "../../host/data-dir/data-directory.ts";
 import { dieBy } from "./die-by.ts";
 import { heedNames } from "./own-urls.ts";
 
 /** The exit code. Throws AgentError if it cannot start. */
 export async function startEtcd(flags: RunFlags, remarks: readonly Remark[]): Promise<number> {
-  const config = parseConfig(await heedNames(await heedDirectory(flags)));
-  const { code, signal } = await runAgent(config, [...remarks, ...(await openDoors(config.dataDir))]);
+  // `agent run` refuses this as a rescue of the wrong directory. Configurations of etcd keep the flag set from the first start on.
+  const isFirstForced = flags["force-new-cluster"] === "true" && (await inspect(flags["data-dir"]!)) === null;
+  const given = isFirstForced ? { ...flags, "force-new-cluster": undefined } : flags;
+  const message =
+    "--force-new-cluster has no effect: the data directory holds no member, so this member starts empty";
+  const forced = isFirstForced ? [{ message, fields: { path: flags["data-dir"] } }] : [];
+  const config = parseConfig(await heedNames(await heedDirectory(given)), { anyName: true });
+  const { code, signal } = await runAgent(config, [
+    ...remarks,
+    ...forced,
+    ...(await openDoors(config.dataDir)),
+  ]);
   return signal === null ? code : dieBy(signal);
 }
 

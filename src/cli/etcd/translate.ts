@@ -6,6 +6,8 @@ import type { RunFlags } from "../../agent/config.ts";
 import type { Remark } from "../../agent/run-agent.ts";
 import { primaryAddress } from "../../host/primary-address.ts";
 import { failure } from "../errors.ts";
+import { truthOf } from "../etcdctl/flags.ts";
+import { adjust } from "./adjust.ts";
 import { etcdFlags } from "./flag-table.ts";
 
 /** Ways to say who is in a new cluster. */
@@ -18,7 +20,7 @@ export interface Translation {
 
 /** Throws CliError `cli.failed` for flags that contradict each other. */
 export function translate(values: ReadonlyMap<string, string>): Translation {
-  const given = Object.fromEntries([...values].filter(([, value]) => value !== ""));
+  const { flags: given, replaced } = adjust(withoutPlaceholders(values));
   const chosen = bootstraps.filter((flag) => given[flag] !== undefined);
   if (chosen.length > 1) {
     const list = chosen.map((flag) => `--${flag}`).join(" and ");
@@ -29,8 +31,21 @@ export function translate(values: ReadonlyMap<string, string>): Translation {
   const idle = idleFlags(given);
   const used = Object.entries(given).filter(([flag]) => etcdFlags.get(flag)!.idle === undefined);
   const flags = { ...defaults(given), ...Object.fromEntries(used), ...renamed(given) };
-  const message = "flags that make no difference here";
-  return { flags, remarks: Object.keys(idle).length > 0 ? [{ message, fields: { flags: idle } }] : [] };
+  const remarks = [
+    { message: "flags that make no difference here", fields: { flags: idle } },
+    { message: "flag values were replaced by the nearest supported ones", fields: { flags: replaced } },
+  ];
+  return { flags, remarks: remarks.filter(({ fields }) => Object.keys(fields.flags).length > 0) };
+}
+
+/** Leaves out empty values, and the `--initial-cluster` of etcd's sample files, which etcd rewrites for the member's name. */
+function withoutPlaceholders(values: ReadonlyMap<string, string>): RunFlags {
+  const isReplaced =
+    (values.get("name") || "default") !== "default" || bootstraps.slice(1).some((flag) => values.get(flag));
+  const sample = isReplaced ? etcdFlags.get("initial-cluster")!.initial : "";
+  const isPlaceholder = (name: string, value: string): boolean =>
+    value === "" || (name === "initial-cluster" && value === sample);
+  return Object.fromEntries([...values].filter(([name, value]) => !isPlaceholder(name, value)));
 }
 
 /** With the reason, those that ask for something else than their default. */
@@ -48,7 +63,7 @@ function defaults(given: RunFlags): RunFlags {
   const listenPeer = given["listen-peer-urls"] ?? "http://localhost:2380";
   const local = "http://localhost:2380";
   // An address for all interfaces is none that others could call.
-  const everywhere = /^(https?):\/\/0\.0\.0\.0:(\d+)/.exec(listenPeer);
+  const everywhere = /^(https?):\/\/(?:0\.0\.0\.0)?:(\d+)/.exec(listenPeer);
   return {
     name,
     "data-dir": `${name}.etcd`,
@@ -84,13 +99,14 @@ function renamed(given: RunFlags): RunFlags {
 
 function logLevel(given: RunFlags): string {
   if (given.debug === "true") return "debug";
-  const level = given["log-level"] ?? "info";
+  const level = given["log-level"]?.toLowerCase() ?? "info";
+  if (level === "warning") return "warn";
   return ["dpanic", "panic", "fatal"].includes(level) ? "error" : level;
 }
 
 /** Under systemd the journal reads stderr. */
 function logOutputs(text: string): string {
-  const names = text.split(",").map((name) => name.trim());
+  const names = text.split(",").map((name) => name.trim().replace(/^file:\/\/(localhost)?(?=\/)/, ""));
   return names.map((name) => (["default", "systemd/journal"].includes(name) ? "stderr" : name)).join(",");
 }
 
@@ -104,10 +120,10 @@ function featureGates(text: string): RunFlags {
   const flags: Record<string, string> = {};
   for (const part of text.split(",").filter((piece) => piece.trim() !== "")) {
     const [name = "", value = ""] = part.split("=").map((piece) => piece.trim());
-    if (!["true", "false"].includes(value.toLowerCase()))
-      throw failure(`--feature-gates: "${part}" is not of the form Name=true`);
+    const on = truthOf(value.toLowerCase());
+    if (on === null) throw failure(`--feature-gates: "${part}" is not of the form Name=true`);
     const flag = gates.get(name);
-    if (flag !== undefined) flags[flag] = value.toLowerCase();
+    if (flag !== undefined) flags[flag] = String(on);
   }
   return flags;
 }

@@ -122,15 +122,16 @@ const wholePatterns = [
   /^[+-]?(0|[1-9][0-9]*)$/,
 ];
 
-/** A whole number of 64 bits with sign, in any of Go's notations. */
-function wholeOf(text: string, parser: string): { value: bigint; problem?: string } {
+/** A 64-bit integer in any of Go's notations. `parser` is ParseInt, or ParseUint for one without a sign. */
+export function wholeOf(text: string, parser: "ParseInt" | "ParseUint"): { value: bigint; problem?: string } {
   const plain = text.replace(/(?<=[0-9a-fA-FxXoObB])_(?=[0-9a-fA-F])/g, "");
-  if (!wholePatterns.some((pattern) => pattern.test(plain)))
+  const isUnsigned = parser === "ParseUint";
+  if (!wholePatterns.some((pattern) => pattern.test(plain)) || (isUnsigned && /^[+-]/.test(plain)))
     return { value: 0n, problem: parseProblem(parser, text) };
   const [, sign, digits] = /^([+-]?)(.*)$/.exec(plain)!;
   const magnitude = BigInt(/^0[0-7]+$/.test(digits!) ? `0o${digits!.slice(1)}` : digits!);
   const value = sign === "-" ? -magnitude : magnitude;
-  if (BigInt.asIntN(64, value) !== value)
+  if ((isUnsigned ? BigInt.asUintN(64, value) : BigInt.asIntN(64, value)) !== value)
     return { value: 0n, problem: parseProblem(parser, text, "value out of range") };
   return { value };
 }

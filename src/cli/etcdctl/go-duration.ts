@@ -1,36 +1,6 @@
 /** Durations as Go writes and reads them: `5s`, `1m30s`, `1.5h`; `2.697767ms` on the way out. */
 
-const unitMs: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-};
-
-/** Milliseconds, or why there are none. */
-export function durationOf(text: string): { readonly ms: number; readonly problem?: string } {
-  const quoted = JSON.stringify(text);
-  const [, sign, rest] = /^([+-]?)(.*)$/s.exec(text)!;
-  if (rest === "0") return { ms: 0 };
-  let ms = 0;
-  let left = rest!;
-  if (left === "") return { ms, problem: `time: invalid duration ${quoted}` };
-  while (left !== "") {
-    const found = /^(\d+\.?\d*|\.\d+)([^\d.]*)/.exec(left);
-    if (!found) return { ms, problem: `time: invalid duration ${quoted}` };
-    const [whole, count, unit] = found;
-    if (unit === "") return { ms, problem: `time: missing unit in duration ${quoted}` };
-    if (unitMs[unit!] === undefined)
-      return { ms, problem: `time: unknown unit ${JSON.stringify(unit)} in duration ${quoted}` };
-    ms += Number(count) * unitMs[unit!]!;
-    left = left.slice(whole.length);
-  }
-  return { ms: sign === "-" ? -ms : ms };
-}
+export { durationOf } from "../../base/duration.ts";
 
 /** As Go prints it: nanoseconds count, and no unit is larger than needed. */
 export function durationText(ms: number): string {

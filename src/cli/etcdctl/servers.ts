@@ -1,5 +1,6 @@
 /** From the flags to the servers: which ones, with TLS or without, on whose behalf, and how long to wait. */
 import { type ConnectionOptions, createSecureContext, getCACertificates } from "node:tls";
+import { withHost } from "../../base/address-text.ts";
 import { silent } from "../../base/ports.ts";
 import { systemClock } from "../../host/clock.ts";
 import { RemoteKv } from "../../host/kv-remote/remote-kv.ts";
@@ -93,8 +94,8 @@ export async function withTarget<Result>(
 }
 
 export function withScheme(endpoint: string, { wanted }: Tls): string {
-  if (endpoint.includes(":/")) return endpoint;
-  return `${wanted ? "https" : "http"}://${endpoint}`;
+  if (/:\/|^unixs?:\D/.test(endpoint)) return withHost(endpoint);
+  return `${wanted ? "https" : "http"}://${withHost(endpoint)}`;
 }
 
 /** Without --cacert whom this host trusts counts, not whom Node does. Reading them takes a while, so only when a connection needs them. */
@@ -147,7 +148,8 @@ export async function endpointsOf({ given }: Call): Promise<string[]> {
   const endpoints = given
     .text("endpoints")
     .split(",")
-    .map((each) => each.trim());
+    // etcdctl reads the list as CSV, so quotes from an environment file do no harm.
+    .map((each) => each.replaceAll('"', "").trim());
   const named = endpoints.filter((endpoint) => endpoint !== "");
   return named.length > 0 ? named : ["127.0.0.1:2379"];
 }

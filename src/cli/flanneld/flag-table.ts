@@ -13,12 +13,13 @@ export interface FlanneldFlag extends GoFlag {
 
 type Row = readonly [name: string, kind: FlagKind, initial: string, help: string, idle?: string];
 
+const stderrOnly = "the log always goes to stderr";
 const kubernetes = "subnets come from etcd";
 
 const store: readonly Row[] = [
   [
     "etcd-endpoints",
-    "urls",
+    "text",
     "http://127.0.0.1:4001,http://127.0.0.1:2379",
     "client URLs of the etcd cluster, or of our servers",
   ],
@@ -66,6 +67,16 @@ const monitoring: readonly Row[] = [
   ["v", "number", "0", "how much to log: from 1 on, details"],
   ["vmodule", "text", "", "the same for single files", "there is one level"],
   ["log_backtrace_at", "text", "", "log the stack at a line", "there are no such lines"],
+  ["logtostderr", "switch", "true", "log to stderr (flannel 0.7 and older)", stderrOnly],
+  [
+    "alsologtostderr",
+    "switch",
+    "false",
+    "log to stderr as well as to files (flannel 0.7 and older)",
+    stderrOnly,
+  ],
+  ["stderrthreshold", "text", "", "lowest severity written to stderr (flannel 0.7 and older)", stderrOnly],
+  ["log_dir", "text", "", "directory of log files (flannel 0.7 and older)", stderrOnly],
   ["version", "switch", "false", "show the version"],
   ["help", "switch", "false", "show this"],
 ];

@@ -30,6 +30,8 @@ async function obey(words: readonly string[], terminal: Terminal): Promise<numbe
     const fields = { ignored: settings.unknown };
     remarks.push({ message: "unrecognized environment variables", fields });
   }
+  for (const error of settings.invalid)
+    remarks.push({ message: "an environment variable is ignored", fields: { error } });
   const [{ parseConfig }, { networkAlone }, { runAgent }] = await Promise.all([
     import("../../agent/config.ts"),
     import("../../agent/network/alone.ts"),

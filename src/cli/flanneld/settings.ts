@@ -1,5 +1,6 @@
 /** What a command line of `flanneld` and the environment ask for together (flannel.md 5). */
 
+import { messageOf } from "../../base/errors.ts";
 import { checked, readGoFlags } from "../go-flags.ts";
 import type { Terminal } from "../terminal.ts";
 import { flanneldFlags, flanneldGoFlags } from "./flag-table.ts";
@@ -12,6 +13,8 @@ export type Settings =
       readonly values: ReadonlyMap<string, readonly string[]>;
       /** Variables that name no flag. */
       readonly unknown: readonly string[];
+      /** Errors of variables with invalid values. flannel logs these and starts without them. */
+      readonly invalid: readonly string[];
     };
 
 /** A flag wins over its variable. Words behind the flags are ignored, as flannel does. Throws CliError `cli.usage`. */
@@ -23,13 +26,20 @@ export function readSettings(words: readonly string[], environment: Terminal["en
   if (values.get("version")?.at(-1) === "true") return { type: "version" };
   const given = new Set(values.keys());
   const unknown: string[] = [];
+  const invalid: string[] = [];
   for (const [variable, value] of Object.entries(environment)) {
     if (!variable.startsWith("FLANNELD_") || !value) continue;
     const flag = flagOfVariable(variable);
     if (flag === undefined) unknown.push(variable);
-    else if (!given.has(flag.name)) values.set(flag.name, [checked(flag, value, variable)]);
+    else if (!given.has(flag.name)) {
+      try {
+        values.set(flag.name, [checked(flag, value, variable)]);
+      } catch (error) {
+        invalid.push(messageOf(error));
+      }
+    }
   }
-  return { type: "start", values, unknown };
+  return { type: "start", values, unknown, invalid };
 }
 
 function flagOfVariable(variable: string): ReturnType<typeof flanneldGoFlags.find> {

@@ -1,5 +1,5 @@
 /** Flags of `flanneld` -> flags of `agent run`, with flannel's defaults where ours are others. */
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import type { RunFlags } from "../../agent/config.ts";
 import type { AloneOptions } from "../../agent/network/alone.ts";
 import type { Remark } from "../../agent/run-agent.ts";
@@ -46,7 +46,7 @@ export function translate(values: ReadonlyMap<string, readonly string[]>): Trans
     "ip-masq": given("ip-masq"),
     // Docker or the CNI plugin does it where flanneld runs.
     "ip-forward": "false",
-    "data-dir": dirname(given("subnet-file")),
+    "data-dir": dirname(resolve(given("subnet-file"))),
     "log-format": "text",
     "log-level": Number(given("v")) > 0 ? "debug" : "info",
   };
@@ -60,6 +60,9 @@ export function translate(values: ReadonlyMap<string, readonly string[]>): Trans
     if (flag.idle === undefined) flags[renamed[name] ?? name] = text;
     else if (text !== flag.initial) idle[name] = flag.idle;
   }
+  if (flags["subnet-file"]) flags["subnet-file"] = resolve(flags["subnet-file"]);
+  if (given("etcd-password") !== "" && given("etcd-username") === "")
+    idle["etcd-password"] = "-etcd-username is not given";
   const message = "flags that make no difference here";
   const remarks = Object.keys(idle).length > 0 ? [{ message, fields: { flags: idle } }] : [];
   return { flags, alone: { health: healthOf(given), login: loginOf(given) }, remarks };
@@ -67,13 +70,11 @@ export function translate(values: ReadonlyMap<string, readonly string[]>): Trans
 
 function healthOf(given: (name: string) => string): AloneOptions["health"] {
   const port = Number(given("healthz-port"));
-  if (!Number.isInteger(port) || port < 0 || port > 65535)
-    throw failure(`-healthz-port: ${given("healthz-port")} is not a port`);
-  return port === 0 ? null : { host: given("healthz-ip"), port, flag: "healthz-port" };
+  if (port > 65535) throw failure(`-healthz-port: ${given("healthz-port")} is not a port`);
+  return port <= 0 ? null : { host: given("healthz-ip"), port, flag: "healthz-port" };
 }
 
 function loginOf(given: (name: string) => string): AloneOptions["login"] {
   const [name, password] = [given("etcd-username"), given("etcd-password")];
-  if (name === "" && password !== "") throw failure("-etcd-password: whose? give -etcd-username, too");
   return name === "" ? null : { name, password };
 }

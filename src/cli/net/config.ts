@@ -10,6 +10,7 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
 import { nearest } from "../nearest.ts";
+import type { Terminal } from "../terminal.ts";
 
 /** `name` is that of one of the agent's networks; undefined: the first one. */
 function pathOf(name: string | undefined): string {
@@ -35,8 +36,7 @@ export const handleConfigGet: Handler = async (given, terminal) => {
  */
 export const handleConfigSet: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const json = given.text("json");
-  const text = json === "-" ? await terminal.input() : json;
+  const text = await configText(given.text("json"), terminal);
   const next = parseNetworkConfig(text);
   if (next.ok) for (const field of next.ignored) terminal.complain(warningOf(field));
   const name = given.maybe("network");
@@ -59,8 +59,7 @@ export const handleConfigSet: Handler = async (given, terminal) => {
 
 /** Asks nobody: hosts read a configuration with this same parser. */
 export const handleConfigCheck: Handler = async (given, terminal) => {
-  const json = given.text("json");
-  const verdict = parseNetworkConfig(json === "-" ? await terminal.input() : json);
+  const verdict = parseNetworkConfig(await configText(given.text("json"), terminal));
   if (!verdict.ok) throw failure(verdict.problem);
   for (const field of verdict.ignored) terminal.complain(warningOf(field));
   const { network, subnetLength, subnetMin, subnetMax, backend } = verdict.config;
@@ -71,6 +70,11 @@ export const handleConfigCheck: Handler = async (given, terminal) => {
   );
   return 0;
 };
+
+/** Without a byte order mark, which flannel and the agents reject in a stored configuration. */
+async function configText(argument: string, terminal: Terminal): Promise<string> {
+  return (argument === "-" ? await terminal.input() : argument).replace(/^\ufeff/, "");
+}
 
 /** Not a refusal: flannel accepts any field (flannel.md 1). */
 function warningOf({ path, field, known }: IgnoredField): string {

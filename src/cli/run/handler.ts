@@ -1,23 +1,56 @@
 /** `agent run`: flags -> configuration -> the agent, until it ends. */
-import { type AgentConfig, parseConfig, type RunFlags } from "../../agent/config.ts";
-import { readConfigFile } from "../../agent/config-file.ts";
+import { type AgentConfig, ConfigError, parseConfig, type RunFlags } from "../../agent/config.ts";
+import { flagsOf, lineError, readConfigFile, type Setting } from "../../agent/config-file.ts";
 import { storedPeerUrls, withPeerUrls } from "../../agent/membership/later-start.ts";
-import { runAgent } from "../../agent/run-agent.ts";
-import type { Handler } from "../command.ts";
+import { type Remark, runAgent } from "../../agent/run-agent.ts";
+import type { Arguments, Handler } from "../command.ts";
+import { truthOf } from "../etcdctl/flags.ts";
 import { runOptions } from "./options.ts";
 
 /** Throws ConfigError for a flag that cannot stand, before anything on the machine is touched. */
 export const handleRun: Handler = async (given) => {
-  const names = Object.keys(runOptions);
-  const file = given.maybe("config-file");
-  const known = new Set(names.filter((name) => name !== "config-file"));
-  const readFlags = (): RunFlags => {
-    const flags: RunFlags = file === undefined ? {} : readConfigFile(file, known);
-    return Object.fromEntries(names.map((flag) => [flag, given.maybe(flag) ?? flags[flag]]));
-  };
-  const first = readFlags();
-  const { role, dataDir, name } = parseConfig(first);
+  const first = readSettings(given);
+  const { role, dataDir, name } = configOf(given, first, null);
   const stored = role === "server" ? await storedPeerUrls(dataDir, name) : null;
-  const configure = (flags: RunFlags): AgentConfig => parseConfig(withPeerUrls(flags, stored));
-  return (await runAgent(configure(first), [], () => configure(readFlags()))).code;
+  const reload = (): AgentConfig => configOf(given, readSettings(given), stored);
+  return (await runAgent(configOf(given, first, stored), overridden(first), reload)).code;
 };
+
+/** The settings of `--config-file` that neither the command line nor the environment overrides. */
+function readSettings(given: Arguments): Setting[] {
+  const file = given.maybe("config-file");
+  if (file === undefined) return [];
+  const known = new Set(Object.keys(runOptions).filter((name) => name !== "config-file"));
+  return readConfigFile(file, known)
+    .filter(({ flag }) => given.maybe(flag) === undefined)
+    .map((setting) => {
+      const on = runOptions[setting.flag]?.type === "boolean" ? truthOf(setting.value.toLowerCase()) : null;
+      return on === null ? setting : { ...setting, value: String(on) };
+    });
+}
+
+/** An error about a value from the file names its line. */
+function configOf(
+  given: Arguments,
+  settings: readonly Setting[],
+  stored: readonly string[] | null,
+): AgentConfig {
+  const filed = flagsOf(settings);
+  const flags: RunFlags = Object.fromEntries(
+    Object.keys(runOptions).map((flag) => [flag, given.maybe(flag) ?? filed[flag]]),
+  );
+  try {
+    return parseConfig(withPeerUrls(flags, stored));
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    const setting = settings.findLast(({ flag }) => flag === error.detail.flag);
+    throw setting ? lineError(setting.line, error.message) : error;
+  }
+}
+
+function overridden(settings: readonly Setting[]): Remark[] {
+  const message = "a line of the configuration file is ignored because a later line sets the same flag";
+  return settings
+    .filter((setting) => settings.findLast(({ flag }) => flag === setting.flag) !== setting)
+    .map(({ flag, line }) => ({ message, fields: { flag, line } }));
+}

@@ -55,7 +55,7 @@ export function restoreLikeEtcd(file: string, flags: RestoreFlags): Promise<Rest
 export async function restoreMember(file: string, flags: RestoreFlags): Promise<RestoredMember> {
   const bumpRevisions = bumpOf(flags);
   const given = Object.fromEntries(clusterFlags.map((flag) => [flag, flags[flag]]));
-  const { name, dataDir } = parseNameAndDirectory(given);
+  const { name, dataDir } = parseNameAndDirectory(given, { anyName: true });
   const { initialCluster, clusterToken } = parseInitialMembers(given, name);
   return restoreSnapshot(
     {

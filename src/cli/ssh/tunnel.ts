@@ -2,10 +2,12 @@
  * `--tunnel HOST`: fleet's API of another host, on a socket of ours. One `ssh` forwards it for as long as this process lives: what it runs
  * there ends with its standard input.
  */
+
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { localUrl } from "../../base/address-text.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
 import type { Arguments } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
@@ -38,7 +40,7 @@ export async function openTunnel(given: Arguments, host: string, endpoint: strin
 
 /** What is to be reached from there, as `ssh -L` writes it. Throws `cli.usage`. */
 function targetOf(endpoint: string): string {
-  const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
+  const url = URL.parse(localUrl(endpoint));
   if (url?.protocol === "unix:" || url?.protocol === "file:") return decodeURIComponent(url.pathname);
   if (url?.protocol === "http:") return `${url.hostname}:${url.port || "80"}`;
   throw usageError(`--endpoint: "${endpoint}" is not a URL such as unix:///var/run/fleet.sock`);

@@ -5,6 +5,7 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
+import { listenOn } from "../../base/listen.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 
 /** A server that does not answer by then is tried no longer. */
@@ -53,10 +54,8 @@ export class TcpGateway {
 
   /** Where it listens, with the port that was really taken. Rejects with Node's error. */
   async listen(): Promise<HostPort> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    this.#server.once("error", reject).listen(this.#options.listen, resolve);
-    await promise;
-    this.#server.removeListener("error", reject).on("error", (error) => {
+    await listenOn(this.#server, this.#options.listen);
+    this.#server.on("error", (error) => {
       this.#logger.warn({ error: messageOf(error) }, "gateway failed to accept");
     });
     const { address, port } = this.#server.address() as AddressInfo;

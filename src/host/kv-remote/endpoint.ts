@@ -2,6 +2,7 @@
  * Endpoints as an operator writes them: `http://host:port`, `https://host:port`, `unix://PATH`, `unixs://PATH` (with TLS), or
  * `host:port` for short.
  */
+import { withHost } from "../../base/address-text.ts";
 import { RemoteKvError } from "./errors.ts";
 
 export interface Endpoint {
@@ -24,7 +25,9 @@ export function parseEndpoint(text: string, tlsByDefault = false): Endpoint {
     // Go's servers and ours look at neither; a name is needed all the same.
     return { name: path!, path: path!, origin: new URL(secure ? "https://localhost" : "http://localhost") };
   }
-  const url = URL.parse(text.includes("://") ? text : `${tlsByDefault ? "https" : "http"}://${text}`);
+  const url = URL.parse(
+    withHost(text.includes("://") ? text : `${tlsByDefault ? "https" : "http"}://${text}`),
+  );
   if (url === null || url.hostname === "") throw new RemoteKvError(text, "is not http://host:port");
   if (schemes[url.protocol] === undefined)
     throw new RemoteKvError(text, `scheme ${url.protocol} is not http or https`);

@@ -21,7 +21,7 @@ export type Row = [key: Uint8Array, value: Uint8Array];
 const version = 1;
 const tag = { head: 0x48, rows: 0x52, end: 0x45 };
 /** No row is larger than a request, so no honest frame comes near this. */
-const frameBytesMax = 64 * 1024 * 1024;
+const frameBytesMax = 256 * 1024 * 1024;
 
 /** Encodes one stream; call head once, rows as often as needed, end once. */
 export class StreamEncoder {

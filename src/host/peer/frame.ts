@@ -27,7 +27,7 @@ export const frameTypes = {
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
 
 /** Nothing that members send is larger; a longer one closes the connection. */
-export const frameBytesMax: number = 64 * 1024 * 1024;
+export const frameBytesMax: number = 256 * 1024 * 1024;
 const headBytes = 5;
 
 export interface Frame {

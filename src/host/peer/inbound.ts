@@ -1,5 +1,6 @@
 /** A connection that a peer opened: the greeting, then messages and calls, or one snapshot. */
 import type { Socket } from "node:net";
+import { unmapped } from "../../base/address-text.ts";
 import { type ClusterId, hex, Instant, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { Message } from "../../raft/message.ts";
@@ -63,7 +64,7 @@ export class InboundConnection {
   ) {
     this.#self = options.self;
     this.#modules = modules;
-    this.#address = options.socket.remoteAddress ?? "";
+    this.#address = unmapped(options.socket.remoteAddress ?? "");
     const { clock } = modules;
     const deadline = clock.at(Instant(clock.now() + helloMs), () => this.close("no hello in time"));
     this.#dialogue = {

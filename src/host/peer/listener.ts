@@ -3,6 +3,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { assert } from "../../base/assert.ts";
 import { errnoOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
+import { listenOn } from "../../base/listen.ts";
 import type { Clock } from "../../base/ports.ts";
 import { PeerError } from "./errors.ts";
 import { preface } from "./handshake.ts";
@@ -50,16 +51,17 @@ export class PeerListener {
 
   /** Throws PeerError `peer.listen-failed`; what was opened before stays open until `close`. */
   async listen(address: ListenAddress): Promise<void> {
-    const { host, port, path, tls } = address;
+    const { tls } = address;
     const take = (socket: Socket): void =>
       tls === undefined ? this.#accept(socket) : this.#beginTls(socket);
     const server = createServer({ noDelay: true }, take);
     server.maxConnections = connectionsMax;
     this.#servers.push(server);
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", (cause) => reject(listenFailed(address, cause)));
-      server.listen(path === undefined ? { host, port } : { path }, resolve);
+    await listenOn(server, address).catch((cause) => {
+      throw listenFailed(address, cause);
     });
+    // A failed accept, as with too many open files, must not end the process; the peer dials again.
+    server.on("error", () => {});
   }
 
   /** Where it listens, with the ports that the system chose. */

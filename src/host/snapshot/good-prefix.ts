@@ -11,7 +11,7 @@ import { decodeHead, headBytesMax, trailerBytes } from "./format.ts";
 /** Bytes read at a time. */
 const windowBytes = 1024 * 1024;
 /** As in the stream's own reader. */
-const frameBytesMax = 64 * 1024 * 1024;
+const frameBytesMax = 256 * 1024 * 1024;
 
 /** The end of the last whole frame of `of`, and the checksum of all before it; null if nothing of the file is any good. */
 export async function goodPrefix(

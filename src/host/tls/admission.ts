@@ -1,7 +1,9 @@
 /** Whether a certificate that the authorities signed may come in, by what the port's flags say of it (etcd.md 17.8). */
+
 import type { X509Certificate } from "node:crypto";
 import { lookup, reverse } from "node:dns/promises";
 import { isIP } from "node:net";
+import { unmapped } from "../../base/address-text.ts";
 import { plainSerial } from "./revocation-list.ts";
 import { isSignedBy } from "./trust.ts";
 
@@ -77,7 +79,7 @@ export async function comesFrom(certificate: X509Certificate, address: string): 
   const hosts = names.flatMap((name) => (name.startsWith("DNS:") ? [name.slice(4)] : []));
   const hasAddresses = names.some((name) => name.startsWith("IP Address:"));
   if (hosts.length === 0 && !hasAddresses) return true;
-  const plain = address.replace(/^::ffff:(?=\d+\.)/, "");
+  const plain = unmapped(address);
   if (hasAddresses && isFor(certificate, plain)) return true;
   const none = (): never[] => [];
   if (hosts.some((host) => host.startsWith("*."))) {

@@ -2,9 +2,11 @@
  * TLS on connections that somebody else accepts: raw sockets in, plain ones out, once their clients are let in. What they
  * speak then is not this module's business.
  */
+
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type DetailedPeerCertificate, type TLSSocket } from "node:tls";
+import { unmapped } from "../../base/address-text.ts";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -108,7 +110,7 @@ export class TlsPort {
   #refuse(socket: Socket, error: string): void {
     const { remoteAddress } = socket;
     socket.destroy();
-    this.#refusals.warn({ remoteAddress, error }, error);
+    this.#refusals.warn({ remoteAddress: remoteAddress && unmapped(remoteAddress), error }, error);
   }
 }
 

@@ -1,5 +1,6 @@
 /** From the flags to the cluster: which servers, with which certificates, on whose behalf, and how long to wait. */
 import type { ConnectionOptions } from "node:tls";
+import { withHost } from "../../../base/address-text.ts";
 import { clientTlsOptions, TlsFileError } from "../../../host/tls/client-tls.ts";
 import type { Call } from "../command.ts";
 import { askPassword, type Target, type User, userFrom, withAuthorities } from "../servers.ts";
@@ -59,7 +60,7 @@ async function endpointsOf({ given, terminal }: Call): Promise<string[]> {
 
 /** `host:port` is short for http://host:port. Throws V2Failure. */
 function endpointOf(text: string): string {
-  const endpoint = text.includes("://") ? text : `http://${text}`;
+  const endpoint = withHost(text.includes("://") ? text : `http://${text}`);
   if (!/^(https?:\/\/[^/]|unixs?:\/\/.)/.test(endpoint) || !URL.canParse(endpoint))
     throw new V2Failure(
       v2Exit.badArguments,

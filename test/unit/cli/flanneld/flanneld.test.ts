@@ -53,6 +53,54 @@ test("flags and variables", async (t) => {
   });
 });
 
+test("values that flannel accepts", async (t) => {
+  const endpoints = (...list: string[]) => ({ store: { endpoints: list } });
+  const place = (fields: object) => ({ network: { places: [fields] } });
+  const table: [line: string, expected: object][] = [
+    [
+      "-etcd-endpoints 10.0.0.1:2379,[fd00::1]:2379",
+      endpoints("http://10.0.0.1:2379", "http://[fd00::1]:2379"),
+    ],
+    ["-etcd-endpoints :2379,http://:4001,", endpoints("http://127.0.0.1:2379", "http://127.0.0.1:4001")],
+    ["-etcd-endpoints h:2379 -etcd-cafile ca", endpoints("https://h:2379")],
+    ["-etcd-endpoints HTTP://h:2379/", endpoints("http://h:2379")],
+    ["-etcd-prefix coreos.com/network/", place({ prefix: /^coreos.com\/network$/ })],
+    ["-subnet-file run/subnet.env", place({ subnetFile: `${process.cwd()}/run/subnet.env` })],
+    ["-subnet-lease-renew-margin 0x10", { network: { renewMarginMinutes: 16 } }],
+    ["-subnet-lease-renew-margin 010", { network: { renewMarginMinutes: 8 } }],
+    ["-subnet-lease-renew-margin +1_000", { network: { renewMarginMinutes: 1000 } }],
+    ["--logtostderr=false --log_dir=/var/log -ip-masq=T", { network: { firewall: { masquerade: true } } }],
+  ];
+  for (const [line, expected] of table) t.match(parseConfig(translated(line).flags), expected, line);
+  t.equal(translated("-healthz-port -1").alone.health, null);
+  t.match(translated("-etcd-password x"), {
+    alone: { login: null },
+    remarks: [{ fields: { flags: { "etcd-password": String } } }],
+  });
+  t.match(readSettings([], { FLANNELD_VERSION: "0.11.0", FLANNELD_IFACE: "eth1" }), {
+    type: "start",
+    invalid: [/FLANNELD_VERSION/],
+  });
+});
+
+test("-iface-regex has Go's syntax", async (t) => {
+  const pattern = (source: string) =>
+    parseConfig(translated(`-iface-regex ${source}`).flags).network.choice.patterns![0]!;
+  for (const source of [
+    "^eth0.[[:digit:]]+$",
+    "(?i)ETH0\\.\\d\\d$",
+    "\\Aeth0.12\\z",
+    "^(?P<name>eth)0.12",
+    "^\\Qeth0.\\E12",
+  ])
+    t.same(
+      ["eth0.12", "eth0.d]", "veth0x12z"].filter((name) => pattern(source).test(name)),
+      ["eth0.12"],
+      source,
+    );
+  t.throws(() => pattern("\\pL+"), /is not supported/);
+});
+
 test("how it ends", async (t) => {
   const run = (line: string) => call(line, {}, { front: flanneldFront });
   t.match(await run("-version"), { code: 0, out: "", err: /^v0\.28\.\d+\+argosy\.\d/ });
@@ -62,7 +110,6 @@ test("how it ends", async (t) => {
     err: /^flanneld: flag provided but not defined: -ifcae; did you mean/,
   });
   t.match(await run("-kube-subnet-mgr"), { code: 1, err: /Kubernetes/ });
-  t.match(await run("-etcd-prefix coreos"), { code: 1, err: /^flanneld: -etcd-prefix: / });
+  t.match(await run("-etcd-endpoints ftp://h:1"), { code: 1, err: /^flanneld: -etcd-endpoints: / });
   t.match(await run("-healthz-port 70000"), { code: 1, err: /-healthz-port: 70000/ });
-  t.match(await run("-etcd-password x"), { code: 1, err: /-etcd-username/ });
 });

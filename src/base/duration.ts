@@ -1,0 +1,37 @@
+/** Durations as Go's time.ParseDuration reads them: `5s`, `1m30s`, `1.5h`, `-1ms`, `0`. */
+
+/** Go counts nanoseconds in 64 bits. */
+const durationMsMax = 2 ** 63 / 1e6;
+
+const unitMs: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  µs: 1e-3,
+  μs: 1e-3,
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+};
+
+/** Milliseconds, or why there are none. */
+export function durationOf(text: string): { readonly ms: number; readonly problem?: string } {
+  const quoted = JSON.stringify(text);
+  const [, sign, rest] = /^([+-]?)(.*)$/s.exec(text)!;
+  if (rest === "0") return { ms: 0 };
+  let ms = 0;
+  let left = rest!;
+  if (left === "") return { ms, problem: `time: invalid duration ${quoted}` };
+  while (left !== "") {
+    const found = /^(\d+\.?\d*|\.\d+)([^\d.]*)/.exec(left);
+    if (!found) return { ms, problem: `time: invalid duration ${quoted}` };
+    const [whole, count, unit] = found;
+    if (unit === "") return { ms, problem: `time: missing unit in duration ${quoted}` };
+    if (!Object.hasOwn(unitMs, unit!))
+      return { ms, problem: `time: unknown unit ${JSON.stringify(unit)} in duration ${quoted}` };
+    ms += Number(count) * unitMs[unit!]!;
+    left = left.slice(whole.length);
+  }
+  if (ms > durationMsMax) return { ms, problem: `time: invalid duration ${quoted}` };
+  return { ms: sign === "-" ? -ms : ms };
+}
