@@ -1,6 +1,6 @@
 /** Opens a connection to a member and goes through the greeting: hello out, welcome or refused in. */
 import { createConnection, Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, TLSSocket } from "node:tls";
 import { Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Dialing } from "../tls/dialing.ts";
@@ -28,8 +28,9 @@ export function dial(
 ): { close(reason: string): void } {
   const { clock, handlers } = modules;
   let greeted = false;
+  const socket = connectTo(options.url, modules.tls);
   const connection = new Connection(
-    { socket: connectTo(options.url, modules.tls) },
+    { socket },
     {
       clock,
       handlers: {
@@ -46,7 +47,11 @@ export function dial(
         },
         closed(reason, errno) {
           deadline.cancel();
-          handlers.closed(reason, errno);
+          // A port rejects a certificate after the handshake, by closing the connection.
+          const mayBeRejected =
+            !greeted && socket instanceof TLSSocket && socket.readableEnded && socket.bytesRead === 0;
+          const hint = "; if it rejects this member's certificate, its log says why";
+          handlers.closed(mayBeRejected ? reason + hint : reason, errno);
         },
       },
     },

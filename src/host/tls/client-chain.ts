@@ -9,6 +9,7 @@ import { allows, isSignedBy } from "./trust.ts";
 
 /** Certificates in a chain, the leaf included. */
 export const chainMax = 10;
+const loggedNameMax = 256;
 const rsaBitsMin = 1024;
 const strongSignature = /sha(256|384|512)|ed25519/i;
 
@@ -36,6 +37,8 @@ export function clientChainProblem(
       (signer) => !signer.raw.equals(each.raw) && isSignedBy(each, signer),
     );
     const signer = signers.find((one) => problemOf(one, depth + 1, nowMs) === null) ?? signers[0];
+    if (signer === undefined && each.issuer === each.subject)
+      return `self-signed certificate ${name} is not trusted; add it to the trusted CA file`;
     if (signer === undefined)
       return `certificate ${name} is signed by unknown authority ${nameOf(each.issuer)}; add that CA to the trusted CA file`;
     const algorithm = each.signatureAlgorithm ?? "an unknown algorithm";
@@ -47,7 +50,7 @@ export function clientChainProblem(
 }
 
 function nameOf(distinguished: string | undefined): string {
-  return JSON.stringify((distinguished ?? "").replaceAll("\n", ", "));
+  return JSON.stringify((distinguished ?? "").slice(0, loggedNameMax).replaceAll("\n", ", "));
 }
 
 /** Null unless the key is too short to be safe. */

@@ -18,3 +18,11 @@ test("what a unit file of etcd 3.5 says of clients' connections counts", (t) => 
   t.match(agent.grpc, { keepaliveIntervalMs: 600_000 });
   t.end();
 });
+
+test("the certificate of the proxy's port is presented to the servers only if that port verifies its clients", async (t) => {
+  const port = { "cert-file": "port.pem", "key-file": "port.key" };
+  const presented = (flags: Record<string, string>) => parseProxy(flags, null).agent.tls.servers.tls.certFile;
+  t.equal(presented(port), undefined);
+  t.equal(presented({ ...port, "trusted-ca-file": "ca.pem" }), "port.pem");
+  t.equal(presented({ ...port, cert: "own.pem", key: "own.key" }), "own.pem");
+});
