@@ -4,11 +4,10 @@
  * reached one is not sent again.
  */
 import { Agent, type ClientRequest, type IncomingMessage, type ServerResponse } from "node:http";
-import { Agent as SecureAgent } from "node:https";
 import { pipeline } from "node:stream";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/ports.ts";
-import { startRequest } from "./http-request.ts";
+import { securePool, startRequest } from "./http-request.ts";
 import type { Dialing } from "./tls/dialing.ts";
 
 /** Of one connection only (RFC 9110, 7.6.1), and what this side has judged or sets itself. */
@@ -31,7 +30,7 @@ export class HttpRelay {
   readonly #tls: Dialing | undefined;
   readonly #logger: Logger;
   readonly #plain = new Agent({ keepAlive: true, maxFreeSockets: idleMax });
-  readonly #secure = new SecureAgent({ keepAlive: true, maxFreeSockets: idleMax });
+  readonly #secure = securePool({ maxFreeSockets: idleMax });
   readonly #open = new Set<ClientRequest>();
   /** The server that answered last. */
   #current = 0;

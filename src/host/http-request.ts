@@ -5,8 +5,8 @@ import {
   type IncomingMessage,
   type RequestOptions,
 } from "node:http";
-import { request as httpsRequest } from "node:https";
-import { clientTlsOptions } from "./tls/client-tls.ts";
+import { type AgentOptions, request as httpsRequest, Agent as SecureAgent } from "node:https";
+import { checkServerName, clientTlsOptions } from "./tls/client-tls.ts";
 import type { Dialing } from "./tls/dialing.ts";
 
 /** `base` is a URL without a path. `tls` is asked only where it is needed; throws what it throws. */
@@ -21,6 +21,11 @@ export function startRequest(
   const target = scheme?.startsWith("unix") ? { socketPath: place } : hostOf(new URL(base));
   if (secure === null) return httpRequest({ ...rest, ...target }, answered);
   return httpsRequest({ ...rest, ...secure, ...target }, answered);
+}
+
+/** A pool of TLS connections for `startRequest`. Node reuses no connection whose name check was set only on the request. */
+export function securePool(options: AgentOptions): SecureAgent {
+  return new SecureAgent({ ...options, keepAlive: true, checkServerIdentity: checkServerName });
 }
 
 function hostOf(url: URL): RequestOptions {

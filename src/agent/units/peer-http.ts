@@ -1,8 +1,7 @@
 /** PeerHttp over node:http, with connections kept. (The global fetch would do, and costs several megabytes at first use.) */
 import { Agent } from "node:http";
-import { Agent as SecureAgent } from "node:https";
 import { AgentError } from "../../base/errors.ts";
-import { startRequest } from "../../host/http-request.ts";
+import { securePool, startRequest } from "../../host/http-request.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
 import type { PassHolder, PeerHttp } from "./ports.ts";
 
@@ -18,7 +17,7 @@ const answerBytesMax = 64 * 1024 * 1024;
 /** For one method. */
 class Connections {
   readonly plain = new Agent({ keepAlive: true, maxSockets: 4 });
-  readonly secure = new SecureAgent({ keepAlive: true, maxSockets: 4 });
+  readonly secure = securePool({ maxSockets: 4 });
 }
 
 export class NodePeerHttp implements PeerHttp {

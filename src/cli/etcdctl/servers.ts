@@ -1,5 +1,5 @@
 /** From the flags to the servers: which ones, with TLS or without, on whose behalf, and how long to wait. */
-import { type ConnectionOptions, createSecureContext, getCACertificates } from "node:tls";
+import type { ConnectionOptions } from "node:tls";
 import { withHost } from "../../base/address-text.ts";
 import { silent } from "../../base/ports.ts";
 import { systemClock } from "../../host/clock.ts";
@@ -64,13 +64,9 @@ export async function withTarget<Result>(
   { patient = false }: { patient?: boolean } = {},
 ): Promise<Result> {
   const timeoutMs = given.ms("command-timeout");
-  let tls: ConnectionOptions | undefined;
   const kv = remote({
     endpoints: target.endpoints.map((endpoint) => withScheme(endpoint, target.tls)),
-    tls: () => {
-      tls ??= withAuthorities(target.tls.options);
-      return tls;
-    },
+    tls: () => target.tls.options,
     requestTimeoutMs: patient ? Math.max(timeoutMs, patientMs) : timeoutMs,
     connectTimeoutMs: given.ms("dial-timeout"),
     keepAlive: {
@@ -96,14 +92,6 @@ export async function withTarget<Result>(
 export function withScheme(endpoint: string, { wanted }: Tls): string {
   if (/:\/|^unixs?:\D/.test(endpoint)) return withHost(endpoint);
   return `${wanted ? "https" : "http"}://${withHost(endpoint)}`;
-}
-
-/** Without --cacert whom this host trusts counts, not whom Node does. Reading them takes a while, so only when a connection needs them. */
-export function withAuthorities(options: ConnectionOptions): ConnectionOptions {
-  if (options.ca !== undefined || options.rejectUnauthorized === false) return options;
-  const ca = getCACertificates("system");
-  // Made once: a connection that is tried again does not read hundreds of certificates again.
-  return ca.length > 0 ? { ...options, secureContext: createSecureContext({ ...options, ca }) } : options;
 }
 
 class RefusedUser extends Error {

@@ -3,7 +3,7 @@ import type { ConnectionOptions } from "node:tls";
 import { withHost } from "../../../base/address-text.ts";
 import { clientTlsOptions, TlsFileError } from "../../../host/tls/client-tls.ts";
 import type { Call } from "../command.ts";
-import { askPassword, type Target, type User, userFrom, withAuthorities } from "../servers.ts";
+import { askPassword, type Target, type User, userFrom } from "../servers.ts";
 import { V2Cluster } from "./cluster.ts";
 import { AnswerError, failed } from "./cluster-error.ts";
 import { V2Failure, v2Exit } from "./exit.ts";
@@ -81,14 +81,9 @@ function tlsOptionsOf({ given }: Call): ConnectionOptions {
   }
 }
 
-/** The host's authorities are read when a connection needs them. */
 function tlsOf(call: Call): () => ConnectionOptions {
   const options = tlsOptionsOf(call);
-  let complete: ConnectionOptions | undefined;
-  return () => {
-    complete ??= withAuthorities(options);
-    return complete;
-  };
+  return () => options;
 }
 
 function userOf({ given, terminal }: Call): Promise<User | null> {
