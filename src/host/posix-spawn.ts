@@ -2,6 +2,7 @@
  * posix_spawn(3) through koffi. Node forks the whole process for a child, which holds the event loop for 15 ms and more. This returns when the
  * child has executed, which takes a busy host a while, too; so it is called on a thread of the pool.
  */
+import { readFileSync } from "node:fs";
 import type { LibraryHandle } from "koffi";
 
 /** Longer than posix_spawn_file_actions_t and posix_spawnattr_t of any C library. */
@@ -9,13 +10,14 @@ const structureBytes = 512;
 const POSIX_SPAWN_SETSIGDEF = 0x04;
 const POSIX_SPAWN_SETSIGMASK = 0x08;
 const signalSetBytes = 128;
+const spareDescriptors = 64;
 
 export interface SpawnRequest {
   readonly path: string;
   readonly argv: readonly string[];
   /** `NAME=value`. */
   readonly environment: readonly string[];
-  /** What becomes its 0, 1, 2 and so on. */
+  /** The child's descriptors 0, 1, 2 and so on. It inherits no others. */
   readonly descriptors: readonly number[];
   /** Resets the signals that Node ignores, such as SIGPIPE. The signal mask is always cleared, since Node blocks SIGUSR1. */
   readonly freshSignals: boolean;
@@ -32,6 +34,7 @@ export function posixSpawn(library: LibraryHandle): PosixSpawn {
   const destroy = library.func("int posix_spawn_file_actions_destroy(void *)");
   const duplicate = library.func("int posix_spawn_file_actions_adddup2(void *, int, int)");
   const attributesOf = signalAttributes(library);
+  const closeFrom = closeFromAction(library);
   return ({ path, argv, environment, descriptors, freshSignals }) =>
     new Promise((resolve, reject) => {
       const actions = Buffer.allocUnsafeSlow(structureBytes);
@@ -39,6 +42,7 @@ export function posixSpawn(library: LibraryHandle): PosixSpawn {
       const pid = [0];
       initialize(actions);
       for (const [to, from] of descriptors.entries()) duplicate(actions, from, to);
+      closeFrom(actions, descriptors.length);
       const done = (error: unknown, errno: number): void => {
         destroy(actions);
         // koffi holds no buffer for the thread that reads it; who is named here is not collected before.
@@ -48,6 +52,21 @@ export function posixSpawn(library: LibraryHandle): PosixSpawn {
       };
       spawn.async(pid, path, actions, attributes, [...argv, null], [...environment, null], done);
     });
+}
+
+/** The action that closes every descriptor from `first` up. LevelDB opens its files without O_CLOEXEC, and a unit must not inherit them. */
+function closeFromAction(library: LibraryHandle): (actions: Buffer, first: number) => void {
+  try {
+    return library.func("int posix_spawn_file_actions_addclosefrom_np(void *, int)");
+  } catch {
+    // Before glibc 2.34: one action for each slot of the descriptor table, and some for files that other threads open meanwhile.
+    const close = library.func("int posix_spawn_file_actions_addclose(void *, int)");
+    return (actions, first) => {
+      const slots = Number(/^FDSize:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "latin1"))?.[1]);
+      for (let descriptor = first; descriptor < slots + spareDescriptors; descriptor++)
+        close(actions, descriptor);
+    };
+  }
 }
 
 /** Makes attributes with an empty signal mask and default actions; the flags select which of the two apply. */

@@ -1,5 +1,5 @@
 /** What the process of the fence does, as a program for the launcher. */
-import { encodeProgram, Step, text, words64 } from "./launch-program.ts";
+import { closeAll, encodeProgram, Step, text, words64 } from "./launch-program.ts";
 
 export interface FenceOrder {
   /** Milliseconds since the host was started. */
@@ -25,7 +25,7 @@ export function fenceProgram({ at, gate, killFile, graceMs, leaders }: FenceOrde
   const end = new Step("exit_group", [0]);
   return encodeProgram([
     new Step("setsid", []),
-    new Step("close_range", [0, 0xffffffff, 0]),
+    ...closeAll([0, 1, 2, 3]),
     // The kernel is to choose anybody else when memory is short.
     ...writeFile("/proc/self/oom_score_adj", "-1000"),
     ...sleepUntil(at),
@@ -61,5 +61,6 @@ function writeFile(path: string, value: string): Step[] {
   const open = new Step("openat", [currentDirectory, text(path), 1, 0], {
     store: { step: write, argument: 0 },
   });
-  return [open, write, new Step("close_range", [0, 0xffffffff, 0])];
+  // No other descriptor is open, so the file got number 0.
+  return [open, write, new Step("close", [0])];
 }

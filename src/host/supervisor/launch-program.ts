@@ -70,6 +70,11 @@ export class Step {
   }
 }
 
+/** Closes descriptors one by one, since close_range(2) needs Linux 5.9. The launcher inherits only those that it is given. */
+export function closeAll(descriptors: readonly number[]): Step[] {
+  return descriptors.map((descriptor) => new Step("close", [descriptor]));
+}
+
 /** Text with the zero that ends it for the kernel. */
 export function text(value: string): Data {
   return new Data(Buffer.from(`${value}\0`));

@@ -9,7 +9,7 @@
  * The keeper gets the launcher's descriptors: 1 its record (launch-record.ts), 2 the bell, 3 this program, and from 4 on the sockets that the
  * command is to have.
  */
-import { Data, encodeProgram, Step, text, texts, words32, words64 } from "./launch-program.ts";
+import { closeAll, Data, encodeProgram, Step, text, texts, words32, words64 } from "./launch-program.ts";
 import { emptyPid, startedMark } from "./launch-record.ts";
 import { logger, logHead, pipe } from "./logger-program.ts";
 
@@ -146,11 +146,18 @@ function keeper({ id, sockets }: Launch, log: string | null, claim: Claim | null
     new Step("setsid", []),
     ...(claim === null ? [] : [take(claim, end)]),
     new Step("prctl", [prctl.subreaper, 1]),
-    new Step("close_range", [3, firstWaiting - 1, 0]),
+    ...closeAll([3, ...sockets.descriptors.map((_, i) => 4 + i)]),
+    // A precaution: there should be none, and before Linux 5.9 this call fails.
     new Step("close_range", [firstWaiting + sockets.descriptors.length, 0xffffffff, 0]),
     ...(log === null ? [] : [new Step("pipe2", [words64(0), 0])]),
     new Step("clone", [forkUntilExec, 0, 0, 0, 0], { store: head.pid, zero: childBegins }),
-    ...(log === null ? [] : logger(log, head)),
+    ...(log === null
+      ? []
+      : logger(
+          log,
+          head,
+          sockets.descriptors.map((_, i) => firstWaiting + i),
+        )),
     new Step("write", [1, head.pid, 16]),
     ring(),
     wait,

@@ -2,6 +2,7 @@
  * What the supervisor needs of the C library, through koffi. Above all posix_spawn: Node forks the whole process for a child
  * and waits until it has executed, which costs the event loop 20 ms and more; this costs it a third of one.
  */
+import { writeFileSync } from "node:fs";
 import { errnoOf } from "../../base/errors.ts";
 import { errnoName } from "../netlink/errors.ts";
 import { posixSpawn } from "../posix-spawn.ts";
@@ -24,6 +25,8 @@ export interface Libc {
   /** Runs a file with these descriptors as its 0, 1, 2 ... and an empty environment. Resolves with its pid. */
   spawn(path: string, argv: readonly string[], descriptors: readonly number[]): Promise<number>;
   makeFifo(path: string): void;
+  /** The descriptor of an executable memory file with this content. */
+  memoryExecutable(name: string, content: Buffer): number;
   /** Whether there is a child that has ended and whose status nobody has taken yet. */
   hasEndedChild(): boolean;
   /** Takes the status of a child that has ended. */
@@ -75,6 +78,9 @@ const passableFrom = 64;
 const setFlags = 4;
 const readWrite = 2;
 const nonBlocking = 0o4000;
+const MFD_CLOEXEC = 0x01;
+/** Unknown before Linux 6.3, where every memory file is executable. */
+const MFD_EXEC = 0x10;
 const socketLevel = 1;
 const passCredentials = 16;
 
@@ -90,6 +96,7 @@ export async function openLibc(): Promise<Libc> {
   const waitpid = library.func("int waitpid(int, void *, int)");
   const waitid = library.func("int waitid(int, int, void *, int)");
   const mkfifo = library.func("int mkfifo(const char *, uint32_t)");
+  const memfdCreate = library.func("int memfd_create(const char *, unsigned int)");
   const closeDescriptor = library.func("int close(int)");
   const systemCall = library.func("long syscall(long, long, long)");
   const socket = library.func("int socket(int, int, int)");
@@ -110,6 +117,16 @@ export async function openLibc(): Promise<Libc> {
       return pid;
     },
     makeFifo: (path) => void must("mkfifo", mkfifo(path, 0o600)),
+    memoryExecutable: (name, content) => {
+      const created = memfdCreate(name, MFD_CLOEXEC | MFD_EXEC);
+      const file = created >= 0 ? created : must("memfd_create", memfdCreate(name, MFD_CLOEXEC));
+      try {
+        writeFileSync(file, content);
+        return must("fcntl", control(file, duplicateFrom, passableFrom));
+      } finally {
+        closeDescriptor(file);
+      }
+    },
     reap: (pid) => void waitpid(pid, null, noHang),
     hasEndedChild: () => {
       const information = Buffer.alloc(128);

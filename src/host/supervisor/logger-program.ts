@@ -3,7 +3,7 @@
  * that no agent is needed for it, and appends frames to a file (log-frame.ts). It opens the file for each of them: whoever rotates it
  * just renames it. And it takes a short rest after each, so that endless output is slowed down instead of filling the disk.
  */
-import { Data, type Place, Step, text, words64 } from "./launch-program.ts";
+import { closeAll, Data, type Place, Step, text, words64 } from "./launch-program.ts";
 
 /** Descriptors of the pipe: the first that are free in a keeper. */
 export const pipe = { read: 3, write: 4 } as const;
@@ -34,8 +34,8 @@ export function logHead(factMark: bigint): LogHead {
   return { memory, pid: memory.at(48) };
 }
 
-/** Steps of the keeper, and in between those of the logger, which never comes out at the end. */
-export function logger(path: string, { memory }: LogHead): Step[] {
+/** Steps of the keeper, and in between those of the logger, which never comes out at the end. The logger closes the keeper's `sockets`. */
+export function logger(path: string, { memory }: LogHead, sockets: readonly number[]): Step[] {
   const chunk = memory.pointers[1]!.to;
   const over = new Step("exit_group", [0]);
   const read = new Step("read", [0, chunk, chunkBytes], { store: memory.at(24), zero: over, error: over });
@@ -49,7 +49,7 @@ export function logger(path: string, { memory }: LogHead): Step[] {
     new Step("close", [pipe.write]),
     fork,
     begin,
-    new Step("close_range", [closedDescriptor, 0xffffffff, 0]),
+    ...closeAll([closedDescriptor, 2, pipe.read, ...sockets]),
     read,
     new Step("clock_gettime", [0, memory.at(32)]),
     // The lowest descriptor that is free, so its number need not be kept.

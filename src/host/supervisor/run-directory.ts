@@ -1,9 +1,21 @@
 /**
  * Where the supervisor keeps what must outlive the agent but not the host, and where its launcher can be executed: below /run, or
- * in the data directory if that is read-only or forbids executing. What an earlier boot (or container) has left is thrown away.
+ * in the data directory if that is read-only or forbids executing. If both forbid executing, the launcher is a link to a memory
+ * file. What an earlier boot (or container) has left is thrown away.
  */
 import { constants, openSync } from "node:fs";
-import { chmod, mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import {
+  chmod,
+  lstat,
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  symlink,
+  writeFile,
+} from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { launcherFile } from "./launcher.ts";
@@ -17,18 +29,23 @@ export const launcherName = "argosy-launcher";
  * passed over: in another directory nobody would know of them, and they would be started twice.
  */
 export async function openRunDirectory(candidates: readonly string[], libc: Libc): Promise<string> {
-  const problems: string[] = [];
-  for (const directory of candidates) {
-    try {
-      await prepare(directory, libc);
-      return directory;
-    } catch (error) {
-      problems.push(`${directory}: ${messageOf(error)}`);
-      if (await holdsUnits(directory)) break;
+  const inUse = await Promise.all(candidates.map(holdsUnits));
+  const directories = inUse.includes(true) ? candidates.filter((_, i) => inUse[i]).slice(0, 1) : candidates;
+  const problems = new Set<string>();
+  for (const install of [writeLauncher, linkLauncher]) {
+    for (const directory of directories) {
+      try {
+        await prepare(directory, install, libc);
+        return directory;
+      } catch (error) {
+        problems.add(`${directory}: ${messageOf(error)}`);
+      }
     }
   }
-  throw new Error(problems.join("; "));
+  throw new Error([...problems].join("; "));
 }
+
+type InstallLauncher = (path: string, file: Buffer, libc: Libc) => Promise<void>;
 
 async function holdsUnits(directory: string): Promise<boolean> {
   const known = await readFile(join(directory, "boot"), "utf8").catch(() => "");
@@ -37,7 +54,7 @@ async function holdsUnits(directory: string): Promise<boolean> {
   );
 }
 
-async function prepare(directory: string, libc: Libc): Promise<void> {
+async function prepare(directory: string, install: InstallLauncher, libc: Libc): Promise<void> {
   const life = await lifeOfHost();
   const known = await readFile(join(directory, "boot"), "utf8").catch(() => "");
   if (known !== life) await rm(directory, { recursive: true, force: true });
@@ -46,7 +63,9 @@ async function prepare(directory: string, libc: Libc): Promise<void> {
   // Not again: on a full disk nothing would be left of it, and the next agent would throw away what runs.
   if (known !== life) await writeFile(join(directory, "boot"), life);
   const launches = join(directory, "launches");
-  await writeLauncher(join(launches, launcherName));
+  const file = launcherFile();
+  if (!file) throw new Error(`no launcher for ${process.arch}`);
+  await install(join(launches, launcherName), file, libc);
   try {
     libc.makeFifo(join(launches, "bell"));
   } catch (error) {
@@ -56,14 +75,19 @@ async function prepare(directory: string, libc: Libc): Promise<void> {
 }
 
 /** Written anew only if it differs: one that runs cannot be written to. */
-async function writeLauncher(path: string): Promise<void> {
-  const file = launcherFile();
-  if (!file) throw new Error(`no launcher for ${process.arch}`);
-  const old = await readFile(path).catch(() => null);
-  if (old?.equals(file)) return;
+async function writeLauncher(path: string, file: Buffer): Promise<void> {
+  // The link of an earlier agent may lead to an arbitrary descriptor.
+  const isFile = (await lstat(path).catch(() => null))?.isFile();
+  if (isFile && (await readFile(path)).equals(file)) return;
   await writeFile(`${path}.new`, file);
   await chmod(`${path}.new`, 0o755);
   await rename(`${path}.new`, path);
+}
+
+/** Executing a link, and not the descriptor itself, gives the processes the launcher's name. The descriptor stays open. */
+async function linkLauncher(path: string, file: Buffer, libc: Libc): Promise<void> {
+  await rm(path, { force: true });
+  await symlink(`/proc/${process.pid}/fd/${libc.memoryExecutable(launcherName, file)}`, path);
 }
 
 /** With no program to read it ends at once; what matters is that it may be executed. Rejects if not. */

@@ -7,7 +7,11 @@ import { join } from "node:path";
 import tap, { type Test, test } from "tap";
 import { type Launch, launchProgram } from "../../../../src/host/supervisor/launch.ts";
 import { type LaunchFact, readFacts } from "../../../../src/host/supervisor/launch-record.ts";
-import { launcherFile } from "../../../../src/host/supervisor/launcher.ts";
+import {
+  instructionBytes,
+  launcherFile,
+  systemCallNumber,
+} from "../../../../src/host/supervisor/launcher.ts";
 import { logLines } from "../../../../src/host/supervisor/log-frame.ts";
 
 const root = process.getuid?.() === 0;
@@ -44,14 +48,19 @@ interface Outcome {
 }
 
 /** Runs one command to its end. */
-async function run(t: Test, launch: Partial<Launch>, machine: string = process.arch): Promise<Outcome> {
+async function run(
+  t: Test,
+  launch: Partial<Launch>,
+  machine: string = process.arch,
+  edit = (program: Buffer) => program,
+): Promise<Outcome> {
   const directory = await mkdtemp(join(tmpdir(), "argosy-launcher-"));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await chmod(directory, 0o755);
   const at = (name: string): string => join(directory, name);
   await writeFile(at("launcher"), launcherFile(machine)!, { mode: 0o755 });
   const output = launch.output ?? { log: at("log") };
-  await writeFile(at("program"), launchProgram({ ...plain, ...launch, output }, machine));
+  await writeFile(at("program"), edit(launchProgram({ ...plain, ...launch, output }, machine)));
   const descriptors = [openSync(at("record"), "a"), openSync(at("bell"), "a"), openSync(at("program"), "r")];
   const [file, ...argv] = machine === process.arch ? [at("launcher")] : [emulator, at("launcher")];
   const keeper = spawn(file!, argv, { stdio: ["ignore", ...descriptors], env: {} });
@@ -72,6 +81,21 @@ function told(facts: readonly LaunchFact[]): string[] {
     return [fact.end.type === "code" ? `code ${fact.end.code}` : `${fact.end.type}`];
   });
 }
+
+test("output is logged on a kernel without close_range", async (t) => {
+  const withUnknownCall = (program: Buffer): Buffer => {
+    for (let at = 0; at + 8 <= program.length; at += instructionBytes)
+      if (program.readUInt32LE(at) === systemCallNumber("close_range")) program.writeUInt32LE(9999, at);
+    return program;
+  };
+  const { said } = await run(
+    t,
+    { path: "/bin/echo", argv: ["echo", "hello"] },
+    process.arch,
+    withUnknownCall,
+  );
+  t.equal(said, "hello");
+});
 
 test("what a command is given", async (t) => {
   const script = "pwd; umask; ulimit -n; nice; echo $WORD; echo error >&2; ls /proc/self/fd | wc -l; exit 3";

@@ -1,5 +1,5 @@
 /** What the supervisor is given when it opens, and what it leaves behind when it cannot. */
-import { mkdir, readFile, rm, rmdir } from "node:fs/promises";
+import { mkdir, readFile, rm, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "tap";
 import type { Timer } from "../../../../src/base/ports.ts";
@@ -22,6 +22,48 @@ test("units know the host by the id that the cluster knows, whatever /etc/machin
   );
   t.equal(id.trim(), host.machineId);
   await driver.unload(unit);
+});
+
+test("a unit with the longest name runs and logs", async (t) => {
+  const host = await TestHost.open(t);
+  const { driver } = await host.probe();
+  t.teardown(() => driver.close());
+  const unit = ".service".padStart(253, "a");
+  await driver.load(unit, "[Service]\nExecStart=/bin/echo hello\n", false);
+  await driver.start(unit, 1);
+  t.match(
+    await until("it has logged", () =>
+      readFile(join(host.directory, "log", unit), "utf8").then(
+        (log) => log || null,
+        () => null,
+      ),
+    ),
+    "hello",
+  );
+  await driver.unload(unit);
+});
+
+test("an environment file may be UTF-16, but a value that is not UTF-8 fails the start", async (t) => {
+  const host = await TestHost.open(t);
+  const { driver } = await host.probe();
+  t.teardown(() => driver.close());
+  for (const [encoding, mark, sub] of [
+    ["utf16le", "\ufeff", "exited"],
+    ["latin1", "", "failed"],
+  ] as const) {
+    const [unit, file] = [`${encoding}.service`, join(host.directory, encoding)];
+    await writeFile(file, `${mark}A=caf\u00e9\r\n`, encoding);
+    const command = "/bin/sh -c 'test \"$$A\" = caf\u00e9'";
+    await driver.load(
+      unit,
+      `[Service]\nType=oneshot\nRemainAfterExit=yes\nEnvironmentFile=${file}\nExecStart=${command}\n`,
+      false,
+    );
+    await driver.start(unit, 1);
+    await until("it has ended", () => /exited|failed/.test(driver.supervisor.stateOf(unit).sub));
+    t.equal(driver.supervisor.stateOf(unit).sub, sub, encoding);
+    await driver.unload(unit);
+  }
 });
 
 test("an agent that cannot open it leaves the units to the next one", async (t) => {
