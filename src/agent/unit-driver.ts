@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { Clock, Logger } from "../base/ports.ts";
 import { probeEmbedded } from "../host/supervisor/probe.ts";
-import { defaultUnitsDirectory, isSystemdHost, probeSystemd } from "../host/systemd/probe.ts";
+import { defaultUnitsDirectory, isHostStopping, isSystemdHost, probeSystemd } from "../host/systemd/probe.ts";
 import type { UnitDriver } from "../units/driver.ts";
 import type { AgentConfig } from "./config.ts";
 
@@ -27,7 +27,7 @@ export async function openUnitDriver(
   modules: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<DriverProbe> {
   if (config.units === "off") return { driver: null, reason: "switched off by --units off" };
-  const systemd = config.unitDriver === "auto" ? await isSystemdHost() : config.unitDriver === "systemd";
+  const systemd = await usesSystemd(config);
   const probe = systemd
     ? await probeSystemd(
         { unitsDirectory: defaultUnitsDirectory, withinMs: config.isFirst ? firstMs : laterMs },
@@ -36,6 +36,18 @@ export async function openUnitDriver(
     : await probeEmbedded(embeddedOptions(config), modules);
   if (probe.driver) modules.logger.info({ driver: systemd ? "systemd" : "embedded" }, "units can be run");
   return probe;
+}
+
+/**
+ * Whether the units are about to stop along with this agent. The embedded supervisor's units end with process 1 of their container, but
+ * those of the host's systemd outlive any container.
+ */
+export async function unitsStopWithAgent(config: Pick<AgentConfig, "unitDriver">): Promise<boolean> {
+  return (process.pid === 1 && !(await usesSystemd(config))) || isHostStopping();
+}
+
+async function usesSystemd({ unitDriver }: Pick<AgentConfig, "unitDriver">): Promise<boolean> {
+  return unitDriver === "auto" ? isSystemdHost() : unitDriver === "systemd";
 }
 
 /** Agents with different data directories run their units side by side: none sees another's. */

@@ -12,14 +12,13 @@ import { fleetVersion } from "../api/fleet/version.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { addressForOthers } from "../host/primary-address.ts";
-import { isHostStopping } from "../host/systemd/probe.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { UnitDriver } from "../units/driver.ts";
 import { UnitsError } from "../units/errors.ts";
 import type { HostsService, MachineView, UnitStateView, UnitView } from "../units/service.ts";
 import type { AgentConfig } from "./config.ts";
-import { type DriverProbe, openUnitDriver } from "./unit-driver.ts";
+import { type DriverProbe, openUnitDriver, unitsStopWithAgent } from "./unit-driver.ts";
 import { incarnationOf } from "./units/incarnation.ts";
 import { NodePeerHttp } from "./units/peer-http.ts";
 import type { LeaderLocator, PassHolder } from "./units/ports.ts";
@@ -117,7 +116,7 @@ export async function openUnits(
       await app.register(hostsApi({ hosts }));
     },
     async beforeStop() {
-      if (mayHaveDriver && (config.onStop === "leave" || (await isHostStopping()))) await leave();
+      if (mayHaveDriver && (config.onStop === "leave" || (await unitsStopWithAgent(config)))) await leave();
     },
     reconfigure(next) {
       units.describe({ primaryIp: addressOf(next), metadata: next.metadata });

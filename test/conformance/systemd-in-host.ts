@@ -3,7 +3,7 @@
  * inside a host (test/lab/systemd-driver.test.ts), because it links units and fires the fence.
  */
 import { execFile } from "node:child_process";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { promisify } from "node:util";
 import tap, { test } from "tap";
 import { Instant } from "../../src/base/ids.ts";
@@ -89,6 +89,59 @@ test("systemd: a unit of the host's own is neither taken for one of ours nor sto
     await driver!.load(unit, text, false);
     await driver!.unload(unit);
   }
+  await driver!.close();
+});
+
+test("systemd: an alias or a linked unit of the host is not started in place of ours", async (t) => {
+  const { driver } = await probeSystemd(systemd, { clock: systemClock });
+  const text = "[Service]\nExecStart=/bin/sleep 1000\n";
+  const [unit, own] = ["conformance-alias.service", "/usr/local/lib/systemd/system/conformance-real.service"];
+  await writeFile(own, text);
+  await writeFile(`/root/${unit}`, text);
+  for (const [directory, target, message] of [
+    ["/etc/systemd/system", own, /alias of conformance-real.service/],
+    ["/run/systemd/system", own, /alias of conformance-real.service/],
+    ["/usr/local/lib/systemd/system", own, /alias of conformance-real.service/],
+    ["/run/systemd/system", `/root/${unit}`, /of its own/],
+  ] as const) {
+    await symlink(target, `${directory}/${unit}`);
+    await run("systemctl", ["daemon-reload"]);
+    await t.rejects(driver!.load(unit, text, false), { message });
+    await driver!.unload(unit);
+    t.equal(await readlink(`${directory}/${unit}`), target);
+    await rm(`${directory}/${unit}`);
+  }
+  await driver!.close();
+});
+
+test("systemd: a runtime mask stays, and the unit starts once it is lifted", async (t) => {
+  const { driver } = await probeSystemd(systemd, { clock: systemClock });
+  const unit = "conformance-masked.service";
+  const text = "[Service]\nExecStart=/bin/sleep 1000\n[Install]\nWantedBy=multi-user.target\n";
+  await run("systemctl", ["mask", "--runtime", unit]);
+  await driver!.load(unit, text, false);
+  await t.rejects(driver!.start(unit, 1), { message: /masked/ });
+  await driver!.unload(unit);
+  await driver!.load(unit, text, true);
+  t.equal(await show(unit, "LoadState"), "masked");
+  await run("systemctl", ["unmask", "--runtime", unit]);
+  await driver!.load(unit, text, false);
+  await driver!.start(unit, 1);
+  await eventually("it runs", async () => (await show(unit, "MainPID")) !== "0");
+  await driver!.unload(unit);
+  await driver!.close();
+});
+
+test("systemd: a unit with the longest name runs behind the fence", async (t) => {
+  const { driver } = await probeSystemd(systemd, { clock: systemClock });
+  const unit = ".service".padStart(253, "a");
+  await driver!.arm(Instant(systemClock.now() + 200_000));
+  await driver!.load(unit, "[Service]\nExecStart=/bin/sleep 1000\n", true);
+  await driver!.start(unit, 1);
+  await eventually("it runs", async () => (await show(unit, "MainPID")) !== "0");
+  t.equal(await show(unit, "Requisite"), "argosy-lease.target");
+  await driver!.unload(unit);
+  t.equal(await show(unit, "LoadState"), "not-found");
   await driver!.close();
 });
 

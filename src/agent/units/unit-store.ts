@@ -31,6 +31,8 @@ const attemptsMax = 16;
 const metadataKeysMax = 100;
 /** A unit's text; the store takes requests of 1.5 MiB. */
 const unitBytesMax = 1 << 20;
+/** A file name has at most 255 bytes, and the names of a unit's drop-in directory and rotated log add two. */
+const nameBytesMax = 253;
 /** Types that no service manager can start from a file (fleet.md 3.1). */
 const neverRunnable = new Set(["busname", "device", "scope", "snapshot"]);
 
@@ -137,6 +139,8 @@ function planPut(
   } else if (!desiredText) return no(409, "must provide DesiredState to update existing unit");
   if (!desired) return no(400, `invalid value "${desiredText}" for JobState`);
   if (desired !== "inactive" && isTemplate(unit)) return no(400, `cannot activate template "${unit}"`);
+  if (desired !== "inactive" && unit.length > nameBytesMax)
+    return no(400, `cannot activate a unit whose name exceeds ${nameBytesMax} bytes; choose a shorter name`);
   const stays = stored?.desired === desired;
   if (replaces) {
     const state = stays ? null : desired;

@@ -131,7 +131,8 @@ export class SystemdDriver implements UnitDriver {
       await this.#refuseTaken(unit);
       const comesIn = fenced && !(await this.#files.isFenced(unit));
       await this.#files.write(unit, text, fenced);
-      const enabled = isInstalled(text) && (await this.#manager.enable([this.#files.path(unit)]));
+      const enabled =
+        (await this.#needsEnabling(unit, text)) && (await this.#manager.enable([this.#files.path(unit)]));
       this.#follow(unit, fenced);
       if (enabled || (await this.#knows(unit)) !== "this file") await this.#reload.run();
       if (comesIn) await this.#comeUnderFence(unit);
@@ -144,15 +145,33 @@ export class SystemdDriver implements UnitDriver {
    * place. Throws `units.driver-failed` for these.
    */
   async #refuseTaken(unit: string): Promise<void> {
+    const alias = await this.#aliasOf(unit);
+    if (alias !== null) {
+      const message = `on this host that name is an alias of ${alias}: give your unit another name`;
+      throw new UnitsError(message, { code: "units.driver-failed", unit, step: "load" });
+    }
     if ((await this.#files.text(unit)) !== null) return;
     const properties = ["FragmentPath", "ActiveState", "LoadState"];
     const [path, active, load] = (
       await Promise.all(properties.map((property) => this.#manager.unitProperty(unit, property)))
     ).map(String);
-    if (!path || (await this.#files.isOurs(unit, path)) || load === "masked") return;
+    // A masked unit is loaded, so that its state shows the mask. But masking does not stop a unit of the host.
+    if (load === "masked" && ended.has(active!)) return;
+    if (!path || (await this.#files.isOurs(unit, path))) return;
     if (ended.has(active!) && !this.#files.takesPrecedence(unit, path)) return;
     const message = `this host has a unit of that name of its own, ${path}: give yours another name`;
     throw new UnitsError(message, { code: "units.driver-failed", unit, step: "load" });
+  }
+
+  /** The unit that systemd would start and stop for this name, if that is another one. */
+  async #aliasOf(unit: string): Promise<string | null> {
+    const id = String(await this.#manager.unitProperty(unit, "Id"));
+    return id === unit ? null : id;
+  }
+
+  /** Enabling or disabling a unit could replace or remove its runtime mask. */
+  async #needsEnabling(unit: string, text: string): Promise<boolean> {
+    return isInstalled(text) && !(await this.#files.isMasked(unit));
   }
 
   /**
@@ -217,10 +236,12 @@ export class SystemdDriver implements UnitDriver {
       if (isReservedUnitName(unit)) return;
       if (!this.#followed.has(unit) && (await this.#files.text(unit)) === null) return;
       await this.#files.unmarkLaunched(unit);
-      await this.#stopAndCheck(unit);
-      if (isInstalled((await this.#files.text(unit)) ?? ""))
-        await unlessMissing(this.#manager.disable([unit]));
-      await unlessMissing(this.#manager.resetFailed(unit));
+      if ((await this.#aliasOf(unit)) === null) {
+        await this.#stopAndCheck(unit);
+        if (await this.#needsEnabling(unit, (await this.#files.text(unit)) ?? ""))
+          await unlessMissing(this.#manager.disable([unit]));
+        await unlessMissing(this.#manager.resetFailed(unit));
+      }
       this.#followed.delete(unit);
       this.#manager.unfollow(unit);
       await this.#files.remove(unit);

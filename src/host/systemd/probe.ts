@@ -70,8 +70,6 @@ export async function probeSystemd(
 
 /** Whether this host shuts down or boots again just now. False where nobody can say. */
 export async function isHostStopping(): Promise<boolean> {
-  // Of a container: nothing outlives process 1.
-  if (process.pid === 1) return true;
   const connection = await connectEither(process.getuid?.() ?? -1).catch(() => null);
   if (!connection) return false;
   try {

@@ -2,6 +2,7 @@
  * The files of our units on a systemd host: the unit itself in a directory of ours (fleet's), a drop-in that puts
  * some behind the fence, and a mark that says it was started. All under /run: a reboot leaves nothing.
  */
+import { createHash } from "node:crypto";
 import {
   lstat,
   mkdir,
@@ -11,10 +12,11 @@ import {
   rename,
   rm,
   rmdir,
+  stat,
   symlink,
   writeFile,
 } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import { unitNameProblem } from "../../units/unit-name.ts";
 import { behindFence } from "./fence.ts";
@@ -29,6 +31,12 @@ export interface UnitFilesOptions {
 }
 
 const fenceDropIn = "50-argosy-fence.conf";
+const earlierDirectories = [
+  "/etc/",
+  "/run/systemd/system.control/",
+  "/run/systemd/transient/",
+  "/run/systemd/generator.early/",
+];
 
 /** That a unit was started: the lease of the fence that stood open, and what it was started for. */
 export interface LaunchMark {
@@ -50,13 +58,21 @@ export class UnitFiles {
   /** Whether the file that systemd names for a unit is ours, or the link to it, which may be gone. */
   async isOurs(unit: string, path: string): Promise<boolean> {
     if (path !== this.#linkOf(unit)) return path === this.path(unit);
-    const found = await lstat(path).catch(() => null);
-    return found === null || found.isSymbolicLink();
+    // A link that `systemctl link --runtime` made for another file is the host's.
+    return (
+      (await readlink(path).catch(() => null)) === this.path(unit) ||
+      (await stat(path).catch(() => null)) === null
+    );
   }
 
-  /** Whether systemd would read this file of somebody else's instead of ours: it is in /etc, or where our link belongs. */
+  /** Whether `systemctl mask --runtime` has put its link where ours belongs. */
+  async isMasked(unit: string): Promise<boolean> {
+    return (await readlink(this.#linkOf(unit)).catch(() => null)) === "/dev/null";
+  }
+
+  /** Whether systemd would read this file instead of ours: it comes earlier in the search path (systemd.unit(5)), or is where our link belongs. */
   takesPrecedence(unit: string, path: string): boolean {
-    return path.startsWith("/etc/") || path === this.#linkOf(unit);
+    return earlierDirectories.some((directory) => path.startsWith(directory)) || path === this.#linkOf(unit);
   }
 
   /** Writes files into systemd's directory. True if any of them was missing or different. */
@@ -81,7 +97,7 @@ export class UnitFiles {
       await replaceFile(join(directory, fenceDropIn), behindFence);
     } else await this.#removeDropIn(unit);
     await replaceFile(this.path(unit), text);
-    await this.#link(unit);
+    if (!(await this.isMasked(unit))) await this.#link(unit);
   }
 
   /** As `systemctl link --runtime` does it; asked to, systemd would look through all unit files of the host for each. */
@@ -90,9 +106,10 @@ export class UnitFiles {
     if ((await readlink(link).catch(() => null)) === this.path(unit)) return;
     const found = await lstat(link).catch(() => null);
     if (found && !found.isSymbolicLink()) throw new Error(`${link} is somebody else's`);
-    await rm(`${link}.argosy-new`, { force: true });
-    await symlink(this.path(unit), `${link}.argosy-new`);
-    await rename(`${link}.argosy-new`, link);
+    const temporary = temporaryPath(link);
+    await rm(temporary, { force: true });
+    await symlink(this.path(unit), temporary);
+    await rename(temporary, link);
   }
 
   /** Whether the unit was last written as one behind the fence. */
@@ -167,14 +184,19 @@ async function readText(path: string): Promise<string | null> {
   try {
     return await readFile(path, "utf8");
   } catch (error) {
-    if (errnoOf(error) === "ENOENT" || errnoOf(error) === "EISDIR") return null;
+    if (["ENOENT", "EISDIR", "ENAMETOOLONG"].includes(errnoOf(error) ?? "")) return null;
     throw error;
   }
 }
 
+/** A suffix would not fit: a unit's name may be nearly as long as a file name can be. */
+function temporaryPath(path: string): string {
+  return join(dirname(path), `.argosy-new-${createHash("sha1").update(basename(path)).digest("hex")}`);
+}
+
 /** systemd never sees half a file. */
 async function replaceFile(path: string, text: string): Promise<void> {
-  const temporary = `${path}.argosy-new`;
+  const temporary = temporaryPath(path);
   await writeFile(temporary, text, { mode: 0o644 });
   await rename(temporary, path);
 }

@@ -357,6 +357,10 @@ test("input that would harm whoever takes it", async (t) => {
   const long = `${"a".repeat(248)}.service`;
   t.strictSame(await ask("PUT", `/fleet/v1/units/${long}`, exec("/bin/true")), [201, undefined]);
   t.match(await ask("GET", `/fleet/v1/units/${long}`), [200, { name: long }]);
+  const launch = (name: string) =>
+    ask("PUT", `/fleet/v1/units/${name}`, { ...exec("/bin/true"), desiredState: "launched" });
+  t.match(await launch(long.slice(2)), [400, { error: { message: /name exceeds 253 bytes/ } }]);
+  t.match(await launch(long.slice(3)), [201]);
   t.strictSame(
     await ask("PUT", `/fleet/v1/units/a${long}`, exec("/bin/true")),
     refusal(400, "unit name exceeds maximum length (256)"),
