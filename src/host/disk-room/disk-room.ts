@@ -3,11 +3,13 @@
  * given back when the disk is full, and `disk-low`, an empty file that says so to the next process. Place in the map: host/,
  * driven by agent/disk-space.
  */
+import { randomBytes } from "node:crypto";
 import { open, rename, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { syncDirectory } from "../sync-directory.ts";
 
-const slice = Buffer.alloc(1024 * 1024);
+const chunkBytes = 1024 * 1024;
 
 export class DiskRoom {
   readonly #directory: string;
@@ -26,18 +28,24 @@ export class DiskRoom {
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   }
 
-  /** Whether the reserve is there, whole. */
+  /** Whether the reserve is there, whole. Removes one of zeros, as earlier releases wrote it, so that it is made again. */
   async hasReserve(): Promise<boolean> {
-    return exists(this.#reserve);
+    if (!(await exists(this.#reserve))) return false;
+    await using file = await open(this.#reserve, "r");
+    const { buffer } = await file.read(Buffer.alloc(64), 0, 64, 0);
+    if (buffer.some((byte) => byte !== 0)) return true;
+    await rm(this.#reserve);
+    return false;
   }
 
-  /** Makes the reserve: written, not only reserved, so that a file system that compresses or shares blocks has no excuse. */
+  /** Makes the reserve: random bytes, which take their full size on a file system that compresses or deduplicates. */
   async makeReserve(bytes: number): Promise<void> {
     const temporary = `${this.#reserve}.tmp`;
     const file = await open(temporary, "w", 0o600);
     try {
       for (let at = 0; at < bytes; ) {
-        const { bytesWritten } = await file.write(slice, 0, Math.min(slice.length, bytes - at), at);
+        const chunk = await promisify(randomBytes)(Math.min(chunkBytes, bytes - at));
+        const { bytesWritten } = await file.write(chunk, 0, chunk.length, at);
         at += bytesWritten;
       }
       await file.sync();
