@@ -3,11 +3,11 @@
  * in units/ and agent/units.
  */
 import type { FastifyInstance, FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
-import type { UnitsService } from "../../units/service.ts";
+import type { UnitsService, UnitView } from "../../units/service.ts";
 import { discoveryDocument } from "./discovery.ts";
 import { replyError, replyJson, replyThrown } from "./errors.ts";
 import { Listings } from "./listings.ts";
-import { LoweredUnits } from "./lowered-units.ts";
+import { LoweredUnits, tickMs } from "./lowered-units.ts";
 import { patchMachines } from "./patch-machines.ts";
 import { putUnit } from "./put-unit.ts";
 import { machineResource, stateResource, unitResource } from "./resources.ts";
@@ -27,11 +27,21 @@ export const fleetRouter = { maxParamLength: 4096 } as const;
 /** Register without a prefix. */
 export function fleetApi(options: FleetApiOptions, modules: FleetApiModules): FastifyPluginAsync {
   return async (root) => {
-    const own = { units: modules.units, listings: new Listings(), lowered: new LoweredUnits() };
+    const own = { units: modules.units, listings: new Listings(), lowered: tickingLoweredUnits() };
     for (const prefix of ["/fleet/v1", "/v1-alpha"]) {
       await root.register(async (api) => routes(api, options, own), { prefix });
     }
   };
+}
+
+/** The timer runs only while there are lowered units. */
+function tickingLoweredUnits(): LoweredUnits {
+  let timer: NodeJS.Timeout | undefined;
+  const lowered = new LoweredUnits(() => {
+    clearInterval(timer);
+    timer = setInterval(() => lowered.tick(performance.now()) || clearInterval(timer), tickMs).unref();
+  });
+  return lowered;
 }
 
 /** What fleet answers outside of its API, for a port that is fleet's alone. Call it on the root instance. */
@@ -93,17 +103,23 @@ function unitRoutes(api: FastifyInstance, modules: RouteModules): void {
   });
   resource(api, "/units/:name", "only GET, PUT and DELETE supported against this resource", {
     GET: async (request, reply) => {
-      const unit = await units.unit(nameOf(request));
-      if (!unit) return replyError(reply, 404, "unit does not exist");
-      // Our own commands ask for nothing but the truth.
+      // Our own commands always request the true state.
       const isExact = (request.query as Query).exact !== undefined;
-      const isShownLaunched =
-        !isExact && unit.currentState === "loaded" && lowered.isShownLaunched(unit.name, performance.now());
+      const endRequest = isExact ? null : lowered.beginRequest(nameOf(request), performance.now());
+      let unit: UnitView | null = null;
+      try {
+        unit = await units.unit(nameOf(request));
+      } finally {
+        endRequest?.(unit !== null && !request.socket.destroyed, performance.now());
+      }
+      if (!unit) return replyError(reply, 404, "unit does not exist");
+      const isShownLaunched = endRequest !== null && unit.currentState === "loaded";
       return replyJson(reply, unitResource(isShownLaunched ? { ...unit, currentState: "launched" } : unit));
     },
     PUT: (request, reply) => putUnit(modules, request, reply, nameOf(request)),
     DELETE: async (request, reply) => {
       const change = await units.deleteUnit(nameOf(request));
+      lowered.delete(nameOf(request));
       if (change.type === "missing") return replyError(reply, 404, "unit does not exist");
       if (change.type === "refused") return replyError(reply, change.status, change.message);
       return reply.code(204).send();
