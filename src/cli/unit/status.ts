@@ -16,7 +16,15 @@ export const handleStatus: Handler = async (given, terminal) => {
     for (const id of await machinesOf(fleet, name)) {
       // A blank line between units, as systemctl has it.
       if (at > 0) terminal.out("\n");
-      const words = ["systemctl", "status", "--no-pager", "-l", name] as const;
+      // A unit's name may begin with a dash, and `-Hhost.service` would be an option.
+      const words = [
+        "systemctl",
+        "status",
+        "--no-pager",
+        "-l",
+        ...(name.startsWith("-") ? ["--"] : []),
+        name,
+      ] as const;
       code = (await runOnMachine(given, terminal, machineById(machines, id), [...words])) || code;
     }
   }
@@ -39,7 +47,8 @@ export const handleJournal: Handler = async (given, terminal) => {
   const fleet = await connectFleet(given, terminal);
   const { name } = unitWord(given.text("unit"));
   const machine = await machineOfUnit(fleet, name);
-  const words = ["journalctl", "--unit", name, "--no-pager", "-n", lines, "--output", given.text("output")];
+  const unit = name.startsWith("-") ? [`--unit=${name}`] : ["--unit", name];
+  const words = ["journalctl", ...unit, "--no-pager", "-n", lines, "--output", given.text("output")];
   if (given.flag("follow")) words.push("-f");
   return runOnMachine(
     given,

@@ -190,6 +190,8 @@ test("status, journal and ssh run the system's ssh, and give its exit code", asy
   const { fleetctl, fleet, ssh } = await world(t);
   fleet.add("a.service", "launched", options);
   fleet.add("b.service", "inactive", options);
+  fleet.add("-Hc.service", "launched", options);
+  fleet.add("a\\x2db.service", "launched", options);
   const usual = "-o ConnectTimeout=10 -l core";
   const cases: ReadonlyArray<readonly [string, string]> = [
     ["status a", `${usual} -p 22 10.0.0.1 systemctl status --no-pager -l a.service`],
@@ -197,6 +199,12 @@ test("status, journal and ssh run the system's ssh, and give its exit code", asy
       "journal -f --lines 3 --sudo a",
       `${usual} -p 22 10.0.0.1 sudo journalctl --unit a.service --no-pager -n 3 --output short -f`,
     ],
+    ["status ./-Hc", `${usual} -p 22 10.0.0.1 systemctl status --no-pager -l -- -Hc.service`],
+    [
+      "journal ./-Hc",
+      `${usual} -p 22 10.0.0.1 journalctl --unit=-Hc.service --no-pager -n 10 --output short`,
+    ],
+    ["status a\\x2db", `${usual} -p 22 10.0.0.1 systemctl status --no-pager -l 'a\\x2db.service'`],
     ["ssh 0123", `${usual} -p 22 10.0.0.1`],
     ["--ssh-username=me ssh -A a ls -l", "-o ConnectTimeout=10 -l me -A -p 22 10.0.0.1 ls -l"],
     ["ssh --unit a --ssh-port 23 uptime", `${usual} -p 23 10.0.0.1 uptime`],
