@@ -54,8 +54,21 @@ function errorLine(line: string): string {
   return line.split("\t").map(printable).join("\t");
 }
 
+/**
+ * yargs and Node's worker threads fail if the working directory was removed. Nothing can be created in the substitute, so relative paths
+ * still fail, and no data ends up in an unexpected place.
+ */
+function tolerateRemovedDirectory(): void {
+  try {
+    process.cwd();
+  } catch {
+    process.chdir("/proc/self/task");
+  }
+}
+
 async function main(): Promise<number> {
   try {
+    tolerateRemovedDirectory();
     const front = await frontFor(name)();
     return await front(process.argv.slice(2), terminal);
   } catch (error) {

@@ -10,7 +10,7 @@ export function addressForOthers(advertised: string): string {
 
 /** An IPv4 address of the interface of the default route, else one that has neighbours, else any that is not loopback, or 127.0.0.1. */
 export function primaryAddress(): string {
-  return primaryOf(networkInterfaces(), routes());
+  return primaryOf(readInterfaces(), routes());
 }
 
 /**
@@ -33,6 +33,15 @@ export function primaryOf(interfaces: NodeJS.Dict<NetworkInterfaceInfo[]>, table
 function defaultInterface(table: string): string | undefined {
   const rows = table.split("\n").map((line) => line.trim().split(/\s+/));
   return rows.find((columns) => columns[1] === "00000000" && columns[7] === "00000000")?.[0];
+}
+
+/** Empty where netlink sockets are forbidden, for example by systemd's RestrictAddressFamilies=. */
+function readInterfaces(): ReturnType<typeof networkInterfaces> {
+  try {
+    return networkInterfaces();
+  } catch {
+    return {};
+  }
 }
 
 function routes(): string {

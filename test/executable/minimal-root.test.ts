@@ -1,6 +1,6 @@
 /** dist/agent where there is nothing but libc: it serves; what is missing costs one feature and one line each. */
-import { existsSync } from "node:fs";
-import { readdir } from "node:fs/promises";
+import { existsSync, readFileSync } from "node:fs";
+import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "tap";
 import { MinimalRoot, obstacle } from "./minimal-root.ts";
@@ -12,6 +12,11 @@ test("the executable names its version", { skip }, async (t) => {
   const { code, out, err } = await root.agent("version");
   t.equal(code, 0, err);
   t.match(out, /\d+\.\d+\.\d+/);
+});
+
+test("it runs in a working directory that was removed", { skip }, async (t) => {
+  await using root = await MinimalRoot.make();
+  t.match(await root.agentAfter("cd /data && busybox rmdir /data", "version"), { code: 0, out: /^agent / });
 });
 
 test("it serves keys and says once what it cannot do here", { skip }, async (t) => {
@@ -49,13 +54,21 @@ test("etcdctl from outside works against it", { skip: skip || noEtcdctl }, async
   t.equal(await agent.inNetwork("/usr/bin/etcdctl", "get", "greeting"), "greeting\nhello\n");
 });
 
-test("it serves where no directory is both writable and executable", { skip }, async (t) => {
+test("it serves and runs units where no directory is both writable and executable", { skip }, async (t) => {
   await using root = await MinimalRoot.make();
   // The data volume has the mode of a Kubernetes emptyDir.
   const mounts =
-    "busybox mount -t tmpfs -o ro none /tmp && busybox mount -t tmpfs -o noexec,mode=777 none /data";
-  await using agent = root.startAfter(mounts, "--units", "off");
+    "busybox mkdir /run && busybox mount -t tmpfs -o ro none /run && busybox mount -t tmpfs -o ro none /tmp && busybox mount -t tmpfs -o noexec,mode=777 none /data";
+  await using agent = root.startAfter(`${mounts} && busybox mknod /dev/null c 1 3`);
   await agent.until("the agent is healthy", () => agent.isHealthy());
+  const [unit, status] = [join(root.path, "status.service"), join(root.path, "status")];
+  await writeFile(
+    unit,
+    "[Service]\nExecStart=/bin/busybox cat /proc/self/status\nStandardOutput=file:/status\n",
+  );
+  await agent.inNetwork(join(root.path, "bin/agent"), "unit", "start", "--no-block", unit);
+  await agent.until("the unit has run", () => existsSync(status) && readFileSync(status).length > 0);
+  t.match(readFileSync(status, "utf8"), /^SigBlk:\s+0+$/m, "the unit has no blocked signals");
   t.equal(await agent.stop(), 0);
 });
 
