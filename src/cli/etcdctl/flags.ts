@@ -141,6 +141,11 @@ export function wholeValue(text: string): bigint {
   return wholeOf(text, "ParseInt").value;
 }
 
+/** The nearest number that is exact. Rounding 2^63 - 1 up would turn it negative on the wire. */
+export function safeNumber(integer: bigint | string): number {
+  return Math.min(Math.max(Number(integer), Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
+}
+
 /** Go's words for a number that is none. */
 export function parseProblem(parser: string, text: string, why = "invalid syntax"): string {
   return `strconv.${parser}: parsing ${JSON.stringify(text)}: ${why}`;

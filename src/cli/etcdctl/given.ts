@@ -1,6 +1,6 @@
 /** What a command line gave, after environment and defaults. */
 
-import { type Flag, isYes, type Parsed, wholeValue } from "./flags.ts";
+import { type Flag, isYes, type Parsed, safeNumber, wholeValue } from "./flags.ts";
 import { durationOf } from "./go-duration.ts";
 
 export class Given {
@@ -25,9 +25,9 @@ export class Given {
     return isYes(this.text(name));
   }
 
-  /** Revisions, limits, seconds: far below what a number cannot hold. */
+  /** Revisions, limits, seconds. */
   whole(name: string): number {
-    return Number(wholeValue(this.text(name)));
+    return safeNumber(wholeValue(this.text(name)));
   }
 
   ms(name: string): number {

@@ -31,6 +31,8 @@ export const globalFlags: readonly Flag[] = [
   flag("command-timeout", "duration", "5s", "how long a short command may take"),
   flag("keepalive-time", "duration", "2s", "how often a silent connection is tried; at least 6s are kept"),
   flag("keepalive-timeout", "duration", "6s", "how long that may take before the connection is given up"),
+  flag("max-request-bytes", "whole", "0", "no effect: only the server limits the size of requests"),
+  flag("max-recv-bytes", "whole", "0", "no effect: responses may have any size"),
   flag("debug", "yes", "false", "say on standard error how this command was set up"),
 ];
 
@@ -67,8 +69,11 @@ export function withEnvironment(
       );
     } else {
       const problem = problemOf(found, value);
-      if (problem) throw new CtlError(exitCode.badArguments, `environment variable ${variable}: ${problem}`);
-      values.set(found.name, value);
+      // etcdctl goes on after an invalid value, and takes an invalid boolean for false.
+      const isSwitch = found.kind === "yes";
+      if (problem)
+        warn(`environment variable ${variable} is ${isSwitch ? "read as false" : "ignored"}: ${problem}`);
+      if (!problem || isSwitch) values.set(found.name, problem ? "false" : value);
     }
   }
   return { ...parsed, values };

@@ -1,8 +1,10 @@
 /** From the flags to the servers: which ones, with TLS or without, on whose behalf, and how long to wait. */
 import type { ConnectionOptions } from "node:tls";
 import { withHost } from "../../base/address-text.ts";
+import { messageOf } from "../../base/errors.ts";
 import { silent } from "../../base/ports.ts";
 import { systemClock } from "../../host/clock.ts";
+import { parseEndpoint } from "../../host/kv-remote/endpoint.ts";
 import { RemoteKv } from "../../host/kv-remote/remote-kv.ts";
 import { clientTlsOptions, TlsFileError } from "../../host/tls/client-tls.ts";
 import { type CallOptions, KvError } from "../../store/kv.ts";
@@ -65,13 +67,13 @@ export async function withTarget<Result>(
 ): Promise<Result> {
   const timeoutMs = given.ms("command-timeout");
   const kv = remote({
-    endpoints: target.endpoints.map((endpoint) => withScheme(endpoint, target.tls)),
+    endpoints: usableEndpoints(target, (line) => terminal.complain(line)),
     tls: () => target.tls.options,
     requestTimeoutMs: patient ? Math.max(timeoutMs, patientMs) : timeoutMs,
-    connectTimeoutMs: given.ms("dial-timeout"),
+    connectTimeoutMs: Math.max(given.ms("dial-timeout"), 0) || patientMs,
     keepAlive: {
       everyMs: Math.max(given.ms("keepalive-time"), keepAliveMinMs),
-      timeoutMs: given.ms("keepalive-timeout"),
+      timeoutMs: Math.max(given.ms("keepalive-timeout"), 0) || patientMs,
     },
   });
   let identity: Identity | undefined;
@@ -87,6 +89,24 @@ export async function withTarget<Result>(
     identity?.end();
     kv.close();
   }
+}
+
+/** etcdctl ignores the path of an endpoint, and works as long as one endpoint of the list does. If none can, all are returned for their error. */
+function usableEndpoints({ endpoints, tls }: Target, warn: (line: string) => void): string[] {
+  const urls = endpoints.map((endpoint) =>
+    withScheme(endpoint, tls).replace(/^(https?:\/\/[^/]+)\/.*/i, "$1"),
+  );
+  const problems = urls.map((url) => {
+    try {
+      parseEndpoint(url);
+      return null;
+    } catch (error) {
+      return messageOf(error);
+    }
+  });
+  if (!problems.includes(null)) return urls;
+  for (const problem of problems) if (problem !== null) warn(`warning: skipping ${problem}`);
+  return urls.filter((_, at) => problems[at] === null);
 }
 
 export function withScheme(endpoint: string, { wanted }: Tls): string {

@@ -1,7 +1,7 @@
 /** `etcdctl compaction`. */
 import type { Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
-import { parseProblem } from "../flags.ts";
+import { parseProblem, safeNumber } from "../flags.ts";
 import { withServers } from "../servers.ts";
 
 export const handleCompaction: Handler = async (call) => {
@@ -10,9 +10,13 @@ export const handleCompaction: Handler = async (call) => {
   if (text === undefined || more.length > 0) throw badArguments("compaction command needs 1 argument");
   if (!/^[+-]?\d+$/.test(text)) throw new CtlError(exitCode.failed, parseProblem("ParseInt", text));
   const physical = given.yes("physical");
-  await withServers(call, ({ kv, options }) => kv.compact({ revision: Number(text), physical }, options), {
-    patient: physical,
-  });
+  await withServers(
+    call,
+    ({ kv, options }) => kv.compact({ revision: safeNumber(text), physical }, options),
+    {
+      patient: physical,
+    },
+  );
   terminal.out(`compacted revision ${Number(text)}\n`);
   return undefined;
 };

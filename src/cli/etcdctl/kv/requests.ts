@@ -10,7 +10,7 @@ import {
 } from "../../../store/wire/messages.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import type { Given } from "../given.ts";
-import { hexProblem } from "../ids.ts";
+import { hexProblem, hexValue } from "../ids.ts";
 import { bytesOf } from "../words.ts";
 
 /** The range end that means "everything from here on", and the key that means "from the first". */
@@ -66,6 +66,10 @@ export function getRequest(given: Given): Init<RangeRequest> {
     ...interval,
     limit: given.whole("limit"),
     revision: given.whole("rev"),
+    min_create_revision: given.whole("min-create-rev"),
+    max_create_revision: given.whole("max-create-rev"),
+    min_mod_revision: given.whole("min-mod-rev"),
+    max_mod_revision: given.whole("max-mod-rev"),
     sort_order,
     sort_target,
     serializable: consistency === "s",
@@ -87,7 +91,7 @@ export async function putRequest(given: Given, input: () => Promise<Uint8Array>)
   return {
     key: bytesOf(key),
     ...(ignoreValue ? {} : { value: value === undefined ? await input() : bytesOf(value) }),
-    lease: BigInt(`0x${lease}`),
+    lease: hexValue(lease),
     prev_kv: given.yes("prev-kv"),
     ignore_value: ignoreValue,
     ignore_lease: given.yes("ignore-lease"),

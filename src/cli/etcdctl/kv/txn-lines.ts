@@ -5,9 +5,9 @@
 import type { Init } from "../../../store/kv.ts";
 import { type Compare, CompareResult, CompareTarget, type RequestOp } from "../../../store/wire/messages.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
-import { FlagError, helpFlag, parseFlags } from "../flags.ts";
+import { FlagError, helpFlag, parseFlags, safeNumber } from "../flags.ts";
 import { Given } from "../given.ts";
-import { hexProblem } from "../ids.ts";
+import { hexProblem, hexValue } from "../ids.ts";
 import { bytesOf, wordOf } from "../words.ts";
 import { del, get, put } from "./index.ts";
 import { delRequest, getRequest, putRequest } from "./requests.ts";
@@ -34,7 +34,7 @@ export function parseCompare(line: string): Init<Compare> {
   const value = unquoted(quotedValue!);
   const whole = (): number => {
     if (!/^[+-]?\d+$/.test(value)) throw invalid(`invalid txn compare request: ${line}`);
-    return Number(value);
+    return safeNumber(value);
   };
   const common = { key: bytesOf(unquoted(quotedKey!)), result };
   switch (target) {
@@ -53,7 +53,7 @@ export function parseCompare(line: string): Init<Compare> {
     case "lease": {
       const problem = hexProblem(value, "ParseInt", 63);
       if (problem) throw invalid(`invalid txn compare request: ${line}`);
-      return { ...common, target: CompareTarget.LEASE, lease: BigInt(`0x${value}`) };
+      return { ...common, target: CompareTarget.LEASE, lease: hexValue(value) };
     }
     default:
       throw invalid(`malformed comparison: ${line} (unknown target ${target})`);

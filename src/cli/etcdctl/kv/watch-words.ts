@@ -44,5 +44,6 @@ function requestOf(words: readonly string[], given: Given): Init<WatchCreateRequ
     ...(range_end ? { range_end } : {}),
     start_revision: given.whole("rev"),
     prev_kv: given.yes("prev-kv"),
+    progress_notify: given.yes("progress-notify"),
   };
 }

@@ -1,7 +1,7 @@
 /** `etcdctl lease grant`. */
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
-import { parseProblem } from "../flags.ts";
+import { parseProblem, safeNumber } from "../flags.ts";
 import { show } from "../print/show.ts";
 import { withServers } from "../servers.ts";
 import { sayingWhat } from "./saying-what.ts";
@@ -12,7 +12,7 @@ export const handleGrant: Handler = async (call) => {
   if (!/^[+-]?\d+$/.test(ttl)) throw badArguments(`bad TTL (${parseProblem("ParseInt", ttl)})`);
   const granted = await withServers(
     call,
-    ({ kv, options }) => sayingWhat("grant lease", kv.leaseGrant({ TTL: Number(ttl) }, options)),
+    ({ kv, options }) => sayingWhat("grant lease", kv.leaseGrant({ TTL: safeNumber(ttl) }, options)),
     { patient: true },
   );
   await show(call, "leaseGrant", granted);

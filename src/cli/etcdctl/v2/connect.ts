@@ -60,7 +60,9 @@ async function endpointsOf({ given, terminal }: Call): Promise<string[]> {
 
 /** `host:port` is short for http://host:port. Throws V2Failure. */
 function endpointOf(text: string): string {
-  const endpoint = withHost(text.includes("://") ? text : `http://${text}`);
+  const endpoint = withHost(
+    text.includes("://") ? text.replace(/^\w+/, (scheme) => scheme.toLowerCase()) : `http://${text}`,
+  );
   if (!/^(https?:\/\/[^/]|unixs?:\/\/.)/.test(endpoint) || !URL.canParse(endpoint))
     throw new V2Failure(
       v2Exit.badArguments,

@@ -138,7 +138,7 @@ test("the environment says what no flag says", async (t) => {
   const debug = await call("version --debug --user anna:secret", { ETCDCTL_PASSWORD: "secret" }, { front });
   t.match(debug.err, "ETCDCTL_USER=anna:(hidden)");
   t.notMatch(debug.err, "secret");
-  t.match((await call("get a", { ETCDCTL_HEX: "2" }, { front })).err, "ETCDCTL_HEX");
+  t.match((await call("version", { ETCDCTL_HEX: "2" }, { front })).err, "ETCDCTL_HEX is read as false");
 });
 
 test("words carry any bytes", async (t) => {
