@@ -22,6 +22,9 @@ export const groups: readonly Group[] = [
     needsExecutable: true,
   }),
   group("clients", "client libraries of others: npm etcd3, Go, Python, Java"),
+  group("upgrade", "dist/agent beside the released build: its data, its cluster, its interfaces", {
+    needsExecutable: true,
+  }),
   group("lab", "several hosts as network namespaces; root", { needsExecutable: true }),
   group("chaos", "real processes under every fault; in the lab where root", { needsExecutable: true }),
   group("executable", "dist/agent in a minimal root, and the drills of docs/drills.md", {

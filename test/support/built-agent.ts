@@ -24,16 +24,19 @@ export class BuiltAgent {
   readonly endpoint: string;
   readonly peerUrl: string;
   log = "";
+  /** Words in front of every command, such as those of nsenter. */
+  readonly #prefix: string[];
   #child: ChildProcess | undefined;
 
-  private constructor(name: string, [client, peer]: number[]) {
+  private constructor(name: string, [client, peer]: number[], prefix: string[]) {
+    this.#prefix = prefix;
     this.name = name;
     this.endpoint = `127.0.0.1:${client}`;
     this.peerUrl = `http://127.0.0.1:${peer}`;
   }
 
-  static async create(name = "a"): Promise<BuiltAgent> {
-    return new BuiltAgent(name, await freePorts(2));
+  static async create(name = "a", prefix: string[] = []): Promise<BuiltAgent> {
+    return new BuiltAgent(name, await freePorts(2), prefix);
   }
 
   /** Resolves when the member has a leader. */
@@ -50,10 +53,8 @@ export class BuiltAgent {
     };
     this.link(executable);
     const words = Object.entries(all).map(([name, value]) => `--${name}=${value}`);
-    const child = spawn(executable, ["run", ...words], {
-      argv0: "agent",
-      stdio: ["ignore", "ignore", "pipe"],
-    });
+    const [command, ...rest] = [...this.#prefix, executable, "run", ...words];
+    const child = spawn(command, rest, { stdio: ["ignore", "ignore", "pipe"] });
     this.#child = child;
     this.log = "";
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
@@ -61,12 +62,12 @@ export class BuiltAgent {
     });
     await until(`${this.name} serves`, () => {
       if (child.exitCode !== null) throw new Error(`${this.name} did not start:\n${this.log}`);
-      return this.log.includes("ready to serve client requests");
+      return ["agent started", "ready to serve client requests"].every((line) => this.log.includes(line));
     });
   }
 
   /** Makes `executable` the program behind the command names that `shell` finds. */
-  link(executable: string): void {
+  link(executable = builtExecutable): void {
     const bin = join(this.directory, "bin");
     rmSync(bin, { recursive: true, force: true });
     mkdirSync(bin);
@@ -96,7 +97,7 @@ export class BuiltAgent {
     const url = `http://${this.endpoint}`;
     const variables = `AGENT_ENDPOINT=${url} ETCDCTL_ENDPOINTS=${url} FLEETCTL_ENDPOINT=${url}`;
     const setUp = `set -o pipefail; cd ${this.directory}; export PATH=$PWD/bin:$PATH ${variables}`;
-    return attempt(["bash", "-c", `${setUp}\n${script}`]);
+    return attempt([...this.#prefix, "bash", "-c", `${setUp}\n${script}`]);
   }
 
   /** The parsed body of a response with status 2xx; throws on any other. */

@@ -1,0 +1,79 @@
+/** One of everything that a store can hold, written and read through the public APIs. */
+import { type BuiltAgent, base64 } from "../support/built-agent.ts";
+
+const everyKey = { key: base64("\0"), range_end: base64("\0") };
+const engineClaim = base64("/_coreos.com/fleet/lease/engine-leader");
+const leaseId = "4242";
+
+export async function rootToken(agent: BuiltAgent): Promise<string> {
+  return (await agent.v3("auth/authenticate", { name: "root", password: "root-secret" })).token;
+}
+
+async function run(agent: BuiltAgent, script: string): Promise<string> {
+  const { code, stdout, stderr } = await agent.shell(`set -e\n${script}`);
+  if (code !== 0) throw new Error(`exit ${code}: ${script}\n${stderr}`);
+  return stdout;
+}
+
+/** Leaves auth enabled. */
+export async function fill(agent: BuiltAgent): Promise<void> {
+  const put = (key: string, value: string | Buffer, more = {}) =>
+    agent.v3("kv/put", { key: base64(key), value: base64(value), ...more });
+  for (let i = 0; i < 120; i++) await put(`history/${i % 7}`, `value ${i}`);
+  await agent.v3("kv/deleterange", { key: base64("history/3") });
+  await agent.v3("kv/compaction", { revision: 40, physical: true });
+  await put("binary\xff", Buffer.from([0, 255, 10]));
+  await put("large", "x".repeat(300_000));
+  await agent.v3("lease/grant", { ID: leaseId, TTL: 3600 });
+  await put("leased", "value", { lease: leaseId });
+  await run(
+    agent,
+    `ETCDCTL_API=2 etcdctl set /v2/plain value
+    ETCDCTL_API=2 etcdctl set /v2/mortal value --ttl 3600
+    ETCDCTL_API=2 etcdctl mkdir /v2/empty
+    printf '[Service]\\nExecStart=/bin/sleep \\\\\\n 100\\n\\n[X-Fleet]\\nConflicts=web*\\n' >web.service
+    agent unit submit web.service
+    agent net config set '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'
+    etcdctl user add root:root-secret; etcdctl user grant-role root root
+    etcdctl user add app:app-secret; etcdctl role add app; etcdctl user grant-role app app
+    etcdctl role grant-permission app readwrite --prefix app/
+    etcdctl auth enable
+    etcdctl --user app:app-secret put app/after-auth value`,
+  );
+}
+
+/** Everything that must be the same on every member and after every restart. */
+export async function contents(agent: BuiltAgent) {
+  const token = await rootToken(agent);
+  const ask = async (rpc: string, body = {}) => {
+    const { header: _, ...rest } = await agent.v3(rpc, body, token);
+    return rest;
+  };
+  const v2 = await run(
+    agent,
+    `curl -sSf -u root:root-secret 'http://${agent.endpoint}/v2/keys/v2?recursive=true&sorted=true&quorum=true'`,
+  );
+  const { grantedTTL, keys } = await ask("lease/timetolive", { ID: leaseId, keys: true });
+  // Each new leader writes the engine's claim, so that key and the revisions after the last other write are left out.
+  const kvs = (await ask("kv/range", everyKey)).kvs.filter(({ key }) => key !== engineClaim);
+  const lastWrite = Math.max(...kvs.map((kv) => Number(kv.mod_revision)));
+  return {
+    kvs,
+    history: await Promise.all([40, 80, 121].map((revision) => ask("kv/range", { ...everyKey, revision }))),
+    compacted: await ask("kv/range", { ...everyKey, revision: 39 }).catch((error) => error.message),
+    hash: await ask("maintenance/hashkv", { revision: lastWrite }),
+    lease: { grantedTTL, keys, all: (await ask("lease/leases")).leases.map(({ ID }) => ID).sort() },
+    v2: JSON.parse(v2, (name, value) => (name === "ttl" ? value > 0 : value)),
+    auth: [
+      await ask("auth/status"),
+      await ask("auth/user/list"),
+      await ask("auth/role/get", { role: "app" }),
+    ],
+    asUser: await run(
+      agent,
+      "etcdctl --user app:app-secret get --prefix app/; ! etcdctl --user app:app-secret get large",
+    ),
+    units: await run(agent, "agent unit cat web --user root:root-secret"),
+    network: await run(agent, "agent net config get --user root:root-secret"),
+  };
+}

@@ -1,0 +1,58 @@
+/** A data directory that the released build wrote opens whole in this one. */
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "tap";
+import { BuiltAgent, base64 } from "../support/built-agent.ts";
+import { until } from "../support/until.ts";
+import { contents, fill, rootToken } from "./contents.ts";
+import { noRelease, releasedExecutable } from "./released.ts";
+
+const cases = [
+  { name: "after a clean stop", signal: "SIGTERM" },
+  { name: "after kill -9", signal: "SIGKILL" },
+  { name: "from the log alone", signal: "SIGKILL", withoutDatabase: true },
+  { name: "from a snapshot file and the log", signal: "SIGKILL", withoutDatabase: true, snapshots: true },
+];
+
+for (const { name, signal, withoutDatabase, snapshots } of cases) {
+  test(name, { skip: noRelease }, async (t) => {
+    const agent = await BuiltAgent.create();
+    t.teardown(() => agent.close());
+    const flags = snapshots ? { "snapshot-bytes": "100000" } : {};
+    await agent.start(flags, releasedExecutable);
+    await fill(agent);
+    const before = await contents(agent);
+    if (snapshots) await until("there is a snapshot file", () => agent.log.includes("snapshot file made"));
+    await agent.stop(signal);
+    if (withoutDatabase) {
+      // Without its manifest the database counts as damaged, and is rebuilt.
+      const database = join(agent.dataDir, "member/db/1");
+      for (const file of readdirSync(database)) if (file.startsWith("MANIFEST")) rmSync(join(database, file));
+    }
+
+    await agent.start(flags);
+    t.strictSame(await contents(agent), before);
+    await agent.v3("kv/put", { key: base64("new"), value: base64("value") }, await rootToken(agent));
+    const after = await contents(agent);
+    t.equal(after.kvs.length, before.kvs.length + 1, "it takes writes");
+    await agent.stop("SIGKILL");
+    await agent.start(flags);
+    t.strictSame(await contents(agent), after, "and keeps them");
+  });
+}
+
+test("a backup of the released build is restored", { skip: noRelease }, async (t) => {
+  const agent = await BuiltAgent.create();
+  t.teardown(() => agent.close());
+  await agent.start({}, releasedExecutable);
+  await fill(agent);
+  const before = await contents(agent);
+  t.match(await agent.shell("etcdctl --user root:root-secret snapshot save backup.db"), { code: 0 });
+  await agent.stop();
+  agent.link();
+  const restore = `agent snapshot restore backup.db --name a --data-dir data --initial-cluster a=${agent.peerUrl}`;
+  t.match(await agent.shell(`rm -r data; ${restore}`), { code: 0 });
+  await agent.start();
+  // A backup is in etcd's format, which has no place for v2's directories (docs/keyspace.md).
+  t.strictSame({ ...(await contents(agent)), v2: null }, { ...before, v2: null });
+});
