@@ -175,6 +175,7 @@ async function openStore(
       {
         ...store.server,
         name: config.name,
+        etcdVersion: config.etcdVersion,
         trace: config.log.level === "debug",
         advertiseClientUrls: config.advertiseClientUrls,
       },

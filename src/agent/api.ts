@@ -66,12 +66,12 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
   });
   const now = config.metrics.extensive ? () => clock.now() : null;
   const observer = grpcMetrics(metrics.registry, methods, { now });
+  const http = clientHttp({ routerOptions: fleetRouter });
   const grpc = new DirectGrpcServer(
     { methods, ...receiveLimit(config), ...config.grpc },
-    { clock, turn, logger, observer, closing: () => health.shutdown() },
+    { clock, turn, logger, observer, http: http.server, closing: () => health.shutdown() },
   );
   metrics.clients = grpc;
-  const http = clientHttp({ routerOptions: fleetRouter });
   if (server && config.tls.client?.namesUser) {
     http.addHook(
       "onRequest",
@@ -88,7 +88,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     "onRequest",
     guardHttp({ networkPrefix, certificateUser: certificateUserOf(config.tls) }, guard),
   );
-  await http.register(opsPlugin(opsOf(modules)));
+  await http.register(opsPlugin({ ...opsOf(modules), etcdVersion: config.etcdVersion }));
   await http.register(
     agentApi({ networkPrefix, networks }, { kv, status: modules.status, network: modules.network }),
   );

@@ -18,9 +18,9 @@ import { AppendStatistics } from "./append-statistics.ts";
 import { type AuthBase, openAuth } from "./auth/open.ts";
 import { guardDisk } from "./disk-alarm.ts";
 import { dropped } from "./dropped.ts";
+import { admitLargeRequest, answerFeatures, Features } from "./features.ts";
 import { handOver } from "./hand-over.ts";
 import type { ClusterIdentity } from "./identity.ts";
-import { LargeRequests } from "./large-requests.ts";
 import { LeaderLoss } from "./leader-loss.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseExpiry } from "./lease-expiry.ts";
@@ -78,6 +78,7 @@ export async function composeServer(
 ): Promise<Server> {
   const { scope, clock, random, logger, fatal, meters, identity, authBase } = modules;
   const { turn = ownTurn(() => clock.now()) } = modules;
+  const { etcdVersion = serverVersion } = options;
   const { log, databases } = parts;
   const { requestBytesMax, txnOperationsMax, quotaBytes } = options.limits;
   const storage = new StorageSlot(parts.database);
@@ -159,6 +160,7 @@ export async function composeServer(
     clock,
     settle: (requestId, outcome) => pending.settle(requestId, outcome),
     observer: meters.apply,
+    compacted: (revision, previous) => maintenance.compactionHashes.compacted(revision, previous),
     pauses: parts.steps?.pauses,
   });
 
@@ -180,6 +182,8 @@ export async function composeServer(
       roleChanged(role, term, leader);
     },
     dropped: (proposals, reason) => dropped(pending, proposals, reason),
+    termApplied: (term) => pending.retryBefore(term),
+    snapshotInstalled: ({ term }) => pending.forgetAttemptsUpTo(term),
     sendSnapshot: (to, term) => void snapshots.send(to, term),
   };
   const appends = new AppendStatistics({ now: () => clock.now() });
@@ -190,7 +194,9 @@ export async function composeServer(
       machine,
       send: (message) => {
         appends.sending(message);
-        transport.send(message);
+        if (message.type === "propose" && !transport.isReady(message.to))
+          dropped(pending, message.entries, "no-leader");
+        else transport.send(message);
       },
       clock,
       turn,
@@ -247,20 +253,16 @@ export async function composeServer(
       logger,
     },
   );
-  const largeRequests = new LargeRequests(
-    { timeoutMs: options.electionMs },
-    {
-      others: () =>
-        store.members.list().flatMap(({ ID }) => (ID === identity.memberId ? [] : [ID as MemberId])),
-      call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
-      logger,
-    },
-  );
+  const features = new Features({
+    peers: () => store.members.list().flatMap(({ ID }) => (ID === identity.memberId ? [] : [ID as MemberId])),
+    call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
+    clock,
+  });
   const kv = new Member(
     {
       clusterId: identity.clusterId,
       memberId: identity.memberId,
-      etcdVersion: serverVersion,
+      etcdVersion,
       txnOperationsMax,
       requestBytesMax,
       timeoutMs,
@@ -281,7 +283,7 @@ export async function composeServer(
       installing: () => snapshots.installing,
       isJoining: () => membership.isJoining,
       isLearner: () => membership.isLearner,
-      admitLarge: () => largeRequests.admit(),
+      admitLarge: () => admitLargeRequest(features, logger),
       quota,
       clock,
     },
@@ -330,8 +332,11 @@ export async function composeServer(
     message: (message) => {
       appends.receiving(message);
       shell.receive(readable(message));
+      // Proposals may be waiting for the connection to this leader.
+      if (message.type === "heartbeat") pending.retryHeld();
     },
     call: (_from, method, payload) =>
+      answerFeatures(method) ??
       maintenance.answerPeer(method, payload) ??
       membership.answerPeer(method, payload) ??
       answerPeer(kv.leaderAnswers, method, payload),
@@ -341,7 +346,7 @@ export async function composeServer(
     },
     isRemoved: (member) => store.members.isRemoved(member),
     removed: () => membership.calledRemoved(),
-    http: (path) => peerPortAnswer(path, { store, kv, clusterId: identity.clusterId }),
+    http: (path) => peerPortAnswer(path, { store, kv, clusterId: identity.clusterId, etcdVersion }),
     unreachable: (peer) => shell.post({ type: "unreachable", now: clock.now(), peer }),
     gone: (peer) => shell.post({ type: "gone", now: clock.now(), peer }),
   });
@@ -407,7 +412,7 @@ export async function composeServer(
       logger,
     },
   );
-  const auth = openAuth(authBase, { ...modules, store, kv });
+  const auth = openAuth(authBase, { ...modules, store, kv, features });
   const admin = new ServerAdmin({
     authorize: auth.authorize,
     authorizeRoot: auth.authorizeRoot,
@@ -454,11 +459,13 @@ export async function composeServer(
     pending,
     published,
     quotaBytes,
+    etcdVersion,
     raftStatus: () => raftStatus(raft),
     appends,
     leasesExpired: () => meters.apply.leasesExpired,
     voters: () => raft.configurations.inForce.voters,
     walBytes: () => log.bytesWritten,
+    isLearner: () => membership.isLearner,
     isInstalling: () => snapshots.installing !== null,
     disk: parts.disk ?? null,
   };

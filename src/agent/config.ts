@@ -15,7 +15,12 @@ import { type GatewayConfig, parseGateway } from "./gateway.ts";
 import { parseGrpc } from "./grpc-options.ts";
 import { type LimitsConfig, parseLimits } from "./limits.ts";
 import { parseLog } from "./log-config.ts";
-import { type MaintenanceConfig, parseMaintenance, parseMetrics } from "./maintenance/config.ts";
+import {
+  type MaintenanceConfig,
+  parseEtcdVersion,
+  parseMaintenance,
+  parseMetrics,
+} from "./maintenance/config.ts";
 import { type MembershipConfig, parseMembership } from "./membership/config.ts";
 import { type NetworkFlags, parseNetwork } from "./network/flags.ts";
 import { flagAskingForTls, parsePeerTls, parseTls, type TlsConfig } from "./tls/config.ts";
@@ -110,6 +115,8 @@ export interface AgentConfig {
   /** Whether the v2 API is served. */
   readonly v2: boolean;
   readonly grpc: GrpcServerOptions;
+  /** The etcd version that clients are told. */
+  readonly etcdVersion: string;
 }
 
 export interface NameRules {
@@ -155,6 +162,7 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
     gateway: parseGateway(flags),
     v2: boolean(flags, "enable-v2", true),
     grpc: parseGrpc(flags),
+    etcdVersion: parseEtcdVersion(flags),
   };
 }
 

@@ -53,6 +53,7 @@ export class MetricsOfAgent {
     const memberId = hex(identity.memberId);
     serverMetrics(registry, {
       memberId,
+      etcdVersion: server.etcdVersion,
       hasLeader: () => shell.leader !== null,
       isLeader: () => shell.role === "leader",
       isLearner: () => store.members.get(identity.memberId)?.isLearner === true,

@@ -1,11 +1,10 @@
 /** What this member answers to the others, and lets in from them. */
-import { clusterVersion, serverVersion } from "../api/ops/version.ts";
+import { versionsOf } from "../api/ops/version.ts";
 import { type ClusterId, hex } from "../base/ids.ts";
 import type { Message, Proposal } from "../raft/message.ts";
 import { decodeCommand } from "../store/command.ts";
 import { CommandError, KvError } from "../store/errors.ts";
 import type { Store } from "../store/store.ts";
-import { largeRequestsMethod } from "./large-requests.ts";
 import type { LeaderAnswers } from "./leader-answers.ts";
 import type { Member } from "./member.ts";
 import { clusterViewJson, clusterViewPath, confirmedViewPath } from "./membership/cluster-view.ts";
@@ -34,14 +33,19 @@ function isReadable(proposal: Proposal): boolean {
 /** What the peer port tells a person or a probe over HTTP (etcd.md 13). */
 export function peerPortAnswer(
   path: string,
-  { store, kv, clusterId }: { store: Store; kv: Member; clusterId: ClusterId },
+  {
+    store,
+    kv,
+    clusterId,
+    etcdVersion,
+  }: { store: Store; kv: Member; clusterId: ClusterId; etcdVersion: string },
 ): object | null | Promise<object> {
   if (path === confirmedViewPath) {
     const confirmed = kv.memberList({ linearizable: true });
     return confirmed.then(({ members }) => clusterViewJson({ clusterId, members }));
   }
   if (path === clusterViewPath) return clusterViewJson({ clusterId, members: store.members.list() });
-  if (path === "/version") return { etcdserver: serverVersion, etcdcluster: clusterVersion };
+  if (path === "/version") return versionsOf(etcdVersion);
   if (path !== "/members") return null;
   return store.members.list().map((member) => ({ ...member, ID: hex(member.ID) }));
 }
@@ -53,7 +57,6 @@ export async function answerPeer(
   payload: Uint8Array,
 ): Promise<Uint8Array> {
   try {
-    if (method === largeRequestsMethod) return encodeResult(new Uint8Array());
     if (!isLeaderMethod(method)) throw new KvError("kv.unimplemented", `peers do not offer ${method}`);
     return encodeResult(await leader.answer(method, payload));
   } catch (error) {

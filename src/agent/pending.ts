@@ -1,13 +1,17 @@
 /**
  * Proposals of this member that wait for their entry to be applied. Each is settled exactly once: by its entry, by its
- * deadline, or by the end of the member. A proposal that found no leader is held and proposed again when there is one;
- * it was then never appended, so it still happens at most once.
+ * deadline, or by the end of the member. Each is applied at most once, so it is proposed again only when the last attempt
+ * can no longer commit:
+ *
+ * - It never left this member, for want of a leader or of a connection to it. It is held until there is one.
+ * - Its term ended without it. A leader appends only proposals of its own term (raft/receive/receive.ts), and terms never
+ *   decrease along the log. Once an entry of a later term is applied here, every entry of that term has been seen.
  *
  * Request ids are unique across members and restarts: 16 bits of the member id, 40 bits of the start time in
  * milliseconds, 8 bits of room; counted up from there (as etcd's idutil).
  */
 import type { CancelSignal } from "../base/cancel.ts";
-import type { MemberId } from "../base/ids.ts";
+import type { MemberId, Term } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import { ShortLivedMap } from "../base/short-lived-map.ts";
 import { KvError } from "../store/errors.ts";
@@ -18,6 +22,15 @@ export interface Outcome {
   readonly response?: object | null | undefined;
   readonly error?: KvError | undefined;
 }
+
+/** Shared by the proposals that raft takes in one step. */
+export interface Attempt {
+  /** The term of that step; null until then. */
+  term: Term | null;
+}
+
+/** Hands a proposal to raft. Returns null for one that must not be repeated when its term ends. */
+type Propose = (data: Uint8Array) => Attempt | null;
 
 /** Bytes of proposals that wait at once, besides their number. */
 const proposalBytesPendingMax = 64 << 20;
@@ -32,6 +45,8 @@ class PendingProposal extends Deadline {
   readonly signal: CancelSignal | undefined;
   readonly resolve: (response: unknown) => void;
   readonly reject: (error: KvError) => void;
+  /** Null while it is held, and when the fate of the last attempt cannot be known. */
+  attempt: Attempt | null = null;
   readonly #requestId: bigint;
   readonly #owner: PendingProposals;
 
@@ -65,7 +80,7 @@ class PendingProposal extends Deadline {
 export class PendingProposals {
   readonly #max: number;
   readonly #deadlines: Deadlines;
-  readonly #propose: (data: Uint8Array) => void;
+  readonly #propose: Propose;
   readonly #timeoutError: () => KvError;
   readonly #open = new ShortLivedMap<bigint, PendingProposal>();
   #held = new Set<bigint>();
@@ -77,7 +92,7 @@ export class PendingProposals {
 
   constructor(
     options: { memberId: MemberId; proposalsPendingMax: number; bytesMax?: number; timeoutMs: number },
-    modules: { clock: Clock; propose: (data: Uint8Array) => void; timeoutError: () => KvError },
+    modules: { clock: Clock; propose: Propose; timeoutError: () => KvError },
   ) {
     this.#max = options.proposalsPendingMax;
     this.#bytesMax = options.bytesMax ?? proposalBytesPendingMax;
@@ -105,7 +120,7 @@ export class PendingProposals {
   submit<Response>(
     encode: (requestId: bigint) => Uint8Array,
     signal?: CancelSignal,
-    propose: (data: Uint8Array) => void = this.#propose,
+    propose: Propose = this.#propose,
   ): Promise<Response> {
     if (signal?.aborted) return Promise.reject(new KvError("kv.canceled"));
     const requestId = this.#nextId++;
@@ -118,7 +133,7 @@ export class PendingProposals {
     this.#deadlines.start(pending);
     signal?.addEventListener("abort", pending, once);
     this.#open.set(requestId, pending);
-    propose(data);
+    pending.attempt = propose(data);
     return promise;
   }
 
@@ -144,17 +159,39 @@ export class PendingProposals {
 
   /** The proposal was not appended and may be proposed again later. */
   hold(requestId: bigint): void {
-    if (this.#open.has(requestId)) this.#held.add(requestId);
+    const pending = this.#open.get(requestId);
+    if (!pending) return;
+    pending.attempt = null;
+    this.#held.add(requestId);
   }
 
   /** Proposes what was held, in order. */
   retryHeld(): void {
     const held = this.#held;
+    if (held.size === 0) return;
     this.#held = new Set();
     for (const requestId of held) {
       const pending = this.#open.get(requestId);
-      if (pending) this.#propose(pending.data);
+      if (pending) pending.attempt = this.#propose(pending.data);
     }
+  }
+
+  /** An entry of `term` was applied, and all before it are settled: repeats the proposals of earlier terms. */
+  retryBefore(term: Term): void {
+    for (const pending of this.#attemptedUpTo(term - 1)) pending.attempt = this.#propose(pending.data);
+  }
+
+  /** A snapshot that ends in `term` was installed. It may contain proposals of that term or before, so they are left to time out. */
+  forgetAttemptsUpTo(term: Term): void {
+    for (const pending of this.#attemptedUpTo(term)) pending.attempt = null;
+  }
+
+  /** In the order of submission. */
+  #attemptedUpTo(term: number): PendingProposal[] {
+    return [...this.#open.keys()]
+      .sort((left, right) => (left < right ? -1 : 1))
+      .map((requestId) => this.#open.get(requestId)!)
+      .filter(({ attempt }) => (attempt?.term ?? Number.POSITIVE_INFINITY) <= term);
   }
 
   /** Ends all with `kv.stopped`. */

@@ -17,6 +17,7 @@ import type { DropReason, RaftEffect, RaftEvent, Role } from "../raft/event.ts";
 import type { Message, Proposal } from "../raft/message.ts";
 import type { Raft } from "../raft/raft.ts";
 import { step } from "../raft/step.ts";
+import type { Attempt } from "./pending.ts";
 import { Portions } from "./portions.ts";
 import { type Read, ReadRounds } from "./read-rounds.ts";
 
@@ -35,6 +36,10 @@ export interface ReplicatedMachine {
   drained(): Promise<void>;
   roleChanged(role: Role, term: Term, leader: MemberId | null): void;
   dropped(proposals: readonly Proposal[], reason: DropReason): void;
+  /** The first entry of a later term was applied. */
+  termApplied(term: Term): void;
+  /** Entries up to the end of a snapshot were skipped. */
+  snapshotInstalled(snapshot: SnapshotMeta): void;
   /** Stream the state machine to `to` as the leader of `term`, then post `snapshot-sent`. */
   sendSnapshot(to: MemberId, term: Term): void;
 }
@@ -68,6 +73,7 @@ export class RaftShell {
 
   #inbox: RaftEvent[] = [];
   #proposals: Proposal[] = [];
+  #attempt: Attempt = { term: null };
   #turn: NodeJS.Immediate | undefined;
   #started = false;
   #stopped = false;
@@ -84,6 +90,7 @@ export class RaftShell {
 
   #committed: Entry[] = [];
   #applied: Index;
+  #appliedTerm = 0;
   readonly #leaderListeners = new Set<() => void>();
   role: Role = "follower";
   term: Term;
@@ -185,10 +192,10 @@ export class RaftShell {
   }
 
   /** Joins the batch of this turn. The caller keeps count of what is pending; see member.ts. */
-  propose(data: Uint8Array, type: Proposal["type"] = "normal"): void {
-    if (this.#stopped) return;
-    this.#proposals.push({ type, data });
+  propose(data: Uint8Array, type: Proposal["type"] = "normal"): Attempt {
+    if (!this.#stopped) this.#proposals.push({ type, data });
     this.#schedule();
+    return this.#attempt;
   }
 
   /**
@@ -221,6 +228,7 @@ export class RaftShell {
       if (this.#stopped || !(await replace())) return;
       this.#committed = [];
       this.#applied = snapshot.index;
+      this.#machine.snapshotInstalled(snapshot);
       this.#inbox.unshift({ type: "snapshot-installed", now: this.#clock.now(), snapshot });
     } finally {
       this.#installing = false;
@@ -291,6 +299,8 @@ export class RaftShell {
     if (this.#proposals.length > 0) {
       const proposals = this.#proposals;
       this.#proposals = [];
+      this.#attempt.term = this.#raft.term;
+      this.#attempt = { term: null };
       this.#execute(step(this.#raft, { type: "propose", now, proposals }));
     }
     this.#writeBatch();
@@ -438,7 +448,10 @@ export class RaftShell {
           (error) => this.#fail(error),
         );
       } else {
-        this.#applied = Index(this.#committed[taken - 1]!.index);
+        const { index, term } = this.#committed[taken - 1]!;
+        this.#applied = Index(index);
+        if (term > this.#appliedTerm) this.#machine.termApplied(term);
+        this.#appliedTerm = term;
         this.#committed = this.#committed.slice(taken);
         this.post({ type: "applied", now: this.#clock.now(), index: this.#applied });
         more = this.#committed.length > 0;

@@ -99,6 +99,7 @@ export interface PeerNetwork {
   listen(): Promise<void>;
   setPeers(peers: ReadonlyMap<MemberId, readonly string[]>): void;
   disconnect(isUnwanted: (peer: MemberId) => boolean): void;
+  isReady(peer: MemberId): boolean;
   send(message: Message): void;
   call(to: MemberId, method: string, payload: Uint8Array, signal?: CancelSignal): Promise<Uint8Array>;
   /** Resolves when the peer has installed it. */

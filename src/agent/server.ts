@@ -40,6 +40,8 @@ export interface ServerOptions extends ServerConfig {
   /** Whether raft tells its story in the debug log. */
   readonly trace: boolean;
   readonly advertiseClientUrls: readonly string[];
+  /** The etcd version that clients are told, if not the default. */
+  readonly etcdVersion?: string;
   /** Entries that stay in the log behind a snapshot; 5000 unless given. */
   readonly catchUpEntries?: number;
 }
@@ -83,6 +85,9 @@ export interface Server {
   /** For the metrics: bytes of entries in the log since the start; whether a received snapshot is being installed. */
   readonly walBytes: () => number;
   readonly isInstalling: () => boolean;
+  /** True while it rejects ordinary requests as a learner; a standby of `--voters` serves them. */
+  readonly isLearner: () => boolean;
+  readonly etcdVersion: string;
   /** The room on its disks; null in a simulation without one. */
   readonly disk: DiskWatch | null;
   readonly quotaBytes: number;

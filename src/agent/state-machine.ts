@@ -41,6 +41,7 @@ export class StateMachine {
   readonly #clock: Clock;
   readonly #settle: (requestId: bigint, outcome: Outcome) => void;
   readonly #observer: ApplyObserver;
+  readonly #compacted: ((revision: number, previous: number) => void) | undefined;
   readonly #pauses: () => boolean;
   /** The batch that is being filled. */
   #writes: StoreWrite[] = [];
@@ -55,6 +56,8 @@ export class StateMachine {
     clock: Clock;
     settle: (requestId: bigint, outcome: Outcome) => void;
     observer?: ApplyObserver;
+    /** Called when a compaction was applied, before it has deleted anything. */
+    compacted?: (revision: number, previous: number) => void;
     /** Asked after each step of an entry: whether the turn ends there, whatever the clock says. For the simulation, whose clock stands. */
     pauses?: (() => boolean) | undefined;
   }) {
@@ -63,6 +66,7 @@ export class StateMachine {
     this.#clock = modules.clock;
     this.#settle = modules.settle;
     this.#observer = modules.observer ?? { applied() {}, batch() {} };
+    this.#compacted = modules.compacted;
     this.#pauses = modules.pauses ?? (() => false);
   }
 
@@ -119,7 +123,9 @@ export class StateMachine {
       const steps = this.#store.applySteps(entry.index, command, () => this.#writes);
       return this.#goOn({ command, steps }, settled, deadline);
     }
+    const previous = this.#store.compactRevision;
     this.#applied(command, this.#store.apply(entry.index, command, this.#writes), settled);
+    if (this.#store.compactRevision > previous) this.#compacted?.(this.#store.compactRevision, previous);
     return true;
   }
 

@@ -9,7 +9,7 @@ export class RequestHeaders {
   readonly path: string;
   /** What the body must be long, where the request says so (8.1.1). */
   readonly contentLength: number | null;
-  readonly #fields: readonly HeaderField[];
+  readonly fields: readonly HeaderField[];
 
   constructor(
     request: { method: string; path: string; contentLength: number | null },
@@ -18,13 +18,13 @@ export class RequestHeaders {
     this.method = request.method;
     this.path = request.path;
     this.contentLength = request.contentLength;
-    this.#fields = fields;
+    this.fields = fields;
   }
 
   /** The value; several values of one name are joined by comma, as in HTTP. */
   get(name: string): string | undefined {
     let value: string | undefined;
-    for (const field of this.#fields) {
+    for (const field of this.fields) {
       if (field.name === name) value = value === undefined ? field.value : `${value},${field.value}`;
     }
     return value;

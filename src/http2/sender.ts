@@ -235,7 +235,8 @@ export class Sender {
   }
 
   #finish(stream: Http2Stream): void {
-    this.headers(stream.id, stream.trailers, Flag.END_STREAM);
+    if (stream.trailers.length > 0) this.headers(stream.id, stream.trailers, Flag.END_STREAM);
+    else this.frame(FrameType.DATA, Flag.END_STREAM, stream.id, stream.trailers);
     this.#ended(stream);
   }
 }

@@ -75,7 +75,7 @@ export class Http2Stream {
     return this.closed || this.ending || this.#owner.write(this, bytes);
   }
 
-  /** Ends the answer with a header block: trailers, or the only one. */
+  /** Ends the answer with a header block: trailers, or the only one. An empty block ends it without trailers. */
   end(block: Uint8Array): void {
     if (!this.closed && !this.ending) this.#owner.end(this, block);
   }

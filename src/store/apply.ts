@@ -111,6 +111,7 @@ export class Applier {
       case "alarm":
         return this.#alarm(command.request, writes);
       case "auth-enable":
+      case "auth-enable-v1":
       case "auth-disable":
       case "auth-token":
       case "user-add":

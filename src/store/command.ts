@@ -41,6 +41,8 @@ export interface CommandRequests {
   "member-change": admin.MemberChange;
   alarm: admin.AlarmRequest;
   "auth-enable": admin.AuthEnableRequest;
+  /** Also raises the auth revision. In old logs, and proposed while a member may run an older release (agent/features.ts). */
+  "auth-enable-v1": admin.AuthEnableRequest;
   "auth-disable": admin.AuthDisableRequest;
   /** A password was verified; all members learn the simple token (etcd.md 9.5). */
   "auth-token": admin.AuthTokenGrant;
@@ -71,6 +73,7 @@ export interface CommandResponses {
   "member-change": admin.MemberAddResponse;
   alarm: admin.AlarmResponse;
   "auth-enable": admin.AuthResponse;
+  "auth-enable-v1": admin.AuthResponse;
   "auth-disable": admin.AuthResponse;
   /** The whole token, which ends with the index of the entry. */
   "auth-token": admin.AuthenticateResponse;
@@ -110,7 +113,7 @@ export const callerNameBytesMax = 0xffff;
 const versionTrusted = 1;
 const versionWithCaller = 2;
 
-/** Numbers are for ever. 29 to 31 are free. */
+/** Numbers are for ever. 30 and 31 are free. */
 const rows: { readonly [Kind in CommandKind]: { number: number; codec: Codec<CommandRequests[Kind]> } } = {
   put: { number: 1, codec: wire.PutRequest },
   "delete-range": { number: 2, codec: wire.DeleteRangeRequest },
@@ -123,7 +126,7 @@ const rows: { readonly [Kind in CommandKind]: { number: number; codec: Codec<Com
   "member-attributes": { number: 9, codec: wire.MemberAttributes },
   "member-change": { number: 10, codec: admin.MemberChange },
   alarm: { number: 16, codec: admin.AlarmRequest },
-  "auth-enable": { number: 17, codec: admin.AuthEnableRequest },
+  "auth-enable-v1": { number: 17, codec: admin.AuthEnableRequest },
   "auth-disable": { number: 18, codec: admin.AuthDisableRequest },
   "auth-token": { number: 19, codec: admin.AuthTokenGrant },
   "user-add": { number: 20, codec: admin.AuthUserAddRequest },
@@ -135,6 +138,7 @@ const rows: { readonly [Kind in CommandKind]: { number: number; codec: Codec<Com
   "role-delete": { number: 26, codec: admin.AuthRoleDeleteRequest },
   "role-grant-permission": { number: 27, codec: admin.AuthRoleGrantPermissionRequest },
   "role-revoke-permission": { number: 28, codec: admin.AuthRoleRevokePermissionRequest },
+  "auth-enable": { number: 29, codec: admin.AuthEnableRequest },
   "v2-change": { number: 32, codec: V2ChangeRequest },
 };
 const kindByNumber: readonly (CommandKind | undefined)[] = (Object.keys(rows) as CommandKind[]).reduce<

@@ -44,14 +44,20 @@ export class KvHasher {
   /** The sum in case that no key exists at the hashed revision; null once one was found. */
   #hashOfNone: number | null = this.#hash;
 
-  /** Revision 0 is the present one. Throws `kv.compacted` or `kv.future-revision`. To be closed. */
-  constructor(options: { readonly revision: number }, modules: { readonly keyspace: Keyspace }) {
+  /**
+   * Revision 0 is the present one. `compactRevision` hashes as of the compaction before the latest, which is possible only until the
+   * latest begins to delete. Throws `kv.compacted` or `kv.future-revision`. To be closed.
+   */
+  constructor(
+    options: { readonly revision: number; readonly compactRevision?: number | undefined },
+    modules: { readonly keyspace: Keyspace },
+  ) {
     const { keyspace } = modules;
     if (options.revision > keyspace.revision) throw new KvError("kv.future-revision");
     if (options.revision > 0 && options.revision < keyspace.compactRevision)
       throw new KvError("kv.compacted");
     this.#keyspace = keyspace;
-    this.#compactRevision = keyspace.compactRevision;
+    this.#compactRevision = options.compactRevision ?? keyspace.compactRevision;
     this.#revision = options.revision > 0 ? options.revision : keyspace.revision;
     // So that rows and index go on to agree about what a compaction at this revision leaves.
     this.#pin = keyspace.pin(this.#compactRevision);

@@ -325,9 +325,9 @@ export class Store {
   }
 
   /** HashKV of a revision, or of the present (0); the rows of storage are its input. Throws KvError. */
-  hashKv(revision: number): KvHasher {
+  hashKv(revision: number, compactRevision?: number): KvHasher {
     this.#checkWhole();
-    return new KvHasher({ revision }, { keyspace: this.keyspace });
+    return new KvHasher({ revision, compactRevision }, { keyspace: this.keyspace });
   }
 
   /** LeaseTimeToLive by the clock of this member, which should be the leader (etcd.md 6). */

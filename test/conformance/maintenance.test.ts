@@ -18,7 +18,11 @@ test("hashes are equal on all members, alarms are known to all, leadership moves
   for (const revision of [0, 10, 15, header!.revision]) {
     const answers = await Promise.all(servers.map(({ admin }) => admin.call("HashKV", { revision })));
     t.equal(new Set(answers.map(({ hash }) => hash)).size, 1, `at ${revision}`);
-    t.match(answers[0], { compact_revision: 10, hash_revision: revision || header!.revision });
+    // The hash of the compacted revision itself was computed before the compaction.
+    t.match(answers[0], {
+      compact_revision: revision === 10 ? -1 : 10,
+      hash_revision: revision || header!.revision,
+    });
   }
   await t.rejects(servers[0]!.admin.call("HashKV", { revision: 9 }), { code: "kv.compacted" });
   await t.rejects(servers[0]!.admin.call("HashKV", { revision: 999 }), { code: "kv.future-revision" });
@@ -84,7 +88,7 @@ test("monitoring on an address of its own, and what the metrics tell", async (t)
     "etcd_server_proposals_pending 0",
     "etcd_server_quota_backend_bytes 2147483648",
     "etcd_server_health_success 1",
-    'etcd_server_version{server_version="3.5.21"} 1',
+    'etcd_server_version{server_version="3.5.36"} 1',
     `etcd_server_id{server_id="${identity.memberId.toString(16)}"} 1`,
     'etcd_cluster_version{cluster_version="3.5"} 1',
     "etcd_mvcc_put_total 2",

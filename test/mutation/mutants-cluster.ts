@@ -29,8 +29,8 @@ const shell: readonly OfAgent[] = [
     name: "proposed-again",
     what: "a change of leader makes a member propose again what was appended already",
     file: "src/agent/pending.ts",
-    find: "for (const requestId of held) {",
-    replace: "void held;\n    for (const requestId of [...this.#open.keys()]) {",
+    find: "this.#attemptedUpTo(term - 1)",
+    replace: "this.#attemptedUpTo(term)",
   },
 ];
 

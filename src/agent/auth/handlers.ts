@@ -3,6 +3,7 @@
  * What only reads is answered from this member's state after a read round. Who may call was judged before (agent/admin), and
  * is judged again on the state that answers.
  */
+
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { AdminHandler, AdminHandlers, AdminRequest, AdminRpc } from "../../store/admin.ts";
 import type { Auth } from "../../store/auth/auth.ts";
@@ -11,6 +12,7 @@ import type { CommandKind, CommandRequests, CommandResponses } from "../../store
 import { KvError } from "../../store/errors.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import { type Permission, PermissionType } from "../../store/wire/admin-messages.ts";
+import type { Features } from "../features.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { Passwords } from "./passwords.ts";
 
@@ -24,6 +26,7 @@ export interface AuthHandlersModules {
     options: CallOptions,
   ) => Promise<CommandResponses[Kind] & object>;
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
+  readonly features: Pick<Features, "lacking">;
 }
 
 /** The rpcs of the Auth service. */
@@ -62,7 +65,10 @@ export function authHandlers(modules: AuthHandlersModules): Pick<AdminHandlers, 
       propose(kind, request, callOptions(signal, caller));
 
   const handlers: { readonly [Name in AuthRpc]: AdminHandler<Name> } = {
-    AuthEnable: asCommand("auth-enable"),
+    AuthEnable: async (request, call) => {
+      const older = await modules.features.lacking("auth-enable-keeps-revision");
+      return asCommand(older.length === 0 ? "auth-enable" : "auth-enable-v1")(request, call);
+    },
     AuthDisable: asCommand("auth-disable"),
     AuthStatus: async (_request, { signal }) => {
       await barrier(signal);

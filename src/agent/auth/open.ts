@@ -1,4 +1,5 @@
 /** Auth of a server, put together: tokens, passwords, handlers, and who may come in. */
+
 import type { CancelSignal } from "../../base/cancel.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger, Random } from "../../base/ports.ts";
@@ -8,6 +9,7 @@ import type { AdminHandlers, AdminRequest, AdminRpc } from "../../store/admin.ts
 import type { TokenSink } from "../../store/auth/tokens.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
+import type { Features } from "../features.ts";
 import type { Member } from "../member.ts";
 import { AgentPass } from "./agent-pass.ts";
 import { Authenticator } from "./authenticator.ts";
@@ -84,6 +86,7 @@ export interface ServerAuthModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly features: Features;
 }
 
 export function openAuth(base: AuthBase, modules: ServerAuthModules): ServerAuth {
@@ -104,6 +107,7 @@ export function openAuth(base: AuthBase, modules: ServerAuthModules): ServerAuth
     passwords,
     propose: (kind, request, options) => kv.proposals.propose(kind, request, options),
     barrier,
+    features: modules.features,
   });
   return {
     tokens,

@@ -1,4 +1,5 @@
 /** The flags of maintenance and monitoring (etcd.md 15.2, 17.9, 17.11). */
+import { serverVersion } from "../../api/ops/version.ts";
 import { boolean, ConfigError, duration, oneOf, type RunFlags } from "../config.ts";
 import { type ListenAddress, listenAddresses, urls } from "../urls.ts";
 import type { AutoCompactionPolicy } from "./auto-compaction.ts";
@@ -38,6 +39,13 @@ export function parseMetrics(flags: RunFlags): { extensive: boolean; listen: Lis
     extensive: oneOf(flags, "metrics", ["basic", "extensive"] as const, "basic") === "extensive",
     listen: listen ? listenAddresses("listen-metrics-urls", urls("listen-metrics-urls", listen)) : [],
   };
+}
+
+/** Throws ConfigError. */
+export function parseEtcdVersion(flags: RunFlags): string {
+  const version = flags["reported-etcd-version"] ?? serverVersion;
+  if (/^[1-9]\d{0,3}(\.(0|[1-9]\d{0,3})){2}$/.test(version)) return version;
+  throw new ConfigError("reported-etcd-version", `"${version}" is not a version such as ${serverVersion}`);
 }
 
 const retention = "auto-compaction-retention";

@@ -2,6 +2,7 @@
  * Maintenance's share of the admin rpcs (etcd.md section 8): Alarm, Hash, HashKV, MoveLeader and Downgrade. Who may call them is
  * decided before (agent/auth).
  */
+
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { AdminHandlers } from "../../store/admin.ts";
 import { type CallOptions, KvError } from "../../store/kv.ts";
@@ -12,6 +13,7 @@ import {
   AlarmType,
 } from "../../store/wire/admin-messages.ts";
 import type { ResponseHeader } from "../../store/wire/messages.ts";
+import type { CompactionHashes } from "./compaction-hashes.ts";
 import { downgrade } from "./downgrade.ts";
 import type { Hasher } from "./hasher.ts";
 import { type MoveLeaderModules, moveLeader } from "./move-leader.ts";
@@ -23,6 +25,9 @@ export type MaintenanceHandlers = Pick<
 
 export interface MaintenanceHandlersModules extends MoveLeaderModules {
   readonly hasher: Hasher;
+  readonly compactionHashes: Pick<CompactionHashes, "at">;
+  /** The store's current revision. */
+  readonly revision: () => number;
   readonly barrier: (signal: CancelSignal | undefined) => Promise<void>;
   /** The active alarms of a member (0: all) and a kind (NONE: all). */
   readonly alarms: (memberId: bigint, kind: number) => AlarmResponse["alarms"];
@@ -49,9 +54,10 @@ export function maintenanceHandlers(
       return { header: atRevision(revision), hash };
     },
     HashKV: async ({ revision }) => {
-      const hash = await hasher.hash(revision);
+      const kept = await modules.compactionHashes.at(revision);
+      const hash = kept ?? (await hasher.hash(revision));
       return {
-        header: atRevision(hash.revision),
+        header: atRevision(kept ? modules.revision() : hash.revision),
         hash: hash.hash,
         compact_revision: hash.compactRevision,
         hash_revision: hash.hashRevision,

@@ -9,9 +9,10 @@ export interface HashedRows {
 }
 
 export function hashKvOf(store: Store, storage: () => HashedRows): HashKv {
-  return async (revision) => {
-    const hasher = store.hashKv(revision);
+  return async (revision, { compactRevision, after } = {}) => {
+    const hasher = store.hashKv(revision, compactRevision);
     try {
+      await after;
       for await (const rows of storage().rows()) {
         hasher.add(rows);
         // The next rows may be there already, and then nobody else would have a turn.

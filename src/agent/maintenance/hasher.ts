@@ -15,7 +15,15 @@ export interface KvHash {
 }
 
 /** Computes it, in slices; revision 0 is the current one. Throws `kv.compacted` or `kv.future-revision`. */
-export type HashKv = (revision: number) => Promise<KvHash>;
+export type HashKv = (
+  revision: number,
+  options?: {
+    /** Hash as of this earlier compaction (store/hash-kv.ts). */
+    readonly compactRevision?: number;
+    /** The history is pinned at once, but read only when this has resolved. */
+    readonly after?: Promise<unknown>;
+  },
+) => Promise<KvHash>;
 
 const waitingMax = 16;
 

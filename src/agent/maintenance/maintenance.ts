@@ -2,6 +2,7 @@
  * Maintenance of a server, put together: the rpcs, auto-compaction, the corruption checks and what peers ask for those
  * (etcd.md sections 8 and 17).
  */
+
 import { emptyBytes } from "../../base/bytes.ts";
 import { hex, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -15,6 +16,7 @@ import type { RaftShell } from "../raft-shell.ts";
 import { repeat } from "../repeat.ts";
 import { within } from "../within.ts";
 import { startAutoCompactor } from "./auto-compactor.ts";
+import { CompactionHashes } from "./compaction-hashes.ts";
 import type { MaintenanceConfig } from "./config.ts";
 import { CorruptionMonitor, type CorruptionMonitorModules } from "./corruption-monitor.ts";
 import { type MaintenanceHandlers, maintenanceHandlers } from "./handlers.ts";
@@ -42,6 +44,7 @@ export interface MaintenanceModules {
 
 export class Maintenance {
   readonly handlers: MaintenanceHandlers;
+  readonly compactionHashes: CompactionHashes;
   readonly #config: MaintenanceConfig;
   readonly #modules: MaintenanceModules;
   readonly #hasher: Hasher;
@@ -60,6 +63,7 @@ export class Maintenance {
       hashKv: modules.hashKv,
       timed: timed(clock, modules.meters.hashSeconds),
     });
+    this.compactionHashes = new CompactionHashes(modules);
     this.#checked = {
       self,
       logger: modules.logger,
@@ -85,6 +89,8 @@ export class Maintenance {
         self,
         clock,
         hasher: this.#hasher,
+        compactionHashes: this.compactionHashes,
+        revision: () => store.revision,
         barrier: (signal) => kv.barrier(signal),
         alarms: (memberId, kind) => store.alarms.matching(memberId, kind),
         changeAlarm: (request, call) => kv.proposals.propose("alarm", request, call),

@@ -1,8 +1,10 @@
 /** The operator's endpoints of this agent (etcd.md section 13): what they ask, and the listeners for monitoring alone. */
+
 import fastify from "fastify";
 import { ClientListener, type TlsFront } from "../../api/listener.ts";
 import type { AlarmName } from "../../api/ops/health.ts";
 import { monitorPlugin, type OpsModules } from "../../api/ops/plugin.ts";
+import { DirectGrpcServer } from "../../api/transport/direct-grpc-server.ts";
 import type { GrpcServer } from "../../api/transport/grpc-server.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { KvClient } from "../../store/kv.ts";
@@ -33,6 +35,7 @@ export function opsOf(modules: {
     registry: metrics.registry,
     observer: metrics.health,
     hasLeader: () => server === null || server.shell.leader !== null,
+    isLearner: () => server?.isLearner() ?? false,
     clusterDecided: () => server === null || server.shell.leaderChanges > 0,
     raftStatus: () => server?.raftStatus() ?? null,
     diskWarning: () =>
@@ -61,9 +64,13 @@ export async function openMonitors(
   const app = fastify({ logger: false, forceCloseConnections: true });
   await app.register(monitorPlugin(modules));
   await app.ready();
+  // Without methods, and only with TLS: it carries HTTP/2 requests to the routes.
+  const http2 = listen.some((address) => address.tls)
+    ? new DirectGrpcServer({ methods: new Map() }, { clock, logger, http: app.server })
+    : noGrpc;
   const listener = new ClientListener(
     { listen, connectionsMax: monitorConnectionsMax },
-    { grpc: noGrpc, http: app.server, tls, clock, logger },
+    { grpc: http2, http: app.server, tls, clock, logger },
   );
   await listener.listen();
   return async () => {

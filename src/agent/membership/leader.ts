@@ -251,7 +251,11 @@ export class MembershipLeader {
     const response = await pending.submit<MemberAddResponse>(
       (requestId) => encodeConfiguration(configuration, encodeCommand({ kind, requestId, wallMs }, body)),
       undefined,
-      (data) => shell.propose(data, "configuration"),
+      (data) => {
+        shell.propose(data, "configuration");
+        // The plan holds only for the configuration that it was made from.
+        return null;
+      },
     );
     return MemberAddResponse.encode(response);
   }

@@ -2,6 +2,7 @@
  * `grpc-proxy`: the client port of an agent over the store of others, and nothing else of an agent. What clients of it share, the servers do
  * once (shared-kv.ts); with a namespace they see a part of the keys (namespaced-kv.ts).
  */
+
 import { clientHttp } from "../../api/client-http.ts";
 import { ClientListener } from "../../api/listener.ts";
 import { grpcMetrics } from "../../api/ops/grpc-metrics.ts";
@@ -27,6 +28,7 @@ import { relayV2 } from "../v2.ts";
 import type { ProxyConfig } from "./config.ts";
 import { NamespacedKv } from "./namespaced-kv.ts";
 import { ProxyList } from "./proxy-list.ts";
+import { serverMetrics } from "./server-metrics.ts";
 import { SharedKv } from "./shared-kv.ts";
 
 /** As an agent's towards its store. */
@@ -74,7 +76,10 @@ async function open(
   scope.defer(() => shared.close());
   const kv = namespace === "" ? shared : new NamespacedKv({ prefix: namespace }, { kv: shared });
   const metrics = new MetricsOfAgent({ scope, clock });
-  const ops = opsOf({ kv: shared, server: null, metrics, clock });
+  const ops = {
+    ...opsOf({ kv: shared, server: null, metrics, clock }),
+    serverMetrics: serverMetrics(endpoints, tls),
+  };
   const methods: GrpcMethods = new Map([
     ...v3Methods({ kv, admin: shared, gate: gateElsewhere }),
     [
@@ -83,9 +88,12 @@ async function open(
     ],
   ]);
   const observer = grpcMetrics(metrics.registry, methods, { now: null });
-  const grpc = new DirectGrpcServer({ methods, ...agent.grpc }, { clock, logger, observer });
-  metrics.clients = grpc;
   const http = clientHttp();
+  const grpc = new DirectGrpcServer(
+    { methods, ...agent.grpc },
+    { clock, logger, observer, http: http.server },
+  );
+  metrics.clients = grpc;
   const access = accessOf(agent);
   const gateway = await registerGateway(http, agent, { methods, access, observer, clock, logger });
   // The servers know nothing of the namespace, and would show all keys.

@@ -1,7 +1,8 @@
 /** The user that the client certificate of an HTTP request names. */
+
 import type { IncomingMessage } from "node:http";
-import { TLSSocket } from "node:tls";
 import { commonName } from "../../host/tls/admission.ts";
+import { clientCertificate } from "../../host/tls/client-certificate.ts";
 import type { TlsConfig } from "./config.ts";
 
 /** The function returns null without `--client-cert-auth`, on a plain connection, and for a certificate without a common name. */
@@ -10,8 +11,7 @@ export function certificateUserOf(
 ): (request: Pick<IncomingMessage, "socket">) => string | null {
   const namesUser = tls.client?.namesUser === true;
   return ({ socket }) => {
-    const certificate =
-      namesUser && socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
+    const certificate = namesUser ? clientCertificate(socket) : undefined;
     return certificate ? commonName(certificate) || null : null;
   };
 }

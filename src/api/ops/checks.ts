@@ -14,6 +14,7 @@ export const healthChecks: Readonly<Record<"livez" | "readyz", Readonly<Record<s
     data_corruption: async (sources) => alarmFailure(sources, "CORRUPT"),
     serializable_read: (sources) => readFailure(sources, true),
     linearizable_read: (sources) => readFailure(sources, false),
+    non_learner: async (sources) => (sources.isLearner?.() ? "not supported for learner" : ""),
   },
 };
 export type Probe = keyof typeof healthChecks;

@@ -18,6 +18,8 @@ export interface HealthSources {
   readonly kv: KvClient;
   readonly clock: Clock;
   hasLeader(): boolean;
+  /** True on a member that rejects ordinary requests because it is a learner. */
+  isLearner?(): boolean;
   /** The active alarms. */
   alarms(): readonly AlarmName[];
   /** What is the matter with this member's disk although it still serves; empty if nothing is. */

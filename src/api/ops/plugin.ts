@@ -13,16 +13,19 @@ import { type HealthSources, healthReason } from "./health.ts";
 import type { HealthObserver } from "./health-metrics.ts";
 import type { MetricRegistry } from "./metric-registry.ts";
 import { openFilesMax } from "./process-metrics.ts";
-import { clusterVersion, serverVersion } from "./version.ts";
+import { serverVersion, versionsOf } from "./version.ts";
 
 export interface MonitorModules extends HealthSources {
   readonly registry: MetricRegistry;
   readonly observer: HealthObserver;
+  /** On a proxy: the metrics of a server behind it. Throws if none answers. */
+  readonly serverMetrics?: () => Promise<string>;
 }
 
 export interface OpsModules extends MonitorModules {
   /** Whether the cluster has agreed on its version, i.e. has had a leader. */
   clusterDecided(): boolean;
+  readonly etcdVersion?: string;
   /** For /debug/vars; null on an agent without a raft member. */
   raftStatus(): RaftStatus | null;
 }
@@ -34,10 +37,11 @@ export function opsPlugin(modules: OpsModules): (app: FastifyInstance) => Promis
   return onRoot(async (app) => {
     notFound(app);
     getRoute(app, "/version", (_request, reply) => {
-      const etcdcluster = modules.clusterDecided() ? clusterVersion : "not_decided";
+      const versions = versionsOf(modules.etcdVersion ?? serverVersion);
+      if (!modules.clusterDecided()) versions.etcdcluster = "not_decided";
       reply.header("content-type", "application/json");
       // As bytes: to a text fastify would add a charset, which etcd does not have here.
-      return reply.send(Buffer.from(JSON.stringify({ etcdserver: serverVersion, etcdcluster })));
+      return reply.send(Buffer.from(JSON.stringify(versions)));
     });
     app.get("/debug/vars", (_request, reply) =>
       reply.type("application/json; charset=utf-8").send(debugVars(modules.raftStatus(), openFilesMax())),
@@ -55,36 +59,55 @@ export function monitorPlugin(modules: MonitorModules): (app: FastifyInstance) =
 }
 
 function monitorRoutes(app: FastifyInstance, modules: MonitorModules): void {
-  getRoute(app, "/health", async (request, reply) => {
+  const health: RouteHandlerMethod = async (request, reply) => {
     const serializable = queryValues(request, "serializable")[0] === "true";
     const reason = await healthReason(modules, { serializable, exclude: queryValues(request, "exclude") });
     modules.observer.health(reason === "");
     // `health` is a string: clients compare it with "true".
     const body = JSON.stringify({ health: reason === "" ? "true" : "false", reason });
     return reason === "" ? reply.type(plainText).send(body) : goError(reply, 503, body);
-  });
+  };
+  getRoute(app, "/health", health);
   for (const probe of Object.keys(healthChecks) as Probe[]) {
     probeRoute(app, modules, probe, `/${probe}`, (name, excluded) => !excluded.includes(name));
     for (const only of Object.keys(healthChecks[probe])) {
       probeRoute(app, modules, probe, `/${probe}/${only}`, (name) => name === only);
     }
   }
-  metricsRoute(app, modules);
+  const { serverMetrics } = modules;
+  if (!serverMetrics) {
+    metricsRoute(app, modules);
+    return;
+  }
+  getRoute(app, "/proxy/health", health);
+  metricsRoute(app, modules, "/proxy/metrics");
+  metricsRoute(app, modules, "/metrics", async (own) => withMissingFamilies(await serverMetrics(), own));
+}
+
+/** Adds the metric families of `own` that `text` lacks, so that none of the proxy's names disappears in front of a real etcd. */
+function withMissingFamilies(text: string, own: string): string {
+  const families = own.split(/^(?=# HELP )/m);
+  return text + families.filter((family) => !text.includes(`# TYPE ${family.split(" ", 3)[2]} `)).join("");
 }
 
 /** GET /metrics: Prometheus text. */
 export function metricsRoute(
   app: FastifyInstance,
   modules: { readonly registry: MetricRegistry; readonly clock: Clock },
+  url = "/metrics",
+  complete: (own: string) => Promise<string> = async (own) => own,
 ): void {
   // etcd answers any method here.
   app.route({
     method: everyMethod,
-    url: "/metrics",
+    url,
     exposeHeadRoute: false,
     handler: async (request, reply) => {
+      const text = await complete(await modules.registry.renderInSlices(modules.clock)).catch(
+        (error: Error) => error,
+      );
+      if (text instanceof Error) return goError(reply, 500, text.message);
       reply.type("text/plain; version=0.0.4; charset=utf-8");
-      const text = await modules.registry.renderInSlices(modules.clock);
       if (!/\bgzip\b/.test(String(request.headers["accept-encoding"] ?? ""))) return reply.send(text);
       // In a thread of the pool; the text is long, and says much the same in every line.
       return reply.header("content-encoding", "gzip").send(await compressed(text));

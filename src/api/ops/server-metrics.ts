@@ -1,6 +1,5 @@
 /** etcd's server metrics (etcd.md section 16, rows 1 to 22), read from the member at each scrape. */
 import type { MetricRegistry } from "./metric-registry.ts";
-import { clusterVersion, serverVersion } from "./version.ts";
 
 /** What the member tells. All are cheap reads of variables. */
 export interface ServerFacts {
@@ -9,6 +8,7 @@ export interface ServerFacts {
   isLeader(): boolean;
   isLearner(): boolean;
   leaderChanges(): number;
+  readonly etcdVersion: string;
   /** Whether the cluster has agreed on its version. */
   clusterDecided(): boolean;
   proposalsCommitted(): number;
@@ -62,12 +62,12 @@ export function serverMetrics(registry: MetricRegistry, facts: ServerFacts): voi
   const labelled = (name: string, label: string, what: string, value: () => string): void => {
     registry.gauge(name, `1, labelled with ${what}.`, () => [{ labels: { [label]: value() }, value: 1 }]);
   };
-  labelled("etcd_server_version", "server_version", "the version of this server", () => serverVersion);
+  labelled("etcd_server_version", "server_version", "the version of this server", () => facts.etcdVersion);
   labelled("etcd_server_id", "server_id", "the member id", () => facts.memberId);
   labelled("etcd_server_go_version", "server_go_version", "the runtime's version", () => process.version);
   registry.gauge("etcd_cluster_version", "1, labelled with the version of the cluster.", () =>
     facts.clusterDecided()
-      ? [{ labels: { cluster_version: clusterVersion.replace(/\.\d+$/, "") }, value: 1 }]
+      ? [{ labels: { cluster_version: facts.etcdVersion.replace(/\.\d+$/, "") }, value: 1 }]
       : [],
   );
 }

@@ -1,6 +1,8 @@
 /**
  * gRPC on connections of our own http2/: calls by full path. What is refused before a handler sees it is in refusals.ts.
  */
+
+import type { Server as HttpServer } from "node:http";
 import type { Socket } from "node:net";
 import { AssertionFailure } from "../../base/assert.ts";
 import { emptyBytes } from "../../base/bytes.ts";
@@ -19,9 +21,10 @@ import { type GrpcMethods, type GrpcObserver, noObserver, type UnaryMethod } fro
 import type { GrpcServer } from "./grpc-server.ts";
 import { type GrpcServerOptions, grpcServerDefaults } from "./grpc-server-options.ts";
 import { parseGrpcTimeout } from "./grpc-timeout.ts";
+import { HttpBridge } from "./http-bridge.ts";
 import { Inflater } from "./inflate.ts";
 import { InputTurns } from "./input-turns.ts";
-import { notGrpc, unknownMethod, unreadable } from "./refusals.ts";
+import { hasGrpcContentType, notGrpc, unknownMethod, unreadable } from "./refusals.ts";
 import { statusOfFailure } from "./status-of-failure.ts";
 
 /** max-request-bytes + 512 KiB of overhead (etcd.md section 1). */
@@ -56,6 +59,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   readonly #connections = new Set<GrpcConnection>();
   readonly #streaming = new Set<GrpcCall>();
   readonly #announceClosing: () => void;
+  readonly #bridge: HttpBridge | undefined;
   #heldBytes = 0;
   /** Of connections that are closed. */
   #bytesRead = 0;
@@ -70,6 +74,8 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
       turn?: TurnBudget;
       logger: Logger;
       observer?: GrpcObserver;
+      /** Serves requests that are not gRPC; without it they get status 415. */
+      http?: HttpServer;
       /** Called when the server begins to close, while streams can still be told. */
       closing?: (() => void) | undefined;
     },
@@ -85,6 +91,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     this.#keepalive = { intervalMs, timeoutMs };
     this.#announceClosing = modules.closing ?? (() => {});
     this.receiveBytesMax = options.receiveBytesMax ?? grpcReceiveBytesMax;
+    this.#bridge = modules.http && new HttpBridge(modules.http);
     this.#methods = options.methods;
     this.#clock = modules.clock;
     const now = () => modules.clock.now();
@@ -158,6 +165,11 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     const timeoutMs = parseGrpcTimeout(headers.get("grpc-timeout"));
     const foreign = notGrpc(headers, timeoutMs);
     if (foreign) {
+      // As in etcd, HTTP/2 without TLS is for gRPC only.
+      if (this.#bridge && "encrypted" in connection.socket && !hasGrpcContentType(headers)) {
+        this.#bridge.serve(stream, headers, ended, connection.socket);
+        return;
+      }
       stream.end(foreign);
       return;
     }

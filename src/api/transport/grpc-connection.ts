@@ -102,6 +102,10 @@ export class GrpcConnection implements Http2Sink, InputReader {
     });
   }
 
+  get socket(): Socket {
+    return this.#socket;
+  }
+
   get bytesRead(): number {
     return this.#socket.bytesRead;
   }

@@ -25,6 +25,10 @@ export const moreMessages: GrpcStatus = {
   message: "cardinality violation: received multiple request messages for non-client-streaming RPC",
 };
 
+export function hasGrpcContentType(headers: RequestHeaders): boolean {
+  return contentType.test(headers.get("content-type") ?? "");
+}
+
 /** The whole answer to a request that is no gRPC call, or null. `timeoutMs` is what its grpc-timeout says. */
 export function notGrpc(headers: RequestHeaders, timeoutMs: number | undefined | null): Uint8Array | null {
   const type = headers.get("content-type") ?? "";

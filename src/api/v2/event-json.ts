@@ -47,7 +47,7 @@ function weightUpTo(nodes: readonly V2Node[], most: number): number {
 /** With the line feed that etcd puts behind it; valid until `to` is used again. `nowMs` is wall clock: what is left of a TTL is told. */
 export function eventBytes(to: TextWriter, { action, node, previous }: V2Event, nowMs: number): Buffer {
   writeNode(to.begin().phrase(fronts[action]), node, nowMs);
-  if (previous !== null) writeNode(to.phrase(said.previous), previous, nowMs);
+  if (previous !== null) writeNode(to.phrase(said.previous), previous, nowMs, action === "expire");
   return to.ascii("}\n").take();
 }
 
@@ -58,9 +58,9 @@ export function* eventPieces({ action, node }: V2Event, nowMs: number): Generato
   yield "}\n";
 }
 
-function writeNode(to: TextWriter, node: V2Node, nowMs: number): void {
+function writeNode(to: TextWriter, node: V2Node, nowMs: number, isRemoved = false): void {
   const { nodes } = node;
-  writeFront(to, node, nowMs);
+  writeFront(to, node, nowMs, isRemoved);
   if (nodes !== null && nodes.length > 0) {
     for (const child of nodes) writeNode(to.ascii(child === nodes[0] ? ',"nodes":[' : ","), child, nowMs);
     to.ascii("]");
@@ -81,7 +81,12 @@ function* nodePieces(to: TextWriter, node: V2Node, nowMs: number): Generator<str
 }
 
 /** What stands before the children. The root has no key (etcd.md 14.3). */
-function writeFront(to: TextWriter, { path, value, isDirectory, expiresMs }: V2Node, nowMs: number): void {
+function writeFront(
+  to: TextWriter,
+  { path, value, isDirectory, expiresMs }: V2Node,
+  nowMs: number,
+  isRemoved = false,
+): void {
   if (path === "/") to.ascii('{"dir":true');
   else {
     to.phrase(said.key).quoted(path);
@@ -90,7 +95,8 @@ function writeFront(to: TextWriter, { path, value, isDirectory, expiresMs }: V2N
   }
   if (expiresMs === null) return;
   to.ascii(',"expiration":').quoted(new Date(expiresMs).toISOString());
-  const ttl = Math.ceil((expiresMs - nowMs) / 1000);
+  // Until its removal is applied, an expired key keeps its last second: clients read a missing `ttl` as "does not expire".
+  const ttl = Math.max(Math.ceil((expiresMs - nowMs) / 1000), isRemoved ? 0 : 1);
   if (ttl !== 0) to.ascii(',"ttl":').integer(ttl);
 }
 

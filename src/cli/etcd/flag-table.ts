@@ -37,6 +37,12 @@ const member: readonly Row[] = [
   ["backend-batch-interval", "duration", "", "time between commits of the database", ownDatabase],
   ["backend-batch-limit", "number", "0", "operations between them", ownDatabase],
   ["backend-bbolt-freelist-type", "text", "map", "how free pages are kept", ownDatabase],
+  [
+    "reported-etcd-version",
+    "text",
+    "3.5.36",
+    "etcd version reported to clients that check it (not a flag of etcd)",
+  ],
   ["max-txn-ops", "count", "128", "most operations in a transaction"],
   ["max-request-bytes", "count", "1572864", "largest request, in bytes; at most 128 MiB"],
   ["max-concurrent-streams", "count", "65536", "calls that one gRPC connection may have open"],

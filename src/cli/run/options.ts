@@ -95,6 +95,8 @@ const describe: Readonly<Record<string, string>> = {
   "host-whitelist": "names by which HTTP clients may address this agent, with commas; default: * for all",
   "quota-backend-bytes": "size of the database from which writes are refused; default: 0, 2 GiB; -1: none",
   "max-request-bytes": "largest request, in bytes, up to 128 MiB; default: 1572864",
+  "reported-etcd-version":
+    "etcd version reported to clients that check it; changes no behaviour; default: 3.5.36",
   "max-txn-ops": "most operations in a transaction; default: 128",
   "grpc-keepalive-min-time": "how often gRPC clients may ping at most; default: 5s",
   "grpc-keepalive-interval": "silence after which a gRPC client is asked whether it is there; default: 2h",

@@ -14,6 +14,10 @@ import { encodeFrame, type Frame, FrameSplitter, frameBytesMax, frameTypes } fro
 const pingMs = 500;
 /** Ticks without a byte from the other side after which it counts as gone: 3 seconds. */
 const silentTicksMax = 6;
+/** A pause of this process after which the other side may have given up on it. */
+const stallMs = (silentTicksMax - 1) * pingMs;
+/** After a stall, the time for the other side's close to be noticed here. */
+const afterStallMs = 2 * pingMs;
 /** Longest frame before the greeting is over. */
 const greetingBytesMax = 4096;
 const ping = encodeFrame(frameTypes.ping);
@@ -32,6 +36,8 @@ export class Connection {
   readonly #splitter = new FrameSplitter(greetingBytesMax);
   #tick: Timer;
   #silentTicks = 0;
+  #pingedAt: number;
+  #suspectUntil = Number.NEGATIVE_INFINITY;
   #corked = false;
   #finishing = false;
   #reason: string | null = null;
@@ -56,6 +62,7 @@ export class Connection {
       this.#tick.cancel();
       this.#handlers.closed(this.#reason ?? "the connection was closed", this.#errno);
     });
+    this.#pingedAt = this.#clock.now();
     this.#tick = this.#nextTick();
   }
 
@@ -74,6 +81,12 @@ export class Connection {
 
   get isClosed(): boolean {
     return this.#socket.destroyed;
+  }
+
+  /** True also after this process was paused for so long that the other side may have closed without our knowing yet. */
+  get mayBeClosed(): boolean {
+    const now = this.#clock.now();
+    return this.isClosed || now - this.#pingedAt > stallMs || now < this.#suspectUntil;
   }
 
   /** The greeting is over: frames may be large. */
@@ -156,6 +169,9 @@ export class Connection {
         this.close("the peer is silent");
         return;
       }
+      const now = this.#clock.now();
+      if (now - this.#pingedAt > stallMs) this.#suspectUntil = now + afterStallMs;
+      this.#pingedAt = now;
       this.write(ping);
       this.#tick = this.#nextTick();
     });

@@ -64,6 +64,8 @@ export class PeerLink {
   /** The address of the connection that broke, until there is one again or it refuses. */
   #brokenUrl: string | null = null;
   #dialedUrl: string | null = null;
+  /** The largest message since the queue was last empty. */
+  #largestQueued = 0;
   #ended = false;
 
   constructor(options: LinkOptions, modules: LinkModules) {
@@ -81,6 +83,11 @@ export class PeerLink {
   /** Since when it is connected, or null. */
   get connectedSince(): Instant | null {
     return this.#connected?.since ?? null;
+  }
+
+  get isReady(): boolean {
+    const connection = this.#connected?.connection;
+    return connection !== undefined && !connection.mayBeClosed && !this.#isFull(connection);
   }
 
   /** The connection that stands, or null. */
@@ -108,7 +115,7 @@ export class PeerLink {
       tally.sendFailures++;
       return;
     }
-    if (connection.queuedBytes > queueBytesMax) {
+    if (this.#isFull(connection)) {
       tally.sendFailures++;
       this.#modules.unreachable(this.#options.peer);
       return;
@@ -122,6 +129,7 @@ export class PeerLink {
       this.#modules.unreachable(peer);
       return;
     }
+    this.#largestQueued = Math.max(bytes, connection.queuedBytes === 0 ? 0 : this.#largestQueued);
     connection.write(encodeFrame(frameTypes.message, bytes, (body) => writeMessage(body, message)));
   }
 
@@ -133,7 +141,7 @@ export class PeerLink {
         new PeerError(`not connected: ${this.#lastReason}`, { code: "peer.disconnected", peer }),
       );
     }
-    if (connection.queuedBytes > queueBytesMax) {
+    if (this.#isFull(connection)) {
       return Promise.reject(new PeerError("the connection is too slow", { code: "peer.busy", peer }));
     }
     return this.#calls.call(connection, method, payload, signal);
@@ -151,6 +159,11 @@ export class PeerLink {
     this.#ended = true;
     this.#retry?.cancel();
     this.#dialed?.close("the member stops");
+  }
+
+  /** One message does not count, or the heartbeats behind a single large entry would be dropped. */
+  #isFull(connection: Connection): boolean {
+    return connection.queuedBytes - this.#largestQueued > queueBytesMax;
   }
 
   #dial(): void {

@@ -120,6 +120,11 @@ export class PeerTransport {
     }
   }
 
+  /** False if a message sent now would probably be lost. Raft repeats its own messages, but not forwarded proposals. */
+  isReady(peer: MemberId): boolean {
+    return this.#links.get(peer)?.isReady ?? false;
+  }
+
   /** Sends, or drops: no connection, unknown peer, queue full, too large for a frame. All that is sent in one turn leaves as one write. */
   send(message: Message): void {
     this.#links.get(message.to)?.send(message);

@@ -62,9 +62,10 @@ export class AuthTable {
     return user.roles.includes(rootName);
   }
 
-  setEnabled(enabled: boolean, writes: StoreWrite[]): void {
-    this.#enabled = enabled;
-    this.commit(writes);
+  setEnabled(change: { enabled: boolean; raisesRevision: boolean }, writes: StoreWrite[]): void {
+    this.#enabled = change.enabled;
+    if (change.raisesRevision) this.commit(writes);
+    else this.#save(writes);
   }
 
   setUser(user: User, writes: StoreWrite[]): void {
@@ -93,6 +94,10 @@ export class AuthTable {
   /** Ends a change: one revision for all of it. */
   commit(writes: StoreWrite[]): void {
     this.#revision += 1;
+    this.#save(writes);
+  }
+
+  #save(writes: StoreWrite[]): void {
     const value = AuthRow.encode({ enabled: this.#enabled, revision: this.#revision });
     writes.push({ type: "put", key: rowKey(Table.auth, utf8.encode("")), value });
     this.#changed();

@@ -1,6 +1,7 @@
 /**
  * What each auth command does to the table (etcd.md 9.2, 9.5 to 9.7), with etcd's checks in etcd's order. Who may ask for it
- * was judged before (access.ts). A refused command changes nothing; one that changes something counts one auth revision.
+ * was judged before (access.ts). A refused command changes nothing; one that changes something counts one auth revision,
+ * except for enabling auth.
  */
 import { assertNever } from "../../base/assert.ts";
 import { compareBytes, emptyBytes, equalBytes, utf8 } from "../../base/bytes.ts";
@@ -16,6 +17,7 @@ import type { TokenSink } from "./tokens.ts";
 /** The kinds that belong here. */
 export type AuthKind =
   | "auth-enable"
+  | "auth-enable-v1"
   | "auth-disable"
   | "auth-token"
   | "user-add"
@@ -47,7 +49,8 @@ export class AuthCommands {
       case "auth-token":
         return this.#assignToken(command.request, index);
       case "auth-enable":
-        this.#enable(writes);
+      case "auth-enable-v1":
+        this.#enable({ raisesRevision: command.kind === "auth-enable-v1" }, writes);
         break;
       case "auth-disable":
         this.#disable(writes);
@@ -85,19 +88,19 @@ export class AuthCommands {
     return null;
   }
 
-  #enable(writes: StoreWrite[]): void {
+  #enable({ raisesRevision }: { raisesRevision: boolean }, writes: StoreWrite[]): void {
     if (this.#table.enabled) return;
     const root = this.#table.user(rootName);
     if (root === undefined) throw new KvError("auth.root-user-missing");
     if (!this.#table.isRoot(root)) throw new KvError("auth.root-role-missing");
     this.#tokens.forgetAll();
-    this.#table.setEnabled(true, writes);
+    this.#table.setEnabled({ enabled: true, raisesRevision }, writes);
   }
 
   #disable(writes: StoreWrite[]): void {
     if (!this.#table.enabled) return;
     this.#tokens.forgetAll();
-    this.#table.setEnabled(false, writes);
+    this.#table.setEnabled({ enabled: false, raisesRevision: true }, writes);
   }
 
   /** The password was checked at `authRevision`; if anything has changed since, it has to be checked again. */

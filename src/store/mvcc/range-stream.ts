@@ -38,8 +38,26 @@ export function checkRangeStream(request: RangeRequest): void {
     throw new KvError("kv.unimplemented", "RangeStream does not support revision filters");
 }
 
+/** A sort target without an order means ascending, as in Range. Nothing can be sent before all keys are sorted. */
+function* sortedPieces(keyspace: Keyspace, request: RangeRequest, present: number): RangePieces {
+  const whole = yield* rangeSteps(keyspace, request, present);
+  let kvs: KeyValue[] = [];
+  let bytes = 0;
+  for (const kv of whole.kvs) {
+    if (bytes >= pieceBytes || kvs.length === pieceKeysMax) {
+      yield { header: undefined, kvs, more: false, count: 0 };
+      kvs = [];
+      bytes = 0;
+    }
+    kvs.push(kv);
+    bytes += kv.key.length + kv.value.length;
+  }
+  return { ...whole, kvs };
+}
+
 export function* rangePieces(keyspace: Keyspace, request: RangeRequest, present: number): RangePieces {
   if (request.count_only) return yield* rangeSteps(keyspace, request, present);
+  if (request.sort_target !== SortTarget.KEY) return yield* sortedPieces(keyspace, request, present);
   const { high, low } = intervalOf(request.key, request.range_end);
   const revision = revisionOf(request, present);
   const isReadable = keyspace.reader(revision);

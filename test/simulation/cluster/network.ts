@@ -295,6 +295,10 @@ class SimPeers implements PeerNetwork {
 
   disconnect(): void {}
 
+  isReady(peer: MemberId): boolean {
+    return this.#network.connectedSince(this.#self, peer) !== null;
+  }
+
   send(message: Message): void {
     const { to } = message;
     if (!this.#peers.has(to)) return;

@@ -75,3 +75,49 @@ test("what found no leader is proposed again, unless nobody waits for it any mor
   t.same(await kept, { n: 1 });
   t.equal(clock.pending, 1, "the timer looks at what is left when it fires");
 });
+
+test("a proposal is repeated only when its last attempt can no longer commit", async (t) => {
+  const attempts: { id: bigint; term: number | null }[] = [];
+  const pending = new PendingProposals(
+    { memberId: MemberId(1n), proposalsPendingMax: 10, timeoutMs: 7000 },
+    {
+      clock: new HandClock(),
+      propose: (data) => attempts[attempts.push({ id: Buffer.from(data).readBigUInt64BE(), term: null }) - 1],
+      timeoutError: () => new KvError("kv.timeout"),
+    },
+  );
+  const submit = (term: number | null): bigint => {
+    pending.submit((id) => Buffer.from(id.toString(16).padStart(16, "0"), "hex")).catch(() => {});
+    attempts.at(-1).term = term;
+    return attempts.at(-1).id;
+  };
+  const repeatedBy = (event: () => void): bigint[] => {
+    const before = attempts.length;
+    event();
+    return attempts.slice(before).map(({ id }) => id);
+  };
+  const [inSnapshot, lost, applied, held, current] = [2, 3, 3, 3, 4].map(submit);
+  submit(null);
+  pending.forgetAttemptsUpTo(2);
+  pending.settle(applied, {});
+  pending.hold(held);
+  t.strictSame(
+    repeatedBy(() => pending.retryBefore(4)),
+    [lost],
+    `not ${inSnapshot}, which a snapshot may hold`,
+  );
+  t.strictSame(
+    repeatedBy(() => pending.retryBefore(5)),
+    [current],
+    "nor one that raft has not taken yet",
+  );
+  t.strictSame(
+    repeatedBy(() => pending.retryHeld()),
+    [held],
+  );
+  t.strictSame(
+    repeatedBy(() => pending.retryHeld()),
+    [],
+  );
+  pending.close();
+});

@@ -24,6 +24,8 @@ function world() {
         dropped: (proposals) =>
           void proposed.push(...proposals.map(({ data }) => Buffer.from(data).toString())),
         sendSnapshot() {},
+        termApplied() {},
+        snapshotInstalled() {},
       },
       send: (message) => void sent.push(message),
       clock,

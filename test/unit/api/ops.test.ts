@@ -61,7 +61,7 @@ async function get(world: World, url: string): Promise<[status: number, body: st
 test("/version, and what is not there", async (t) => {
   const world = await open(t);
   const version = await world.app.inject("/version");
-  t.equal(version.body, '{"etcdserver":"3.5.21","etcdcluster":"3.5.0"}');
+  t.equal(version.body, '{"etcdserver":"3.5.36","etcdcluster":"3.5.0"}');
   t.equal(version.headers["content-type"], "application/json");
   world.leader = false;
   t.match(await get(world, "/version"), [200, /"etcdcluster":"not_decided"/]);
@@ -119,14 +119,15 @@ test("/livez and /readyz", async (t) => {
   const world = await open(t);
   t.same(await get(world, "/livez"), [200, "ok\n"]);
   t.same(await get(world, "/livez?verbose"), [200, "[+]serializable_read ok\nok\n"]);
-  const ready = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\nok\n";
+  const ready =
+    "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n";
   t.same(await get(world, "/readyz?verbose"), [200, ready]);
   t.same(await get(world, "/readyz/linearizable_read"), [200, "ok\n"]);
   t.equal((await get(world, "/readyz/nothing"))[0], 404);
 
   world.alarms = ["CORRUPT"];
   const corrupt = "[-]data_corruption failed: alarm activated: CORRUPT\n";
-  const others = "[+]serializable_read ok\n[+]linearizable_read ok\n";
+  const others = "[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n";
   t.same(await get(world, "/readyz"), [503, `${corrupt}${others}\n`]);
   t.same(await get(world, "/readyz/data_corruption"), [503, `${corrupt}\n`]);
   t.same(await get(world, "/readyz?exclude=data_corruption"), [200, "ok\n"]);

@@ -71,6 +71,27 @@ test("nothing of an answer that failed is in the next", async (t) => {
   t.equal(answer("b", null), '{"action":"get","node":{"key":"/a","value":"b"}}\n');
 });
 
+test("an expired key has a ttl until it is removed", async (t) => {
+  const node = {
+    path: "/a",
+    value: null,
+    isDirectory: false,
+    createdIndex: 0,
+    modifiedIndex: 0,
+    nodes: null,
+    expiresMs: 10_000,
+  };
+  const ttlAt = (nowMs: number) =>
+    JSON.parse(eventBytes(writer, { action: "get", node, previous: null }, nowMs).toString()).node.ttl;
+  t.strictSame([8000, 9999, 10_000, 10_500, 60_000].map(ttlAt), [2, 1, 1, 1, 1]);
+  const expired = eventBytes(
+    writer,
+    { action: "expire", node: { ...node, expiresMs: null }, previous: node },
+    10_500,
+  );
+  t.notMatch(expired.toString(), "ttl", "the event of its removal has none, as in etcd");
+});
+
 test("many escapes among other letters, also where they make the buffer grow", async (t) => {
   const unit = fc.constantFrom('"', "\\", "\n", "\0", "<", "a", "ü", "😀", "\u2028");
   const law = fc.property(fc.string({ unit }), fc.nat(3000), (piece, count) => {

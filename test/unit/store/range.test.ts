@@ -62,10 +62,8 @@ test("encoded, in steps and in pieces: the same answer", async (t) => {
       const { kvs, more, count } = finish(world.store.encodedRangeSteps(asked));
       const encoded = joined([...kvs, wire.RangeResponse.encode({ more, count })]);
       if (text(encoded) !== whole) throw new Error(`encoded ${text(encoded)}, expected ${whole}`);
-      // Without an order a target means nothing here; a range would sort by it all the same (etcd.md 4.3).
-      const natural = text(world.store.range(request({ ...init, sort_target: 0 })));
       const streamed = stream(world, asked);
-      if (streamed !== null && text(streamed) !== natural) throw new Error("the pieces differ");
+      if (streamed !== null && text(streamed) !== whole) throw new Error("the pieces differ");
     }),
     { numRuns: 300 },
   );

@@ -26,6 +26,8 @@ function world() {
       self,
       clock,
       hasher: new Hasher({ hashKv: async () => kvHash, timed: (work) => work() }),
+      compactionHashes: { at: async () => null },
+      revision: () => kvHash.revision,
       barrier: async () => {},
       alarms: (memberID, alarm) => [{ memberID, alarm }],
       changeAlarm: async (request) => {

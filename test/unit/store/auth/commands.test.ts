@@ -17,9 +17,11 @@ test("auth is turned on only with a root that holds root", (t) => {
   t.equal(world.revision, 3);
   t.equal(world.apply("auth-enable", {}), null);
   t.equal(world.apply("auth-enable", {}), null, "on already");
-  t.equal(world.revision, 4, "counted once");
+  t.equal(world.revision, 3, "enabling keeps the revision");
   t.equal(world.apply("auth-disable", {}), null);
-  t.equal(world.revision, 5);
+  t.equal(world.revision, 4);
+  for (const _ of [1, 2]) t.equal(world.apply("auth-enable-v1", {}), null);
+  t.equal(world.revision, 5, "the entry of the first release raises it, once");
   t.end();
 });
 
