@@ -83,7 +83,7 @@ function unquoted(text: string, line: number): string {
     throw lineError(line, 'the quotes do not enclose the whole value; write name = "value"');
   }
   const [, value = "", comment = ""] = /^(.*?)(\s[#;].*)?$/.exec(text)!;
-  if (/^\s(;\s*[\w-]+=|[#;]\w.*,\w+=)/.test(comment))
+  if (/^\s(;\s*[\w-]+=|[#;]\w.*,\w+=|[#;]\w\S*$)/.test(comment))
     throw lineError(
       line,
       `"${comment.trim()}" could be a comment or part of the value; put the value in quotes`,

@@ -75,6 +75,20 @@ test("HTTP/2 requests that are not gRPC", async (t) => {
   watch.close(constants.NGHTTP2_CANCEL);
   await until("resetting the stream ends the watch", async () => (await watchers()) === before);
 
+  const redirect = await ask("GET", `/v2/keys//${"a".repeat(20_000)}`);
+  t.ok(redirect.headers.location.length > 20_000, "a response header above 16 KiB");
+
+  const greedy = sessionOf("root");
+  const unfinished = Array.from({ length: 513 }, () =>
+    greedy.request({ ":method": "POST", ":path": "/v3/kv/range" }).on("error", () => {}),
+  );
+  await until(
+    "one stream too many is refused",
+    () => unfinished.at(-1).rstCode === constants.NGHTTP2_REFUSED_STREAM,
+  );
+  t.match(await ask("GET", "/version"), { status: 200 }, "other connections are still served");
+  greedy.destroy();
+
   await server.enableAuth();
   t.match(await ask("GET", "/fleet/v1/units"), { status: 200 }, "the certificate names the user");
   t.match(await ask("GET", "/fleet/v1/units", undefined, {}, sessionOf("other")), { status: 401 });

@@ -94,6 +94,7 @@ test("stored text stays text", { skip: notBuilt }, async (t) => {
     "etcdctl user get u",
     "etcdctl user get u --detail",
     "etcdctl role list",
+    "etcdctl role add $'new\\e[2J\\nFORGED'",
     "etcdctl role get r",
     `etcdctl lease timetolive --keys ${BigInt(ID).toString(16)}`,
     "ETCDCTL_API=2 etcdctl ls /d",

@@ -12,7 +12,11 @@ import type { RequestHeaders } from "../../http2/request-headers.ts";
 import type { Http2Stream } from "../../http2/stream.ts";
 
 /** Open requests over all connections. Further streams are refused, which tells the client that it may retry. */
-export const bridgedRequestsMax = 4096;
+const requestsMax = 4096;
+/** One connection must not be able to take them all. */
+const requestsPerConnectionMax = 512;
+/** A redirect repeats the URL, and escaping can triple its length. */
+const responseHeadBytesMax = 256 * 1024;
 
 /** Forbidden in HTTP/2 (RFC 9113, 8.2.2). */
 const connectionFields: ReadonlySet<string> = new Set([
@@ -24,7 +28,8 @@ const connectionFields: ReadonlySet<string> = new Set([
 
 export class HttpBridge {
   readonly #server: Server;
-  readonly #open = new Set<ClientRequest>();
+  #open = 0;
+  readonly #openOn = new WeakMap<Socket, number>();
 
   constructor(server: Server) {
     this.#server = server;
@@ -32,7 +37,7 @@ export class HttpBridge {
 
   /** `ended`: the request has no body. `socket` is the client's connection. */
   serve(stream: Http2Stream, headers: RequestHeaders, ended: boolean, socket: Socket): void {
-    if (this.#open.size >= bridgedRequestsMax) {
+    if (this.#open >= requestsMax || (this.#openOn.get(socket) ?? 0) >= requestsPerConnectionMax) {
       stream.reset(ErrorCode.REFUSED_STREAM);
       return;
     }
@@ -42,7 +47,7 @@ export class HttpBridge {
       stream.end(encodeHeaders([[":status", "400"]]));
       return;
     }
-    this.#open.add(passed);
+    this.#count(socket, 1);
     let response: IncomingMessage | undefined;
     stream.listener = {
       data(bytes, last) {
@@ -59,13 +64,18 @@ export class HttpBridge {
     });
     passed.on("error", () => {}); // `close` follows
     passed.on("close", () => {
-      this.#open.delete(passed);
+      this.#count(socket, -1);
       near.destroy();
       if (!response?.complete) stream.reset(ErrorCode.INTERNAL_ERROR);
     });
     this.#server.emit("connection", far);
     if (ended) passed.end();
     else passed.flushHeaders();
+  }
+
+  #count(socket: Socket, change: number): void {
+    this.#open += change;
+    this.#openOn.set(socket, (this.#openOn.get(socket) ?? 0) + change);
   }
 }
 
@@ -81,6 +91,7 @@ function startRequest(headers: RequestHeaders, ended: boolean, socket: Duplex): 
       method: headers.method,
       path: headers.path,
       headers: list,
+      maxHeaderSize: responseHeadBytesMax,
       createConnection: () => socket,
     });
   } catch {

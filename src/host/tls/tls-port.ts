@@ -3,7 +3,7 @@
  * speak then is not this module's business.
  */
 
-import { X509Certificate } from "node:crypto";
+import { constants, X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type DetailedPeerCertificate, type TLSSocket } from "node:tls";
 import { unmapped } from "../../base/address-text.ts";
@@ -46,7 +46,10 @@ export class TlsPort {
   server(secured: Secured): (raw: Socket) => void {
     let secrets = this.#files.current();
     let anchors = clientAnchors(secrets.authorities, Date.now());
+    // A resumed session lacks the intermediate certificates that the second verification needs.
+    const secureOptions = this.#options.requireCertificate ? constants.SSL_OP_NO_TICKET : 0;
     const server = createServer({
+      secureOptions,
       ...secrets.context,
       ca: anchors.ca,
       requestCert: this.#options.requireCertificate,
@@ -66,7 +69,7 @@ export class TlsPort {
       const now = this.#files.current();
       if (now !== secrets || Date.now() >= anchors.untilMs) {
         anchors = clientAnchors(now.authorities, Date.now());
-        server.setSecureContext({ ...now.context, ca: anchors.ca });
+        server.setSecureContext({ secureOptions, ...now.context, ca: anchors.ca });
       }
       secrets = now;
       server.emit("connection", raw);

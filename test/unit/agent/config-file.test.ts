@@ -60,6 +60,7 @@ test("a line that could be misread is an error that names it", async (t) => {
     'metadata="a=b","c=d"',
     "metadata=\u201ca=b\u201d",
     "metadata=a=b ; c=d",
+    "metadata=rack=a #2",
     "metadata=a=b\u200b",
     "metadata=a=\ufffd",
     "metadata=a=b,\\ # why\nc=d",

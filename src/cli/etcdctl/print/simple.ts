@@ -14,7 +14,7 @@ function keyValue(kv: KeyValue | undefined, { hex }: Style, valueOnly = false): 
   return valueOnly ? [value, "\n"] : [key, "\n", value, "\n"];
 }
 
-const told = ({ text }: { text: string }): Piece[] => [printableLines(text), "\n"];
+const told = ({ text }: { text: string }): Piece[] => [printable(text), "\n"];
 const lines = (texts: readonly string[]): Piece[] => texts.map((text) => `${printable(text)}\n`);
 const withCommas = ({ rows }: Rows): Piece[] => lines(rows.map((row) => row.join(", ")));
 
@@ -39,7 +39,7 @@ export const simple: Printer = {
   ],
   downgrade: told,
   leaderMoved: told,
-  memberAdded: told,
+  memberAdded: ({ text }) => [printableLines(text), "\n"],
   memberChanged: told,
   leaseGrant: ({ ID, TTL }) => [`lease ${leaseId(ID)} granted with TTL(${TTL}s)\n`],
   leaseKeepAlive: ({ ID, TTL }) => [`lease ${leaseId(ID)} keepalived with TTL(${TTL})\n`],
