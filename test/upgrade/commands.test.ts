@@ -1,20 +1,15 @@
 /** Every command, flag and variable in the released build's help is still there, and so are its exit codes. */
-import { execFile } from "node:child_process";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
 import { type Test, test } from "tap";
 import { builtExecutable } from "../support/built-agent.ts";
 import { noRelease, releasedExecutable } from "./released.ts";
 
-function run(
-  executable: string,
-  [name, ...words]: string[],
-  env = {},
-): Promise<{ code: number; text: string }> {
-  const line = ["-c", 'exec -a "$0" "$@"', name, executable, ...words];
-  return new Promise((resolve) => {
-    execFile("bash", line, { env: { PATH: process.env.PATH, ...env } }, (error, stdout, stderr) =>
-      resolve({ code: Number(error?.code ?? 0), text: stdout + stderr }),
-    );
-  });
+async function run(executable: string, [argv0, ...words]: string[], env = {}) {
+  const child = spawn(executable, words, { argv0, env, stdio: ["ignore", "pipe", "pipe"] });
+  const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "exit")]);
+  return { code, text: out + err };
 }
 
 /** Flags and environment variables. yargs breaks a long list of aliases in the first column, so that column is joined again. */

@@ -1,10 +1,12 @@
 /** What a command line of `etcd`, the environment and a configuration file ask for together (etcd.md 15.2, 15.3). */
+
 import type { Remark } from "../../agent/run-agent.ts";
 import { messageOf } from "../../base/errors.ts";
 import { failure } from "../errors.ts";
 import { checked, readGoFlags } from "../go-flags.ts";
 import { readConfigFile } from "./config-file.ts";
 import { etcdGoFlags, flagNamed } from "./flag-table.ts";
+import { usesDiscovery } from "./translate.ts";
 
 export type Settings =
   | { readonly type: "help" | "version" }
@@ -34,7 +36,11 @@ function strayWord(word: string): string {
 }
 
 async function fromFile(path: string): Promise<Settings> {
-  const { values, remarks: own } = await readConfigFile(path);
+  const { values: written, remarks: own } = await readConfigFile(path);
+  const values = new Map(written);
+  // In a file, unlike on the command line, etcd lets discovery override the initial cluster of its sample.
+  if (usesDiscovery(values) && values.get("initial-cluster") === flagNamed("initial-cluster")!.initial)
+    values.delete("initial-cluster");
   const remarks: Remark[] = [
     { message: "settings come from a file; other flags and ETCD_* variables are ignored", fields: { path } },
     ...own,

@@ -38,10 +38,13 @@ export function translate(values: ReadonlyMap<string, string>): Translation {
   return { flags, remarks: remarks.filter(({ fields }) => Object.keys(fields.flags).length > 0) };
 }
 
+export function usesDiscovery(values: ReadonlyMap<string, string>): boolean {
+  return bootstraps.slice(1).some((flag) => values.get(flag));
+}
+
 /** Leaves out empty values, and the `--initial-cluster` of etcd's sample files, which etcd rewrites for the member's name. */
 function withoutPlaceholders(values: ReadonlyMap<string, string>): RunFlags {
-  const isReplaced =
-    (values.get("name") || "default") !== "default" || bootstraps.slice(1).some((flag) => values.get(flag));
+  const isReplaced = (values.get("name") || "default") !== "default" && !usesDiscovery(values);
   const sample = isReplaced ? etcdFlags.get("initial-cluster")!.initial : "";
   const isPlaceholder = (name: string, value: string): boolean =>
     value === "" || (name === "initial-cluster" && value === sample);
