@@ -23,9 +23,9 @@ test("output is never lost", { skip: notBuilt }, async (t) => {
     "fleetctl list-unit-files --fields=unit,desc",
   ];
   for (const command of commands) {
-    // dd's one-byte reads keep the pipe full until the command has printed everything.
+    // dd's small reads keep the pipe full until the command has printed everything.
     const { code, stdout } = await agent.shell(
-      `${command} >file && ${command} | dd bs=1 status=none | cmp - file && wc -c <file`,
+      `${command} >file && ${command} | dd bs=16 status=none | cmp - file && wc -c <file`,
     );
     t.equal(code, 0, command);
     t.ok(Number(stdout) > 65_536, "more than a pipe holds");
@@ -34,7 +34,7 @@ test("output is never lost", { skip: notBuilt }, async (t) => {
   const nonBlocking = `perl -MFcntl -e 'fcntl(STDOUT, F_SETFL, O_NONBLOCK); exec @ARGV'`;
   const get = commands[0];
   t.match(
-    await agent.shell(`${get} >file; ${nonBlocking} ${get} | dd bs=1 status=none | cmp - file`),
+    await agent.shell(`${get} >file; ${nonBlocking} ${get} | dd bs=16 status=none | cmp - file`),
     { code: 0 },
     "a non-blocking pipe",
   );

@@ -125,7 +125,7 @@ const single: Case[] = [
       call(
         "HashKV",
         { revision: rev(2) },
-        { compact_revision: rev(2) },
+        { hash: kept("hash"), compact_revision: kept("compacted") },
         {
           etcd34: {
             reason: "3.4 gives no hash at the compacted revision itself (3.5.5 does)",
