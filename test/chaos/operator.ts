@@ -91,9 +91,9 @@ export class Operator {
   }
 
   /** Hash of all keys at a revision, as the member computes it. */
-  async hash(slot: number, revision: number): Promise<{ hash: number; compacted: number }> {
+  async hash(slot: number, revision: number): Promise<{ hash: number; compacted: string }> {
     const answer = await this.#patient[slot]!.call("HashKV", { revision });
-    return { hash: answer.hash, compacted: answer.compact_revision };
+    return { hash: answer.hash, compacted: `${answer.compact_revision} to ${answer.hash_revision}` };
   }
 
   /** Takes back alarms of exhausted space; gives how many there were. */

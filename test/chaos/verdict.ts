@@ -51,7 +51,8 @@ async function equalHashes({ operator, voters }: Evidence): Promise<{ problem?: 
       continue;
     }
     // A compaction between the two questions makes it a revision of the past: then it is asked again.
-    const asked = standings.map(({ slot }) => operator.hash(slot, revision));
+    // At the compacted revision itself a member that restarted has lost its kept hash, so every other try asks for the current one.
+    const asked = standings.map(({ slot }) => operator.hash(slot, tries % 2 === 0 ? revision : 0));
     const hashes = await Promise.all(asked).catch((error: Error) => error);
     if (hashes instanceof Error) {
       problem = hashes.message;

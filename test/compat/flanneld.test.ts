@@ -65,8 +65,10 @@ async function story(t: Test, flanneld: Flanneld, last: number): Promise<void> {
   t.equal((await flanneld.list()).leases.get(own), written.value);
   t.notOk(await flanneld.create(own, vxlan(last)), "and does not take it");
 
-  const name = `10.5.60.0-24`;
-  const isPeer = (): boolean => network.status().peers.some((peer) => peer.subnet === "10.5.60.0/24");
+  // Our own subnets, of this story and the one before, are drawn at random.
+  const { leases } = await flanneld.list();
+  const name = ["10.5.60.0-24", "10.5.59.0-24", "10.5.58.0-24"].find((each) => !leases.has(each))!;
+  const isPeer = (): boolean => network.status().peers.some((peer) => peer.subnet === name.replace("-", "/"));
   t.ok(await flanneld.create(name, vxlan(last)));
   await until("we see its lease come", isPeer);
   await flanneld.renew(name, vxlan(last + 1));
