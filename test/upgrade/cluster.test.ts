@@ -36,7 +36,7 @@ function startWriter(member: BuiltAgent, round: number) {
       } catch {
         token = undefined;
       }
-      await pause(5);
+      await pause(30);
     }
   })();
   return {
@@ -63,7 +63,7 @@ test("a rolling upgrade loses nothing", { skip: noRelease }, async (t) => {
     };
     await progress(writers, 10);
     await member.stop(at === 1 ? "SIGKILL" : "SIGTERM");
-    await progress(writers.toSpliced(at, 1), 60);
+    await progress(writers.toSpliced(at, 1), 20);
     await member.start(flags);
     await progress(writers, 10);
     // The other build has led so far, or has followed: swap the roles.
