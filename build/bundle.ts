@@ -76,7 +76,7 @@ function argosyPlugin(arch: Arch): esbuild.Plugin {
         return { path: "classic-level", namespace: "argosy-addon" };
       });
       // A thread's program is a file of its own; the executable has it as a string.
-      build.onLoad({ filter: /\/src\/host\/[\w-]+\/worker-source\.ts$/ }, async ({ path }) => {
+      build.onLoad({ filter: /\/src\/[\w/-]+\/worker-source\.ts$/ }, async ({ path }) => {
         const text = await threadProgram(path.replace(/worker-source\.ts$/, "worker.ts"), arch);
         return { contents: `export const workerSource=${JSON.stringify(text)};`, loader: "js" };
       });

@@ -14,7 +14,7 @@
 import { open } from "node:fs/promises";
 import { constants } from "node:os";
 import { hiddenPrefixes } from "../src/base/runtime-variables.ts";
-import { segment } from "../src/host/supervisor/launcher.ts";
+import { segment } from "../src/host/launcher/launcher.ts";
 import type { Arch } from "./platform.ts";
 import { memoryFileName } from "./runtime/memory-file.ts";
 

@@ -1,9 +1,6 @@
 /** The client port of this agent: gRPC and HTTP fronts over whatever store it has. */
-import type { NetworkSource } from "../api/agent/network.ts";
-import { agentApi } from "../api/agent/plugin.ts";
-import type { StatusSource } from "../api/agent/status.ts";
+
 import { clientHttp } from "../api/client-http.ts";
-import { fleetRouter } from "../api/fleet/plugin.ts";
 import { guardHttp } from "../api/http-guard.ts";
 import { ClientListener } from "../api/listener.ts";
 import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
@@ -14,22 +11,26 @@ import { Health } from "../api/v3/health.ts";
 import { v3Methods } from "../api/v3/methods.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { connectionsMax, receiveLimit } from "../config/limits.ts";
+import { verifiesAllClients } from "../config/tls.ts";
 import { ownOpenFilesMax } from "../host/open-files.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPort } from "../host/tls/tls-port.ts";
+import type { NetworkSource } from "../network/api/network.ts";
+import { RemoteAuthority } from "../server/auth/remote-authority.ts";
+import type { Server } from "../server/server.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
-import { RemoteAuthority } from "./auth/remote-authority.ts";
-import type { AgentConfig } from "./config.ts";
+import { fleetRouter } from "../units/api/plugin.ts";
+import { agentApi } from "./argosy-routes.ts";
+import { certificateUserOf } from "./certificate-user.ts";
 import { accessOf, registerGateway } from "./gateway.ts";
-import { connectionsMax, receiveLimit } from "./limits.ts";
-import { opsOf } from "./maintenance/ops.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
-import type { Server } from "./server.ts";
-import { certificateUserOf } from "./tls/certificate-user.ts";
-import { verifiesAllClients } from "./tls/config.ts";
-import { refuseCertified } from "./tls/refuse-certified.ts";
-import type { UncertifiedRelay } from "./tls/uncertified-relay.ts";
+import { opsOf } from "./ops.ts";
+import { refuseCertified } from "./refuse-certified.ts";
+import type { StatusSource } from "./status-document.ts";
+import type { UncertifiedRelay } from "./uncertified-relay.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 import { openV2 } from "./v2.ts";
 

@@ -6,8 +6,8 @@ import { accessPlugin, gatewayPlugin } from "../api/gateway/plugin.ts";
 import type { GrpcMethods, GrpcObserver } from "../api/transport/grpc-method.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
-import { type AgentConfig, boolean, ConfigError, type RunFlags } from "./config.ts";
-import { receiveLimit } from "./limits.ts";
+import { type AgentConfig, boolean, ConfigError, type RunFlags } from "../config/config.ts";
+import { receiveLimit } from "../config/limits.ts";
 
 export interface GatewayConfig extends AccessOptions {
   /** Whether /v3 is served at all. */

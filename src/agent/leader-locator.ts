@@ -1,12 +1,12 @@
 /**
  * Where the unit engine runs, for the machines that report to it: at the raft leader, whichever way this agent knows it;
- * with an external etcd at the holder of an election (kv-election.ts). The interface is agent/units/ports.ts.
+ * with an external etcd at the holder of an election (kv-election.ts). The interface is units/shell/ports.ts.
  */
 import type { MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
+import { storeProblem } from "../client/store-problem.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
-import { storeProblem } from "./store-problem.ts";
-import type { LeaderLocator } from "./units/ports.ts";
+import type { LeaderLocator } from "../units/shell/ports.ts";
 
 type Leader = NonNullable<Awaited<ReturnType<LeaderLocator["leader"]>>>;
 

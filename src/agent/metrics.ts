@@ -2,18 +2,18 @@
 import { type HealthObserver, healthMetrics } from "../api/ops/health-metrics.ts";
 import type { Histogram } from "../api/ops/histogram.ts";
 import { MetricRegistry } from "../api/ops/metric-registry.ts";
-import { networkMetrics, type OverlayFacts } from "../api/ops/network-metrics.ts";
 import { peerMetrics } from "../api/ops/peer-metrics.ts";
 import { processMetrics } from "../api/ops/process-metrics.ts";
 import { serverMetrics } from "../api/ops/server-metrics.ts";
 import { storeMetrics } from "../api/ops/store-metrics.ts";
-import { tunnelMetrics } from "../api/ops/tunnel-metrics.ts";
 import { hex } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
-import { type ServerMeters, serverMeters } from "./maintenance/server-meters.ts";
-import type { OpenNetwork } from "./network/open.ts";
-import type { Server } from "./server.ts";
+import { networkMetrics, type OverlayFacts } from "../network/api/network-metrics.ts";
+import { tunnelMetrics } from "../network/api/tunnel-metrics.ts";
+import type { OpenNetwork } from "../network/shell/open.ts";
+import { type ServerMeters, serverMeters } from "../server/maintenance/server-meters.ts";
+import type { Server } from "../server/server.ts";
 
 /** Bytes that went over the gRPC connections of clients. */
 export interface ClientTraffic {

@@ -3,17 +3,17 @@
 import { AssertionFailure } from "../base/assert.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { printableLines } from "../base/printable.ts";
+import { type AgentConfig, ConfigError } from "../config/config.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
 import { openLogger } from "../host/logger.ts";
 import { MemoryKeeper } from "../host/memory-keeper.ts";
 import { nameProcess } from "../host/process-name.ts";
 import { ProcessMemory } from "../host/spare-memory.ts";
-import { notifyReady } from "../host/systemd/notify.ts";
 import { unblockSigusr1 } from "../host/unblock-signal.ts";
+import { asWorker } from "../server/bootstrap/as-worker.ts";
+import { notifyReady } from "../units/systemd/notify.ts";
 import { type Agent, type AgentModules, startAgent } from "./agent.ts";
-import { asWorker } from "./bootstrap/as-worker.ts";
-import { type AgentConfig, ConfigError } from "./config.ts";
 
 /** Something to say as soon as there is a log. */
 export interface Remark {

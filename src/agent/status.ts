@@ -1,13 +1,14 @@
-/** Gathers what `agent status` shows from the parts of this agent (api/agent/status.ts says what each field means). */
-import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "../api/agent/status.ts";
+/** Gathers what `agent status` shows from the parts of this agent (agent/status-document.ts says what each field means). */
+
 import { hex, type MemberId } from "../base/ids.ts";
 import { agentVersion } from "../base/version.ts";
+import { storeProblem } from "../client/store-problem.ts";
+import type { NetworkModule } from "../network/shell/module.ts";
+import type { StorePass } from "../server/auth/store-pass.ts";
+import type { Server } from "../server/server.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
-import type { StorePass } from "./auth/store-pass.ts";
-import type { NetworkModule } from "./network/module.ts";
-import type { Server } from "./server.ts";
-import { storeProblem } from "./store-problem.ts";
+import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./status-document.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 
 export class StatusGatherer implements StatusSource {

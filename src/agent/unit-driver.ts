@@ -2,10 +2,15 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { Clock, Logger } from "../base/ports.ts";
-import { probeEmbedded } from "../host/supervisor/probe.ts";
-import { defaultUnitsDirectory, isHostStopping, isSystemdHost, probeSystemd } from "../host/systemd/probe.ts";
-import type { UnitDriver } from "../units/driver.ts";
-import type { AgentConfig } from "./config.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { probeEmbedded } from "../supervisor/host/probe.ts";
+import type { UnitDriver } from "../units/core/driver.ts";
+import {
+  defaultUnitsDirectory,
+  isHostStopping,
+  isSystemdHost,
+  probeSystemd,
+} from "../units/systemd/probe.ts";
 
 /** The driver, or one line that says why there is none, and whether another try may find one. */
 export type DriverProbe =

@@ -1,28 +1,28 @@
 /**
- * The units of this agent as its other parts see them: the module (agent/units), its HTTP fronts, and its share of the
+ * The units of this agent as its other parts see them: the module (units/shell), its HTTP fronts, and its share of the
  * status screen. An agent that has no way to run any, or `--units off`, runs none but still answers for the cluster.
  */
 import type { FastifyInstance } from "fastify";
-import type { AgentStatus, MachineStatus, UnitStatus } from "../api/agent/status.ts";
-import { hostsApi } from "../api/fleet/hosts.ts";
-import { unitsPeerApi } from "../api/fleet/peer.ts";
-import { fleetApi } from "../api/fleet/plugin.ts";
-import { unitQuestionsApi } from "../api/fleet/questions.ts";
-import { fleetVersion } from "../api/fleet/version.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
+import type { AgentConfig } from "../config/config.ts";
 import { addressForOthers } from "../host/primary-address.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { KvClient } from "../store/kv.ts";
-import type { UnitDriver } from "../units/driver.ts";
-import { UnitsError } from "../units/errors.ts";
-import type { HostsService, MachineView, UnitStateView, UnitView } from "../units/service.ts";
-import type { AgentConfig } from "./config.ts";
+import { hostsApi } from "../units/api/hosts.ts";
+import { unitsPeerApi } from "../units/api/peer.ts";
+import { fleetApi } from "../units/api/plugin.ts";
+import { unitQuestionsApi } from "../units/api/questions.ts";
+import { fleetVersion } from "../units/api/version.ts";
+import type { UnitDriver } from "../units/core/driver.ts";
+import { UnitsError } from "../units/core/errors.ts";
+import type { HostsService, MachineView, UnitStateView, UnitView } from "../units/core/service.ts";
+import { incarnationOf } from "../units/shell/incarnation.ts";
+import { NodePeerHttp } from "../units/shell/peer-http.ts";
+import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
+import { UnitsModule } from "../units/shell/units.ts";
+import type { AgentStatus, MachineStatus, UnitStatus } from "./status-document.ts";
 import { type DriverProbe, openUnitDriver, unitsStopWithAgent } from "./unit-driver.ts";
-import { incarnationOf } from "./units/incarnation.ts";
-import { NodePeerHttp } from "./units/peer-http.ts";
-import type { LeaderLocator, PassHolder } from "./units/ports.ts";
-import { UnitsModule } from "./units/units.ts";
 
 /** Systemd gives a service 90 s to stop, unless it is told otherwise. */
 const leaveMs = 60_000;

@@ -12,9 +12,9 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from "fastify";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
+import { networkConfigKey } from "../network/api/network-config.ts";
 import { relayedHeader } from "../store/kv.ts";
-import { registryPrefix } from "../units/registry.ts";
-import { networkConfigKey } from "./agent/network-config.ts";
+import { registryPrefix } from "../units/core/registry.ts";
 
 export type HttpVerdict =
   | { readonly ok: true }

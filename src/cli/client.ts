@@ -12,7 +12,7 @@ import { CliError, usageError } from "./errors.ts";
 
 /** How long an answer may take. The API answers at once or gives up itself well before. */
 const answerMs = 10_000;
-/** What fleet's API says while the store has no majority (api/fleet/errors.ts); it is a riddle to those who never met fleet or etcd. */
+/** What fleet's API says while the store has no majority (units/api/errors.ts); it is a riddle to those who never met fleet or etcd. */
 const storeAway = "fleet server unable to communicate with etcd";
 
 export interface Answer {
@@ -137,7 +137,7 @@ export class ApiClient {
     } catch {
       return this.#notAnAgent();
     }
-    // The peer port's form (host/peer/http-answer.ts).
+    // The peer port's form (peer/http-answer.ts).
     if (typeof error === "string" && (answer.status === 404 || answer.status === 400)) {
       return notAClientPort(this.endpoint);
     }

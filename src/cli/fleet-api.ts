@@ -1,8 +1,8 @@
 /** The fleet HTTP API as the commands use it (fleet.md 1). */
 import { Agent } from "node:http";
-import { requirementsOf } from "../units/requirements.ts";
-import type { UnitOption } from "../units/unit-file.ts";
-import { regroupOptions } from "../units/unit-options.ts";
+import { requirementsOf } from "../units/core/requirements.ts";
+import type { UnitOption } from "../units/core/unit-file.ts";
+import { regroupOptions } from "../units/core/unit-options.ts";
 import type { ApiClient } from "./client.ts";
 
 export interface FleetUnit {
@@ -54,7 +54,7 @@ export class FleetApi {
     this.#client = client;
   }
 
-  /** The unit, or undefined if the cluster does not know it. A unit that was just stopped is told as it is (api/fleet/lowered-units.ts). */
+  /** The unit, or undefined if the cluster does not know it. A unit that was just stopped is told as it is (units/api/lowered-units.ts). */
   async unit(name: string): Promise<FleetUnit | undefined> {
     const answer = await this.#client.send("GET", `${unitPath(name)}?exact`);
     if (answer.status === 404) return undefined;

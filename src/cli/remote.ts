@@ -1,7 +1,7 @@
 /** From a command line to the store's gRPC API, for what the plain HTTP API does not have: members and snapshots. */
 import { silent } from "../base/ports.ts";
+import { RemoteKv } from "../client/remote-kv.ts";
 import { systemClock } from "../host/clock.ts";
-import { RemoteKv } from "../host/kv-remote/remote-kv.ts";
 import { type CallOptions, KvError } from "../store/kv.ts";
 import { endpointsOf, identityProblem, unreachable } from "./client.ts";
 import type { Arguments } from "./command.ts";

@@ -2,7 +2,7 @@
  * `agent get`, `agent lease grant` and so on are the commands of etcdctl under the agent's name: same flags, same output. `agent kv get` is
  * `agent get`. What the agent has itself (member, snapshot, status) stays as it is.
  */
-import { nextWord } from "./etcdctl/find.ts";
+import { nextWord } from "./compat/etcdctl/find.ts";
 import { agentFlags } from "./store-flags.ts";
 
 const names: ReadonlySet<string> = new Set([

@@ -3,9 +3,9 @@
  * (common-options.ts), its name and its variable too. `agent put` has to reach the cluster that `agent status` shows.
  */
 import { connectionOptions } from "./common-options.ts";
+import type { Flag, Parsed } from "./compat/etcdctl/flags.ts";
+import { variableOf as etcdVariableOf, globalFlags, withEnvironment } from "./compat/etcdctl/global-flags.ts";
 import { variableOf } from "./environment.ts";
-import type { Flag, Parsed } from "./etcdctl/flags.ts";
-import { variableOf as etcdVariableOf, globalFlags, withEnvironment } from "./etcdctl/global-flags.ts";
 
 /** The agent's name of a flag of etcdctl; undefined if it has none. */
 function ownName({ name }: Flag): string | undefined {

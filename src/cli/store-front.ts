@@ -1,8 +1,8 @@
 /** The store commands under the agent's name (store-commands.ts). */
 import { identityProblem } from "./client.ts";
-import { rootCommand } from "./etcdctl/commands.ts";
-import { type Caller, runLine } from "./etcdctl/front.ts";
-import { withoutLoss } from "./etcdctl/words.ts";
+import { rootCommand } from "./compat/etcdctl/commands.ts";
+import { type Caller, runLine } from "./compat/etcdctl/front.ts";
+import { withoutLoss } from "./compat/etcdctl/words.ts";
 import type { Front } from "./fronts.ts";
 import { storeLine } from "./store-commands.ts";
 import { agentFlags, withAgentEnvironment } from "./store-flags.ts";

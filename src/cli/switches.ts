@@ -3,8 +3,8 @@
  * take it for false, and `--client-cert-auth=yes` would start an agent that everybody may talk to.
  */
 import type { Command, Group } from "./command.ts";
+import { truthOf } from "./compat/etcdctl/flags.ts";
 import { usageError } from "./errors.ts";
-import { truthOf } from "./etcdctl/flags.ts";
 
 /** `source` is what the user wrote, and names the flag. Throws `cli.usage`. */
 export function readSwitch(source: string, text: string): boolean {

@@ -1,6 +1,6 @@
 /**
  * What the Cluster, Maintenance and Auth services need behind them, besides KvClient: one call by the rpc's name. A server
- * answers from a table of handlers (agent/admin.ts); a worker passes the call on to a server (host/kv-remote).
+ * answers from a table of handlers (server/admin.ts); a worker passes the call on to a server (client).
  */
 import type { CallOptions } from "./kv.ts";
 import * as admin from "./wire/admin-messages.ts";

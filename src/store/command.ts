@@ -41,7 +41,7 @@ export interface CommandRequests {
   "member-change": admin.MemberChange;
   alarm: admin.AlarmRequest;
   "auth-enable": admin.AuthEnableRequest;
-  /** Also raises the auth revision. In old logs, and proposed while a member may run an older release (agent/features.ts). */
+  /** Also raises the auth revision. In old logs, and proposed while a member may run an older release (server/features.ts). */
   "auth-enable-v1": admin.AuthEnableRequest;
   "auth-disable": admin.AuthDisableRequest;
   /** A password was verified; all members learn the simple token (etcd.md 9.5). */

@@ -1,6 +1,6 @@
 /**
  * The store as everyone else sees it. `KvClient` is implemented by the member itself (agent/member), by the remote client
- * (host/kv-remote: worker to server, and external etcd) and by a fake; test/conformance/kv-client.ts is its meaning.
+ * (client: worker to server, and external etcd) and by a fake; test/conformance/kv-client.ts is its meaning.
  * units/ and network/ import this file and nothing else of store/.
  */
 import type { CancelSignal } from "../base/cancel.ts";

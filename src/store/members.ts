@@ -41,7 +41,7 @@ export class MemberTable {
     this.set({ ...member, name: attributes.name, clientURLs: attributes.clientURLs }, writes);
   }
 
-  /** All members as the change says; what it says was checked before it was proposed (agent/membership). */
+  /** All members as the change says; what it says was checked before it was proposed (server/membership). */
   change(change: MemberChange, writes: StoreWrite[]): void {
     this.version++;
     const after = new Set(change.members.map((member) => member.ID));

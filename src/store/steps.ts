@@ -1,6 +1,6 @@
 /**
  * Long work in steps: a generator that yields whenever it has done a millisecond's work or less, so that whoever drives it
- * (agent/slices.ts) can give the event loop to others in between. The state may change between two steps; each piece of work
+ * (server/kv/slices.ts) can give the event loop to others in between. The state may change between two steps; each piece of work
  * says how it stands that.
  */
 

@@ -1,5 +1,5 @@
 /**
- * What the store needs from a disk, and what it gives to it: ordered rows of bytes. Implemented by host/level and, in
+ * What the store needs from a disk, and what it gives to it: ordered rows of bytes. Implemented by storage/level and, in
  * tests, by a map. The store never waits: reads are synchronous, writes are values that somebody else carries out.
  */
 

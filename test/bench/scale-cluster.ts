@@ -3,15 +3,16 @@
  * consensus, disk and network, and what starts units; reports still go through their JSON. All share one copy of the
  * registry, which on real hosts each agent has for itself.
  */
-import { EngineLoop } from "../../src/agent/units/engine-loop.ts";
-import { MachineLoop } from "../../src/agent/units/machine-loop.ts";
-import { RegistryView } from "../../src/agent/units/registry-view.ts";
+
 import { type Logger, silent } from "../../src/base/ports.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import type { DriverEvent, UnitDriver } from "../../src/units/driver.ts";
-import { writeUnit } from "../../src/units/registry-writes.ts";
-import { type ReportAnswer, readReport } from "../../src/units/report.ts";
-import { hashOfUnitText } from "../../src/units/unit-file.ts";
+import type { DriverEvent, UnitDriver } from "../../src/units/core/driver.ts";
+import { writeUnit } from "../../src/units/core/registry-writes.ts";
+import { type ReportAnswer, readReport } from "../../src/units/core/report.ts";
+import { hashOfUnitText } from "../../src/units/core/unit-file.ts";
+import { EngineLoop } from "../../src/units/shell/engine-loop.ts";
+import { MachineLoop } from "../../src/units/shell/machine-loop.ts";
+import { RegistryView } from "../../src/units/shell/registry-view.ts";
 import { MemoryKv } from "../support/memory-kv.ts";
 
 export const ttlMs = 30_000;

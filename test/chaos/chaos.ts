@@ -5,8 +5,8 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Logger, silent } from "../../src/base/ports.ts";
+import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { RemoteKv } from "../../src/host/kv-remote/remote-kv.ts";
 import { linesOf } from "../checker/history.ts";
 import { until } from "../lab/command.ts";
 import { startWorkload, type Workload } from "../workload/workload.ts";

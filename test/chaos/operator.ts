@@ -4,8 +4,8 @@
  * the cluster and is finished by looking at what is there, so an answer that was lost does no harm.
  */
 import type { Logger } from "../../src/base/ports.ts";
+import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { RemoteKv } from "../../src/host/kv-remote/remote-kv.ts";
 import type { Member } from "../../src/store/kv.ts";
 import type { StatusResponse } from "../../src/store/wire/messages.ts";
 import { until } from "../lab/command.ts";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { isDeepStrictEqual } from "node:util";
 import { type Test, test } from "tap";
-import { fleetctlFront } from "../../src/cli/fleetctl/front.ts";
+import { fleetctlFront } from "../../src/cli/compat/fleetctl/front.ts";
 import { type FleetWorld, startFleetWorld } from "../support/fleet-world.ts";
 import { until } from "../support/until.ts";
 import { call } from "../unit/cli/fake-terminal.ts";

@@ -1,7 +1,7 @@
 /** Lock and Election as a client sees them, told in lines: the same lines from etcd and from us (etcd.md 10). */
 import { silent } from "../../src/base/ports.ts";
-import { Connections } from "../../src/host/kv-remote/connections.ts";
-import { RemoteKv } from "../../src/host/kv-remote/remote-kv.ts";
+import { Connections } from "../../src/client/connections.ts";
+import { RemoteKv } from "../../src/client/remote-kv.ts";
 import {
   CampaignRequest,
   CampaignResponse,

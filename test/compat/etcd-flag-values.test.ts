@@ -1,7 +1,7 @@
 /** Every flag of `etcd` with every kind of value: whatever we reject, Debian's etcd rejects too. */
 import { spawnSync } from "node:child_process";
 import { test } from "tap";
-import { type EtcdFlag, etcdFlags } from "../../src/cli/etcd/flag-table.ts";
+import { type EtcdFlag, etcdFlags } from "../../src/cli/compat/etcd/flag-table.ts";
 import { freePorts } from "../support/ports.ts";
 import { etcdMissing } from "./etcd.ts";
 import { ourRejection, ourSettings, runEtcd } from "./etcd-settings.ts";

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/host/kv-remote/remote-kv.ts";
+import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { freePort } from "../support/ports.ts";
 import { systemClock } from "./clock.ts";
 import { etcdMissing, startEtcd } from "./etcd.ts";

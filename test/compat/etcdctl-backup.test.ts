@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "tap";
-import { etcdctlFront } from "../../src/cli/etcdctl/front.ts";
+import { etcdctlFront } from "../../src/cli/compat/etcdctl/front.ts";
 import { startCluster } from "../support/agents.ts";
 import { call } from "../unit/cli/fake-terminal.ts";
 

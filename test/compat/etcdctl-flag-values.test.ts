@@ -1,7 +1,7 @@
 /** Our etcdctl beside Debian's, with numbers, durations and endpoints in every form. Both talk to Debian's etcd. */
 import { execFile } from "node:child_process";
 import { test } from "tap";
-import { etcdctlFront } from "../../src/cli/etcdctl/front.ts";
+import { etcdctlFront } from "../../src/cli/compat/etcdctl/front.ts";
 import { call } from "../unit/cli/fake-terminal.ts";
 import { etcdctlMissing, etcdMissing } from "./etcd.ts";
 import { startOracle } from "./suite/target.ts";

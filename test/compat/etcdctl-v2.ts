@@ -1,6 +1,6 @@
 /** Plays lines of etcdctl's v2 commands with Debian's program or ours, against a server, and makes what they print comparable. */
 import { execFile } from "node:child_process";
-import { wordsOf } from "../../src/cli/etcdctl/kv/txn-lines.ts";
+import { wordsOf } from "../../src/cli/compat/etcdctl/kv/txn-lines.ts";
 import type { Printed } from "./etcdctl.ts";
 import { idInHex } from "./ids.ts";
 import { callOurs } from "./our-etcdctl.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
-import { etcdutlFront } from "../../src/cli/etcdutl/front.ts";
+import { etcdutlFront } from "../../src/cli/compat/etcdutl/front.ts";
 import { startCluster } from "../support/agents.ts";
 import { call, type Seen } from "../unit/cli/fake-terminal.ts";
 import { etcdctlMissing, etcdMissing, startEtcd } from "./etcd.ts";

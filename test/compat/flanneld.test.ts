@@ -6,16 +6,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Test, test } from "tap";
-import type { NetworkModule } from "../../src/agent/network/module.ts";
-import { startNetwork } from "../../src/agent/network/network.ts";
 import { silent } from "../../src/base/ports.ts";
 import { SystemRandom, systemClock } from "../../src/host/clock.ts";
-import { overlaps } from "../../src/network/ipv4.ts";
-import { parseLeaseName, parseLeaseValue } from "../../src/network/lease.ts";
+import { overlaps } from "../../src/network/core/ipv4.ts";
+import { parseLeaseName, parseLeaseValue } from "../../src/network/core/lease.ts";
+import type { NetworkModule } from "../../src/network/shell/module.ts";
+import { startNetwork } from "../../src/network/shell/network.ts";
 import type { KvClient } from "../../src/store/kv.ts";
 import { startCluster } from "../support/agents.ts";
 import { until } from "../support/until.ts";
-import { memoryKernel } from "../unit/network/memory-kernel.ts";
+import { memoryKernel } from "../unit/network/shell/memory-kernel.ts";
 import { type Flanneld, type LeaseNews, NewFlanneld, OldFlanneld } from "./flanneld.ts";
 
 const vxlan = (last: number): string =>

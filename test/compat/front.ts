@@ -1,6 +1,5 @@
 /** Our whole client port (gRPC and HTTP on one listener) over any KvClient, on a free loopback port. */
 import fastify from "fastify";
-import { ServerAdmin } from "../../src/agent/admin.ts";
 import { ClientListener } from "../../src/api/listener.ts";
 import { grpcMetrics } from "../../src/api/ops/grpc-metrics.ts";
 import { healthMetrics } from "../../src/api/ops/health-metrics.ts";
@@ -11,6 +10,7 @@ import { DirectGrpcServer } from "../../src/api/transport/direct-grpc-server.ts"
 import { gateElsewhere } from "../../src/api/v3/gate.ts";
 import { v3Methods } from "../../src/api/v3/methods.ts";
 import { silent } from "../../src/base/ports.ts";
+import { ServerAdmin } from "../../src/server/admin.ts";
 import type { AdminClient } from "../../src/store/admin.ts";
 import { type KvClient, KvError } from "../../src/store/kv.ts";
 import { freePort } from "../support/ports.ts";

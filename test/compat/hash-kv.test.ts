@@ -4,7 +4,7 @@
  */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/host/kv-remote/remote-kv.ts";
+import { RemoteKv } from "../../src/client/remote-kv.ts";
 import * as wire from "../../src/store/wire/messages.ts";
 import { StoreWorld } from "../support/store-world.ts";
 import { systemClock } from "./clock.ts";

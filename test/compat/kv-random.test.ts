@@ -7,7 +7,7 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/host/kv-remote/remote-kv.ts";
+import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { type Init, type KvClient, KvError } from "../../src/store/kv.ts";
 import type * as wire from "../../src/store/wire/messages.ts";
 import { MemoryKv } from "../support/memory-kv.ts";

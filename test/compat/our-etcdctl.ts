@@ -4,7 +4,7 @@
  */
 import { PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { etcdctlFront } from "../../src/cli/etcdctl/front.ts";
+import { etcdctlFront } from "../../src/cli/compat/etcdctl/front.ts";
 import type { Terminal } from "../../src/cli/terminal.ts";
 import { program } from "../support/program.ts";
 import { type Client, type Printed, patience, RunningEtcdctl } from "./etcdctl.ts";

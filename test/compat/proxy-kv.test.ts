@@ -1,8 +1,8 @@
 /** What stands between a proxy's clients and its servers is a KvClient like any other, through our client port too. */
 import { test } from "tap";
-import { NamespacedKv } from "../../src/agent/proxy/namespaced-kv.ts";
-import { SharedKv } from "../../src/agent/proxy/shared-kv.ts";
 import { silent } from "../../src/base/ports.ts";
+import { NamespacedKv } from "../../src/client/proxy/namespaced-kv.ts";
+import { SharedKv } from "../../src/client/proxy/shared-kv.ts";
 import type { Caller } from "../../src/store/kv.ts";
 import { kvClientSuite } from "../conformance/kv-client.ts";
 import { systemClock } from "./clock.ts";

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { test } from "tap";
 import { decodeTextFile } from "../../src/base/text-file.ts";
 import { typos } from "../../src/cli/unit/typos.ts";
-import { UnitsError } from "../../src/units/errors.ts";
-import { requirementsOf } from "../../src/units/requirements.ts";
-import { parseSubmittedFile } from "../../src/units/submitted-file.ts";
-import { parseUnitFile, serializeUnitFile } from "../../src/units/unit-file.ts";
-import { optionsProblem, regroupOptions } from "../../src/units/unit-options.ts";
+import { UnitsError } from "../../src/units/core/errors.ts";
+import { requirementsOf } from "../../src/units/core/requirements.ts";
+import { parseSubmittedFile } from "../../src/units/core/submitted-file.ts";
+import { parseUnitFile, serializeUnitFile } from "../../src/units/core/unit-file.ts";
+import { optionsProblem, regroupOptions } from "../../src/units/core/unit-options.ts";
 
 const analyze = "/usr/bin/systemd-analyze";
 const skip = existsSync(analyze) ? false : "needs systemd-analyze (Debian: systemd)";

@@ -5,7 +5,7 @@
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Test, test } from "tap";
-import type { UnitDriver } from "../../src/units/driver.ts";
+import type { UnitDriver } from "../../src/units/core/driver.ts";
 
 export interface LivesBench {
   readonly driver: UnitDriver;

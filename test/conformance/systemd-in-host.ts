@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import tap, { test } from "tap";
 import { Instant } from "../../src/base/ids.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { probeSystemd } from "../../src/host/systemd/probe.ts";
+import { probeSystemd } from "../../src/units/systemd/probe.ts";
 import { serviceLivesSuite } from "./service-lives.ts";
 import { unitDriverSuite } from "./unit-driver.ts";
 

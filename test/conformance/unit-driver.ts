@@ -4,8 +4,8 @@
  */
 import { type Test, test } from "tap";
 import { Instant } from "../../src/base/ids.ts";
-import type { DriverEvent, UnitDriver } from "../../src/units/driver.ts";
-import { UnitsError } from "../../src/units/errors.ts";
+import type { DriverEvent, UnitDriver } from "../../src/units/core/driver.ts";
+import { UnitsError } from "../../src/units/core/errors.ts";
 
 export interface DriverBench {
   /** A driver as a fresh process would open it; the former one has been closed, or its process is dead. */

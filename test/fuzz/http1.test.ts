@@ -5,7 +5,7 @@
 import { createServer } from "node:http";
 import { Duplex } from "node:stream";
 import { test } from "tap";
-import { Http1Connection } from "../../src/http1/connection.ts";
+import { Http1Connection } from "../../src/http/http1/connection.ts";
 import type { SeededRandom } from "../support/random.ts";
 import { corpus, fuzz, mutated } from "./support.ts";
 

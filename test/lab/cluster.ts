@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import type { AgentStatus } from "../../src/api/agent/status.ts";
+import type { AgentStatus } from "../../src/agent/status-document.ts";
 import { installed, serviceOf } from "./agent-service.ts";
 import { type Host, type Lab, skipReason as labSkipReason, until } from "./hosts.ts";
 

@@ -1,5 +1,5 @@
 /**
- * systemd's unit language, asked of a real systemd: the same random files are read by it and by units/directives, and what runs prints
+ * systemd's unit language, asked of a real systemd: the same random files are read by it and by supervisor/core/directives, and what runs prints
  * its arguments and its environment.
  */
 
@@ -7,12 +7,12 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { join } from "node:path";
 import tap, { test } from "tap";
-import { parseCommandLines } from "../../src/units/directives/command-line.ts";
-import { parseEnvironmentFile } from "../../src/units/directives/environment-file.ts";
-import { loadUnit } from "../../src/units/directives/load-unit.ts";
-import { signalName } from "../../src/units/directives/signals.ts";
-import { formatTimeSpan } from "../../src/units/directives/time-span.ts";
-import { argvOf } from "../../src/units/directives/variables.ts";
+import { parseCommandLines } from "../../src/supervisor/core/directives/command-line.ts";
+import { parseEnvironmentFile } from "../../src/supervisor/core/directives/environment-file.ts";
+import { loadUnit } from "../../src/supervisor/core/directives/load-unit.ts";
+import { signalName } from "../../src/supervisor/core/directives/signals.ts";
+import { formatTimeSpan } from "../../src/supervisor/core/directives/time-span.ts";
+import { argvOf } from "../../src/supervisor/core/directives/variables.ts";
 import { type SeededRandom, seededRandom } from "../support/random.ts";
 import { specifierHost } from "../support/specifier-host.ts";
 import { type Host, Lab, skipReason } from "./hosts.ts";

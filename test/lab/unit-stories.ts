@@ -4,7 +4,7 @@
  * stopped, and who ran beside a copy.
  */
 import type { Test } from "tap";
-import type { AgentStatus } from "../../src/api/agent/status.ts";
+import type { AgentStatus } from "../../src/agent/status-document.ts";
 import { installed, serviceOf } from "./agent-service.ts";
 import { Cluster, executable } from "./cluster.ts";
 import { type Life, livesOf, livingOn, overlaps } from "./copies.ts";

@@ -6,8 +6,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Agent, startAgent } from "../../src/agent/agent.ts";
-import { parseConfig, type RunFlags } from "../../src/agent/config.ts";
 import type { Logger } from "../../src/base/ports.ts";
+import { parseConfig, type RunFlags } from "../../src/config/config.ts";
 import { SystemRandom, systemClock } from "../../src/host/clock.ts";
 import { freePorts } from "./ports.ts";
 

@@ -1,5 +1,5 @@
-/** What an agent answers others that ask for its engine's knowledge: api/fleet/peer.ts without HTTP. */
-import type { UnitsService } from "../../src/units/service.ts";
+/** What an agent answers others that ask for its engine's knowledge: units/api/peer.ts without HTTP. */
+import type { UnitsService } from "../../src/units/core/service.ts";
 
 /** Throws where the engine is elsewhere, as a request does that is answered with 503. */
 export async function askEngine(units: UnitsService, url: string): Promise<unknown> {

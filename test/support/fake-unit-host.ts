@@ -4,10 +4,10 @@
  */
 import { Instant } from "../../src/base/ids.ts";
 import type { Clock } from "../../src/base/ports.ts";
-import type { DriverEvent, FoundUnit, UnitDriver } from "../../src/units/driver.ts";
-import { type DriverStep, UnitsError } from "../../src/units/errors.ts";
-import { type SystemdState, unknownState } from "../../src/units/state.ts";
-import { isReservedUnitName } from "../../src/units/unit-name.ts";
+import type { DriverEvent, FoundUnit, UnitDriver } from "../../src/units/core/driver.ts";
+import { type DriverStep, UnitsError } from "../../src/units/core/errors.ts";
+import { type SystemdState, unknownState } from "../../src/units/core/state.ts";
+import { isReservedUnitName } from "../../src/units/core/unit-name.ts";
 
 interface FakeUnit {
   text: string;

@@ -5,10 +5,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
-import { NodePeerHttp } from "../../src/agent/units/peer-http.ts";
-import { startUnits, type UnitsModule } from "../../src/agent/units/units.ts";
 import { silent } from "../../src/base/ports.ts";
 import { systemClock } from "../../src/host/clock.ts";
+import { NodePeerHttp } from "../../src/units/shell/peer-http.ts";
+import { startUnits, type UnitsModule } from "../../src/units/shell/units.ts";
 import { startCluster, type TestCluster } from "./agents.ts";
 import { FakeUnitHost } from "./fake-unit-host.ts";
 import { noPass } from "./no-pass.ts";

@@ -14,7 +14,7 @@
 import { dirname } from "node:path";
 import { Instant } from "../../src/base/ids.ts";
 import type { Clock } from "../../src/base/ports.ts";
-import type { DurableFile, FillableFile, LogFiles, ReadableFile } from "../../src/host/wal/log-files.ts";
+import type { DurableFile, FillableFile, LogFiles, ReadableFile } from "../../src/storage/wal/log-files.ts";
 import type { SeededRandom } from "./random.ts";
 import { SimInode } from "./sim-inode.ts";
 import { SimNames } from "./sim-names.ts";

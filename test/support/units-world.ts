@@ -4,18 +4,18 @@
  * no unit with `Lost=stop` runs twice, and that none was stopped more often than the registry took it from its host.
  */
 
-import type { LeaderLocator, PeerHttp } from "../../src/agent/units/ports.ts";
-import { RegistryView } from "../../src/agent/units/registry-view.ts";
-import { startUnits, type UnitsModule } from "../../src/agent/units/units.ts";
 import { Instant } from "../../src/base/ids.ts";
 import { silent } from "../../src/base/ports.ts";
 import { type KvClient, KvError, type WatchSink, type WatchStream } from "../../src/store/kv.ts";
 import { AlarmAction, AlarmRequest, AlarmType } from "../../src/store/wire/admin-messages.ts";
-import type { UnitDriver } from "../../src/units/driver.ts";
-import type { Unit } from "../../src/units/registry.ts";
-import { readReport } from "../../src/units/report.ts";
-import type { LostMode } from "../../src/units/state.ts";
-import type { UnitOption } from "../../src/units/unit-file.ts";
+import type { UnitDriver } from "../../src/units/core/driver.ts";
+import type { Unit } from "../../src/units/core/registry.ts";
+import { readReport } from "../../src/units/core/report.ts";
+import type { LostMode } from "../../src/units/core/state.ts";
+import type { UnitOption } from "../../src/units/core/unit-file.ts";
+import type { LeaderLocator, PeerHttp } from "../../src/units/shell/ports.ts";
+import { RegistryView } from "../../src/units/shell/registry-view.ts";
+import { startUnits, type UnitsModule } from "../../src/units/shell/units.ts";
 import { askEngine } from "./ask-engine.ts";
 import { FakeUnitHost } from "./fake-unit-host.ts";
 import { MemoryKv } from "./memory-kv.ts";

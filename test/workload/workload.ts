@@ -1,7 +1,7 @@
 /**
  * Load with a memory: clients as small programs over KvClient, which record what they asked and what they were told. They
  * do no I/O and read no clock but the one they are given, so the same clients run in the simulation (virtual time, a Member in
- * this process as KvClient) and against real processes (host/kv-remote).
+ * this process as KvClient) and against real processes (client).
  *
  * A run, for the simulation and the chaos test alike:
  *

@@ -1,5 +1,5 @@
 /** The header blocks of gRPC's answers (PROTOCOL-HTTP2.md, "Responses"). Those of success are made once, for all connections. */
-import { encodeHeaders } from "../../http2/hpack/encode.ts";
+import { encodeHeaders } from "../../http/http2/hpack/encode.ts";
 import { encodeGrpcMessage } from "../../store/wire/grpc-frame.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import { acceptedEncodings } from "./inflate.ts";

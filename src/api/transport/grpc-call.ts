@@ -9,8 +9,8 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { Cancellation, type CancelSignal } from "../../base/cancel.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
-import type { RequestHeaders } from "../../http2/request-headers.ts";
-import type { Http2Stream, StreamListener } from "../../http2/stream.ts";
+import type { RequestHeaders } from "../../http/http2/request-headers.ts";
+import type { Http2Stream, StreamListener } from "../../http/http2/stream.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import {
   GrpcDeframer,

@@ -2,11 +2,11 @@
 import type { Socket } from "node:net";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
-import { Http2Connection, type Http2Sink } from "../../http2/connection.ts";
-import type { Http2Error } from "../../http2/errors.ts";
-import type { Http2Options } from "../../http2/options.ts";
-import type { RequestHeaders } from "../../http2/request-headers.ts";
-import type { Http2Stream } from "../../http2/stream.ts";
+import { Http2Connection, type Http2Sink } from "../../http/http2/connection.ts";
+import type { Http2Error } from "../../http/http2/errors.ts";
+import type { Http2Options } from "../../http/http2/options.ts";
+import type { RequestHeaders } from "../../http/http2/request-headers.ts";
+import type { Http2Stream } from "../../http/http2/stream.ts";
 import type { Flusher } from "./flusher.ts";
 import type { InputReader, InputTurns } from "./input-turns.ts";
 

@@ -6,10 +6,10 @@ import { type ClientRequest, type IncomingMessage, request, type Server } from "
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { emptyBytes } from "../../base/bytes.ts";
-import { ErrorCode } from "../../http2/error-code.ts";
-import { encodeHeaders } from "../../http2/hpack/encode.ts";
-import type { RequestHeaders } from "../../http2/request-headers.ts";
-import type { Http2Stream } from "../../http2/stream.ts";
+import { ErrorCode } from "../../http/http2/error-code.ts";
+import { encodeHeaders } from "../../http/http2/hpack/encode.ts";
+import type { RequestHeaders } from "../../http/http2/request-headers.ts";
+import type { Http2Stream } from "../../http/http2/stream.ts";
 
 /** Open requests over all connections. Further streams are refused, which tells the client that it may retry. */
 const requestsMax = 4096;

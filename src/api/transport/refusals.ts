@@ -2,7 +2,7 @@
  * What is refused before a handler sees it, in the order and with the texts of grpc-go: content-type, timeout, method, path,
  * encoding. A missing `te` is forgiven, as there.
  */
-import type { RequestHeaders } from "../../http2/request-headers.ts";
+import type { RequestHeaders } from "../../http/http2/request-headers.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import { refusal } from "./answer-headers.ts";

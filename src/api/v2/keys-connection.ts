@@ -2,8 +2,8 @@
 import type { Socket } from "node:net";
 import { Instant } from "../../base/ids.ts";
 import type { Timer } from "../../base/ports.ts";
-import { Http1Connection, type Http1Request, type Http1Sink } from "../../http1/connection.ts";
-import type { RequestHead } from "../../http1/request-head.ts";
+import { Http1Connection, type Http1Request, type Http1Sink } from "../../http/http1/connection.ts";
+import type { RequestHead } from "../../http/http1/request-head.ts";
 import { relayedHeader } from "../../store/kv.ts";
 import type { InputReader } from "../transport/input-turns.ts";
 import { hasForm, isFormType } from "./form.ts";

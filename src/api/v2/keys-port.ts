@@ -1,7 +1,7 @@
 /**
  * The short way to /v2/keys: requests in their usual form are read and answered without node's HTTP server, which takes longer for
  * one than the store does. What has another form, or is for somebody else, goes to that server with its connection
- * (http1/connection.ts), and is answered there by the same code.
+ * (http/http1/connection.ts), and is answered there by the same code.
  */
 import type { Socket } from "node:net";
 import type { Clock } from "../../base/ports.ts";

@@ -5,11 +5,11 @@
  * Without an agent containers can go, but none can come: only the agent knows that the host's subnet is still its own.
  */
 import { readFileSync } from "node:fs";
-import { CniPlugin } from "../../agent/cni/plugin.ts";
-import { askAgent, type CniRequest, parseEnvironment } from "../../host/netns/call-socket.ts";
-import { environmentVariable } from "../../host/netns/forwarder.ts";
-import { cniError } from "../../network/cni/errors.ts";
-import { type CniReply, failure, versions } from "../../network/cni/reply.ts";
+import { cniError } from "../../network/core/cni/errors.ts";
+import { type CniReply, failure, versions } from "../../network/core/cni/reply.ts";
+import { askAgent, type CniRequest, parseEnvironment } from "../../network/host/netns/call-socket.ts";
+import { environmentVariable } from "../../network/host/netns/forwarder.ts";
+import { CniPlugin } from "../../network/shell/cni/plugin.ts";
 import type { Front } from "../fronts.ts";
 import type { Terminal } from "../terminal.ts";
 import { defaultSocket, localModules } from "./local.ts";

@@ -1,9 +1,9 @@
-/** `agent net cni install`: writes the small executable that runtimes call (host/netns/forwarder.ts). */
+/** `agent net cni install`: writes the small executable that runtimes call (network/host/netns/forwarder.ts). */
 import { mkdir, rename, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { isSea } from "node:sea";
 import { messageOf } from "../../base/errors.ts";
-import { forwarderFile } from "../../host/netns/forwarder.ts";
+import { forwarderFile } from "../../network/host/netns/forwarder.ts";
 import type { Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
 import { defaultSocket } from "./local.ts";

@@ -1,15 +1,15 @@
 /** The plugin's parts in a process that does one call and ends: it enters the container's namespace itself. */
 
-import { Delegation } from "../../agent/cni/delegation.ts";
-import { natDirectory } from "../../agent/cni/open.ts";
-import type { CniPluginModules } from "../../agent/cni/plugin.ts";
 import { Commands } from "../../host/command/commands.ts";
-import { openNamespaceCalls } from "../../host/netns/calls.ts";
-import { ContainerNat } from "../../host/netns/container-nat.ts";
-import { ContainerNetwork } from "../../host/netns/container-network.ts";
-import { Namespaces } from "../../host/netns/namespaces.ts";
-import { type JobResults, type NetworkJob, runJob } from "../../host/netns/protocol.ts";
-import { Nft } from "../../host/nft/nft.ts";
+import { openNamespaceCalls } from "../../network/host/netns/calls.ts";
+import { ContainerNat } from "../../network/host/netns/container-nat.ts";
+import { ContainerNetwork } from "../../network/host/netns/container-network.ts";
+import { Namespaces } from "../../network/host/netns/namespaces.ts";
+import { type JobResults, type NetworkJob, runJob } from "../../network/host/netns/protocol.ts";
+import { Nft } from "../../network/host/nft/nft.ts";
+import { Delegation } from "../../network/shell/cni/delegation.ts";
+import { natDirectory } from "../../network/shell/cni/open.ts";
+import type { CniPluginModules } from "../../network/shell/cni/plugin.ts";
 
 export const defaultSocket = "/run/argosy/cni.sock";
 

@@ -1,9 +1,9 @@
 /** What `agent debug wal` says of each thing that it finds: as a line for people, as fields for programs. Never a key or value. */
 import { hex } from "../../base/ids.ts";
-import type { LogFinding } from "../../host/wal/inspect.ts";
-import type { WalRecord } from "../../host/wal/record-body.ts";
 import { contextOf, decodeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration, Entry, SnapshotMeta } from "../../raft/entry.ts";
+import type { LogFinding } from "../../storage/wal/inspect.ts";
+import type { WalRecord } from "../../storage/wal/record-body.ts";
 import { decodeCommand } from "../../store/command.ts";
 
 type Fields = Record<string, unknown>;

@@ -2,9 +2,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
-import { memberDirectory } from "../../host/data-dir/data-directory.ts";
-import { inspectLog, type LogFinding } from "../../host/wal/inspect.ts";
-import { realFiles } from "../../host/wal/real-files.ts";
+import { memberDirectory } from "../../storage/data-dir/data-directory.ts";
+import { inspectLog, type LogFinding } from "../../storage/wal/inspect.ts";
+import { realFiles } from "../../storage/wal/real-files.ts";
 import type { Handler } from "../command.ts";
 import { CliError, usageError } from "../errors.ts";
 import { fieldsOf, lineOf } from "./wal-lines.ts";

@@ -1,5 +1,5 @@
 /** `agent machine drain` and `undrain`: dynamic metadata, so that everybody sees it in the list of machines (fleet.md 1.6). */
-import { drainingKey } from "../../units/report.ts";
+import { drainingKey } from "../../units/core/report.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { FleetApi } from "../fleet-api.ts";

@@ -1,5 +1,5 @@
 /** The machine that a word means: its id or the beginning of that, or its name or address as `agent status` shows them. */
-import type { AgentStatus, MachineStatus } from "../../api/agent/status.ts";
+import type { AgentStatus, MachineStatus } from "../../agent/status-document.ts";
 import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";

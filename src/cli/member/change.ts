@@ -1,9 +1,9 @@
 /** `agent member add`, `remove`, `update` and `promote`. A member is named by its id in hex, or by its name where that is clear. */
 
-import { isPeerUrl } from "../../agent/membership/peer-urls.ts";
 import { hex } from "../../base/ids.ts";
 import { escaping } from "../../base/printable.ts";
-import type { RemoteKv } from "../../host/kv-remote/remote-kv.ts";
+import type { RemoteKv } from "../../client/remote-kv.ts";
+import { isPeerUrl } from "../../server/membership/peer-urls.ts";
 import type { CallOptions, Member } from "../../store/kv.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";

@@ -1,9 +1,9 @@
 /** `agent net check`: whether every other host answers through the overlay, how fast, with which sizes, and what to do where one does not. */
 
-import type { HostReport, LeaseReport, PeerCheck } from "../../api/agent/network.ts";
-import { peersPerCheckMax } from "../../api/agent/network-request.ts";
 import { escaping } from "../../base/printable.ts";
-import { addressBytes, isWithin } from "../../network/address.ts";
+import type { HostReport, LeaseReport, PeerCheck } from "../../network/api/network.ts";
+import { peersPerCheckMax } from "../../network/api/network-request.ts";
+import { addressBytes, isWithin } from "../../network/core/address.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,10 +1,10 @@
 /** `agent net config get`, `set` and `check`. */
-import type { HostReport, LeaseReport } from "../../api/agent/network.ts";
-import { type NetworkConfig, parseNetworkConfig } from "../../network/config.ts";
-import { addressCount, formatIpv4, formatPrefix, parsePrefix } from "../../network/ipv4.ts";
-import { parsePrefix6 } from "../../network/ipv6.ts";
-import { needsRestart } from "../../network/live-config.ts";
-import type { IgnoredField } from "../../network/options.ts";
+import type { HostReport, LeaseReport } from "../../network/api/network.ts";
+import { type NetworkConfig, parseNetworkConfig } from "../../network/core/config.ts";
+import { addressCount, formatIpv4, formatPrefix, parsePrefix } from "../../network/core/ipv4.ts";
+import { parsePrefix6 } from "../../network/core/ipv6.ts";
+import { needsRestart } from "../../network/core/live-config.ts";
+import type { IgnoredField } from "../../network/core/options.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,7 +1,7 @@
 /** `agent net docker-opts`, and the program mk-docker-opts.sh: options for Docker's daemon out of subnet.env. */
 import { readFile, writeFile } from "node:fs/promises";
 import { errnoOf, messageOf } from "../../base/errors.ts";
-import { dockerOptions } from "../../network/docker-options.ts";
+import { dockerOptions } from "../../network/core/docker-options.ts";
 import type { Handler } from "../command.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import type { Front } from "../fronts.ts";

@@ -1,6 +1,6 @@
 /** `agent net explain`: where a packet from this host would go, and what is missing on its way. */
 import { printable } from "../../base/printable.ts";
-import type { Explanation } from "../../network/explain.ts";
+import type { Explanation } from "../../network/core/explain.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { show } from "./output.ts";

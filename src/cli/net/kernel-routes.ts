@@ -1,7 +1,7 @@
 /** What /proc tells of the main routing table, without netlink and without an agent. */
 import { readFile } from "node:fs/promises";
-import { formatIpv4, Ipv4 } from "../../network/ipv4.ts";
-import { previousSubnets } from "../../network/subnet-env.ts";
+import { formatIpv4, Ipv4 } from "../../network/core/ipv4.ts";
+import { previousSubnets } from "../../network/core/subnet-env.ts";
 
 /** Whether a gateway is asked for the subnet that this text of subnet.env names: then another host has leased it since. */
 export async function isRoutedElsewhere(subnetEnv: string): Promise<boolean> {

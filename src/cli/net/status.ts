@@ -1,7 +1,7 @@
 /** `agent net status` and `agent net leases`. */
 
-import type { HostReport, LeaseReport, NetworkReport } from "../../api/agent/network.ts";
 import { escaping, printable } from "../../base/printable.ts";
+import type { HostReport, LeaseReport, NetworkReport } from "../../network/api/network.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { table } from "../table.ts";

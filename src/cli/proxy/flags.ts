@@ -1,7 +1,7 @@
 /** What both proxies do with their flags. */
-import type { RunFlags } from "../../agent/config.ts";
+import type { RunFlags } from "../../config/config.ts";
 import type { Arguments } from "../command.ts";
-import { discovered } from "../etcdctl/discovery.ts";
+import { discovered } from "../compat/etcdctl/discovery.ts";
 
 export function flagsOf(given: Arguments, names: readonly string[]): RunFlags {
   return Object.fromEntries(names.map((name) => [name, given.maybe(name)]));

@@ -1,7 +1,8 @@
 /** `grpc-proxy start`. */
-import { parseProxy } from "../../agent/proxy/config.ts";
-import { openProxy } from "../../agent/proxy/open-proxy.ts";
-import { runUntilSignal } from "../../agent/proxy/run.ts";
+
+import { openProxy } from "../../agent/open-proxy.ts";
+import { runUntilSignal } from "../../agent/run-proxy.ts";
+import { parseProxy } from "../../config/proxy.ts";
 import { systemClock } from "../../host/clock.ts";
 import { assertListenable } from "../../host/port-probe.ts";
 import type { Handler } from "../command.ts";

@@ -1,6 +1,7 @@
 /** `agent run`: one agent of a cluster. */
+
+import { runOptions } from "../../config/flags.ts";
 import type { Action } from "../command.ts";
-import { runOptions } from "./options.ts";
 
 export const run: Action = {
   name: "run",

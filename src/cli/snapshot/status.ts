@@ -1,5 +1,5 @@
 /** `agent snapshot status`: the numbers and the forms of `etcdctl snapshot status`. */
-import { SnapshotFile, type SnapshotSummary } from "../../agent/restore/snapshot-file.ts";
+import { SnapshotFile, type SnapshotSummary } from "../../server/restore/snapshot-file.ts";
 import type { Handler } from "../command.ts";
 import { sizeText } from "../size-text.ts";
 import { table } from "../table.ts";

@@ -5,9 +5,9 @@ import { dirname, join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
 import type { Arguments } from "../command.ts";
+import { logDirectoryOf, runDirectories } from "../compat/systemctl/supervisors.ts";
 import { CliError, failure } from "../errors.ts";
 import type { FleetMachine } from "../fleet-api.ts";
-import { logDirectoryOf, runDirectories } from "../systemctl/supervisors.ts";
 import type { Terminal } from "../terminal.ts";
 import { quoted, sshFlags, sshPlace } from "./options.ts";
 
@@ -37,7 +37,7 @@ export async function runOnMachine(
 async function runOurs(words: readonly string[], terminal: Terminal): Promise<number | null> {
   const [program, ...rest] = words[0] === "sudo" ? words.slice(1) : words;
   if (program !== "systemctl" && program !== "journalctl") return null;
-  const { isSystemdHost } = await import("../../host/systemd/probe.ts");
+  const { isSystemdHost } = await import("../../units/systemd/probe.ts");
   if (await isSystemdHost()) return null;
   const { frontFor } = await import("../fronts.ts");
   return (await frontFor(program)())(rest, terminal);
@@ -94,7 +94,7 @@ async function run([program, ...words]: readonly [string, ...string[]]): Promise
   }
 }
 
-/** By /etc/machine-id, or, where a container has none, by what an agent of this host keeps in its place (agent/identity.ts). */
+/** By /etc/machine-id, or, where a container has none, by what an agent of this host keeps in its place (server/identity.ts). */
 async function isThisHost(machine: string, { environment }: Terminal): Promise<boolean> {
   const places = ["/etc/machine-id"];
   for (const directory of await runDirectories(environment)) {

@@ -1,5 +1,5 @@
 /** `agent status`. */
-import type { AgentStatus } from "../../api/agent/status.ts";
+import type { AgentStatus } from "../../agent/status-document.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { screen } from "./screen.ts";

@@ -1,6 +1,6 @@
 /** The status as tables for people. */
 
-import type { AgentStatus, SubnetStatus } from "../../api/agent/status.ts";
+import type { AgentStatus, SubnetStatus } from "../../agent/status-document.ts";
 import { printable } from "../../base/printable.ts";
 import { metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";

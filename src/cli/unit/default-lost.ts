@@ -1,7 +1,7 @@
 /** `agent unit default-lost`: the `Lost=` of units that name none, one for the whole cluster. */
 import { utf8 } from "../../base/bytes.ts";
-import { registryKeys } from "../../units/registry.ts";
-import { lostModeDefault, lostModeOf } from "../../units/state.ts";
+import { registryKeys } from "../../units/core/registry.ts";
+import { lostModeDefault, lostModeOf } from "../../units/core/state.ts";
 import type { Handler } from "../command.ts";
 import { usageError } from "../errors.ts";
 import { withRemote } from "../remote.ts";

@@ -1,6 +1,6 @@
 /** `agent unit explain`: why a unit is where it is, or nowhere, machine by machine. */
 import { escaping } from "../../base/printable.ts";
-import type { UnitExplanation } from "../../units/explain.ts";
+import type { UnitExplanation } from "../../units/core/explain.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";

@@ -3,8 +3,8 @@
  * cluster has it, else the local file, else the template in the cluster, else the template as a local file.
  */
 
-import type { UnitOption } from "../../units/unit-file.ts";
-import { unitNameProblem } from "../../units/unit-name.ts";
+import type { UnitOption } from "../../units/core/unit-file.ts";
+import { unitNameProblem } from "../../units/core/unit-name.ts";
 import { failure } from "../errors.ts";
 import { type FleetApi, type FleetUnit, type Goal, isGlobal } from "../fleet-api.ts";
 import type { UnitWord } from "./unit-name.ts";

@@ -1,18 +1,18 @@
 /** Warnings about lines of a unit file that fleet's API accepts, but that are ignored or read differently than they were written. */
 import { undecodable } from "../../base/text-file.ts";
-import { serviceKeys } from "../../units/directives/service-keys.ts";
-import { socketKeys } from "../../units/directives/socket-keys.ts";
-import { timerKeys } from "../../units/directives/timer-keys.ts";
-import { startLimitKeys, unitKeys } from "../../units/directives/unit-keys.ts";
+import { serviceKeys } from "../../supervisor/core/directives/service-keys.ts";
+import { socketKeys } from "../../supervisor/core/directives/socket-keys.ts";
+import { timerKeys } from "../../supervisor/core/directives/timer-keys.ts";
+import { startLimitKeys, unitKeys } from "../../supervisor/core/directives/unit-keys.ts";
 import {
   isCommentLine,
   type LocatedOption,
   readUnitText,
   splitLines,
-} from "../../units/directives/unit-text.ts";
-import { fleetOptions, requirementsOf, splitValue } from "../../units/requirements.ts";
-import { parseUnitFile, serializeUnitFile, type UnitOption } from "../../units/unit-file.ts";
-import { unitNameProblem } from "../../units/unit-name.ts";
+} from "../../supervisor/core/directives/unit-text.ts";
+import { fleetOptions, requirementsOf, splitValue } from "../../units/core/requirements.ts";
+import { parseUnitFile, serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
+import { unitNameProblem } from "../../units/core/unit-name.ts";
 import { distance, nearest } from "../nearest.ts";
 
 export interface Typo {

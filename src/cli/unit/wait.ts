@@ -1,5 +1,5 @@
 /** Waiting for a unit to get where it was told to go (fleet.md 2.3), by asking the API now and then. */
-import { hashOfUnitText } from "../../units/unit-file.ts";
+import { hashOfUnitText } from "../../units/core/unit-file.ts";
 import { failure } from "../errors.ts";
 import { type FleetApi, type FleetUnit, type FleetUnitState, type Goal, isGlobal } from "../fleet-api.ts";
 import type { Patience } from "./patience.ts";

@@ -10,7 +10,7 @@
  *
  * Checkpoints (etcd.md 6). From time to time the log is told what remains of a long lease, so that a new leader need not start
  * it over. From then on the log knows less than a renewal promises: the lease is *shortened*, and a renewal first has to put
- * the full TTL back into the log (agent/lease-checkpoints.ts). So a promise that a client heard is always in the log, and no
+ * the full TTL back into the log (server/lease/lease-checkpoints.ts). So a promise that a client heard is always in the log, and no
  * change of leader ends a lease early. A lease that is shorter than the step is never checkpointed. The TTL of a v2 node is the exception:
  * it is never renewed, and ends at its date (`promote`).
  */

@@ -1,6 +1,6 @@
 /** What a call of the CNI plugin costs, beside Debian's plugins bridge and host-local: the table of docs/cni.md. */
 import { randomBytes } from "node:crypto";
-import { CniHost, whyNoHost } from "../../unit/host/netns/cni-host.ts";
+import { CniHost, whyNoHost } from "../../unit/network/host/netns/cni-host.ts";
 
 const bridge = "/usr/lib/cni/bridge";
 

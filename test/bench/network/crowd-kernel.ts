@@ -1,17 +1,17 @@
 /**
  * A kernel for hosts by the thousand: takes every change in constant time and counts what is asked of it. It refuses nothing and
- * announces nothing; `test/unit/network/memory-kernel.ts` is the one with rules.
+ * announces nothing; `test/unit/network/shell/memory-kernel.ts` is the one with rules.
  */
 import type { Steps } from "../../../src/base/steps.ts";
-import { keyOf } from "../../../src/network/entries.ts";
-import type { ExternalVerdict, FailedChange, KernelPort } from "../../../src/network/kernel-port.ts";
+import { keyOf } from "../../../src/network/core/entries.ts";
+import type { ExternalVerdict, FailedChange, KernelPort } from "../../../src/network/core/kernel-port.ts";
 import type {
   ActualDevice,
   ActualState,
   Change,
   EntryList,
   KernelEntries,
-} from "../../../src/network/kernel-state.ts";
+} from "../../../src/network/core/kernel-state.ts";
 
 type Entry = KernelEntries[EntryList][number];
 

@@ -3,9 +3,9 @@
  * consensus, disk, the hosts' own network and netlink. Tells what a lease event costs each host as the cluster grows.
  */
 import process from "node:process";
-import { startNetwork } from "../../../src/agent/network/network.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { SystemRandom, systemClock } from "../../../src/host/clock.ts";
+import { startNetwork } from "../../../src/network/shell/network.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";
 import { until } from "../../support/until.ts";
 import { CrowdKernel, type KernelWork } from "./crowd-kernel.ts";

@@ -2,28 +2,29 @@
  * One simulated host: what outlives its processes (disks, units, the subnet file, clocks), and the process that runs on it now:
  * the real server over simulated parts, with the units module and the network module.
  */
-import { prepareAuth } from "../../../src/agent/auth/open.ts";
-import { composeServer } from "../../../src/agent/compose-server.ts";
-import { parseConfig } from "../../../src/agent/config.ts";
-import { type DiskPort, DiskSpace } from "../../../src/agent/disk-space.ts";
-import { type ClusterIdentity, clusterIdentity } from "../../../src/agent/identity.ts";
+
 import { MemberLeaderLocator } from "../../../src/agent/leader-locator.ts";
-import { serverMeters } from "../../../src/agent/maintenance/server-meters.ts";
-import { confirmedViewPath, parseClusterView } from "../../../src/agent/membership/cluster-view.ts";
-import { joinCluster } from "../../../src/agent/membership/join.ts";
-import type { NetworkModule } from "../../../src/agent/network/module.ts";
-import { startNetwork } from "../../../src/agent/network/network.ts";
-import type { Server, ServerOptions } from "../../../src/agent/server.ts";
-import { startUnits, type UnitsModule } from "../../../src/agent/units/units.ts";
 import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
 import { Instant, MemberId } from "../../../src/base/ids.ts";
 import { type Logger, silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
-import { snapshotDiskOn } from "../../../src/host/snapshot/disk.ts";
-import { SnapshotFiles } from "../../../src/host/snapshot/snapshot-files.ts";
-import { Wal } from "../../../src/host/wal/wal.ts";
+import { parseConfig } from "../../../src/config/config.ts";
+import type { NetworkModule } from "../../../src/network/shell/module.ts";
+import { startNetwork } from "../../../src/network/shell/network.ts";
+import { prepareAuth } from "../../../src/server/auth/open.ts";
+import { composeServer } from "../../../src/server/compose-server.ts";
+import { type DiskPort, DiskSpace } from "../../../src/server/disk/disk-space.ts";
+import { type ClusterIdentity, clusterIdentity } from "../../../src/server/identity.ts";
+import { serverMeters } from "../../../src/server/maintenance/server-meters.ts";
+import { confirmedViewPath, parseClusterView } from "../../../src/server/membership/cluster-view.ts";
+import { joinCluster } from "../../../src/server/membership/join.ts";
+import type { Server, ServerOptions } from "../../../src/server/server.ts";
+import { snapshotDiskOn } from "../../../src/storage/snapshot/disk.ts";
+import { SnapshotFiles } from "../../../src/storage/snapshot/snapshot-files.ts";
+import { Wal } from "../../../src/storage/wal/wal.ts";
 import type { KvClient } from "../../../src/store/kv.ts";
-import { readReport } from "../../../src/units/report.ts";
+import { readReport } from "../../../src/units/core/report.ts";
+import { startUnits, type UnitsModule } from "../../../src/units/shell/units.ts";
 import { askEngine } from "../../support/ask-engine.ts";
 import { FakeUnitHost } from "../../support/fake-unit-host.ts";
 import { type SeededRandom, seededRandom } from "../../support/random.ts";
@@ -331,7 +332,7 @@ export class Host {
     };
   }
 
-  /** As agent/membership/identify.ts does without a data directory. */
+  /** As server/membership/identify.ts does without a data directory. */
   async #identify(process: SimProcess, options: ServerOptions): Promise<ClusterIdentity> {
     if (!this.joining) return clusterIdentity(this.name, options.initialCluster, token);
     const { network } = this.#modules;

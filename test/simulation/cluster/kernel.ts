@@ -1,8 +1,8 @@
 /** A kernel for the network module: it takes every change and shows it again. */
 import type { Steps } from "../../../src/base/steps.ts";
-import type { ExternalVerdict, FailedChange, KernelPort } from "../../../src/network/kernel-port.ts";
-import type { ActualState, Change } from "../../../src/network/kernel-state.ts";
-import { applied, emptyState } from "../../unit/network/memory-kernel.ts";
+import type { ExternalVerdict, FailedChange, KernelPort } from "../../../src/network/core/kernel-port.ts";
+import type { ActualState, Change } from "../../../src/network/core/kernel-state.ts";
+import { applied, emptyState } from "../../unit/network/shell/memory-kernel.ts";
 
 export class FakeKernel implements KernelPort {
   readonly #host: number;

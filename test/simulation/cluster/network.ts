@@ -3,18 +3,14 @@
  * cut on its own. A message is encoded and decoded as on the wire, so no two members share an object.
  */
 
-import type { PeerNetwork, PeerNetworkHandlers } from "../../../src/agent/server-parts.ts";
 import type { CancelSignal } from "../../../src/base/cancel.ts";
 import { Instant, type MemberId } from "../../../src/base/ids.ts";
 import type { Timer } from "../../../src/base/ports.ts";
-import { decodeMessage, encodeMessage } from "../../../src/host/peer/codec.ts";
-import { PeerError } from "../../../src/host/peer/errors.ts";
-import {
-  type SnapshotDelivery,
-  type SnapshotSource,
-  stallMs,
-} from "../../../src/host/peer/snapshot-offer.ts";
+import { decodeMessage, encodeMessage } from "../../../src/peer/codec.ts";
+import { PeerError } from "../../../src/peer/errors.ts";
+import { type SnapshotDelivery, type SnapshotSource, stallMs } from "../../../src/peer/snapshot-offer.ts";
 import type { Message } from "../../../src/raft/message.ts";
+import type { PeerNetwork, PeerNetworkHandlers } from "../../../src/server/server-parts.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import type { SimProcess, Turns } from "./turns.ts";
 
@@ -190,7 +186,7 @@ export class SimNetwork {
     });
   }
 
-  /** Brings a snapshot file to another member, from the byte that it asks for, as host/peer/snapshot-sender.ts does. */
+  /** Brings a snapshot file to another member, from the byte that it asks for, as peer/snapshot-sender.ts does. */
   async stream(
     from: { id: MemberId; process: SimProcess },
     to: MemberId,

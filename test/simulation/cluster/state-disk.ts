@@ -3,12 +3,12 @@
  * crash, from the end, each whole and with its applied index. The snapshot stream is the real one.
  */
 
-import type { StateDatabase, StateDatabases, StateView } from "../../../src/agent/server-parts.ts";
 import { fromLatin1, toLatin1 } from "../../../src/base/bytes.ts";
 import { Index, Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
-import { decodeStream, type Row, StreamEncoder } from "../../../src/host/level/stream-format.ts";
 import type { SnapshotMeta } from "../../../src/raft/entry.ts";
+import type { StateDatabase, StateDatabases, StateView } from "../../../src/server/server-parts.ts";
+import { decodeStream, type Row, StreamEncoder } from "../../../src/storage/level/stream-format.ts";
 import { runKey, type StoreWrite } from "../../../src/store/storage.ts";
 import { Table } from "../../../src/store/tables.ts";
 import type { SeededRandom } from "../../support/random.ts";

@@ -1,5 +1,5 @@
 /** The way from a simulated process to its host's service manager: answers and news come back as the process's own work. */
-import type { UnitDriver } from "../../../src/units/driver.ts";
+import type { UnitDriver } from "../../../src/units/core/driver.ts";
 import type { SimProcess, Turns } from "./turns.ts";
 
 export function processDriver(inner: UnitDriver, process: SimProcess, turns: Turns): UnitDriver {

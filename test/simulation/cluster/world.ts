@@ -6,7 +6,7 @@ import { AssertionFailure } from "../../../src/base/assert.ts";
 import { AgentError, errnoOf, messageOf } from "../../../src/base/errors.ts";
 import { hex, type Index, Instant } from "../../../src/base/ids.ts";
 import { type Clock, type Logger, silent } from "../../../src/base/ports.ts";
-import { WalError } from "../../../src/host/wal/errors.ts";
+import { WalError } from "../../../src/storage/wal/errors.ts";
 import { checkHistory } from "../../checker/check.ts";
 import type { History } from "../../checker/history.ts";
 import { tell } from "../../checker/violation.ts";

@@ -3,7 +3,7 @@ import { type Test, test } from "tap";
 import { enter, leaseOf, untilFirst } from "../../../src/api/v3/concurrency/line.ts";
 import { observe } from "../../../src/api/v3/concurrency/observe.ts";
 import { silent } from "../../../src/base/ports.ts";
-import { RemoteKv } from "../../../src/host/kv-remote/remote-kv.ts";
+import { RemoteKv } from "../../../src/client/remote-kv.ts";
 import type { Caller, CallOptions, KvClient } from "../../../src/store/kv.ts";
 import { systemClock } from "../../compat/clock.ts";
 import { ConcurrencyClient } from "../../compat/concurrency-story.ts";

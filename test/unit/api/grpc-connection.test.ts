@@ -7,10 +7,10 @@ import { GrpcError } from "../../../src/api/transport/errors.ts";
 import type { GrpcMethod } from "../../../src/api/transport/grpc-method.ts";
 import { abortSignalOf } from "../../../src/base/cancel.ts";
 import { silent } from "../../../src/base/ports.ts";
-import { preface } from "../../../src/http2/frame.ts";
+import { preface } from "../../../src/http/http2/frame.ts";
 import { grpcFrame } from "../../../src/store/wire/grpc-frame.ts";
 import { systemClock } from "../../compat/clock.ts";
-import { data, headers, settings, windowUpdate } from "../http2/support.ts";
+import { data, headers, settings, windowUpdate } from "../http/http2/support.ts";
 
 const hello = grpcFrame(Buffer.from("hello"));
 const greeting = Buffer.concat([Buffer.from(preface, "latin1"), settings()]);

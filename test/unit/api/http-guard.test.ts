@@ -1,12 +1,12 @@
 /** What each route of the client port asks of its callers while auth is on; a route without a row fails. */
 import fastify, { type HTTPMethods } from "fastify";
 import { test } from "tap";
-import { agentApi } from "../../../src/api/agent/plugin.ts";
-import { unitsPeerApi } from "../../../src/api/fleet/peer.ts";
-import { fleetApi } from "../../../src/api/fleet/plugin.ts";
-import { unitQuestionsApi } from "../../../src/api/fleet/questions.ts";
+import { agentApi } from "../../../src/agent/argosy-routes.ts";
 import { guardHttp, type HttpKeys, type HttpNeed, needs } from "../../../src/api/http-guard.ts";
 import { opsPlugin } from "../../../src/api/ops/plugin.ts";
+import { unitsPeerApi } from "../../../src/units/api/peer.ts";
+import { fleetApi } from "../../../src/units/api/plugin.ts";
+import { unitQuestionsApi } from "../../../src/units/api/questions.ts";
 
 const networkPrefix = "/coreos.com/network";
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

@@ -8,10 +8,10 @@ import { ClientListener } from "../../../src/api/listener.ts";
 import { DirectGrpcServer } from "../../../src/api/transport/direct-grpc-server.ts";
 import type { GrpcMethod } from "../../../src/api/transport/grpc-method.ts";
 import { silent } from "../../../src/base/ports.ts";
-import { preface } from "../../../src/http2/frame.ts";
+import { preface } from "../../../src/http/http2/frame.ts";
 import { decodeGrpcMessage, grpcFrame } from "../../../src/store/wire/grpc-frame.ts";
 import { HandClock } from "../../support/hand-clock.ts";
-import { ping, settings } from "../http2/support.ts";
+import { ping, settings } from "../http/http2/support.ts";
 import { openPort, openSession } from "./port.ts";
 
 const echo: GrpcMethod = { kind: "unary", handle: async ({ message }) => message };

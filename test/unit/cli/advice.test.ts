@@ -2,7 +2,7 @@
 import { test } from "tap";
 import { unreachable } from "../../../src/cli/client.ts";
 import { Arguments } from "../../../src/cli/command.ts";
-import { etcdctlFront } from "../../../src/cli/etcdctl/front.ts";
+import { etcdctlFront } from "../../../src/cli/compat/etcdctl/front.ts";
 import { askMajority } from "../../../src/cli/member/ask.ts";
 import type { Terminal } from "../../../src/cli/terminal.ts";
 import { KvError, type KvErrorCode } from "../../../src/store/errors.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "tap";
 import { Index, MemberId, Term } from "../../../src/base/ids.ts";
 import { encodeCommand, encodeRequest } from "../../../src/store/command.ts";
-import { batch, contents, entry, openWal, segmentPaths, snapshot } from "../host/wal/support.ts";
+import { batch, contents, entry, openWal, segmentPaths, snapshot } from "../storage/wal/support.ts";
 import { call } from "./fake-terminal.ts";
 
 const put = encodeCommand(

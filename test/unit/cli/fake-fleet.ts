@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import type { FleetUnit } from "../../../src/cli/fleet-api.ts";
-import type { UnitOption } from "../../../src/units/unit-file.ts";
+import type { UnitOption } from "../../../src/units/core/unit-file.ts";
 
 interface Held {
   desired: string;

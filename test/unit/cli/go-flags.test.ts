@@ -1,6 +1,6 @@
 /** A command line means what Go's flag package makes of it. Debian's etcd is asked the same in test/compat/etcd-program.test.ts. */
 import { test } from "tap";
-import { etcdGoFlags } from "../../../src/cli/etcd/flag-table.ts";
+import { etcdGoFlags } from "../../../src/cli/compat/etcd/flag-table.ts";
 import { readGoFlags } from "../../../src/cli/go-flags.ts";
 
 test("values and switches", async (t) => {

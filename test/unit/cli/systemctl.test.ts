@@ -1,10 +1,10 @@
 /** `systemctl` and `journalctl` on a host without systemd: words and exit codes as systemd 252 gives them, from real units. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Test, test } from "tap";
+import { findLogs } from "../../../src/cli/compat/journalctl/unit-log.ts";
 import { frontFor } from "../../../src/cli/fronts.ts";
-import { findLogs } from "../../../src/cli/journalctl/unit-log.ts";
-import type { EmbeddedDriver } from "../../../src/host/supervisor/driver.ts";
-import { TestHost } from "../host/supervisor/test-host.ts";
+import type { EmbeddedDriver } from "../../../src/supervisor/host/driver.ts";
+import { TestHost } from "../supervisor/host/test-host.ts";
 import { call, type Seen } from "./fake-terminal.ts";
 
 const units = {

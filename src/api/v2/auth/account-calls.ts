@@ -7,7 +7,7 @@ import { KvError } from "../../../store/errors.ts";
 import type { Caller } from "../../../store/kv.ts";
 
 export const rootName = "root";
-/** The role, and the user, of those who do not say who they are (agent/auth/v2-callers.ts). */
+/** The role, and the user, of those who do not say who they are (server/auth/v2-callers.ts). */
 export const guestName = "guest";
 
 export interface AccountCallsModules {

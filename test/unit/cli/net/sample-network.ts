@@ -1,7 +1,7 @@
 /** A network of three hosts as the agent's API shows it: host 2 is well, and host 3 is what the test makes it. */
-import type { HostReport, NetworkSource, PeerCheck } from "../../../../src/api/agent/network.ts";
-import type { CheckRequest } from "../../../../src/api/agent/network-request.ts";
-import type { Explanation } from "../../../../src/network/explain.ts";
+import type { HostReport, NetworkSource, PeerCheck } from "../../../../src/network/api/network.ts";
+import type { CheckRequest } from "../../../../src/network/api/network-request.ts";
+import type { Explanation } from "../../../../src/network/core/explain.ts";
 
 const hosts = [1, 2, 3].map((number) => ({
   network: "default",

@@ -1,8 +1,8 @@
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { test } from "tap";
-import { NodePeerHttp } from "../../../../src/agent/units/peer-http.ts";
 import { clientTlsOptions } from "../../../../src/host/tls/client-tls.ts";
+import { NodePeerHttp } from "../../../../src/units/shell/peer-http.ts";
 import { authority, loopback } from "../../../support/certificates.ts";
 
 test("requests between agents share a TLS connection", async (t) => {

@@ -1,4 +1,4 @@
-/** What a v2 request needs, as pairs of kind and interval; test/unit/agent/v2-member.test.ts asks a running server. */
+/** What a v2 request needs, as pairs of kind and interval; test/unit/server/kv/v2-member.test.ts asks a running server. */
 import { test } from "tap";
 import { type Need, needOfNode, needsOfChange, needsOfWatch } from "../../../../src/store/v2/needs.ts";
 import { aChange } from "../../../support/v2-world.ts";

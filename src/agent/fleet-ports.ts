@@ -1,0 +1,136 @@
+/**
+ * The ports that are fleet's alone: those of `--fleet-listen`, those that systemd hands over (`fleet.socket`), and the unix socket where fleetctl
+ * looks. That socket's file says who may open it, so it asks for no user; the others ask for what the client port asks for.
+ */
+import { chmodSync, chownSync } from "node:fs";
+import fastify, { type FastifyInstance } from "fastify";
+import type { Access } from "../api/gateway/access.ts";
+import { guardHttp } from "../api/http-guard.ts";
+import { ClientListener, type ListenAddress, type TlsFront } from "../api/listener.ts";
+import { metricsRoute } from "../api/ops/plugin.ts";
+import { messageOf } from "../base/errors.ts";
+import type { Clock, Logger } from "../base/ports.ts";
+import type { AgentConfig } from "../config/config.ts";
+import type { FleetPortConfig } from "../config/fleet.ts";
+import { type TlsConfig, verifiesAllClients } from "../config/tls.ts";
+import { activatedSockets } from "../host/activation.ts";
+import { assertListenable } from "../host/port-probe.ts";
+import { RemoteAuthority } from "../server/auth/remote-authority.ts";
+import type { Server } from "../server/server.ts";
+import type { AdminClient } from "../store/admin.ts";
+import type { KvClient } from "../store/kv.ts";
+import { readAccounts } from "../supervisor/host/accounts.ts";
+import { answerAsFleet, fleetRouter } from "../units/api/plugin.ts";
+import { fleetVersion } from "../units/api/version.ts";
+import { certificateUserOf } from "./certificate-user.ts";
+import type { MetricsOfAgent } from "./metrics.ts";
+import { noGrpc } from "./ops.ts";
+import type { UncertifiedRelay } from "./uncertified-relay.ts";
+import type { UnitsOfAgent } from "./units-of-agent.ts";
+
+interface FleetPortModules {
+  readonly kv: KvClient;
+  readonly admin: AdminClient;
+  readonly server: Server | null;
+  readonly uncertified: UncertifiedRelay | null;
+  readonly units: UnitsOfAgent;
+  readonly metrics: MetricsOfAgent;
+  /** A page that reaches a port by a name of its own could write units otherwise. */
+  readonly access: Access;
+  readonly tls: TlsFront | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Of one port; whoever reaches it must not take the files that the store needs. */
+const connectionsMax = 1000;
+/** Requests under way are given this long when the agent stops. */
+const drainMs = 500;
+
+/** Returns how to close them. Throws ListenError for an address of `listen`; a socket that cannot be made is only logged. */
+export async function openFleetPorts(
+  { fleet: config, tls }: Pick<AgentConfig, "fleet" | "tls">,
+  modules: FleetPortModules,
+): Promise<() => Promise<void>> {
+  const closings: (() => Promise<void>)[] = [];
+  const handed = activatedSockets(process.env, process.pid);
+  const listen = [...config.listen, ...handed.map((descriptor) => ({ host: "", port: 0, descriptor }))];
+  if (listen.length > 0) closings.push(await openGuarded(listen, tls, modules));
+  // A `fleet.socket` is the usual one already, unless another is asked for.
+  const socket = handed.length > 0 && !config.socket?.isAsked ? null : config.socket;
+  if (socket) closings.push(await openSocket(socket, modules));
+  return async () => {
+    await Promise.all(closings.map((close) => close()));
+  };
+}
+
+async function openGuarded(
+  listen: readonly ListenAddress[],
+  tls: TlsConfig,
+  modules: FleetPortModules,
+): Promise<() => Promise<void>> {
+  const app = newApp();
+  const uncertified = verifiesAllClients(tls, listen) ? null : modules.uncertified;
+  const guard = modules.server?.httpAuthority ?? new RemoteAuthority({ ...modules, uncertified });
+  app.addHook("onRequest", (request, reply, done) => {
+    if (modules.access.refused(request.raw, reply.raw)) reply.hijack();
+    else done();
+  });
+  // The overlay's keys are not served here.
+  app.addHook("onRequest", guardHttp({ networkPrefix: "", certificateUser: certificateUserOf(tls) }, guard));
+  return serve(app, listen, modules);
+}
+
+/** The group that fleet's own socket belongs to, where there is one. */
+const socketGroup = "fleet";
+
+async function openSocket(
+  { path, isAsked }: NonNullable<FleetPortConfig["socket"]>,
+  modules: FleetPortModules,
+): Promise<() => Promise<void>> {
+  const { logger } = modules;
+  try {
+    // Takes away what a dead process left behind.
+    await assertListenable("fleet-socket", { host: "", port: 0, path });
+    const group = (await readAccounts()).gid(socketGroup);
+    const close = await serve(newApp(), [{ host: "", port: 0, path }], modules);
+    if (group !== undefined && process.getuid?.() === 0) chownSync(path, 0, group);
+    chmodSync(path, 0o660);
+    return close;
+  } catch (error) {
+    const fields = { path, error: messageOf(error) };
+    const message = "fleet's unix socket is not served; fleetctl needs --endpoint";
+    if (isAsked) logger.warn(fields, message);
+    else logger.info(fields, message);
+    return async () => {};
+  }
+}
+
+function newApp(): FastifyInstance {
+  const app = fastify({ logger: false, forceCloseConnections: true, routerOptions: fleetRouter });
+  answerAsFleet(app, { version: fleetVersion });
+  return app;
+}
+
+async function serve(
+  app: FastifyInstance,
+  listen: readonly ListenAddress[],
+  { units, metrics, tls, clock, logger }: FleetPortModules,
+): Promise<() => Promise<void>> {
+  await units.fleetRoutes(app);
+  metricsRoute(app, { registry: metrics.registry, clock });
+  await app.ready();
+  const listener = new ClientListener(
+    { listen, connectionsMax },
+    { grpc: noGrpc, http: app.server, tls, clock, logger },
+  );
+  // The file of a socket is made at once, and nobody else may open it before it has its owner and mode.
+  const umask = process.umask(0o077);
+  const listening = listener.listen();
+  process.umask(umask);
+  await listening;
+  return async () => {
+    await listener.close(drainMs);
+    await app.close();
+  };
+}

@@ -1,0 +1,80 @@
+/** The operator's endpoints of this agent (etcd.md section 13): what they ask, and the listeners for monitoring alone. */
+
+import fastify from "fastify";
+import { ClientListener, type TlsFront } from "../api/listener.ts";
+import type { AlarmName } from "../api/ops/health.ts";
+import { monitorPlugin, type OpsModules } from "../api/ops/plugin.ts";
+import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
+import type { GrpcServer } from "../api/transport/grpc-server.ts";
+import type { Clock, Logger } from "../base/ports.ts";
+import type { ListenAddress } from "../config/urls.ts";
+import type { Server } from "../server/server.ts";
+import type { KvClient } from "../store/kv.ts";
+import { AlarmType } from "../store/wire/admin-messages.ts";
+import type { MetricsOfAgent } from "./metrics.ts";
+
+const alarmNames: ReadonlyMap<number, AlarmName> = new Map([
+  [AlarmType.NOSPACE, "NOSPACE"],
+  [AlarmType.CORRUPT, "CORRUPT"],
+]);
+
+/** An agent without a raft member knows no alarms and no leader: a read at its server tells of both. */
+export function opsOf(modules: {
+  readonly kv: KvClient;
+  readonly server: Server | null;
+  readonly metrics: MetricsOfAgent;
+  readonly clock: Clock;
+}): OpsModules {
+  const { kv, server, metrics, clock } = modules;
+  const alarms = (): AlarmName[] =>
+    (server?.store.alarms.list() ?? []).flatMap(({ alarm }) => alarmNames.get(alarm) ?? []);
+  return {
+    kv,
+    clock,
+    alarms,
+    registry: metrics.registry,
+    observer: metrics.health,
+    hasLeader: () => server === null || server.shell.leader !== null,
+    isLearner: () => server?.isLearner() ?? false,
+    clusterDecided: () => server === null || server.shell.leaderChanges > 0,
+    raftStatus: () => server?.raftStatus() ?? null,
+    diskWarning: () =>
+      server?.disk?.isLow ? `low: ${server.disk.freeBytes} bytes free, writes are refused` : "",
+  };
+}
+
+/** Of all monitoring addresses together: whoever reaches them must not take the files that the store needs. */
+const monitorConnectionsMax = 100;
+
+/** A port for HTTP alone. */
+export const noGrpc: GrpcServer = {
+  accept: (socket) => void socket.destroy(),
+  connections: 0,
+  close: () => Promise.resolve(),
+  force() {},
+};
+
+/** Serves the monitoring endpoints on addresses of their own. Returns how to stop. Throws ListenError; nothing is open then. */
+export async function openMonitors(
+  listen: readonly ListenAddress[],
+  modules: OpsModules & { readonly tls: TlsFront | null; readonly logger: Logger },
+): Promise<() => Promise<void>> {
+  if (listen.length === 0) return async () => {};
+  const { tls, clock, logger } = modules;
+  const app = fastify({ logger: false, forceCloseConnections: true });
+  await app.register(monitorPlugin(modules));
+  await app.ready();
+  // Without methods, and only with TLS: it carries HTTP/2 requests to the routes.
+  const http2 = listen.some((address) => address.tls)
+    ? new DirectGrpcServer({ methods: new Map() }, { clock, logger, http: app.server })
+    : noGrpc;
+  const listener = new ClientListener(
+    { listen, connectionsMax: monitorConnectionsMax },
+    { grpc: http2, http: app.server, tls, clock, logger },
+  );
+  await listener.listen();
+  return async () => {
+    await listener.close(0);
+    await app.close();
+  };
+}

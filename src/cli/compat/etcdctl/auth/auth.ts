@@ -1,0 +1,52 @@
+/** `etcdctl auth enable | disable | status`. */
+import { KvError } from "../../../../store/errors.ts";
+import type { Call, Handler } from "../command.ts";
+import { badArguments } from "../exit.ts";
+import { show } from "../print/show.ts";
+import { type Servers, withServers } from "../servers.ts";
+
+export const handleEnable: Handler = async (call) => {
+  refuseWords(call, "enable");
+  await withServers(call, enable, { patient: true });
+  call.terminal.out("Authentication Enabled\n");
+  return undefined;
+};
+
+export const handleDisable: Handler = async (call) => {
+  refuseWords(call, "disable");
+  await withServers(call, ({ kv, options }) => kv.call("AuthDisable", {}, options), { patient: true });
+  call.terminal.out("Authentication Disabled\n");
+  return undefined;
+};
+
+export const handleStatus: Handler = async (call) => {
+  refuseWords(call, "status");
+  await show(
+    call,
+    "authStatus",
+    await withServers(call, ({ kv, options }) => kv.call("AuthStatus", {}, options)),
+  );
+  return undefined;
+};
+
+/** A user root who has not got the role of that name gets it on the way: nobody could turn auth off again without. */
+async function enable({ kv, options }: Servers): Promise<void> {
+  try {
+    await kv.call("AuthEnable", {}, options);
+  } catch (error) {
+    if (!isCode(error, "auth.root-role-missing")) throw error;
+    await kv.call("RoleAdd", { name: "root" }, options).catch((refusal: unknown) => {
+      if (!isCode(refusal, "auth.role-exists")) throw refusal;
+    });
+    await kv.call("UserGrantRole", { user: "root", role: "root" }, options);
+    await kv.call("AuthEnable", {}, options);
+  }
+}
+
+function isCode(error: unknown, code: KvError["code"]): boolean {
+  return error instanceof KvError && error.code === code;
+}
+
+function refuseWords({ given }: Call, command: string): void {
+  if (given.words.length > 0) throw badArguments(`auth ${command} command does not accept any arguments`);
+}

@@ -1,0 +1,82 @@
+/** `etcdctl user add | delete | passwd | grant-role | revoke-role`. */
+import type { AuthResponse } from "../../../../store/wire/admin-messages.ts";
+import type { Call, Handler } from "../command.ts";
+import { badArguments } from "../exit.ts";
+import { Lines } from "../input.ts";
+import { newPassword } from "../password.ts";
+import { show } from "../print/show.ts";
+import { type Servers, withServers } from "../servers.ts";
+
+/** Sends a change, and says it in a sentence. */
+export async function changed(
+  call: Call,
+  text: string,
+  work: (servers: Servers) => Promise<AuthResponse>,
+): Promise<undefined> {
+  const answer = await withServers(call, work, { patient: true });
+  await show(call, "done", { ...answer, text });
+}
+
+export const handleUserAdd: Handler = async (call) => {
+  const { given } = call;
+  const [word, ...more] = given.words;
+  if (word === undefined || more.length > 0)
+    throw badArguments("user add command requires user name as its argument");
+  const noPassword = given.yes("no-password");
+  const { name, password } = noPassword ? { name: word, password: "" } : await newUser(call, word);
+  const request = { name, password, options: { no_password: noPassword }, hashedPassword: "" };
+  return changed(call, `User ${name} created`, ({ kv, options }) => kv.call("UserAdd", request, options));
+};
+
+async function newUser(call: Call, word: string): Promise<{ name: string; password: string }> {
+  const given = call.given.text("new-user-password");
+  if (given !== "") return { name: word, password: given };
+  const colon = word.indexOf(":");
+  if (colon < 0) return { name: word, password: await passwordFor(call, word) };
+  if (colon === 0) throw badArguments("empty user name is not allowed");
+  return { name: word.slice(0, colon), password: word.slice(colon + 1) };
+}
+
+async function passwordFor({ given, terminal }: Call, name: string): Promise<string> {
+  if (given.yes("interactive")) return newPassword(terminal, name);
+  const lines = new Lines(terminal);
+  return (await lines.next()) ?? lines.rest;
+}
+
+export const handleUserPassword: Handler = async (call) => {
+  const name = nameOf(call, "user passwd command requires user name as its argument");
+  const request = { name, password: await passwordFor(call, name), hashedPassword: "" };
+  return changed(call, "Password updated", ({ kv, options }) =>
+    kv.call("UserChangePassword", request, options),
+  );
+};
+
+export const handleUserDelete: Handler = async (call) => {
+  const name = nameOf(call, "user delete command requires user name as its argument");
+  return changed(call, `User ${name} deleted`, ({ kv, options }) => kv.call("UserDelete", { name }, options));
+};
+
+export const handleUserGrant: Handler = async (call) => {
+  const [user, role, ...more] = call.given.words;
+  if (user === undefined || role === undefined || more.length > 0)
+    throw badArguments("user grant command requires user name and role name as its argument");
+  return changed(call, `Role ${role} is granted to user ${user}`, ({ kv, options }) =>
+    kv.call("UserGrantRole", { user, role }, options),
+  );
+};
+
+export const handleUserRevoke: Handler = async (call) => {
+  const [name, role, ...more] = call.given.words;
+  if (name === undefined || role === undefined || more.length > 0)
+    throw badArguments("user revoke-role requires user name and role name as its argument");
+  return changed(call, `Role ${role} is revoked from user ${name}`, ({ kv, options }) =>
+    kv.call("UserRevokeRole", { name, role }, options),
+  );
+};
+
+/** The only word. Throws CtlError with `complaint` if it is not there, or not alone. */
+export function nameOf({ given }: Call, complaint: string): string {
+  const [name, ...more] = given.words;
+  if (name === undefined || more.length > 0) throw badArguments(complaint);
+  return name;
+}

@@ -1,0 +1,32 @@
+/** `etcdctl downgrade validate | enable | cancel`. */
+import { DowngradeAction } from "../../../../store/wire/admin-messages.ts";
+import type { Call, Handler } from "../command.ts";
+import { badArguments } from "../exit.ts";
+import { show } from "../print/show.ts";
+import { withServers } from "../servers.ts";
+
+export const handleValidate: Handler = (call) => ask(call, "validate", targetOf(call));
+export const handleEnable: Handler = (call) => ask(call, "enable", targetOf(call));
+export const handleCancel: Handler = (call) => ask(call, "cancel", "");
+
+function targetOf({ given }: Call): string {
+  const [version, ...more] = given.words;
+  if (version === undefined) throw badArguments("TARGET_VERSION not provided");
+  if (more.length > 0) throw badArguments("too many arguments");
+  if (version === "") throw badArguments("target version not provided");
+  return version;
+}
+
+async function ask(call: Call, verb: "validate" | "enable" | "cancel", version: string): Promise<undefined> {
+  const action = {
+    validate: DowngradeAction.VALIDATE,
+    enable: DowngradeAction.ENABLE,
+    cancel: DowngradeAction.CANCEL,
+  }[verb];
+  const answer = await withServers(call, ({ kv, options }) =>
+    kv.call("Downgrade", { action, version }, options),
+  );
+  const text = `Downgrade ${verb} success, cluster version ${answer.version}`;
+  await show(call, "downgrade", { ...answer, text });
+  return undefined;
+}

@@ -1,0 +1,59 @@
+/**
+ * A command of etcdctl as data: what its help says, its flags, and where its handler is. The handler's module is imported only
+ * when the command runs.
+ */
+import type { Terminal } from "../../terminal.ts";
+import type { Flag } from "./flags.ts";
+import type { Given } from "./given.ts";
+
+export interface Call {
+  readonly given: Given;
+  readonly terminal: Terminal;
+}
+
+/** Ends with exit code 0 unless it gives another. Throws CtlError, KvError. */
+export type Handler = (call: Call) => Promise<number | undefined>;
+
+interface Common {
+  readonly name: string;
+  /** Other names for the same. */
+  readonly aliases?: readonly string[];
+  readonly summary: string;
+  /** Command lines without the leading `etcdctl`, each with what it does. */
+  readonly examples: ReadonlyArray<readonly [line: string, effect: string]>;
+  /** For all commands below a group, too. */
+  readonly flags: readonly Flag[];
+}
+
+export interface Action extends Common {
+  /** The words that it takes, as its usage shows them: `<key> [range_end]`. */
+  readonly takes: string;
+  load(): Promise<Handler>;
+}
+
+export interface Group extends Common {
+  readonly commands: readonly Command[];
+}
+
+export type Command = Action | Group;
+
+// How flags are written in the tables of commands.
+
+export const text = (name: string, describe: string, initial = ""): Flag => ({
+  name,
+  kind: "text",
+  initial,
+  describe,
+});
+export const yes = (name: string, describe: string, initial = "false"): Flag => ({
+  name,
+  kind: "yes",
+  initial,
+  describe,
+});
+export const whole = (name: string, describe: string, initial = "0"): Flag => ({
+  name,
+  kind: "whole",
+  initial,
+  describe,
+});

@@ -1,0 +1,217 @@
+/** From the flags to the servers: which ones, with TLS or without, on whose behalf, and how long to wait. */
+import type { ConnectionOptions } from "node:tls";
+import { withHost } from "../../../base/address-text.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { silent } from "../../../base/ports.ts";
+import { parseEndpoint } from "../../../client/endpoint.ts";
+import { RemoteKv } from "../../../client/remote-kv.ts";
+import { systemClock } from "../../../host/clock.ts";
+import { clientTlsOptions, TlsFileError } from "../../../host/tls/client-tls.ts";
+import { type CallOptions, KvError } from "../../../store/kv.ts";
+import type { Call } from "./command.ts";
+import { badArguments, CtlError, exitCode } from "./exit.ts";
+import { type Identity, identify } from "./identity.ts";
+import { refusalOf, sayWhy } from "./refusal.ts";
+
+/** What a handler works with. */
+export interface Servers {
+  readonly kv: RemoteKv;
+  /** On whose behalf; for every call. */
+  readonly options: CallOptions;
+}
+
+/** Where to, and how, if not as the global flags say: a mirror has two ends. */
+export interface Target {
+  readonly endpoints: readonly string[];
+  readonly tls: Tls;
+  readonly user: User | null;
+}
+
+export interface Tls {
+  /** Also for endpoints that do not say. */
+  readonly wanted: boolean;
+  readonly options: ConnectionOptions;
+}
+
+export interface User {
+  readonly name: string;
+  readonly password: string;
+}
+
+/** Commands that write a whole transaction or wait for a lease are not cut off while a server is busy with them. */
+const patientMs = 30_000;
+
+/** Etcd answers pings that come closer together with an end of the connection (etcd.md 1). */
+const keepAliveMinMs = 6_000;
+
+/** Does `work` with the servers of `--endpoints`. */
+export async function withServers<Result>(
+  call: Call,
+  work: (servers: Servers) => Promise<Result>,
+  { patient = false }: { patient?: boolean } = {},
+): Promise<Result> {
+  return withTarget(call, await targetOf(call), work, { patient });
+}
+
+/** What the global flags say. */
+export async function targetOf(call: Call): Promise<Target> {
+  return { endpoints: await endpointsOf(call), tls: tlsOf(call), user: await userOf(call) };
+}
+
+/** Throws CtlError `badConnection` when the user is refused. */
+export async function withTarget<Result>(
+  { given, terminal }: Call,
+  target: Target,
+  work: (servers: Servers) => Promise<Result>,
+  { patient = false }: { patient?: boolean } = {},
+): Promise<Result> {
+  const timeoutMs = given.ms("command-timeout");
+  const kv = remote({
+    endpoints: usableEndpoints(target, (line) => terminal.complain(line)),
+    tls: () => target.tls.options,
+    requestTimeoutMs: patient ? Math.max(timeoutMs, patientMs) : timeoutMs,
+    connectTimeoutMs: Math.max(given.ms("dial-timeout"), 0) || patientMs,
+    keepAlive: {
+      everyMs: Math.max(given.ms("keepalive-time"), keepAliveMinMs),
+      timeoutMs: Math.max(given.ms("keepalive-timeout"), 0) || patientMs,
+    },
+  });
+  let identity: Identity | undefined;
+  try {
+    const { user } = target;
+    if (user !== null) identity = await identify(user.name, () => login(kv, user)).catch(refused);
+    return await work({ kv, options: identity?.options ?? {} });
+  } catch (error) {
+    if (!(error instanceof RefusedUser)) throw error;
+    sayWhy(error.refusal, terminal);
+    throw new CtlError(exitCode.badConnection, refusalOf(error.refusal), { cause: error.refusal });
+  } finally {
+    identity?.end();
+    kv.close();
+  }
+}
+
+/** etcdctl ignores the path of an endpoint, and works as long as one endpoint of the list does. If none can, all are returned for their error. */
+function usableEndpoints({ endpoints, tls }: Target, warn: (line: string) => void): string[] {
+  const urls = endpoints.map((endpoint) =>
+    withScheme(endpoint, tls).replace(/^(https?:\/\/[^/]+)\/.*/i, "$1"),
+  );
+  const problems = urls.map((url) => {
+    try {
+      parseEndpoint(url);
+      return null;
+    } catch (error) {
+      return messageOf(error);
+    }
+  });
+  if (!problems.includes(null)) return urls;
+  for (const problem of problems) if (problem !== null) warn(`warning: skipping ${problem}`);
+  return urls.filter((_, at) => problems[at] === null);
+}
+
+export function withScheme(endpoint: string, { wanted }: Tls): string {
+  if (/:\/|^unixs?:\D/.test(endpoint)) return withHost(endpoint);
+  return `${wanted ? "https" : "http"}://${withHost(endpoint)}`;
+}
+
+class RefusedUser extends Error {
+  readonly refusal: KvError;
+  constructor(refusal: KvError) {
+    super(refusal.message);
+    this.refusal = refusal;
+  }
+}
+
+function remote(options: ConstructorParameters<typeof RemoteKv>[0]): RemoteKv {
+  try {
+    return new RemoteKv(options, { clock: systemClock, logger: silent });
+  } catch (error) {
+    throw new CtlError(exitCode.failed, error instanceof Error ? error.message : String(error), {
+      cause: error,
+    });
+  }
+}
+
+/** The token; null while auth is off. */
+async function login(kv: RemoteKv, user: User): Promise<string | null> {
+  try {
+    return (await kv.call("Authenticate", user)).token;
+  } catch (error) {
+    if (error instanceof KvError && error.code === "auth.not-enabled") return null;
+    throw error;
+  }
+}
+
+function refused(error: unknown): never {
+  throw error instanceof KvError ? new RefusedUser(error) : error;
+}
+
+/** `--endpoints`, or who the domain of `--discovery-srv` names. */
+export async function endpointsOf({ given }: Call): Promise<string[]> {
+  const domain = given.text("discovery-srv");
+  if (domain !== "") {
+    const { discovered } = await import("./discovery.ts");
+    return discovered(domain, given.text("discovery-srv-name"), given.yes("insecure-discovery"));
+  }
+  const endpoints = given
+    .text("endpoints")
+    .split(",")
+    // etcdctl reads the list as CSV, so quotes from an environment file do no harm.
+    .map((each) => each.replaceAll('"', "").trim());
+  const named = endpoints.filter((endpoint) => endpoint !== "");
+  return named.length > 0 ? named : ["127.0.0.1:2379"];
+}
+
+function tlsOf({ given }: Call): Tls {
+  return tlsFrom(
+    { caFile: given.text("cacert"), certFile: given.text("cert"), keyFile: given.text("key") },
+    {
+      insecureSkipVerify: given.yes("insecure-skip-tls-verify"),
+      always: !given.yes("insecure-transport"),
+    },
+  );
+}
+
+/** TLS is for `https` endpoints, and where a file or `always` asks for it. Throws CtlError for files that cannot be used. */
+export function tlsFrom(
+  files: { readonly caFile: string; readonly certFile: string; readonly keyFile: string },
+  { insecureSkipVerify, always }: { insecureSkipVerify: boolean; always: boolean },
+  flagPrefix = "",
+): Tls {
+  const given = Object.fromEntries(Object.entries(files).filter(([, path]) => path !== ""));
+  const flags = { caFile: `${flagPrefix}cacert`, certFile: `${flagPrefix}cert`, keyFile: `${flagPrefix}key` };
+  try {
+    const options = clientTlsOptions({ ...given, insecureSkipVerify }, flags);
+    return { wanted: always || Object.keys(given).length > 0, options };
+  } catch (error) {
+    if (!(error instanceof TlsFileError)) throw error;
+    throw badArguments(error.message);
+  }
+}
+
+async function userOf({ given, terminal }: Call): Promise<User | null> {
+  return userFrom(given.text("user"), given.text("password"), () => askPassword(terminal, "Password: "));
+}
+
+export async function askPassword(terminal: Call["terminal"], prompt: string): Promise<string> {
+  const { askPasswords } = await import("./password.ts");
+  return (await askPasswords(terminal, [prompt]))[0]!;
+}
+
+/** `name`, or `name:password`; no password at all is asked for. Null: nobody in particular. */
+export async function userFrom(
+  user: string,
+  password: string,
+  ask: () => Promise<string>,
+): Promise<User | null> {
+  if (user === "") return null;
+  const colon = user.indexOf(":");
+  const found =
+    password !== ""
+      ? { name: user, password }
+      : colon < 0
+        ? { name: user, password: await ask() }
+        : { name: user.slice(0, colon), password: user.slice(colon + 1) };
+  // Without one of the two etcd's client goes on as nobody.
+  return found.name === "" || found.password === "" ? null : found;
+}

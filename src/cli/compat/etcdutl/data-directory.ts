@@ -1,0 +1,63 @@
+/** `etcdutl defrag`, `hashkv` and `migrate`: on the data directory of a member that does not run. */
+import { stat } from "node:fs/promises";
+import { hashStored, historyOf } from "../../../server/offline/hash-kv.ts";
+import { withMemberFiles } from "../../../server/offline/member-files.ts";
+import { SnapshotFile } from "../../../server/restore/snapshot-file.ts";
+import { inspect } from "../../../storage/data-dir/data-directory.ts";
+import type { KvDigest } from "../../../store/hash-kv.ts";
+import type { Handler } from "../etcdctl/command.ts";
+import { badArguments, CtlError, exitCode } from "../etcdctl/exit.ts";
+import { onlyWord, show } from "./show.ts";
+
+export const handleDefrag: Handler = async ({ given, terminal }) => {
+  const path = given.text("data-dir");
+  if (path === "") throw new CtlError(exitCode.failed, 'required flag(s) "data-dir" not set');
+  await withMemberFiles(path, (storage) => storage.compactFiles());
+  // Where etcdutl has its log.
+  terminal.complain(`finished defragmenting directory ${path}`);
+  return undefined;
+};
+
+export const handleHashKv: Handler = async (call) => {
+  const { hash, hashRevision, compactRevision } = await digestOf(
+    onlyWord(call, "hashkv"),
+    call.given.whole("rev"),
+  );
+  show(call, {
+    json: { hash, hashRevision, compactRevision },
+    fields: { Hash: hash, "Hash revision": hashRevision, "Compact revision": compactRevision },
+    row: {
+      hash: String(hash),
+      "hash revision": String(hashRevision),
+      "compact revision": String(compactRevision),
+    },
+  });
+  return undefined;
+};
+
+export const handleMigrate: Handler = async () => {
+  throw new CtlError(
+    exitCode.unsupported,
+    "these files have a format of their own, which no release of etcd reads: save a snapshot and restore it there",
+  );
+};
+
+/** Of a data directory, of the place in it where etcd has its database, or of a snapshot. */
+async function digestOf(path: string, revision: number): Promise<KvDigest> {
+  if (revision < 0) throw badArguments("--rev: give a revision, or 0 for the newest");
+  const directory = await directoryMeant(path);
+  if (directory !== null) return withMemberFiles(directory, (storage) => hashStored(storage, revision));
+  const file = SnapshotFile.open(path);
+  try {
+    file.assertEtcd();
+    return await hashStored(historyOf(file), revision);
+  } finally {
+    file.close();
+  }
+}
+
+async function directoryMeant(path: string): Promise<string | null> {
+  const [, above] = /^(.*?)\/?member\/snap\/db$/.exec(path) ?? [];
+  if (above !== undefined && (await inspect(above || ".").catch(() => null)) !== null) return above || ".";
+  return (await stat(path).catch(() => null))?.isDirectory() ? path : null;
+}

@@ -1,8 +1,0 @@
-/** `fleetctl version`. */
-import { fleetVersion } from "../../api/fleet/version.ts";
-import type { Handler } from "../command.ts";
-
-export const handleVersion: Handler = async (_given, terminal) => {
-  terminal.out(`fleetctl version ${fleetVersion}\n`);
-  return 0;
-};

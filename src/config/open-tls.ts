@@ -1,0 +1,51 @@
+/** TLS of one agent: its files are judged before anything is changed, and then kept up to date. */
+import type { Clock, Logger } from "../base/ports.ts";
+import { clientTlsOptions } from "../host/tls/client-tls.ts";
+import { dialing } from "../host/tls/dialing.ts";
+import type { PeerTls } from "../host/tls/port-tls.ts";
+import { assertPortUsable, TlsPort } from "../host/tls/tls-port.ts";
+import type { PeerSecurity } from "../peer/transport.ts";
+import type { AgentConfig } from "./config.ts";
+import { isTls, placeOf } from "./urls.ts";
+
+/** Throws TlsFileError for a file that is needed and cannot be used. Changes nothing. */
+export function assertTlsUsable({ tls, store }: AgentConfig): void {
+  if (tls.client) assertPortUsable(tls.client);
+  if (store.type !== "member") {
+    if (store.endpoints.some(isTls)) clientTlsOptions(tls.servers.tls, tls.servers.flags);
+    return;
+  }
+  const { peerTls, initialCluster } = store.server;
+  if (peerTls?.port) assertPortUsable(peerTls.port);
+  if (peerTls && initialCluster.some((member) => member.peerUrls.some(isTls)))
+    clientTlsOptions(peerTls.dial.tls, peerTls.dial.flags);
+}
+
+/** Null where no address asks for it. Throws TlsFileError. */
+export function openClientTls(
+  { tls }: Pick<AgentConfig, "tls">,
+  modules: { readonly clock: Clock; readonly logger: Logger },
+): TlsPort | null {
+  const logger = modules.logger.child({ module: "tls" });
+  for (const { flag, reason } of tls.ignored)
+    logger.warn({ flag, reason }, "a flag of TLS has no effect on who may connect");
+  for (const address of tls.unprotected)
+    logger.warn(
+      { flag: address.flag, address: placeOf(address) },
+      "this address serves plain HTTP, so its clients need no certificate; use https:// or remove it",
+    );
+  if (tls.client?.requireCertificate && tls.client.ca === null)
+    logger.warn(
+      { flag: "client-cert-auth" },
+      "clients need a certificate of a public authority: name your own authority with --trusted-ca-file",
+    );
+  return tls.client && new TlsPort(tls.client, { clock: modules.clock, logger });
+}
+
+/** Throws TlsFileError. */
+export function openPeerTls(
+  { port, dial }: PeerTls,
+  modules: { readonly clock: Clock; readonly logger: Logger },
+): PeerSecurity {
+  return { front: port && new TlsPort(port, modules), dialing: dialing(dial, modules) };
+}

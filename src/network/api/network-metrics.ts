@@ -1,0 +1,68 @@
+/**
+ * The overlay in numbers. Peers are pinged when somebody asks for the metrics, and not otherwise; what is shown is the round before. In a large
+ * cluster each host would have a series for each other one, so only so many are named, those that do not answer first.
+ */
+import { exponentialBounds, type Histogram } from "../../api/ops/histogram.ts";
+import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
+import type { Sample } from "../../api/ops/metric-text.ts";
+
+/** What the last round found out about a peer. */
+export interface PeerPulse {
+  readonly subnet: string;
+  readonly publicIp: string;
+  /** Null: it did not answer. */
+  readonly roundTripMs: number | null;
+}
+
+export interface OverlayFacts {
+  /** Whether this host has a subnet and all that belongs to it; null where there is to be no overlay. */
+  isWell(): boolean | null;
+  pulses(): readonly PeerPulse[];
+  /** Begins another round, unless one is under way or just over. */
+  refresh(): void;
+}
+
+/** Peers with a series of their own. */
+export const namedPeersMax = 100;
+
+/** Registers them; `facts` is null until there is a network. Returns where round trips are observed, in seconds. */
+export function networkMetrics(registry: MetricRegistry, facts: () => OverlayFacts | null): Histogram {
+  registry.beforeScrape(async () => facts()?.refresh());
+  const pulses = (): readonly PeerPulse[] => facts()?.pulses() ?? [];
+  const named = (value: (pulse: PeerPulse) => number | null): Sample[] =>
+    pulses()
+      .toSorted((left, right) => Number(left.roundTripMs !== null) - Number(right.roundTripMs !== null))
+      .slice(0, namedPeersMax)
+      .flatMap((pulse) => {
+        const found = value(pulse);
+        const labels = { subnet: pulse.subnet, public_ip: pulse.publicIp };
+        return found === null ? [] : [{ labels, value: found }];
+      });
+  registry.gauge("argosy_network_up", "Whether this host's overlay is as it should be.", () => {
+    const isWell = facts()?.isWell() ?? null;
+    return isWell === null ? [] : Number(isWell);
+  });
+  registry.gauge("argosy_network_peers", "Other hosts of the overlay, by whether they answer pings.", () => {
+    const answering = pulses().filter(({ roundTripMs }) => roundTripMs !== null).length;
+    if (pulses().length === 0) return [];
+    return [
+      { labels: { answers: "yes" }, value: answering },
+      { labels: { answers: "no" }, value: pulses().length - answering },
+    ];
+  });
+  registry.gauge(
+    "argosy_network_peer_up",
+    "Whether a host answers pings through the overlay; of 100 hosts at most.",
+    () => named(({ roundTripMs }) => Number(roundTripMs !== null)),
+  );
+  registry.gauge(
+    "argosy_network_peer_last_round_trip_seconds",
+    "The last ping to a host through the overlay; of 100 hosts at most.",
+    () => named(({ roundTripMs }) => roundTripMs && roundTripMs / 1000),
+  );
+  return registry.histogram(
+    "argosy_network_peer_round_trip_seconds",
+    "Pings to all other hosts through the overlay.",
+    exponentialBounds(0.0001, 2, 14),
+  );
+}

@@ -1,0 +1,95 @@
+/**
+ * The overlay over HTTP, for who looks after it: `GET /argosy/v1/network` says how far this host is, `/leases` who has what, `/explain` where
+ * a packet would go, and `POST /check` probes other hosts through the tunnel. agent/ answers through `NetworkSource`.
+ */
+import type { FastifyInstance } from "fastify";
+import { AgentApiError, replyWithError } from "../../api/argosy-errors.ts";
+import type { PeerState } from "../core/check/verdict.ts";
+import type { Explanation } from "../core/explain.ts";
+import { type CheckRequest, readAddress, readCheck } from "./network-request.ts";
+
+/** How far this host's overlay is. What is not known yet is null. */
+export interface NetworkReport {
+  readonly name: string;
+  readonly network: string | null;
+  readonly backend: string | null;
+  /** This host's subnet. */
+  readonly subnet: string | null;
+  /** The same of IPv6, in a dual-stack network. */
+  readonly subnet6: string | null;
+  readonly publicIp: string | null;
+  readonly device: string | null;
+  readonly mtu: number | null;
+  /** How many other hosts it reaches by the overlay. */
+  readonly peers: number;
+  /** What is missing or wrong, in one line. */
+  readonly problem: string | null;
+}
+
+/** The first of this host's networks, and all others. */
+export interface HostReport extends NetworkReport {
+  readonly others: readonly NetworkReport[];
+}
+
+/** One lease of the cluster. */
+export interface LeaseReport {
+  /** Name of its network. */
+  readonly network: string;
+  readonly subnet: string;
+  /** Null if the lease is of IPv4 only. */
+  readonly subnet6: string | null;
+  readonly publicIp: string;
+  readonly backend: string;
+  /** Whether it is this host's own. */
+  readonly self: boolean;
+  /** Whether it never ends. */
+  readonly reservation: boolean;
+}
+
+/** What probes of one peer came to. Null is unknown. */
+export interface PeerCheck {
+  readonly subnet: string;
+  readonly publicIp: string;
+  readonly state: PeerState;
+  readonly roundTripMs: number | null;
+  /** Largest packet that passes, in bytes. */
+  readonly pathMtu: number | null;
+  readonly advice: string | null;
+}
+
+export interface NetworkSource {
+  report(): HostReport;
+  leases(): readonly LeaseReport[];
+  /** Null while this host has no subnet. Rejects with AgentError if the kernel does not answer. */
+  explain(destination: string): Promise<Explanation | null>;
+  /** Rejects with AgentError if this host may not probe, or is busy with it. */
+  check(request: CheckRequest): Promise<readonly PeerCheck[]>;
+}
+
+/** Adds the routes below `/network`; bodies arrive as text. */
+export function networkRoutes(api: FastifyInstance, source: NetworkSource): void {
+  api.get("/network", async () => source.report());
+  api.get("/network/leases", async () => source.leases());
+  api.get<{ Querystring: { destination?: string } }>("/network/explain", async (request, reply) => {
+    try {
+      const explanation = await source.explain(readAddress(request.query.destination));
+      if (explanation === null) throw noSubnet(source.report().problem);
+      return explanation;
+    } catch (error) {
+      return replyWithError(reply, error);
+    }
+  });
+  api.post("/network/check", async (request, reply) => {
+    try {
+      return await source.check(readCheck(request.body));
+    } catch (error) {
+      return replyWithError(reply, error);
+    }
+  });
+}
+
+/** The error to throw where a subnet is needed and this host has none. */
+export function noSubnet(problem: string | null): AgentApiError {
+  const why = problem ?? "the overlay is switched off (--network off), or has not begun yet";
+  return new AgentApiError(`this host has no subnet: ${why}`, { code: "agent-api.no-subnet" });
+}

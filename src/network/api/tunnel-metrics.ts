@@ -1,0 +1,39 @@
+/** What the tunnels of the network's udp backend carry. There are none with another backend, whose packets only the kernel sees. */
+
+import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
+import type { Sample } from "../../api/ops/metric-text.ts";
+import { type TunnelStatistics, tunnelCounter } from "../core/udp-tunnel/counters.ts";
+
+type Counter = keyof TunnelStatistics;
+
+/** The outcomes of a packet; the last ones are reasons to drop it. */
+const outcomes = (Object.keys(tunnelCounter) as Counter[]).filter((name) => !name.endsWith("Bytes"));
+const directions = { sent: "sentBytes", received: "receivedBytes" } as const;
+
+/** `tunnels` gives the figures by device. */
+export function tunnelMetrics(
+  registry: MetricRegistry,
+  tunnels: () => ReadonlyMap<string, TunnelStatistics>,
+): void {
+  const each = (sample: (figures: TunnelStatistics) => Sample[]): (() => Sample[]) => {
+    return () =>
+      [...tunnels()].flatMap(([device, figures]) =>
+        sample(figures).map(({ labels, value }) => ({ labels: { device, ...labels }, value })),
+      );
+  };
+  registry.counter(
+    "argosy_tunnel_packets_total",
+    "Packets of the udp backend: sent, received, or why they were dropped.",
+    each((figures) => outcomes.map((outcome) => ({ labels: { outcome }, value: figures[outcome] }))),
+  );
+  registry.counter(
+    "argosy_tunnel_bytes_total",
+    "Bytes in packets of the udp backend that were sent or received.",
+    each((figures) =>
+      Object.entries(directions).map(([direction, name]) => ({
+        labels: { direction },
+        value: figures[name],
+      })),
+    ),
+  );
+}

@@ -1,0 +1,85 @@
+/** Where the overlay's rules belong on this host, by the programs that it has and the tables that are in use. Asked anew at every look: Docker may come later. */
+import { readFileSync } from "node:fs";
+import { release } from "node:os";
+import type { Commands } from "../../../host/command/commands.ts";
+import { directGate, forwardGate, masqueradeGate } from "../../core/firewall/gate.ts";
+import type { Family } from "../../core/firewall/rules.ts";
+import type { Nft } from "../nft/nft.ts";
+import { iptablesGate } from "./iptables-place.ts";
+import { nftGate, nftMasquerade } from "./nft-places.ts";
+import type { RulePlace } from "./rule-place.ts";
+
+const families = ["ip", "ip6"] as const;
+/** Where others drop what we need. */
+const gates = [forwardGate, directGate];
+
+interface Tools {
+  readonly commands: Commands;
+  readonly nft: Nft;
+}
+
+/** Where the masquerade stands. Without any program this is nftables, whose error then says what to install. */
+export function masqueradePlaces({ commands, nft }: Tools): RulePlace[] {
+  if (usesNft(commands)) return [nftMasquerade(nft)];
+  return families.map((family) => iptablesGate(commands, { family, variant: "" }, masqueradeGate));
+}
+
+/** Where the masquerade stood while there was only iptables. Nothing belongs there once nftables has it. */
+export function formerPlaces({ commands, nft }: Tools): RulePlace[] {
+  if (!usesNft(commands)) return [];
+  const legacy = commands.find("iptables-legacy") === null ? [] : families.filter(hasLegacy("nat"));
+  const places = [
+    ...(commands.find("nft") === null ? [] : families.map((family) => nftGate(nft, family, masqueradeGate))),
+    ...legacy.map((family) => iptablesGate(commands, { family, variant: "-legacy" }, masqueradeGate)),
+  ];
+  return places.map(({ name, keep }) => ({
+    name,
+    keep: (rules) => keep({ ...rules, masquerade: [] }),
+  }));
+}
+
+/** What lets packets pass that others would drop. */
+export function forwardPlaces({ commands, nft }: Tools): RulePlace[] {
+  const own = families.flatMap((family) =>
+    gates.map((gate) =>
+      usesNft(commands) ? nftGate(nft, family, gate) : iptablesGate(commands, { family, variant: "" }, gate),
+    ),
+  );
+  return [...((commands.find("nft") ?? commands.find("iptables")) ? own : []), ...legacyPlaces(commands)];
+}
+
+/** Whether somebody's rules are where the kernel tells nobody of changes. */
+export function isSilent(commands: Commands): boolean {
+  return !usesNft(commands) || families.some((family) => legacyTables(family).length > 0);
+}
+
+/** iptables' older tables exist beside nftables, which does not show them. */
+function legacyPlaces(commands: Commands): RulePlace[] {
+  if (commands.find("iptables-legacy") === null) return [];
+  return gates.flatMap((gate) =>
+    families
+      .filter(hasLegacy(gate.table))
+      .map((family) => iptablesGate(commands, { family, variant: "-legacy" }, gate)),
+  );
+}
+
+function hasLegacy(table: string): (family: Family) => boolean {
+  return (family) => legacyTables(family).includes(table);
+}
+
+function legacyTables(family: Family): string[] {
+  try {
+    return readFileSync(`/proc/net/${family}_tables_names`, "utf8")
+      .split("\n")
+      .filter((name) => name !== "");
+  } catch {
+    return [];
+  }
+}
+
+/** Tables for both families can masquerade since Linux 5.2. */
+function usesNft(commands: Commands): boolean {
+  if (commands.find("iptables") === null) return true;
+  const [major = 0, minor = 0] = release().split(".").map(Number);
+  return commands.find("nft") !== null && (major > 5 || (major === 5 && minor >= 2));
+}

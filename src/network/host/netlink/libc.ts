@@ -1,0 +1,49 @@
+/**
+ * The system calls that netlink needs, through koffi (about 0.2 microseconds a call), and readability of a socket on the
+ * event loop itself: koffi wraps libuv's poll handle, so waiting for the kernel costs neither a thread of the pool nor a
+ * worker (a worker_threads worker would cost about 8 MB, a blocked pool thread a quarter of the default pool).
+ */
+import { messageOf } from "../../../base/errors.ts";
+import { type Watched, watchReadable } from "../../../host/readable-watch.ts";
+import { NetlinkError } from "./errors.ts";
+
+/** System calls return -1 on failure; `errno` then says why, until the next call. */
+export interface Libc {
+  socket(domain: number, type: number, protocol: number): number;
+  bind(fd: number, address: Buffer, length: number): number;
+  setsockopt(fd: number, level: number, option: number, value: Buffer, length: number): number;
+  send(fd: number, bytes: Buffer, length: number, flags: number): number;
+  recv(fd: number, bytes: Buffer, length: number, flags: number): number;
+  close(fd: number): number;
+  ioctl(fd: number, request: number, argument: Buffer): number;
+  eventfd(count: number, flags: number): number;
+  errno(): number;
+  /** Calls back on the event loop whenever `fd` can be read. Does not keep the process alive. */
+  onReadable(fd: number, ready: () => void): Watched;
+}
+
+/** Loads koffi and binds the calls. Throws netlink.unavailable if the addon cannot be loaded. */
+export async function openLibc(): Promise<Libc> {
+  try {
+    const { default: koffi } = await import("koffi");
+    const library = koffi.load(null);
+    return {
+      socket: library.func("int socket(int, int, int)"),
+      bind: library.func("int bind(int, const void *, uint32_t)"),
+      setsockopt: library.func("int setsockopt(int, int, int, const void *, uint32_t)"),
+      send: library.func("long send(int, const void *, size_t, int)"),
+      recv: library.func("long recv(int, void *, size_t, int)"),
+      close: library.func("int close(int)"),
+      ioctl: library.func("int ioctl(int, unsigned long, void *)"),
+      eventfd: library.func("int eventfd(unsigned int, int)"),
+      errno: () => koffi.errno(),
+      onReadable: (fd, ready) => watchReadable(koffi, fd, ready),
+    };
+  } catch (error) {
+    throw new NetlinkError(
+      `the addon for system calls does not load: ${messageOf(error)}`,
+      { code: "netlink.unavailable", errno: 0 },
+      { cause: error },
+    );
+  }
+}

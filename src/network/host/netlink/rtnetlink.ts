@@ -1,0 +1,164 @@
+/**
+ * rtnetlink by its verbs: what this program asks of the kernel's links, addresses, routes and neighbours. Puts requests
+ * and codecs together; knows nothing of subnets or peers. Methods throw NetlinkError.
+ */
+import type { Steps } from "../../../base/steps.ts";
+import type { AddressText, PrefixText } from "../../core/address.ts";
+import type { Forwarding, Neighbour, Route } from "../../core/kernel-state.ts";
+import type { Mac } from "../../core/mac.ts";
+import { addressType, encodeAddress } from "./address.ts";
+import { encodeDevice, type LinkDevice } from "./device.ts";
+import { errno, NetlinkError } from "./errors.ts";
+import type { Libc } from "./libc.ts";
+import {
+  decodeLink,
+  encodeKindQuestion,
+  encodeLinkBody,
+  encodeLinkChange,
+  encodeLinkQuery,
+  type Link,
+  linkType,
+} from "./link.ts";
+import { flag } from "./message.ts";
+import { encodeForwarding, encodeNeighbour, neighbourType } from "./neighbour.ts";
+import { RequestSocket } from "./request-socket.ts";
+import { decodeRoute, encodeRoute, encodeRouteLookup, type LinkRoute, routeType } from "./route.ts";
+import { linkTable, type Table } from "./tables.ts";
+
+export class Rtnetlink {
+  readonly #socket: RequestSocket;
+
+  /** Throws netlink.unavailable. */
+  constructor(modules: { libc: Libc }) {
+    this.#socket = new RequestSocket(modules.libc);
+  }
+
+  close(): void {
+    this.#socket.close();
+  }
+
+  /** The link of that name, or null. */
+  link(name: string): Link | null {
+    let link: Link | null = null;
+    try {
+      const request = {
+        operation: `look up ${name}`,
+        type: linkType.GET,
+        flags: 0,
+        parts: encodeLinkQuery(name),
+      };
+      this.#socket.query(request, (body) => {
+        link = decodeLink(body);
+      });
+    } catch (error) {
+      if (!isRefusal(error, errno.ENODEV)) throw error;
+    }
+    return link;
+  }
+
+  links(): Link[] {
+    return this.list(linkTable);
+  }
+
+  /** All entries of a table. */
+  list<Entry>({ request, read }: Table<Entry>): Entry[] {
+    return this.#socket.dump(request, read);
+  }
+
+  /** The same with pauses; until the end nothing else may be asked of this object. */
+  listSteps<Entry>({ request, read }: Table<Entry>): Steps<Entry[]> {
+    return this.#socket.dumpSteps(request, read);
+  }
+
+  createDevice(device: LinkDevice): void {
+    this.#change(`create ${device.name}`, linkType.NEW, flag.CREATE | flag.EXCL, encodeDevice(device));
+  }
+
+  /** Whether the kernel can make devices of this kind, with a module that it may load for the answer. */
+  knowsKind(kind: string): boolean {
+    const flags = flag.CREATE | flag.EXCL;
+    try {
+      this.#change(`ask for ${kind} devices`, linkType.NEW, flags, encodeKindQuestion(kind));
+    } catch (error) {
+      if (!(error instanceof NetlinkError)) throw error;
+      return !isRefusal(error, errno.EOPNOTSUPP);
+    }
+    return true;
+  }
+
+  /** Sets the link up, with another MAC or MTU where one is given. */
+  setLink(index: number, change: { mac: Mac | null; mtu: number | null }): void {
+    this.#change(`set link ${index} up`, linkType.NEW, 0, encodeLinkChange(index, change));
+  }
+
+  deleteLink(index: number, name: string): void {
+    this.#change(`delete ${name}`, linkType.DEL, 0, [encodeLinkBody({ index })]);
+  }
+
+  addAddress(index: number, prefix: PrefixText): void {
+    const operation = `add address ${prefix}`;
+    this.#change(operation, addressType.NEW, flag.CREATE | flag.EXCL, encodeAddress(index, prefix));
+  }
+
+  deleteAddress(index: number, prefix: PrefixText): void {
+    this.#change(`delete address ${prefix}`, addressType.DEL, 0, encodeAddress(index, prefix));
+  }
+
+  /** The route that a packet to this address takes, whoever made it. Throws netlink.refused where it takes none. */
+  routeTo(destination: AddressText): LinkRoute | null {
+    let route: LinkRoute | null = null;
+    const operation = `look up the way to ${destination}`;
+    const request = { operation, type: routeType.GET, flags: 0, parts: encodeRouteLookup(destination) };
+    this.#socket.query(request, (body) => {
+      route = decodeRoute(body);
+    });
+    return route;
+  }
+
+  /** Refused with EEXIST if any route to the same destination exists: one of somebody else is never replaced. */
+  addRoute(index: number, route: Route, protocol: number): void {
+    const operation = `add route ${route.destination}`;
+    this.#change(operation, routeType.NEW, flag.CREATE | flag.EXCL, encodeRoute(index, route, protocol));
+  }
+
+  deleteRoute(index: number, route: Route, protocol: number): void {
+    const operation = `delete route ${route.destination}`;
+    this.#change(operation, routeType.DEL, 0, encodeRoute(index, route, protocol));
+  }
+
+  setNeighbour(index: number, entry: Neighbour): void {
+    const operation = `set ARP entry ${entry.address}`;
+    this.#change(operation, neighbourType.NEW, flag.CREATE | flag.REPLACE, encodeNeighbour(index, entry));
+  }
+
+  deleteNeighbour(index: number, entry: Neighbour): void {
+    this.#change(`delete ARP entry ${entry.address}`, neighbourType.DEL, 0, encodeNeighbour(index, entry));
+  }
+
+  setForwarding(index: number, entry: Forwarding): void {
+    const operation = `set forwarding entry ${entry.mac}`;
+    this.#change(operation, neighbourType.NEW, flag.CREATE | flag.REPLACE, encodeForwarding(index, entry));
+  }
+
+  deleteForwarding(index: number, entry: Forwarding): void {
+    this.#change(
+      `delete forwarding entry ${entry.mac}`,
+      neighbourType.DEL,
+      0,
+      encodeForwarding(index, entry),
+    );
+  }
+
+  #change(operation: string, type: number, flags: number, parts: Buffer[]): void {
+    this.#socket.change({ operation, type, flags, parts });
+  }
+}
+
+/** Whether the kernel answered with one of these errors. */
+export function isRefusal(error: unknown, ...codes: number[]): boolean {
+  return (
+    error instanceof NetlinkError &&
+    error.detail.code === "netlink.refused" &&
+    codes.includes(error.detail.errno)
+  );
+}

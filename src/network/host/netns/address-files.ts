@@ -1,0 +1,211 @@
+/**
+ * Addresses on disk, in the files of the standard plugin host-local (flannel.md 6.3 D), so that either can go on where the other stopped: a
+ * file an address with the container and its interface in it, the last address given out, and a lock that both respect.
+ */
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { errnoOf } from "../../../base/errors.ts";
+import { type AddressText, addressBytes, isWithin, type PrefixText } from "../../core/address.ts";
+import type { AddressRange } from "../../core/cni/address-range.ts";
+import type { Attachment } from "../../core/cni/call.ts";
+import { cniError } from "../../core/cni/errors.ts";
+import { type Boot, thisBoot } from "./boot.ts";
+import type { NamespaceCalls } from "./calls.ts";
+
+/** LOCK_EX | LOCK_NB */
+const exclusiveNow = 6;
+/** host-local holds the lock for milliseconds; whoever holds it longer is stuck. */
+const lockTimeoutMs = 5_000;
+const lockPauseMs = 2;
+/** Says in which boot of the host an address was last given out. host-local passes over it. */
+const bootFile = "last_boot";
+
+export class AddressFiles {
+  readonly #directory: string;
+  readonly #calls: Pick<NamespaceCalls, "flock">;
+  readonly #boot: () => Boot;
+
+  /** `directory` is that of one network; it need not exist. */
+  constructor(directory: string, calls: Pick<NamespaceCalls, "flock">, boot: () => Boot = thisBoot) {
+    this.#directory = directory;
+    this.#calls = calls;
+    this.#boot = boot;
+  }
+
+  /** One address of each range, a requested one where there is one. All or none. Throws CniError. */
+  reserve(
+    owner: Attachment,
+    ranges: readonly AddressRange[],
+    requested: readonly AddressText[],
+  ): AddressText[] {
+    mkdirSync(this.#directory, { recursive: true, mode: 0o755 });
+    const stray = requested.find((address) => !ranges.some((range) => range.has(address)));
+    if (stray !== undefined)
+      throw cniError("configuration", `the requested address ${stray} is not one of this host's subnet`);
+    return this.#locked(() => {
+      this.#forgetFormerBoot();
+      const held = this.#heldBy(owner);
+      if (held.length > 0)
+        throw cniError(
+          "generic",
+          `${owner.ifname} of this container has an address already: ${held.join(", ")}`,
+        );
+      const given: AddressText[] = [];
+      try {
+        for (const [index, range] of ranges.entries())
+          given.push(
+            this.#take(owner, range, index, requested.find((address) => range.has(address)) ?? null),
+          );
+        return given;
+      } catch (error) {
+        for (const address of this.#heldBy(owner)) this.#remove(address);
+        throw error;
+      }
+    });
+  }
+
+  /** Gives back what the container's interface holds, and says what that was. */
+  release(owner: Attachment): AddressText[] {
+    return this.#whereAny(() => {
+      const held = this.#heldBy(owner);
+      for (const address of held) this.#remove(address);
+      return held;
+    });
+  }
+
+  /** Gives back what belongs to none of these (GC). */
+  retain(valid: readonly Attachment[]): AddressText[] {
+    const known = new Set(valid.flatMap((owner) => [contentOf(owner), owner.containerId]));
+    return this.#whereAny(() => {
+      const stale = this.#addresses().filter((address) => !known.has(this.#read(address) ?? ""));
+      for (const address of stale) this.#remove(address);
+      return stale;
+    });
+  }
+
+  /** Whether a container has an address of the subnet, in this network or another. */
+  isInUse(subnet: PrefixText): boolean {
+    const names = readdirSync(dirname(this.#directory), { encoding: "utf8", recursive: true }).map((path) =>
+      basename(path),
+    );
+    return names.some((name) => addressBytes(name) !== null && isWithin(name, subnet));
+  }
+
+  /**
+   * No container outlives its host. After a power cut runtimes do not give back all that it had, and one that starts the same container again would
+   * find it attached. The time counts, too, since host-local may have given out addresses in this boot, before us.
+   */
+  #forgetFormerBoot(): void {
+    const { id, at } = this.#boot();
+    const last = this.#read(bootFile);
+    if (last === id) return;
+    const isFormer = (address: AddressText): boolean => statSync(join(this.#directory, address)).mtimeMs < at;
+    if (last !== null) for (const address of this.#addresses().filter(isFormer)) this.#remove(address);
+    writeFileSync(join(this.#directory, bootFile), id, { mode: 0o600 });
+  }
+
+  #take(owner: Attachment, range: AddressRange, index: number, requested: AddressText | null): AddressText {
+    const last = `last_reserved_ip.${index}`;
+    const others = this.#otherNetworks();
+    for (const address of requested === null ? range.after(this.#read(last)) : [requested]) {
+      if (others.some((directory) => existsSync(join(directory, address)))) continue;
+      if (!this.#create(address, contentOf(owner))) continue;
+      writeFileSync(join(this.#directory, last), address, { mode: 0o600 });
+      return address;
+    }
+    const problem =
+      requested === null ? `all addresses of ${range.subnet} are in use` : `${requested} is in use`;
+    throw cniError("generic", problem, `each file in ${this.#directory} is an address in use`);
+  }
+
+  /** Networks with other names may have the same subnet, such as one for podman and one for Kubernetes. */
+  #otherNetworks(): string[] {
+    const above = dirname(this.#directory);
+    const names = readdirSync(above).filter((name) => name !== basename(this.#directory));
+    return names.map((name) => join(above, name));
+  }
+
+  /** False if it is another's. An empty file is nobody's: who writes one has the lock, and a full disk or a power cut came between. */
+  #create(address: AddressText, content: string): boolean {
+    const path = join(this.#directory, address);
+    try {
+      writeFileSync(path, content, { flag: "wx", mode: 0o600 });
+    } catch (error) {
+      if (errnoOf(error) !== "EEXIST") throw error;
+      if (this.#read(address) !== "") return false;
+      writeFileSync(path, content);
+    }
+    return true;
+  }
+
+  /** Old versions of host-local wrote the container alone. */
+  #heldBy(owner: Attachment): AddressText[] {
+    const addresses = this.#addresses().map((address): [string, string | null] => [
+      address,
+      this.#read(address),
+    ]);
+    const exact = addresses.filter(([, content]) => content === contentOf(owner));
+    const found = exact.length > 0 ? exact : addresses.filter(([, content]) => content === owner.containerId);
+    return found.map(([address]) => address);
+  }
+
+  #addresses(): AddressText[] {
+    return readdirSync(this.#directory).filter((name) => addressBytes(name) !== null);
+  }
+
+  #read(name: string): string | null {
+    try {
+      return readFileSync(join(this.#directory, name), "utf8").trim();
+    } catch (error) {
+      if (errnoOf(error) === "ENOENT") return null;
+      throw error;
+    }
+  }
+
+  #remove(address: AddressText): void {
+    rmSync(join(this.#directory, address), { force: true });
+  }
+
+  /** Nothing was ever given out where there is no directory. */
+  #whereAny(work: () => AddressText[]): AddressText[] {
+    try {
+      return this.#locked(work);
+    } catch (error) {
+      if (errnoOf(error) === "ENOENT") return [];
+      throw error;
+    }
+  }
+
+  #locked<Result>(work: () => Result): Result {
+    const fd = openSync(join(this.#directory, "lock"), "a", 0o600);
+    try {
+      for (let waited = 0; this.#calls.flock(fd, exclusiveNow) !== 0; waited += lockPauseMs) {
+        if (waited >= lockTimeoutMs)
+          throw cniError("tryLater", `another process holds the lock of ${this.#directory}`);
+        pause(lockPauseMs);
+      }
+      return work();
+    } finally {
+      closeSync(fd);
+    }
+  }
+}
+
+/** As host-local writes it. */
+function contentOf({ containerId, ifname }: Attachment): string {
+  return `${containerId}\r\n${ifname}`;
+}
+
+function pause(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}

@@ -1,0 +1,88 @@
+/** The bridge that a host's containers hang on (flannel.md 6.3 A and C). */
+import { type AddressText, baseOf, familyOf, isWithin, type PrefixText } from "../../core/address.ts";
+import type { BridgeNetwork } from "../../core/cni/bridge-network.ts";
+import { cniError } from "../../core/cni/errors.ts";
+import { errno } from "../netlink/errors.ts";
+import { isRefusal } from "../netlink/rtnetlink.ts";
+import type { ContainerLink } from "./container-link.ts";
+import type { Links } from "./links.ts";
+import { forwardIpv4, forwardIpv6, setNetSysctl } from "./sysctl.ts";
+
+/**
+ * The bridge as the network wants it, made if there is none. Another address on it stays, unless the configuration forces ours: it is the
+ * gateway of containers that were started when the host had another subnet. When `isInUse` says that they are gone, it goes, too: that subnet may
+ * be another host's by now, and could not be reached from here. Throws CniError, NetlinkError.
+ */
+export function ensureBridge(
+  links: Links,
+  network: BridgeNetwork,
+  isInUse: (subnet: PrefixText) => boolean,
+): ContainerLink {
+  const bridge = links.find(network.bridge) ?? createBridge(links, network);
+  if (bridge.kind !== "bridge")
+    throw cniError(
+      "configuration",
+      `${network.bridge} exists and is no bridge`,
+      "name another one with the field bridge",
+    );
+  if (!bridge.up) links.setUp(bridge);
+  if (network.isGateway) ensureGateway(links, bridge, network, isInUse);
+  return bridge;
+}
+
+function createBridge(links: Links, { bridge: name, mtu }: BridgeNetwork): ContainerLink {
+  try {
+    links.createBridge(name, mtu);
+  } catch (error) {
+    // Another plugin made it just now.
+    if (!isRefusal(error, errno.EEXIST)) throw error;
+  }
+  const bridge = links.find(name);
+  if (!bridge) throw cniError("tryLater", `the bridge ${name} was deleted while it was made`);
+  setNetSysctl(`ipv6/conf/${name}/accept_ra`, "0");
+  // Else the first containers' packets wait until it is clear that nobody has the bridge's own new address, which takes a second.
+  setNetSysctl(`ipv6/conf/${name}/accept_dad`, "0");
+  // A MAC that was set stays; otherwise it changes with the ports, and containers' neighbour tables are wrong for a while.
+  links.setUp(bridge, { mac: bridge.mac });
+  return bridge;
+}
+
+function ensureGateway(
+  links: Links,
+  bridge: ContainerLink,
+  { subnets, overlay, forceAddress }: BridgeNetwork,
+  isInUse: (subnet: PrefixText) => boolean,
+): void {
+  const present = links.addresses(bridge.index);
+  const isLeftOver = (prefix: PrefixText): boolean =>
+    overlay.some((whole) => isWithin(prefix, whole)) &&
+    !subnets.some((own) => isWithin(prefix, own)) &&
+    !isInUse(prefix);
+  for (const subnet of subnets) {
+    const others = present.filter((prefix) => familyOf(prefix) === familyOf(subnet) && prefix !== subnet);
+    for (const prefix of others)
+      if (forceAddress || isLeftOver(prefix)) links.deleteAddress(bridge.index, prefix);
+    if (!present.includes(subnet)) addOnce(links, bridge, subnet);
+    const forward = familyOf(subnet) === "ipv4" ? forwardIpv4 : forwardIpv6;
+    if (!forward())
+      throw cniError(
+        "generic",
+        `this host does not forward ${familyOf(subnet)}, and that cannot be changed here`,
+      );
+  }
+}
+
+function addOnce(links: Links, bridge: ContainerLink, address: string): void {
+  try {
+    links.addAddress(bridge.index, address);
+  } catch (error) {
+    if (!isRefusal(error, errno.EEXIST)) throw error;
+  }
+}
+
+/** What of the gateway is missing on the bridge. */
+export function missingGateways(links: Links, network: BridgeNetwork): AddressText[] {
+  const bridge = links.find(network.bridge);
+  const present = bridge ? links.addresses(bridge.index) : [];
+  return network.isGateway ? network.subnets.filter((subnet) => !present.includes(subnet)).map(baseOf) : [];
+}

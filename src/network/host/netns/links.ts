@@ -1,0 +1,119 @@
+/**
+ * Links, addresses and routes of one network namespace, as far as containers need them. The socket stays in the namespace in which it was
+ * opened. Methods throw NetlinkError.
+ */
+import type { AddressText, PrefixText } from "../../core/address.ts";
+import { addressType, decodeAddress, encodeAddress, encodeAddressQuery } from "../netlink/address.ts";
+import { errno } from "../netlink/errors.ts";
+import type { Libc } from "../netlink/libc.ts";
+import { encodeLinkBody, encodeLinkQuery, linkType } from "../netlink/link.ts";
+import { flag } from "../netlink/message.ts";
+import { RequestSocket } from "../netlink/request-socket.ts";
+import { encodeRoute, routeType } from "../netlink/route.ts";
+import { isRefusal } from "../netlink/rtnetlink.ts";
+import {
+  type ContainerLink,
+  decodeContainerLink,
+  encodeBridge,
+  encodePair,
+  encodePort,
+  encodeUp,
+  type PairEnd,
+} from "./container-link.ts";
+
+/** RTM_SETLINK: what a bridge wants to hear about its ports. */
+const setLink = 19;
+/** Addresses that reach no farther than one link: the kernel makes them by itself. */
+const linkScope = 253;
+
+export class Links {
+  readonly #socket: RequestSocket;
+
+  /** Throws netlink.unavailable. */
+  constructor(libc: Libc) {
+    this.#socket = new RequestSocket(libc);
+  }
+
+  close(): void {
+    this.#socket.close();
+  }
+
+  find(name: string): ContainerLink | null {
+    return this.#find(`look up ${name}`, encodeLinkQuery(name));
+  }
+
+  byIndex(index: number): ContainerLink | null {
+    return this.#find(`look up link ${index}`, [encodeLinkBody({ index })]);
+  }
+
+  createBridge(name: string, mtu: number): void {
+    this.#create(`create the bridge ${name}`, linkType.NEW, encodeBridge(name, mtu));
+  }
+
+  /** A pair with one end here and the other in the namespace behind `fd`. */
+  createPair(here: PairEnd, there: PairEnd, fd: number): void {
+    this.#create(`create ${there.name} in the container`, linkType.NEW, encodePair(here, there, fd));
+  }
+
+  /** Sets a link up; with a master it becomes a port of that bridge. */
+  setUp(link: Pick<ContainerLink, "index" | "name">, change: { master?: number; mac?: string } = {}): void {
+    this.#change(`set ${link.name} up`, linkType.NEW, encodeUp(link.index, change));
+  }
+
+  setPort(port: ContainerLink, options: { hairpin: boolean; isolated: boolean }): void {
+    this.#change(`set options of the port ${port.name}`, setLink, encodePort(port.index, options));
+  }
+
+  /** Of a pair both ends go. */
+  delete({ name, index }: ContainerLink): void {
+    this.#change(`delete ${name}`, linkType.DEL, [encodeLinkBody({ index })]);
+  }
+
+  /** Addresses of both families, without those of the link alone. */
+  addresses(index: number): PrefixText[] {
+    const request = {
+      operation: "list addresses",
+      type: addressType.GET,
+      flags: 0,
+      parts: encodeAddressQuery(index),
+    };
+    const found = this.#socket.dump(request, decodeAddress);
+    return found
+      .filter((entry) => entry.index === index && entry.scope !== linkScope)
+      .map(({ prefix }) => prefix);
+  }
+
+  addAddress(index: number, prefix: PrefixText): void {
+    this.#create(`add the address ${prefix}`, addressType.NEW, encodeAddress(index, prefix));
+  }
+
+  deleteAddress(index: number, prefix: PrefixText): void {
+    this.#change(`delete the address ${prefix}`, addressType.DEL, encodeAddress(index, prefix));
+  }
+
+  addRoute(index: number, destination: PrefixText, gateway: AddressText | null): void {
+    const route = { destination, gateway, onlink: false, kind: "unicast" } as const;
+    this.#create(`add the route ${destination}`, routeType.NEW, encodeRoute(index, route));
+  }
+
+  #find(operation: string, parts: Buffer[]): ContainerLink | null {
+    let found: ContainerLink | null = null;
+    try {
+      this.#socket.query({ operation, type: linkType.GET, flags: 0, parts }, (body) => {
+        found = decodeContainerLink(body);
+      });
+    } catch (error) {
+      if (!isRefusal(error, errno.ENODEV)) throw error;
+    }
+    return found;
+  }
+
+  /** Refused if there is one already. */
+  #create(operation: string, type: number, parts: Buffer[]): void {
+    this.#socket.change({ operation, type, flags: flag.CREATE | flag.EXCL, parts });
+  }
+
+  #change(operation: string, type: number, parts: Buffer[]): void {
+    this.#socket.change({ operation, type, flags: 0, parts });
+  }
+}

@@ -1,0 +1,50 @@
+/** Tells when somebody changed one table of nftables: this program, or another that clears the whole firewall. */
+import { Instant } from "../../../base/ids.ts";
+import type { Clock, Timer } from "../../../base/ports.ts";
+import { NetlinkError } from "../netlink/errors.ts";
+import type { Libc } from "../netlink/libc.ts";
+import { decodeAttributes, type Message, readString } from "../netlink/message.ts";
+import { NotificationSocket, nftablesNews } from "../netlink/notification-socket.ts";
+
+/** NFNL_SUBSYS_NFTABLES; up to this number its messages are about tables, chains and rules, which all begin with the table's name. */
+const subsystem = 10;
+const lastOfRules = 8;
+const TABLE = 1;
+/** A transaction is many notifications. */
+const settleMs = 20;
+
+/** A kernel without nftables tells nothing, and has no such table either. */
+export function onTableChange(
+  table: string,
+  changed: () => void,
+  { libc, clock }: { libc: Libc; clock: Clock },
+): { close(): void } {
+  let timer: Timer | null = null;
+  const wake = (): void => {
+    timer ??= clock.at(Instant(clock.now() + settleMs), () => {
+      timer = null;
+      changed();
+    });
+  };
+  const notified = (message: Message): void => {
+    if (isAbout(message, table)) wake();
+  };
+  try {
+    const socket = new NotificationSocket(libc, { notified, overrun: wake }, nftablesNews);
+    return {
+      close() {
+        timer?.cancel();
+        socket.close();
+      },
+    };
+  } catch (error) {
+    if (!(error instanceof NetlinkError)) throw error;
+    return { close() {} };
+  }
+}
+
+function isAbout({ type, body }: Message, table: string): boolean {
+  if (type >> 8 !== subsystem || (type & 0xff) > lastOfRules) return false;
+  const name = decodeAttributes(body, 4).get(TABLE);
+  return name !== undefined && readString(name) === table;
+}

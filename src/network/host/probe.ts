@@ -1,0 +1,71 @@
+/**
+ * Whether this host can carry the overlay at all, asked once at start: the addon loads, netlink answers, and the process
+ * may change the network. A refusal is one line for the log; the agent goes on without the overlay.
+ */
+import { readFileSync } from "node:fs";
+import { messageOf } from "../../base/errors.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import { Commands } from "../../host/command/commands.ts";
+import type { BackendNeed } from "../core/backends/backend.ts";
+import type { FirewallPort } from "../core/firewall/port.ts";
+import type { KernelPort } from "../core/kernel-port.ts";
+import { HostFirewall } from "./firewall/host-firewall.ts";
+import { Hooks } from "./hooks.ts";
+import { NetlinkKernel } from "./kernel.ts";
+import { NetlinkError } from "./netlink/errors.ts";
+import { openLibc } from "./netlink/libc.ts";
+import { Tunnels } from "./udp-tunnel/tunnels.ts";
+import { keyPathDefault, Wireguard } from "./wireguard/wireguard.ts";
+
+export type ProbeVerdict =
+  | {
+      readonly ok: true;
+      /** Closes the tunnels, too. */
+      readonly kernel: KernelPort;
+      readonly tunnels: Tunnels;
+      /** What a backend needs made first. Rejects with AgentError. */
+      readonly prepare: (need: BackendNeed) => Promise<string>;
+      readonly firewall: FirewallPort;
+    }
+  | { readonly ok: false; readonly problem: string };
+
+/** CAP_NET_ADMIN's bit (linux/capability.h). */
+const capNetAdmin = 12n;
+
+/** Opens the kernel. The caller closes it. Never throws for an operating error. */
+export async function probeNetwork(modules: { clock: Clock; logger: Logger }): Promise<ProbeVerdict> {
+  if (!mayAdminister()) {
+    return {
+      ok: false,
+      problem:
+        "the process lacks CAP_NET_ADMIN; run it as root, or switch the overlay off with --network off",
+    };
+  }
+  try {
+    const libc = await openLibc();
+    const tunnels = new Tunnels({ ...modules, libc });
+    const keyPath = process.env.WIREGUARD_KEY_FILE || keyPathDefault;
+    const wireguard = new Wireguard({ keyPath }, { libc });
+    const hooks = new Hooks({ ...modules, commands: new Commands() });
+    return {
+      ok: true,
+      kernel: new NetlinkKernel({ ...modules, libc, tunnels, wireguard, hooks }),
+      prepare: async (need) => (need.type === "command" ? hooks.output(need.command) : wireguard.publicKey),
+      tunnels,
+      firewall: new HostFirewall({ ...modules, libc }),
+    };
+  } catch (error) {
+    if (!(error instanceof NetlinkError)) throw error;
+    return { ok: false, problem: messageOf(error) };
+  }
+}
+
+/** Reads the effective capabilities of this process. Where /proc does not tell, the first change will. */
+function mayAdminister(): boolean {
+  try {
+    const match = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"));
+    return match === null || ((BigInt(`0x${match[1]}`) >> capNetAdmin) & 1n) === 1n;
+  } catch {
+    return true;
+  }
+}

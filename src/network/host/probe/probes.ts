@@ -1,0 +1,92 @@
+/** All probes of this host behind one door: sockets are opened when first needed and shared. */
+import type { Clock, Random } from "../../../base/ports.ts";
+import { type AddressText, type Family, familyOf } from "../../core/address.ts";
+import { openProbeCalls, type ProbeCalls } from "./calls.ts";
+import { isOffloaded, switchOffloadOff } from "./checksum-offload.ts";
+import { type EchoOutcome, EchoSocket } from "./echo-socket.ts";
+import { type TcpOutcome, tcpConnect } from "./tcp-connect.ts";
+import { synByHand } from "./tcp-syn.ts";
+
+/** Throws ProbeError where the process may not probe. */
+export interface Probes {
+  /** One ping that makes a packet of `bytes`, which nobody may fragment. */
+  echo(address: AddressText, bytes: number, timeoutMs: number): Promise<EchoOutcome>;
+  /**
+   * The same to an address behind `router`, a host on our link: it counts as an answer, too, if that host has the packet and nobody the
+   * address.
+   */
+  echoBehind(
+    router: AddressText,
+    address: AddressText,
+    bytes: number,
+    timeoutMs: number,
+  ): Promise<EchoOutcome>;
+  connect(address: AddressText, port: number, timeoutMs: number): Promise<TcpOutcome>;
+  /** Whether the first packet of a connection is answered if its checksum is complete when it leaves. */
+  synByHand(address: AddressText, port: number, timeoutMs: number): Promise<boolean>;
+  /** Whether the device is left to complete checksums. */
+  isOffloaded(device: string): boolean;
+  switchOffloadOff(device: string): void;
+  close(): void;
+}
+
+const silent: EchoOutcome = { type: "silent" };
+
+/** Throws netlink.unavailable if the addon for system calls does not load. */
+export async function openProbes(modules: { clock: Clock; random: Random }): Promise<Probes> {
+  return new HostProbes({ ...modules, calls: await openProbeCalls() });
+}
+
+class HostProbes implements Probes {
+  readonly #modules: { calls: ProbeCalls; clock: Clock; random: Random };
+  readonly #sockets = new Map<string, EchoSocket>();
+  #isOpen = true;
+
+  constructor(modules: { calls: ProbeCalls; clock: Clock; random: Random }) {
+    this.#modules = modules;
+  }
+
+  async echo(address: AddressText, bytes: number, timeoutMs: number): Promise<EchoOutcome> {
+    return this.#socket(familyOf(address), false)?.echo(address, bytes, timeoutMs) ?? silent;
+  }
+
+  async echoBehind(
+    router: AddressText,
+    address: AddressText,
+    bytes: number,
+    timeoutMs: number,
+  ): Promise<EchoOutcome> {
+    return this.#socket(familyOf(address), true)?.echo(address, bytes, timeoutMs, router) ?? silent;
+  }
+
+  connect(address: AddressText, port: number, timeoutMs: number): Promise<TcpOutcome> {
+    return tcpConnect(address, port, timeoutMs);
+  }
+
+  synByHand(address: AddressText, port: number, timeoutMs: number): Promise<boolean> {
+    return synByHand({ address, port }, timeoutMs, this.#modules);
+  }
+
+  isOffloaded(device: string): boolean {
+    return isOffloaded(device, this.#modules.calls);
+  }
+
+  switchOffloadOff(device: string): void {
+    switchOffloadOff(device, this.#modules.calls);
+  }
+
+  /** Null once closed: of probes that run together one may fail, and the others would open sockets that nobody closes. */
+  #socket(family: Family, isNear: boolean): EchoSocket | null {
+    if (!this.#isOpen) return null;
+    const key = `${family} ${isNear}`;
+    const socket = this.#sockets.get(key) ?? new EchoSocket({ family, isNear }, this.#modules);
+    this.#sockets.set(key, socket);
+    return socket;
+  }
+
+  close(): void {
+    this.#isOpen = false;
+    for (const socket of this.#sockets.values()) socket.close();
+    this.#sockets.clear();
+  }
+}

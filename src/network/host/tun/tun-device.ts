@@ -1,0 +1,81 @@
+/**
+ * TUN devices (flannel.md 7): a network device whose packets are read from and written to a descriptor. It exists as long as
+ * the descriptor is open, and its addresses and routes go with it.
+ */
+import { closeSync, constants, openSync, writeFileSync } from "node:fs";
+import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { errnoName } from "../netlink/errors.ts";
+import type { Libc } from "../netlink/libc.ts";
+import { TunError } from "./errors.ts";
+
+const path = "/dev/net/tun";
+const setInterface = 0x400454ca;
+/** IFF_TUN | IFF_NO_PI: bare IP packets. */
+const bareIp = 0x1001;
+const nameBytes = 16;
+const requestBytes = 40;
+
+const refusals = new Map([
+  [1, "the process lacks CAP_NET_ADMIN to make it"],
+  [16, "another process has this device; is flanneld still running?"],
+  [22, "there is a device of this name that is no TUN device; remove it"],
+]);
+
+/** Makes the device `name` and returns its descriptor, which the caller closes. Throws TunError. */
+export function openTun(name: string, libc: Libc): number {
+  const descriptor = openPath();
+  const request = Buffer.alloc(requestBytes);
+  request.write(name.slice(0, nameBytes - 1));
+  request.writeUInt16LE(bareIp, nameBytes);
+  if (libc.ioctl(descriptor, setInterface, request) < 0) {
+    const errno = libc.errno();
+    closeSync(descriptor);
+    const why = refusals.get(errno) ?? `it cannot be made: ${errnoName(errno)}`;
+    throw new TunError(`${name}: ${why}`, { code: "tun.refused", device: name, errno });
+  }
+  withoutIpv6(name);
+  return descriptor;
+}
+
+/** Why this process can make no TUN device; null if nothing is known against it. */
+export function missingTun(): string | null {
+  try {
+    closeSync(openPath());
+    return null;
+  } catch (error) {
+    if (!(error instanceof TunError)) throw error;
+    return error.message;
+  }
+}
+
+function openPath(): number {
+  try {
+    return openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
+  } catch (error) {
+    throw new TunError(`${path} ${adviceFor(error)}`, { code: "tun.unavailable", path }, { cause: error });
+  }
+}
+
+function adviceFor(error: unknown): string {
+  switch (errnoOf(error)) {
+    case "ENOENT":
+      return 'is missing; load the module with "modprobe tun", or give this device to the container';
+    case "ENODEV":
+    case "ENXIO":
+      return 'has no driver; load the module with "modprobe tun"';
+    case "EACCES":
+    case "EPERM":
+      return "is not for this process; run it as root, and allow this device to its container or unit";
+    default:
+      return `cannot be opened: ${messageOf(error)}`;
+  }
+}
+
+/** The tunnel carries IPv4 only; without this the kernel would send router solicitations into it. */
+function withoutIpv6(name: string): void {
+  try {
+    writeFileSync(`/proc/sys/net/ipv6/conf/${name}/disable_ipv6`, "1");
+  } catch {
+    // No IPv6 in this kernel, or /proc/sys is read-only as in some containers: the pump drops what is not IPv4.
+  }
+}

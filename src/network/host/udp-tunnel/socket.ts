@@ -1,0 +1,45 @@
+/** The tunnel's UDP socket: a plain descriptor, since the thread that reads it has no use for an object of Node. */
+import { formatIpv4 } from "../../core/ipv4.ts";
+import { errnoName } from "../netlink/errors.ts";
+import type { Libc } from "../netlink/libc.ts";
+import { TunnelError } from "./errors.ts";
+import { AF_INET, socketAddress, type TunnelAddress } from "./socket-address.ts";
+
+/** SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC */
+const datagrams = 0o2004002;
+const SOL_SOCKET = 1;
+/** A tunnel that was just closed may still have the port for a moment. A real flanneld does not share, so it is noticed. */
+const SO_REUSEADDR = 2;
+/** SO_SNDBUFFORCE and SO_RCVBUFFORCE: beyond the host's usual limits, so that a burst waits instead of being lost. */
+const forceBuffers = [32, 33] as const;
+const bufferBytes = 7 * 1024 * 1024;
+
+const refusals = new Map([
+  [98, "another process has this port; is flanneld still running?"],
+  [99, "this host does not have this address"],
+]);
+
+/**
+ * A socket bound to `at`. Its path-MTU mode stays the default, so packets leave with "don't fragment" set (flannel.md 4.3).
+ * The caller closes it. Throws TunnelError.
+ */
+export function openTunnelSocket(at: TunnelAddress, libc: Libc): number {
+  const descriptor = libc.socket(AF_INET, datagrams, 0);
+  const setOption = (option: number, value: number): void => {
+    const bytes = Buffer.alloc(4);
+    bytes.writeUInt32LE(value);
+    libc.setsockopt(descriptor, SOL_SOCKET, option, bytes, bytes.length);
+  };
+  setOption(SO_REUSEADDR, 1);
+  for (const option of forceBuffers) setOption(option, bufferBytes);
+  const address = socketAddress(at);
+  if (descriptor >= 0 && libc.bind(descriptor, address, address.length) === 0) return descriptor;
+  const errno = libc.errno();
+  if (descriptor >= 0) libc.close(descriptor);
+  const place = { address: formatIpv4(at.address), port: at.port };
+  throw new TunnelError(`UDP ${place.address}:${place.port}: ${refusals.get(errno) ?? errnoName(errno)}`, {
+    code: "tunnel.address",
+    ...place,
+    errno,
+  });
+}

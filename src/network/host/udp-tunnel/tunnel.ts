@@ -1,0 +1,104 @@
+/**
+ * The tunnel of the udp backend (flannel.md 4.3): its device, its socket, and the thread that moves packets between them. If the
+ * thread ends, for whatever reason, the device goes too. So there is no half of a tunnel: who keeps the kernel's state sees a device
+ * that is missing, and makes it again.
+ */
+import { closeSync } from "node:fs";
+import { assert } from "../../../base/assert.ts";
+import type { AddressText, PrefixText } from "../../core/address.ts";
+import { type Ipv4, type Prefix, parseIpv4, parsePrefix } from "../../core/ipv4.ts";
+import type { TunDevice, TunnelPeer } from "../../core/kernel-state.ts";
+import { newCounters, readCounters, type TunnelStatistics } from "../../core/udp-tunnel/counters.ts";
+import { errnoName } from "../netlink/errors.ts";
+import type { Libc } from "../netlink/libc.ts";
+import { openTun } from "../tun/tun-device.ts";
+import { TunnelError } from "./errors.ts";
+import { openTunnelSocket } from "./socket.ts";
+import { TunnelThread } from "./thread.ts";
+
+/** EFD_CLOEXEC | EFD_NONBLOCK */
+const bellFlags = 0o2004000;
+
+export class Tunnel {
+  readonly device: TunDevice;
+  readonly #counters = newCounters();
+  readonly #peers = new Map<PrefixText, TunnelPeer>();
+  readonly #thread: TunnelThread;
+
+  /** Makes device and socket; packets move some milliseconds later. Throws TunError and TunnelError, and leaves nothing then. */
+  constructor(device: TunDevice, modules: { readonly libc: Libc }) {
+    const { libc } = modules;
+    const { name, local, port } = device;
+    const open: number[] = [];
+    const keep = (descriptor: number): number => {
+      open.push(descriptor);
+      return descriptor;
+    };
+    const closeAll = (): void => {
+      for (const descriptor of open) closeSync(descriptor);
+    };
+    this.device = device;
+    try {
+      const task = {
+        device: keep(openTun(name, libc)),
+        socket: keep(openTunnelSocket({ address: ipv4(local), port }, libc)),
+        bell: keep(openBell(libc)),
+        port,
+        counters: this.#counters,
+      };
+      // Not before the thread has ended: the numbers of closed descriptors are soon somebody else's.
+      this.#thread = new TunnelThread(task, closeAll);
+    } catch (error) {
+      closeAll();
+      throw error;
+    }
+  }
+
+  get peers(): readonly TunnelPeer[] {
+    return [...this.#peers.values()];
+  }
+
+  get statistics(): TunnelStatistics {
+    return readCounters(this.#counters);
+  }
+
+  /** In place of what was said of this subnet before. */
+  setPeer(peer: TunnelPeer): void {
+    this.#peers.set(peer.subnet, peer);
+    this.#thread.tell({ subnet: prefix(peer.subnet), host: ipv4(peer.address) });
+  }
+
+  deletePeer({ subnet }: TunnelPeer): void {
+    this.#peers.delete(subnet);
+    this.#thread.tell({ subnet: prefix(subnet), host: null });
+  }
+
+  /** Resolves when the tunnel has ended, by `close` or by itself, with why its thread failed, if it did. */
+  ended(): Promise<string | null> {
+    return this.#thread.whenEnded();
+  }
+
+  /** Ends the thread. The device goes, and with it its addresses and routes. */
+  close(): Promise<void> {
+    return this.#thread.end();
+  }
+}
+
+function openBell(libc: Libc): number {
+  const descriptor = libc.eventfd(0, bellFlags);
+  if (descriptor >= 0) return descriptor;
+  const text = `the system gives no descriptor for the tunnel: ${errnoName(libc.errno())}`;
+  throw new TunnelError(text, { code: "tunnel.thread" });
+}
+
+function ipv4(text: AddressText): Ipv4 {
+  const address = parseIpv4(text);
+  assert(address !== null, "the tunnel's addresses are IPv4");
+  return address;
+}
+
+function prefix(text: PrefixText): Prefix {
+  const parsed = parsePrefix(text);
+  assert(parsed !== null, "the tunnel's subnets are IPv4");
+  return parsed;
+}

@@ -1,0 +1,69 @@
+/**
+ * This host's WireGuard key: a file with the private key in base64 and nothing else, readable by its owner alone, made at the first
+ * use (flannel.md 4.5). Peers know the host by the public key, so it must survive a restart.
+ */
+import { createPrivateKey, createPublicKey, randomBytes } from "node:crypto";
+import { linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { messageOf } from "../../../base/errors.ts";
+import { WireguardError } from "./errors.ts";
+
+/** Both base64 of 32 bytes. */
+export interface WireguardKey {
+  readonly privateKey: string;
+  readonly publicKey: string;
+}
+
+/** What stands before the bytes of a private key in the form that node:crypto reads (RFC 8410). */
+const pkcs8Prefix = Buffer.from("302e020100300506032b656e04220420", "hex");
+
+/** Reads the key, or makes one. Throws WireguardError. */
+export function wireguardKey(path: string): WireguardKey {
+  const privateKey = readKey(path) ?? makeKey(path);
+  const bytes = Buffer.from(privateKey, "base64");
+  if (bytes.length !== 32 || bytes.toString("base64") !== privateKey)
+    throw new WireguardError(
+      `${path} does not hold a WireGuard key (32 bytes in base64); correct it, or remove it to get a new one`,
+      { code: "wireguard.key", path },
+    );
+  const key = createPrivateKey({ key: Buffer.concat([pkcs8Prefix, bytes]), format: "der", type: "pkcs8" });
+  const publicKey = createPublicKey(key).export({ format: "der", type: "spki" }).subarray(-32);
+  return { privateKey, publicKey: publicKey.toString("base64") };
+}
+
+function readKey(path: string): string | null {
+  try {
+    return readFileSync(path, "utf8").trim();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
+    throw unusable(path, error);
+  }
+}
+
+/** Never half a file, and never over another's: the name appears with its content, and who comes second reads it. */
+function makeKey(path: string): string {
+  const bytes = randomBytes(32);
+  bytes[0]! &= 248;
+  bytes[31] = (bytes[31]! & 127) | 64;
+  const draft = `${path}.${randomBytes(4).toString("hex")}`;
+  try {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
+    writeFileSync(draft, bytes.toString("base64"), { mode: 0o400, flag: "wx" });
+    linkSync(draft, path);
+    return bytes.toString("base64");
+  } catch (error) {
+    const made = (error as NodeJS.ErrnoException).code === "EEXIST" ? readKey(path) : null;
+    if (made !== null) return made;
+    throw unusable(path, error);
+  } finally {
+    rmSync(draft, { force: true });
+  }
+}
+
+function unusable(path: string, error: unknown): WireguardError {
+  return new WireguardError(
+    `the WireGuard key ${path} cannot be used: ${messageOf(error)}`,
+    { code: "wireguard.key", path },
+    { cause: error },
+  );
+}

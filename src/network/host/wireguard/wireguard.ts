@@ -1,0 +1,118 @@
+/** WireGuard devices by generic netlink: what rtnetlink does not say of them. Methods throw NetlinkError and WireguardError. */
+import type { WireguardDevice, WireguardPeer } from "../../core/kernel-state.ts";
+import type { Libc } from "../netlink/libc.ts";
+import { RequestSocket } from "../netlink/request-socket.ts";
+import { NETLINK_GENERIC } from "../netlink/socket.ts";
+import { type WireguardKey, wireguardKey } from "./key-file.ts";
+import {
+  decodeFamily,
+  decodeWireguard,
+  encodeDeviceQuery,
+  encodeDeviceSetup,
+  encodeFamilyQuery,
+  encodePeer,
+  encodePeerRemoval,
+  nlctrl,
+  type WireguardAccess,
+} from "./messages.ts";
+
+/** Where the private key is, unless WIREGUARD_KEY_FILE says otherwise. */
+export const keyPathDefault = "/run/flannel/wgkey";
+
+export class Wireguard {
+  readonly #libc: Libc;
+  readonly #keyPath: string;
+  /** Opened at the first use: most hosts have no such devices. */
+  #socket: RequestSocket | null = null;
+  #family = 0;
+  #key: WireguardKey | null = null;
+  /** Ports of our devices. */
+  readonly #ports = new Map<string, number>();
+  /**
+   * Where we last told each device to find each peer. The device itself follows a peer that answers from elsewhere, which is no damage.
+   */
+  readonly #told = new Map<string, WireguardPeer>();
+
+  constructor(options: { readonly keyPath: string }, modules: { readonly libc: Libc }) {
+    this.#keyPath = options.keyPath;
+    this.#libc = modules.libc;
+  }
+
+  /** By which peers know this host; made if there is none. */
+  get publicKey(): string {
+    return this.#ownKey().publicKey;
+  }
+
+  /** Gives a new device its key and port. */
+  setUp(device: WireguardDevice): void {
+    this.#ports.set(device.name, device.port);
+    this.#set(`set up ${device.name}`, encodeDeviceSetup(this.#access(device.name)));
+  }
+
+  setPeer(peer: WireguardPeer): void {
+    this.#told.set(placeOf(peer), peer);
+    this.#set(`set peer ${peer.publicKey} of ${peer.device}`, encodePeer(this.#access(peer.device), peer));
+  }
+
+  deletePeer({ device, publicKey }: WireguardPeer): void {
+    this.#told.delete(placeOf({ device, publicKey }));
+    this.#set(`delete peer ${publicKey} of ${device}`, encodePeerRemoval(this.#access(device), publicKey));
+  }
+
+  /** What the device of that name is like. */
+  read(name: string): { publicKey: string | null; port: number | null; peers: WireguardPeer[] } {
+    const request = { type: this.#familyNumber(), flags: 0, operation: `read ${name}` };
+    const parts = this.#open().dump({ ...request, parts: encodeDeviceQuery(name) }, decodeWireguard);
+    const port = parts.find((part) => part.port !== null)?.port ?? null;
+    if (port !== null) this.#ports.set(name, port);
+    const peers = new Map<string, WireguardPeer>();
+    for (const found of parts.flatMap((part) => part.peers)) {
+      // A peer whose subnets do not fit into one part goes on in the next.
+      const subnets = [...(peers.get(found.publicKey)?.subnets ?? []), ...found.subnets];
+      const told = this.#told.get(placeOf({ device: name, publicKey: found.publicKey }));
+      const { address, port } = told ?? found;
+      peers.set(found.publicKey, { ...found, device: name, address, port, subnets });
+    }
+    return {
+      publicKey: parts.find((part) => part.publicKey !== null)?.publicKey ?? null,
+      port,
+      peers: [...peers.values()],
+    };
+  }
+
+  close(): void {
+    this.#socket?.close();
+  }
+
+  #set(operation: string, parts: Buffer[]): void {
+    this.#open().change({ operation, type: this.#familyNumber(), flags: 0, parts });
+  }
+
+  #access(name: string): WireguardAccess {
+    return { name, privateKey: this.#ownKey().privateKey, port: this.#ports.get(name) ?? 0 };
+  }
+
+  #ownKey(): WireguardKey {
+    this.#key ??= wireguardKey(this.#keyPath);
+    return this.#key;
+  }
+
+  #open(): RequestSocket {
+    this.#socket ??= new RequestSocket(this.#libc, NETLINK_GENERIC);
+    return this.#socket;
+  }
+
+  /** The kernel gives families their numbers as their modules are loaded. */
+  #familyNumber(): number {
+    if (this.#family !== 0) return this.#family;
+    const request = { operation: "look up WireGuard", type: nlctrl, flags: 0 };
+    this.#open().query({ ...request, parts: encodeFamilyQuery("wireguard") }, (body) => {
+      this.#family = decodeFamily(body) ?? 0;
+    });
+    return this.#family;
+  }
+}
+
+function placeOf({ device, publicKey }: Pick<WireguardPeer, "device" | "publicKey">): string {
+  return `${device} ${publicKey}`;
+}

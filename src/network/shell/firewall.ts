@@ -1,0 +1,135 @@
+/**
+ * Keeps the host's firewall as the overlay needs it: looks, mends, and looks again when the kernel tells of a change. Closing leaves everything in
+ * place, since containers go on without the agent (flannel.md 4.8).
+ */
+import { Instant } from "../../base/ids.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import type { FirewallPort, FirewallVerdict } from "../core/firewall/port.ts";
+import { desiredRules, type FirewallOptions, type OverlayNetwork } from "../core/firewall/rules.ts";
+
+/** Pause after the first look that met a problem is twice this; it doubles from look to look, up to that of the slow check. */
+const retryMs = 500;
+/** Repairs within `contestMs` after which somebody works against us; then one in `truceMs`. */
+const repairsMax = 50;
+const contestMs = 60_000;
+const truceMs = 10_000;
+
+const contested = "firewall rules of the overlay do not stay; is another daemon at work?";
+
+export interface FirewallModules {
+  readonly firewall: FirewallPort;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A network's part of this host. */
+export interface Coverage {
+  /** One for each family. */
+  readonly networks: readonly OverlayNetwork[];
+  /** Told when `masquerades` has another answer. */
+  readonly changed: () => void;
+}
+
+export class Firewall {
+  readonly #options: FirewallOptions;
+  readonly #modules: FirewallModules;
+  readonly #coverage = new Map<string, Coverage>();
+  #subscription: { close(): void } | null = null;
+  #timer: Timer | null = null;
+  #due = Instant(Number.POSITIVE_INFINITY);
+  #looking = false;
+  /** Something changed during a look. */
+  #stale = false;
+  #closed = false;
+  #problem: string | null = null;
+  #pauseMs = retryMs;
+  #masquerades: boolean | null = null;
+  /** When something had to be mended, the latest last. */
+  readonly #repairs: Instant[] = [];
+
+  constructor(options: FirewallOptions, modules: FirewallModules) {
+    this.#options = options;
+    this.#modules = modules;
+  }
+
+  /** Adds a network of the overlay; replaces what was said for that name before. */
+  cover(name: string, coverage: Coverage): void {
+    this.#coverage.set(name, coverage);
+    this.#wake(0);
+  }
+
+  /** Whether packets to the outside get this host's address; null until that is known. A look that fails leaves the last answer. */
+  get masquerades(): boolean | null {
+    return this.#masquerades;
+  }
+
+  /** What is not as wanted, in one line. */
+  get problem(): string | null {
+    return this.#problem;
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+    this.#subscription?.close();
+  }
+
+  /** An earlier appointment stays; a later one gives way. */
+  #wake(ms: number): void {
+    if (this.#looking) this.#stale = true;
+    const { clock } = this.#modules;
+    const at = Instant(clock.now() + ms);
+    if (this.#closed || this.#looking || (this.#timer && this.#due <= at)) return;
+    this.#timer?.cancel();
+    this.#due = at;
+    this.#timer = clock.at(at, () => {
+      this.#timer = null;
+      void this.#look();
+    });
+  }
+
+  #notified(): void {
+    this.#wake(this.#isContested() ? truceMs : 0);
+  }
+
+  async #look(): Promise<void> {
+    const { firewall } = this.#modules;
+    this.#looking = true;
+    this.#stale = false;
+    this.#subscription ??= firewall.onChange(() => this.#notified());
+    const networks = [...this.#coverage.values()].flatMap((coverage) => coverage.networks);
+    const verdict = await firewall.keep(desiredRules(networks, this.#options));
+    this.#looking = false;
+    if (this.#closed) return;
+    this.#judge(verdict);
+    if (this.#stale) this.#notified();
+    else this.#wake(verdict.problem === null ? firewall.checkMs : Math.min(this.#pauseMs, firewall.checkMs));
+  }
+
+  #judge({ mended, problem, obstacle, masquerades }: FirewallVerdict): void {
+    const { logger, clock } = this.#modules;
+    for (const change of mended) logger.info({ change }, "firewall set for the overlay");
+    if (mended.length > 0) this.#repairs.push(clock.now());
+    if (this.#repairs.length > repairsMax) this.#repairs.shift();
+    this.#pauseMs = problem === null ? retryMs : 2 * this.#pauseMs;
+    this.#report(problem ?? (this.#isContested() ? contested : obstacle));
+    this.#answer(masquerades ?? this.#masquerades ?? false);
+  }
+
+  #report(problem: string | null): void {
+    if (problem !== null && problem !== this.#problem)
+      this.#modules.logger.warn({ problem }, "firewall is not as wanted");
+    this.#problem = problem;
+  }
+
+  #answer(masquerades: boolean): void {
+    if (masquerades === this.#masquerades) return;
+    this.#masquerades = masquerades;
+    for (const { changed } of this.#coverage.values()) changed();
+  }
+
+  #isContested(): boolean {
+    const [first] = this.#repairs;
+    return this.#repairs.length >= repairsMax && first! > this.#modules.clock.now() - contestMs;
+  }
+}

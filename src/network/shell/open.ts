@@ -1,0 +1,68 @@
+/** The overlay where the host can carry it, and an explained absence where it cannot: the agent lives on either way. */
+
+import type { NetworkFlags } from "../../config/network.ts";
+import type { TunnelStatistics } from "../core/udp-tunnel/counters.ts";
+import { probeNetwork } from "../host/probe.ts";
+import { Firewall } from "./firewall.ts";
+import type { NetworkModule } from "./module.ts";
+import type { NetworkModules, NetworkOptions } from "./network.ts";
+import { startNetworks } from "./networks.ts";
+
+export interface OpenNetwork extends NetworkModule {
+  /** What the tunnels of the udp backend count, by device. */
+  tunnels(): ReadonlyMap<string, TunnelStatistics>;
+}
+
+/** Probes, logs one line if the overlay is not possible here, else starts it. Owns the kernel port. */
+export async function openNetwork(
+  options: Omit<NetworkFlags, "mode"> & Pick<NetworkOptions, "machineId">,
+  modules: Omit<NetworkModules, "kernel" | "firewall">,
+): Promise<OpenNetwork> {
+  const verdict = await probeNetwork(modules);
+  if (!verdict.ok) {
+    modules.logger.warn({ problem: verdict.problem }, "the overlay network is off");
+    return absentNetwork(verdict.problem);
+  }
+  const { kernel, tunnels, prepare } = verdict;
+  const firewall = new Firewall(options.firewall, {
+    ...modules,
+    firewall: verdict.firewall,
+  });
+  const network = startNetworks(options.places, options, { ...modules, kernel, firewall, prepare });
+  return {
+    status: () => network.status(),
+    others: () => network.others(),
+    leases: () => network.leases(),
+    explain: (destination) => network.explain(destination),
+    tunnels: () => tunnels.statistics(),
+    async close() {
+      await network.close();
+      firewall.close();
+      await kernel.close();
+    },
+  };
+}
+
+/** A network that is off, and says why; null: because somebody wanted it so. */
+export function absentNetwork(problem: string | null): OpenNetwork {
+  return {
+    others: () => [],
+    status: () => ({
+      name: "default",
+      isWanted: true,
+      config: null,
+      subnet: null,
+      subnet6: null,
+      backend: null,
+      device: null,
+      mtu: null,
+      publicIp: null,
+      peers: [],
+      problem,
+    }),
+    leases: () => [],
+    explain: async () => null,
+    tunnels: () => new Map(),
+    close: async () => {},
+  };
+}

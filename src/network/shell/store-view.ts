@@ -1,0 +1,93 @@
+/** A network as the store has it: who leases what, and the text of the configuration. Kept up to date by a watch. */
+import { utf8 } from "../../base/bytes.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { KeyValue, KvClient } from "../../store/kv.ts";
+import type { SubnetLease } from "../core/lease.ts";
+import { LeaseSet, parseLeaseRecord } from "../core/lease-set.ts";
+import { watchKeys } from "./key-watch.ts";
+import type { NetworkKeys } from "./keys.ts";
+
+export interface StoreViewSink {
+  /** The stored text; null if there is none. Also told when it is the same as before. */
+  configured(text: string | null): void;
+  /** The lease of that name was written or went; without a name, any may have. `isOther`: it says something else than before. */
+  leased(name: string | undefined, isOther: boolean): void;
+  /** The store is at an earlier revision than it was, or has another cluster id: it was restored from a backup. Told after the rest. */
+  setBack(): void;
+  /** The store cannot be reached, or can again (null). */
+  problem(problem: string | null): void;
+}
+
+export class StoreView {
+  readonly #keys: NetworkKeys;
+  readonly #logger: Logger;
+  readonly #sink: StoreViewSink;
+  readonly #leases = new LeaseSet();
+  /** Revision of the store that `#leases` shows. */
+  #revision = 0;
+  #clusterId: bigint | null = null;
+
+  constructor(options: { keys: NetworkKeys }, modules: { logger: Logger; sink: StoreViewSink }) {
+    this.#keys = options.keys;
+    this.#logger = modules.logger;
+    this.#sink = modules.sink;
+  }
+
+  /** Follows the store until the signal aborts. */
+  follow(signal: AbortSignal, modules: { kv: KvClient; clock: Clock; logger: Logger }): Promise<void> {
+    const sink = {
+      snapshot: (kvs: readonly KeyValue[], revision: number, clusterId: bigint) =>
+        this.#snapshot(kvs, revision, clusterId),
+      put: (kv: KeyValue) => this.#put(kv),
+      deleted: (key: Uint8Array, revision: number) => this.#deleted(key, revision),
+      problem: (problem: string | null) => this.#sink.problem(problem),
+    };
+    return watchKeys({ prefix: this.#keys.root, signal }, { ...modules, sink });
+  }
+
+  /** In the order of the store's keys. */
+  leases(): SubnetLease[] {
+    return this.#leases.list();
+  }
+
+  /** What was last heard of a lease, and at which revision of the store. */
+  known(name: string): { lease: SubnetLease | null; revision: number } {
+    return { lease: this.#leases.get(name) ?? null, revision: this.#revision };
+  }
+
+  #snapshot(kvs: readonly KeyValue[], revision: number, clusterId: bigint): void {
+    const isSetBack = revision < this.#revision || clusterId !== (this.#clusterId ?? clusterId);
+    this.#clusterId = clusterId;
+    this.#revision = revision;
+    const leases = kvs.map((kv) => this.#parse(kv)).filter((lease) => lease !== null);
+    const isOther = this.#leases.replace(leases);
+    const config = kvs.find((kv) => this.#keys.isConfig(kv.key));
+    this.#sink.configured(config ? utf8.decode(config.value) : null);
+    this.#sink.leased(undefined, isOther);
+    if (isSetBack) this.#sink.setBack();
+  }
+
+  #put(kv: KeyValue): void {
+    this.#revision = kv.mod_revision;
+    if (this.#keys.isConfig(kv.key)) this.#sink.configured(utf8.decode(kv.value));
+    const name = this.#keys.leaseName(kv.key);
+    if (name === null) return;
+    const lease = this.#parse(kv);
+    this.#sink.leased(name, lease ? this.#leases.put(lease) : this.#leases.remove(name));
+  }
+
+  #deleted(key: Uint8Array, revision: number): void {
+    this.#revision = revision;
+    if (this.#keys.isConfig(key)) this.#sink.configured(null);
+    const name = this.#keys.leaseName(key);
+    if (name !== null) this.#sink.leased(name, this.#leases.remove(name));
+  }
+
+  #parse(kv: KeyValue): SubnetLease | null {
+    const record = this.#keys.record(kv);
+    if (!record) return null;
+    const lease = parseLeaseRecord(record);
+    if (!lease) this.#logger.warn({ lease: record.name }, "subnet lease is not readable and is skipped");
+    return lease;
+  }
+}

@@ -1,0 +1,53 @@
+/** The frames of a connection that carries a snapshot file (docs/format-peer.md). */
+import { crc32c } from "../base/crc32c.ts";
+import { readSnapshotMeta, writeSnapshotMeta } from "../storage/codec/raft-values.ts";
+import { PeerCodecError } from "./errors.ts";
+import { decodeBody, encodeFrame, frameTypes } from "./frame.ts";
+import type { SnapshotOffer } from "./snapshot-offer.ts";
+
+export function encodeOffer({ meta, bytes, checksum }: SnapshotOffer): Buffer {
+  return encodeFrame(frameTypes.offer, 128, (writer) => {
+    writer.u64(bytes).u32(checksum);
+    writeSnapshotMeta(writer, meta);
+  });
+}
+
+/** Throws PeerCodecError, as all decoders here. */
+export function decodeOffer(body: Uint8Array): SnapshotOffer {
+  return decodeBody(body, (reader) => {
+    const bytes = reader.u64();
+    const checksum = reader.u32();
+    return { bytes, checksum, meta: readSnapshotMeta(reader) };
+  });
+}
+
+export function encodeResume(offset: number): Buffer {
+  return encodeFrame(frameTypes.resume, 8, (writer) => writer.u64(offset));
+}
+
+/** The byte from which the receiver wants a file of `bytes`. */
+export function decodeResume(body: Uint8Array, bytes: number): number {
+  const offset = decodeBody(body, (reader) => reader.u64());
+  if (offset > bytes) throw new PeerCodecError(`a snapshot of ${bytes} bytes is wanted from byte ${offset}`);
+  return offset;
+}
+
+/** `piece` as it stands in the file at `offset`. */
+export function encodePiece(offset: number, piece: Uint8Array): Buffer {
+  return encodeFrame(frameTypes.piece, piece.length + 12, (writer) =>
+    writer.u64(offset).u32(crc32c(0, piece)).raw(piece),
+  );
+}
+
+/** The bytes of the piece that must follow at `offset`. */
+export function decodePiece(body: Uint8Array, offset: number): Buffer {
+  return decodeBody(body, (reader) => {
+    const at = reader.u64();
+    const checksum = reader.u32();
+    const piece = reader.rest();
+    if (at !== offset) reader.fail(`a piece for byte ${at} in place of ${offset}`);
+    if (piece.length === 0) reader.fail("a piece of nothing");
+    if (crc32c(0, piece) !== checksum) reader.fail("the checksum of a piece does not match");
+    return piece;
+  });
+}

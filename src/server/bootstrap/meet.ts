@@ -1,0 +1,91 @@
+/** A new member registers and waits until its cluster is complete. */
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/ports.ts";
+import { BootstrapError } from "./errors.ts";
+import type { Registration, Registry } from "./registry.ts";
+
+/** What this host remembers of a registration (storage/data-dir/registered-file.ts). */
+export interface Memory {
+  says(id: string): Promise<boolean>;
+  write(id: string): Promise<void>;
+}
+
+export interface MeetModules {
+  readonly memory: Memory;
+  readonly registry: Registry;
+  readonly pause: (ms: number) => Promise<void>;
+  readonly logger: Logger;
+}
+
+const pauseMaxMs = 30_000;
+const sizeMax = 1000;
+
+/** The lines of all members, this one's among them. Waits for them, and for the registry, without end. Throws BootstrapError. */
+export async function meet(own: Registration, modules: MeetModules): Promise<readonly string[]> {
+  const { registry, memory, logger } = modules;
+  const patiently = <Answer>(ask: () => Promise<Answer>): Promise<Answer> => untilAnswered(ask, modules);
+  const size = sizeOf(registry, await patiently(() => registry.size()));
+  const before = await patiently(() => registry.list());
+  if (!before.some(({ id }) => id === own.id)) {
+    assertRoom(registry, before, size);
+    await memory.write(own.id);
+    // False also where an earlier try came through and only its answer was lost.
+    await patiently(() => registry.register(own));
+  } else if (!(await memory.says(own.id))) throw registered(registry, own);
+  for (let told = -1; ; ) {
+    const members = (await patiently(() => registry.list())).slice(0, size);
+    if (!members.some(({ id }) => id === own.id)) assertRoom(registry, members, size);
+    if (members.length === size) return members.map(({ text }) => text);
+    if (members.length !== told)
+      logger.info({ found: members.length, size }, "waiting for the other members");
+    told = members.length;
+    await patiently(() => registry.changed());
+  }
+}
+
+function sizeOf({ place }: Registry, text: string | null): number {
+  const size = Number(text);
+  if (text !== null && /^\d+$/.test(text) && size > 0 && size <= sizeMax) return size;
+  const found = text === null ? "nobody has said how many members" : `"${text}" is no number of members that`;
+  throw new BootstrapError(`${found} the cluster is to have: write it to ${place}/_config/size`, {
+    code: "bootstrap.no-token",
+  });
+}
+
+function assertRoom({ place }: Registry, members: readonly Registration[], size: number): void {
+  if (members.length < size) return;
+  const first = members.slice(0, size);
+  throw new BootstrapError(
+    `the cluster at ${place} is complete, this member is not in it: give it a new token, or add it with etcdctl member add`,
+    { code: "bootstrap.full", members: first.flatMap(({ text }) => membersIn(text)) },
+  );
+}
+
+/** `n1=http://a:2380,n1=http://b:2380`: one member, or none if it says something else. */
+function membersIn(text: string): { name: string; peerUrls: string[] }[] {
+  const pairs = text.split(",").map((part) => part.split("="));
+  const urls = pairs.flatMap(([, url]) => (url === undefined ? [] : [url]));
+  return urls.length === 0 ? [] : [{ name: pairs[0]![0]!, peerUrls: urls }];
+}
+
+function registered({ place }: Registry, { id }: Registration): BootstrapError {
+  return new BootstrapError(
+    `this member has registered at ${place} before, and its data are not here: look at --data-dir; if it never started, remove ` +
+      `${place}/${id} there, or give all members a new token`,
+    { code: "bootstrap.registered" },
+  );
+}
+
+/** A registry that is away is asked again, ever more rarely. Throws what it says for good. */
+async function untilAnswered<Answer>(ask: () => Promise<Answer>, modules: MeetModules): Promise<Answer> {
+  for (let waitMs = 500; ; waitMs = Math.min(2 * waitMs, pauseMaxMs)) {
+    try {
+      return await ask();
+    } catch (error) {
+      if (error instanceof BootstrapError) throw error;
+      const fields = { place: modules.registry.place, error: messageOf(error) };
+      modules.logger.warn(fields, "the discovery service does not answer as it should; asking on");
+      await modules.pause(waitMs);
+    }
+  }
+}

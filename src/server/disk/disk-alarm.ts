@@ -1,0 +1,101 @@
+/**
+ * The alarm NOSPACE of a member whose disk is almost full (etcd.md 8.2 knows it for the quota): raised through the log while
+ * there is still room to write it, so that every member refuses what would grow the log here too; taken down by us when room
+ * is back, unless the quota is a reason to leave it to the operator.
+ */
+import { messageOf } from "../../base/errors.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { Logger } from "../../base/ports.ts";
+import type { Scope } from "../../base/scope.ts";
+import type { Store } from "../../store/store.ts";
+import { AlarmAction, type AlarmRequest, AlarmType } from "../../store/wire/admin-messages.ts";
+import type { Member } from "../kv/member.ts";
+import type { DiskWatch } from "./disk-space.ts";
+
+export interface DiskAlarmModules {
+  readonly disk: DiskWatch;
+  /** Whether this member's alarm is active. */
+  readonly isRaised: () => boolean;
+  /** Whether the database is at its quota. */
+  readonly quotaReached: () => boolean;
+  readonly propose: (request: AlarmRequest) => Promise<unknown>;
+  readonly logger: Logger;
+}
+
+export class DiskAlarm {
+  readonly #self: MemberId;
+  readonly #modules: DiskAlarmModules;
+  /** The alarm is, or may be, up because of the disk: the reason to take it down. Null until known. */
+  #ours: boolean | null = null;
+  #busy = false;
+  /** A request to raise it got no answer, and may still be on its way. */
+  #unanswered = false;
+
+  constructor(options: { readonly memberId: MemberId }, modules: DiskAlarmModules) {
+    this.#self = options.memberId;
+    this.#modules = modules;
+    modules.disk.onLook(() => void this.#consider());
+  }
+
+  /** What the last process found, then what the disk says now; one request at a time, tried again at the next look. */
+  async #consider(): Promise<void> {
+    const { disk, isRaised, quotaReached } = this.#modules;
+    if (this.#busy) return;
+    this.#busy = true;
+    try {
+      if (this.#ours === null) {
+        this.#ours = await disk.wasLow();
+        // What the last process asked for may still become true.
+        this.#unanswered = this.#ours;
+      }
+      if (disk.isLow) {
+        // Before it is asked for: a request without an answer may come true, now or much later.
+        this.#ours = true;
+        if (!isRaised()) {
+          this.#unanswered = true;
+          await this.#propose(AlarmAction.ACTIVATE, "the disk is almost full: alarm NOSPACE raised");
+          this.#unanswered = false;
+        }
+      } else if (this.#ours) {
+        // Also when it is not up: what is answered comes behind a request without an answer in the log, if that got there.
+        if ((isRaised() || this.#unanswered) && !quotaReached())
+          await this.#propose(AlarmAction.DEACTIVATE, "the disk has room again: alarm NOSPACE taken down");
+        this.#unanswered = false;
+        this.#ours = false;
+        await disk.settled();
+      }
+    } catch (error) {
+      this.#modules.logger.warn({ error: messageOf(error) }, "the alarm NOSPACE could not be changed yet");
+    } finally {
+      this.#busy = false;
+    }
+  }
+
+  async #propose(action: number, done: string): Promise<void> {
+    await this.#modules.propose({ action, memberID: this.#self, alarm: AlarmType.NOSPACE } as AlarmRequest);
+    this.#modules.logger.warn({ freeBytes: this.#modules.disk.freeBytes }, done);
+  }
+}
+
+/** Lets the disk of a server speak through its log, and lets go of who waits for room before the server closes. */
+export function guardDisk(
+  disk: DiskWatch,
+  server: {
+    readonly identity: { readonly memberId: MemberId };
+    readonly store: Store;
+    readonly kv: Member;
+    readonly quotaBytes: number;
+    readonly scope: Scope;
+    readonly logger: Logger;
+  },
+): void {
+  const { identity, store, kv, quotaBytes, scope, logger } = server;
+  scope.defer(() => disk.close());
+  new DiskAlarm(identity, {
+    disk,
+    isRaised: () => store.alarms.has(identity.memberId, AlarmType.NOSPACE),
+    quotaReached: () => store.bytesTotal >= quotaBytes,
+    propose: (request) => kv.proposals.propose("alarm", request),
+    logger,
+  });
+}

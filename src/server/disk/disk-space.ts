@@ -1,0 +1,219 @@
+/**
+ * Keeps the disk of a member from running full under it. While less is free than the reserve, clients' writes are refused,
+ * long before the log or level would be; what was accepted is finished, and reads go on. If the disk is full all the same,
+ * because somebody else filled it within a moment, a reserve file is given back, and writers that still find no room wait
+ * here. Nothing is lost and nothing stops; when room is back, everything goes on by itself.
+ *
+ *     free >= reserve                 ok
+ *     free < reserve                  low: clients' writes refused (kv.no-space), alarm raised (disk-alarm.ts)
+ *     ENOSPC in front of a new file   the reserve file goes; the log and level wait here
+ *     free >= 1.5 reserve             ok again; the reserve file is made anew
+ */
+import { messageOf } from "../../base/errors.ts";
+import { Instant } from "../../base/ids.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
+
+/** The disk, as host/disk-room has it, or the simulation. Every call may throw what a file system says. */
+export interface DiskPort {
+  space(): Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
+  hasReserve(): Promise<boolean>;
+  makeReserve(bytes: number): Promise<void>;
+  dropReserve(): Promise<void>;
+  wasLow(): Promise<boolean>;
+  setLow(low: boolean): Promise<void>;
+}
+
+/** What others than the writers want of it. */
+export type DiskWatch = Pick<DiskSpace, "isLow" | "freeBytes" | "onLook" | "settled" | "wasLow" | "close">;
+
+const mebi = 1024 * 1024;
+/** What has to stay free: a sixteenth of the disk, within these bounds. */
+const reserveBytesMin = 8 * mebi;
+const reserveBytesMax = 256 * mebi;
+/** The file that is given back when it comes to the worst: a 32nd of the disk, within these bounds. */
+const reserveFileBytesMin = mebi;
+const reserveFileBytesMax = 16 * mebi;
+/** The log makes segments of its usual size only while this share of what is free beyond the reserve allows it. */
+const segmentShare = 1 / 4;
+const segmentBytesMin = mebi;
+/** Beside twice its own bytes, what level finds free before it is given a batch: it writes a full buffer (4 MiB) to a file, and merges files. */
+const levelSlackBytes = 6 * mebi;
+
+/** The reserve file is not made by a start, which has better things to do with the disk. */
+const reserveAfterMs = 3000;
+const pollMs = 1000;
+const lowPollMs = 250;
+
+export class DiskSpace {
+  readonly #clock: Clock;
+  readonly #port: DiskPort;
+  readonly #logger: Logger;
+  readonly #listeners = new Set<() => void>();
+  readonly #waiting = new Set<{ readonly bytes: number; readonly done: () => void }>();
+  #reserveBytes = reserveBytesMin;
+  #reserveFileBytes = reserveFileBytesMin;
+  #hasReserve = false;
+  #reserveAt: Instant = Instant(0);
+  #timer: Timer | null = null;
+  /** The look that the timer began last. */
+  #looking: Promise<void> | null = null;
+  #closed = false;
+  /** Bytes free at the last look. */
+  freeBytes = 0;
+  /** Clients' writes are refused. */
+  isLow = false;
+
+  /** Looks at the disk for the first time. A full one gives its reserve back at once, so that the member can be opened. */
+  static async open(modules: { clock: Clock; port: DiskPort; logger: Logger }): Promise<DiskSpace> {
+    const space = new DiskSpace(modules);
+    await space.#begin();
+    return space;
+  }
+
+  private constructor(modules: { clock: Clock; port: DiskPort; logger: Logger }) {
+    this.#clock = modules.clock;
+    this.#port = modules.port;
+    this.#logger = modules.logger;
+  }
+
+  get reserveBytes(): number {
+    return this.#reserveBytes;
+  }
+
+  /** Calls `listener` after every look at the disk. */
+  onLook(listener: () => void): void {
+    this.#listeners.add(listener);
+  }
+
+  /** The alarm is down: the next process need not take it down. */
+  async settled(): Promise<void> {
+    await this.#port.setLow(false).catch(() => {});
+  }
+
+  /** Whether the disk is low now, or was when the last process stopped. */
+  wasLow(): Promise<boolean> {
+    return this.#port.wasLow().catch(() => false);
+  }
+
+  /** For the log: how large a new segment may be that would be `wanted` bytes. */
+  segmentBytes(wanted: number): number {
+    const share = Math.floor((this.freeBytes - this.#reserveBytes) * segmentShare);
+    return Math.max(Math.min(wanted, segmentBytesMin), Math.min(wanted, share));
+  }
+
+  /**
+   * For who was refused with ENOSPC while making a file of `bytes`: resolves when it is worth another try, at once if the
+   * reserve could be given back. Rejects when the member stops.
+   */
+  async full(bytes: number): Promise<void> {
+    this.#setLow();
+    if (this.#hasReserve) return this.#dropReserve();
+    await this.#wait(bytes);
+    if (this.#closed) throw new Error("the member stops");
+  }
+
+  /** For level: resolves when there is room for a batch of `bytes`, or when the member stops. Never rejects. */
+  async room(bytes: number): Promise<void> {
+    const wanted = 2 * bytes + levelSlackBytes;
+    await this.#measure();
+    if (this.freeBytes >= wanted || this.#closed) return;
+    this.#setLow();
+    if (this.#hasReserve) {
+      await this.#dropReserve();
+      await this.#measure();
+      if (this.freeBytes >= wanted) return;
+    }
+    await this.#wait(wanted);
+  }
+
+  /** Who waits for room is let go: `full` rejects, `room` resolves. Resolves when nothing is written any more. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#timer?.cancel();
+    for (const { done } of this.#waiting) done();
+    this.#waiting.clear();
+    await this.#looking;
+  }
+
+  async #begin(): Promise<void> {
+    const { totalBytes } = await this.#port.space();
+    this.#reserveBytes = within(totalBytes / 16, reserveBytesMin, reserveBytesMax);
+    this.#reserveFileBytes = within(totalBytes / 32, reserveFileBytesMin, reserveFileBytesMax);
+    this.#hasReserve = await this.#port.hasReserve();
+    this.#reserveAt = Instant(this.#clock.now() + reserveAfterMs);
+    await this.#measure();
+    if (this.freeBytes < levelSlackBytes && this.#hasReserve) await this.#dropReserve();
+    await this.#look();
+  }
+
+  async #look(): Promise<void> {
+    await this.#measure();
+    if (this.freeBytes < this.#reserveBytes) this.#setLow();
+    else if (this.freeBytes >= 1.5 * this.#reserveBytes) await this.#setOk();
+    for (const one of [...this.#waiting]) {
+      if (this.freeBytes < one.bytes) continue;
+      this.#waiting.delete(one);
+      one.done();
+    }
+    for (const listener of this.#listeners) listener();
+    if (this.#closed) return;
+    const next = Instant(this.#clock.now() + (this.isLow ? lowPollMs : pollMs));
+    this.#timer = this.#clock.at(next, () => {
+      this.#looking = this.#look();
+    });
+  }
+
+  async #measure(): Promise<void> {
+    try {
+      this.freeBytes = (await this.#port.space()).freeBytes;
+    } catch (error) {
+      // What was seen last stands; a disk that does not answer shows itself at the next write.
+      this.#logger.warn({ error: messageOf(error) }, "the free space of the disk is unknown");
+    }
+  }
+
+  #setLow(): void {
+    if (this.isLow) return;
+    this.isLow = true;
+    const fields = { freeBytes: this.freeBytes, reserveBytes: this.#reserveBytes };
+    this.#logger.error(fields, "disk almost full: writes are refused until there is room");
+    void this.#port.setLow(true).catch(() => {});
+  }
+
+  async #setOk(): Promise<void> {
+    if (this.isLow) {
+      this.isLow = false;
+      this.#logger.info({ freeBytes: this.freeBytes }, "the disk has room again: writes are taken");
+    }
+    const needed = 1.5 * this.#reserveBytes + this.#reserveFileBytes;
+    if (this.#closed || this.#hasReserve || this.freeBytes < needed || this.#clock.now() < this.#reserveAt)
+      return;
+    try {
+      await this.#port.makeReserve(this.#reserveFileBytes);
+      this.#hasReserve = true;
+    } catch (error) {
+      this.#logger.warn({ error: messageOf(error) }, "the disk reserve could not be made");
+      await this.#port.dropReserve().catch(() => {});
+    }
+  }
+
+  async #dropReserve(): Promise<void> {
+    this.#hasReserve = false;
+    try {
+      await this.#port.dropReserve();
+      this.#logger.warn({ bytes: this.#reserveFileBytes }, "disk full: the reserve was given back");
+    } catch (error) {
+      this.#logger.warn({ error: messageOf(error) }, "the disk reserve could not be given back");
+    }
+  }
+
+  #wait(bytes: number): Promise<void> {
+    if (this.#closed) return Promise.resolve();
+    this.#logger.warn({ bytes, freeBytes: this.freeBytes }, "disk full: waiting for room");
+    return new Promise((done) => void this.#waiting.add({ bytes, done }));
+  }
+}
+
+function within(value: number, min: number, max: number): number {
+  return Math.floor(Math.max(min, Math.min(max, value)));
+}

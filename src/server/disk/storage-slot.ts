@@ -1,0 +1,38 @@
+/**
+ * The state database in use, behind one name: a received snapshot replaces the database, everybody else keeps the slot.
+ */
+import type { Index } from "../../base/ids.ts";
+import type { StoreRecords, StoreWrite } from "../../store/storage.ts";
+import type { StateStorage } from "../replication/state-machine.ts";
+import type { StateDatabase } from "../server-parts.ts";
+
+export class StorageSlot implements StoreRecords, StateStorage {
+  #current: StateDatabase;
+
+  constructor(first: StateDatabase) {
+    this.#current = first;
+  }
+
+  get current(): StateDatabase {
+    return this.#current;
+  }
+
+  get pendingBytes(): number {
+    return this.#current.pendingBytes;
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    return this.#current.get(key);
+  }
+
+  write(batch: readonly StoreWrite[], appliedIndex: Index): void {
+    this.#current.write(batch, appliedIndex);
+  }
+
+  /** The new database takes over; the caller closes the old one, which it gets back. */
+  replace(next: StateDatabase): StateDatabase {
+    const old = this.#current;
+    this.#current = next;
+    return old;
+  }
+}

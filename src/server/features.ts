@@ -1,0 +1,73 @@
+/**
+ * Features that older releases cannot apply. A member proposes an entry that needs one only after every other member has confirmed
+ * it, so members of different releases never diverge. The first release answers the call with an error, and has none of them.
+ */
+import { emptyBytes, utf8 } from "../base/bytes.ts";
+import { hex, type MemberId } from "../base/ids.ts";
+import type { Clock, Logger } from "../base/ports.ts";
+import { within } from "../base/within.ts";
+import { KvError } from "../store/errors.ts";
+import { decodeAnswer, encodeResult } from "./forward/peer-calls.ts";
+import type { CallPeer } from "./maintenance/peer-hash.ts";
+
+/** The names are part of the peer protocol (docs/format-peer.md). */
+const features = ["auth-enable-keeps-revision", "large-requests"] as const;
+export type Feature = (typeof features)[number];
+
+const method = "features";
+const answerTimeoutMs = 1000;
+
+/** Null for any other method. */
+export function answerFeatures(called: string): Promise<Uint8Array> | null {
+  return called === method ? Promise.resolve(encodeResult(utf8.encode(features.join("\n")))) : null;
+}
+
+export interface FeaturesModules {
+  /** All other members, learners included. */
+  readonly peers: () => readonly MemberId[];
+  readonly call: CallPeer;
+  readonly clock: Clock;
+}
+
+export class Features {
+  readonly #modules: FeaturesModules;
+  /** The last answer of each member stands while it is unreachable. */
+  readonly #known = new Map<MemberId, readonly string[]>();
+
+  constructor(modules: FeaturesModules) {
+    this.#modules = modules;
+  }
+
+  /** The members that have not confirmed `feature`. */
+  async lacking(feature: Feature): Promise<MemberId[]> {
+    const peers = this.#modules.peers();
+    await Promise.all(peers.map((peer) => this.#ask(peer)));
+    return peers.filter((peer) => !this.#known.get(peer)?.includes(feature));
+  }
+
+  async #ask(peer: MemberId): Promise<void> {
+    const { clock, call } = this.#modules;
+    const asked = within(clock, answerTimeoutMs, (signal) => call(peer, method, emptyBytes, signal));
+    const answer = await asked.catch(() => null);
+    if (answer === null) return;
+    try {
+      this.#known.set(peer, utf8.decode(decodeAnswer(answer)).split("\n"));
+    } catch {
+      this.#known.delete(peer);
+    }
+  }
+}
+
+/**
+ * The first release closes the connection on a frame above 64 MiB, so it could never get past such an entry. Throws
+ * `kv.request-too-large` unless all other members accept large requests.
+ */
+export async function admitLargeRequest(features: Features, logger: Logger): Promise<void> {
+  const members = (await features.lacking("large-requests")).map(hex);
+  if (members.length === 0) return;
+  logger.warn(
+    { members },
+    "rejected a request above 32 MiB: these members are unreachable or run an older release; start or upgrade them",
+  );
+  throw new KvError("kv.request-too-large");
+}

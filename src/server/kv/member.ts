@@ -1,0 +1,426 @@
+/**
+ * The key-value store as this server offers it: KvClient over the raft shell and the store. Writes are checked, proposed
+ * and answered when their entry is applied here; linearizable reads wait for a read round; what only the leader's clock
+ * can answer (lease renewal) goes to the leader.
+ */
+
+import { clusterVersion } from "../../api/ops/version.ts";
+import type { CancelSignal } from "../../base/cancel.ts";
+import type { ClusterId, LeaseId, MemberId } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { Access } from "../../store/auth/access.ts";
+import {
+  checkDeleteRange,
+  checkLeaseGrant,
+  checkPut,
+  checkRange,
+  checkTxn,
+  isReadOnly,
+  isSerializable,
+} from "../../store/check.ts";
+import type { CommandKind } from "../../store/command.ts";
+import { leaseGrantCostBytes, putCost, txnCost } from "../../store/cost.ts";
+import { KvError } from "../../store/errors.ts";
+import type { CallOptions, KvClient, WatchSink, WatchStream } from "../../store/kv.ts";
+import { checkRangeStream } from "../../store/mvcc/range-stream.ts";
+import type { Store } from "../../store/store.ts";
+import { deletionPieces, hasManyPairs, hasManyPrevious, txnPieces } from "../../store/wire/answer-pieces.ts";
+import * as wire from "../../store/wire/messages.ts";
+import type { Codec, Init } from "../../store/wire/protobuf.ts";
+import { permitted } from "../auth/permitted.ts";
+import { watchPermit } from "../auth/watch-permit.ts";
+import { LeaderAnswers } from "../forward/leader-answers.ts";
+import { LeaderCalls } from "../forward/leader-calls.ts";
+import type { LeaderMethod } from "../forward/peer-calls.ts";
+import { LeaseRenewals } from "../lease/lease-renewals.ts";
+import { statusErrors } from "../maintenance/status-errors.ts";
+import type { PendingProposals } from "../replication/pending.ts";
+import { Proposals, type ProposalsModules } from "../replication/proposals.ts";
+import type { RaftShell } from "../replication/raft-shell.ts";
+import { ReadBarriers } from "../replication/read-barriers.ts";
+import type { Quota } from "./quota.ts";
+import { Reads } from "./reads.ts";
+import type { Slices } from "./slices.ts";
+import type { WatchPump } from "./watch-pump.ts";
+
+export interface MemberOptions {
+  /** The etcd version that Status tells. */
+  readonly etcdVersion: string;
+  readonly clusterId: ClusterId;
+  readonly memberId: MemberId;
+  readonly txnOperationsMax: number;
+  readonly requestBytesMax: number;
+  readonly timeoutMs: number;
+}
+
+export interface MemberModules {
+  readonly store: Store;
+  readonly shell: RaftShell;
+  readonly pending: PendingProposals;
+  readonly watches: WatchPump;
+  /** Where wide reads are done bit by bit. */
+  readonly slices: Slices;
+  /** Asks another member; see peer-calls.ts. */
+  readonly call: (
+    to: MemberId,
+    method: string,
+    payload: Uint8Array,
+    signal: CancelSignal,
+  ) => Promise<Uint8Array>;
+  /** A lease was renewed or granted: its deadline moved. */
+  readonly leasesChanged: () => void;
+  /** Resolves when these leases may be renewed at once (lease-checkpoints.ts). */
+  readonly beforeRenewal: (ids: readonly LeaseId[]) => Promise<void>;
+  readonly timeoutError: () => KvError;
+  /** While the store is being replaced by a received snapshot: when it can be read again. */
+  readonly installing: () => Promise<void> | null;
+  /** While this member has come to a running cluster and its own state is not worth reading yet. */
+  readonly isJoining: () => boolean;
+  /** Whether this member answers clients only what a learner does (membership.ts). */
+  readonly isLearner: () => boolean;
+  readonly admitLarge: ProposalsModules["admitLarge"];
+  readonly quota: Quota;
+  readonly clock: Clock;
+}
+
+export class Member implements KvClient {
+  readonly #options: MemberOptions;
+  readonly #modules: MemberModules;
+  readonly #barriers: ReadBarriers;
+  readonly #leaderCalls: LeaderCalls;
+  readonly #renewals: LeaseRenewals;
+  /** Commands of clients and of this member itself. */
+  readonly proposals: Proposals;
+  /** What this member answers others while it leads. */
+  readonly leaderAnswers: LeaderAnswers;
+  readonly #reads: Reads;
+  /**
+   * For the metrics: ranges asked for, txns that only read and the operations in them, events handed to watchers.
+   */
+  readonly counts = { ranges: 0, readTxns: 0, events: 0 };
+  #closed = false;
+
+  constructor(options: MemberOptions, modules: MemberModules) {
+    this.#options = options;
+    this.#modules = modules;
+    this.#barriers = new ReadBarriers(options, { ...modules, queue: modules.shell });
+    const barrier = (signal?: CancelSignal): Promise<void> => this.barrier(signal);
+    this.proposals = new Proposals(options, { ...modules, barrier });
+    this.leaderAnswers = new LeaderAnswers({ ...modules, barrier: () => this.barrier() });
+    this.#leaderCalls = new LeaderCalls(options, {
+      ...modules,
+      answer: (method, body) => this.leaderAnswers.answer(method, body),
+    });
+    this.#renewals = new LeaseRenewals({ ask: (body) => this.#askLeader("lease-renewals", body, undefined) });
+    this.#reads = new Reads({
+      store: modules.store,
+      slices: modules.slices,
+      header: (revision) => this.header(revision),
+    });
+  }
+
+  async range(init: Init<wire.RangeRequest>, options: CallOptions = {}): Promise<wire.RangeResponse> {
+    const request = wholeRequest(wire.RangeRequest, init, options);
+    checkRange(request);
+    this.counts.ranges++;
+    const later = this.readable(request.serializable, options);
+    if (later) await later;
+    this.#access.range(request, options.caller);
+    const answer = this.#reads.range(request, options);
+    return this.#withHeader(answer instanceof Promise ? await answer : answer);
+  }
+
+  async rangeEncoded(
+    init: Init<wire.RangeRequest>,
+    options: CallOptions = {},
+  ): Promise<readonly Uint8Array[]> {
+    const request = wholeRequest(wire.RangeRequest, init, options);
+    checkRange(request);
+    this.counts.ranges++;
+    await this.readable(request.serializable, options);
+    this.#access.range(request, options.caller);
+    return this.#reads.encoded(request, options);
+  }
+
+  /** No async function, as nothing else on the way of a put: what such a one keeps for its return is as large as the call itself. */
+  put(init: Init<wire.PutRequest>, options: CallOptions = {}): Promise<wire.PutResponse> {
+    try {
+      const request = wholeRequest(wire.PutRequest, init, options);
+      checkPut(request);
+      const full = this.#modules.quota.check(putCost(request));
+      return full ?? this.#propose("put", wire.PutRequest, request, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async deleteRange(
+    init: Init<wire.DeleteRangeRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.DeleteRangeResponse> {
+    const request = wire.DeleteRangeRequest.create(init);
+    checkDeleteRange(request);
+    return this.#propose("delete-range", wire.DeleteRangeRequest, request, options);
+  }
+
+  async deleteRangeEncoded(
+    init: Init<wire.DeleteRangeRequest>,
+    options: CallOptions = {},
+  ): Promise<readonly Uint8Array[]> {
+    const response = await this.deleteRange(init, options);
+    if (!hasManyPrevious(response)) return [wire.DeleteRangeResponse.encode(response)];
+    return this.#modules.slices.run(deletionPieces(response), options.signal);
+  }
+
+  txnEncoded(init: Init<wire.TxnRequest>, options: CallOptions = {}): Promise<readonly Uint8Array[]> {
+    return this.txn(init, options).then((response) =>
+      hasManyPairs(response)
+        ? this.#modules.slices.run(txnPieces(response), options.signal)
+        : [wire.TxnResponse.encode(response)],
+    );
+  }
+
+  txn(init: Init<wire.TxnRequest>, options: CallOptions = {}): Promise<wire.TxnResponse> {
+    try {
+      const raw = options.raw ?? wire.TxnRequest.encode(init);
+      const request = options.raw ? (init as wire.TxnRequest) : wire.TxnRequest.decode(raw);
+      checkTxn(request, this.#options);
+      const full = this.#modules.quota.check(txnCost(request));
+      if (full) return full;
+      if (isReadOnly(request)) return this.#readTxn(request, options);
+      return this.#propose("txn", wire.TxnRequest, request, options.raw ? options : { ...options, raw });
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async #readTxn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
+    await this.readable(isSerializable(request), options);
+    this.#access.txn(request, options.caller);
+    const response = await this.#reads.txn(request, options);
+    this.counts.readTxns++;
+    this.counts.ranges += response.responses.length;
+    return this.#withHeader(response);
+  }
+
+  async compact(
+    init: Init<wire.CompactionRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.CompactionResponse> {
+    const request = wire.CompactionRequest.create(init);
+    const { store, watches } = this.#modules;
+    const response = await this.#propose<wire.CompactionRequest, wire.CompactionResponse>(
+      "compact",
+      wire.CompactionRequest,
+      request,
+      options,
+    );
+    if (request.physical)
+      await watches.until(() => store.compactionFinished >= request.revision, options.signal);
+    return response;
+  }
+
+  async leaseGrant(
+    init: Init<wire.LeaseGrantRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.LeaseGrantResponse> {
+    const request = wire.LeaseGrantRequest.create(init);
+    checkLeaseGrant(request);
+    const full = this.#modules.quota.check(leaseGrantCostBytes);
+    if (full) await full;
+    return this.#propose("lease-grant", wire.LeaseGrantRequest, request, options);
+  }
+
+  async leaseRevoke(
+    init: Init<wire.LeaseRevokeRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.LeaseRevokeResponse> {
+    return this.#propose(
+      "lease-revoke",
+      wire.LeaseRevokeRequest,
+      wire.LeaseRevokeRequest.create(init),
+      options,
+    );
+  }
+
+  async leaseKeepAlive(
+    init: Init<wire.LeaseKeepAliveRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.LeaseKeepAliveResponse> {
+    const ID = init.ID ?? 0n;
+    await this.#permitted(() => this.#access.leaseWrite(ID, options.caller), options);
+    const TTL = await this.#renewals.renew(ID);
+    if (options.signal?.aborted) throw new KvError("kv.canceled");
+    return this.#withHeader({ header: undefined, ID, TTL });
+  }
+
+  async leaseTimeToLive(
+    init: Init<wire.LeaseTimeToLiveRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.LeaseTimeToLiveResponse> {
+    const { caller } = options;
+    // Who does not ask for the keys learns nothing of them.
+    const judge = (): void =>
+      init.keys ? this.#access.leaseRead(init.ID ?? 0n, caller) : this.#access.identified(caller);
+    await this.#permitted(judge, options);
+    const body = wire.LeaseTimeToLiveRequest.encode(init);
+    const answer = await this.#askLeader("lease-time-to-live", body, options.signal);
+    const response = wire.LeaseTimeToLiveResponse.decode(answer);
+    // The leader may know of others than this member.
+    this.#access.readEach(response.keys, caller);
+    return this.#withHeader(response);
+  }
+
+  async leaseLeases(
+    init: Init<wire.LeaseLeasesRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.LeaseLeasesResponse> {
+    await this.#permitted(() => this.#access.leases(options.caller), options);
+    const answer = await this.#askLeader(
+      "lease-leases",
+      wire.LeaseLeasesRequest.encode(init),
+      options.signal,
+    );
+    return this.#withHeader(wire.LeaseLeasesResponse.decode(answer));
+  }
+
+  async memberList(
+    init: Init<wire.MemberListRequest>,
+    options: CallOptions = {},
+  ): Promise<wire.MemberListResponse> {
+    if (init.linearizable) await this.barrier(options.signal);
+    await this.#permitted(() => this.#access.identified(options.caller), options);
+    await this.#modules.installing();
+    // Of the cluster service no answer carries a revision (etcd.md 3, response header rule).
+    const header = { ...this.header(undefined), revision: 0 };
+    return wire.MemberListResponse.create({ header, members: [...this.#modules.store.members.list()] });
+  }
+
+  async status(_init: Init<wire.StatusRequest>, { caller }: CallOptions = {}): Promise<wire.StatusResponse> {
+    this.#access.identified(caller);
+    const { shell, store, quota } = this.#modules;
+    return this.#withHeader(
+      wire.StatusResponse.create({
+        version: this.#options.etcdVersion,
+        dbSize: store.bytesTotal,
+        dbSizeInUse: store.bytesInUse,
+        dbSizeQuota: Number.isFinite(quota.bytesMax) ? quota.bytesMax : 0,
+        leader: shell.leader ?? 0n,
+        raftIndex: shell.lastIndex,
+        raftTerm: shell.term,
+        raftAppliedIndex: store.appliedIndex,
+        errors: statusErrors(shell.leader !== null, store.alarms.list()),
+        isLearner: store.members.get(this.#options.memberId)?.isLearner === true,
+        storageVersion: clusterVersion,
+        downgradeInfo: wire.DowngradeInfo.create({}),
+      }),
+    );
+  }
+
+  async *rangeStream(
+    init: Init<wire.RangeRequest>,
+    options: CallOptions = {},
+  ): AsyncIterable<wire.RangeResponse> {
+    const request = wire.RangeRequest.create(init);
+    checkRange(request);
+    checkRangeStream(request);
+    this.counts.ranges++;
+    await this.readable(request.serializable, options);
+    this.#access.range(request, options.caller);
+    yield* this.#reads.pieces(request, options);
+  }
+
+  openWatch(sink: WatchSink, { caller }: Pick<CallOptions, "caller"> = {}): WatchStream {
+    const { store } = this.#modules;
+    const permit = caller === undefined ? undefined : watchPermit(store.auth, caller);
+    const stream = store.openWatch(
+      {
+        deliver: (response, events) => {
+          this.counts.events += response.events.length;
+          // The store has said how far this goes; a cancel by compaction says nothing.
+          const revision = response.header?.revision ?? 0;
+          response.header = { ...this.header(undefined), revision };
+          return sink.deliver(response, events);
+        },
+        closed: (error) => sink.closed(error),
+      },
+      permit,
+    );
+    return this.#modules.watches.track(stream, sink);
+  }
+
+  get #access(): Access {
+    return this.#modules.store.auth.access;
+  }
+
+  /** Until local state may answer: any that is whole, or all that was acknowledged before. Null: at once. Throws KvError. */
+  readable(serializable: boolean, { signal, caller }: CallOptions): Promise<unknown> | null {
+    const { isJoining, isLearner, installing } = this.#modules;
+    if (!serializable && caller !== undefined && isLearner()) throw new KvError("kv.learner-unsupported");
+    return !serializable || isJoining() ? this.barrier(signal).then(installing) : installing();
+  }
+
+  /** A refusal counts once this member has all that was acknowledged before (auth/permitted.ts). */
+  async #permitted(check: () => void, { signal }: CallOptions): Promise<void> {
+    await permitted(check, () => this.barrier(signal));
+  }
+
+  /** Resolves once everything acknowledged before the call is applied here; `kv.timeout` when that cannot be had. */
+  barrier(signal?: CancelSignal): Promise<void> {
+    return this.#barriers.wait(signal);
+  }
+
+  /** Read barriers that had no answer in time. */
+  get readsTimedOut(): number {
+    return this.#barriers.timedOut;
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.proposals.close();
+    this.#barriers.close();
+  }
+
+  /** What only the leader answers, here or there (leader-calls.ts). */
+  #askLeader(method: LeaderMethod, body: Uint8Array, signal: CancelSignal | undefined): Promise<Uint8Array> {
+    if (this.#closed) return Promise.reject(new KvError("kv.stopped"));
+    return this.#leaderCalls.ask(method, body, signal);
+  }
+
+  #propose<Request extends object, Response extends { header: wire.ResponseHeader | undefined }>(
+    kind: CommandKind,
+    codec: Codec<Request>,
+    request: Request,
+    options: CallOptions,
+  ): Promise<Response> {
+    const body = options.raw ?? codec.encode(request as Init<Request>);
+    return this.proposals.proposeAs<Response>(kind, request, body, options).then(this.#withHeader);
+  }
+
+  /** The header of an answer computed at `revision`, or now (etcd.md 3, response header rule). */
+  header(revision: number | undefined): wire.ResponseHeader {
+    return {
+      cluster_id: this.#options.clusterId,
+      member_id: this.#options.memberId,
+      revision: revision || this.#modules.store.revision,
+      raft_term: BigInt(this.#modules.shell.term),
+    };
+  }
+
+  /** A function of its own, and not a method, since every proposal hands it on. */
+  readonly #withHeader = <Response extends { header: wire.ResponseHeader | undefined }>(
+    response: Response,
+  ): Response => {
+    response.header = this.header(response.header?.revision);
+    return response;
+  };
+}
+
+/** With all its fields. One that came with its encoding was decoded from it, and has them. */
+function wholeRequest<Request extends object>(
+  codec: Codec<Request>,
+  init: Init<Request>,
+  options: CallOptions,
+): Request {
+  return options.raw ? (init as Request) : codec.create(init);
+}

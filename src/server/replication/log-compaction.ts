@@ -1,0 +1,163 @@
+/**
+ * Cuts the log (Raft paper 7): when enough entries or bytes have gathered since the last time, level is flushed with a sync,
+ * the log records that its durable state covers this index, segments below it go, and raft forgets its entries except
+ * for some that spare a slow follower a snapshot. On disk the log stays back to the newest snapshot file, and a new file is
+ * made when that has become long (server/snapshot/file-pace.ts).
+ */
+import { messageOf } from "../../base/errors.ts";
+import { Index } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { SnapshotMeta } from "../../raft/entry.ts";
+import { everybody } from "../../raft/quorum.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { snapshotMeta } from "../../raft/snapshot.ts";
+import { SnapshotFileError } from "../../storage/snapshot/errors.ts";
+import type { SnapshotFiles } from "../../storage/snapshot/snapshot-files.ts";
+import type { StorageSlot } from "../disk/storage-slot.ts";
+import type { ServerMeters } from "../maintenance/server-meters.ts";
+import { FilePace } from "../snapshot/file-pace.ts";
+import { LogHolds } from "../snapshot/log-holds.ts";
+import type { SnapshotMaker } from "../snapshot/snapshot-maker.ts";
+import type { RaftShell } from "./raft-shell.ts";
+
+/** Entries kept behind the cut for slow followers, unless told otherwise (etcd.md 18: snapshot-catchup-entries), and what they may take. */
+const catchUpEntriesDefault = 5000;
+const catchUpBytes = 32 << 20;
+/** What they may take while a snapshot is on its way to somebody who will need what follows it. */
+const holdBytes = 256 << 20;
+
+/** What it needs of the write-ahead log. */
+export interface SnapshotRecorder {
+  readonly bytesSinceSnapshot: number;
+  /** About what it holds, at the start, beside the segment that is written to. */
+  readonly bytesKept?: number;
+  /** Keeps what is behind `keepBehind`, or behind the snapshot itself. */
+  recordSnapshot(meta: SnapshotMeta, keepBehind?: Index): Promise<void>;
+}
+
+type CutMeters = Pick<ServerMeters, "snapDatabaseSyncSeconds" | "snapSyncSeconds">;
+
+export class LogCompaction {
+  readonly #options: { readonly entries: number; readonly bytes: number; readonly catchUpEntries?: number };
+  readonly #raft: Raft;
+  readonly #shell: RaftShell;
+  readonly #storage: StorageSlot;
+  readonly #log: SnapshotRecorder;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #fatal: (error: unknown) => void;
+  readonly #meters: CutMeters;
+  readonly #files: SnapshotFiles;
+  readonly #maker: SnapshotMaker;
+  readonly #pace: FilePace;
+  /** Of those who are being sent a snapshot. */
+  readonly holds: LogHolds;
+  #last: Index;
+  #running: Promise<void> | null = null;
+
+  constructor(
+    options: {
+      entries: number;
+      bytes: number;
+      last: Index;
+      catchUpEntries?: number;
+    },
+    modules: {
+      raft: Raft;
+      shell: RaftShell;
+      storage: StorageSlot;
+      log: SnapshotRecorder;
+      clock: Clock;
+      logger: Logger;
+      fatal: (error: unknown) => void;
+      meters: CutMeters;
+      files: SnapshotFiles;
+      maker: SnapshotMaker;
+    },
+  ) {
+    this.#options = options;
+    this.#last = options.last;
+    this.#raft = modules.raft;
+    this.#shell = modules.shell;
+    this.#storage = modules.storage;
+    this.#log = modules.log;
+    this.#clock = modules.clock;
+    this.#logger = modules.logger;
+    this.#fatal = modules.fatal;
+    this.#meters = modules.meters;
+    this.#files = modules.files;
+    this.#maker = modules.maker;
+    this.#pace = new FilePace({ bytesMin: options.bytes, bytes: modules.log.bytesKept ?? 0 });
+    this.holds = new LogHolds(modules);
+  }
+
+  /** Entries were applied: cuts in the background if it is time. */
+  consider(): void {
+    if (this.#running) return;
+    const entries = this.#shell.applied - this.#last;
+    if (entries < this.#options.entries && this.#log.bytesSinceSnapshot < this.#options.bytes) return;
+    if (entries === 0) return;
+    this.#running = this.#cut()
+      .catch((error) => this.#fatal(error))
+      .finally(() => {
+        this.#running = null;
+      });
+  }
+
+  /** Waits for a cut under way, and gives up a snapshot file that is being made: then nobody reads the database here. */
+  async idle(): Promise<void> {
+    await this.#running;
+    await this.#maker.stop();
+  }
+
+  /** A received snapshot was recorded by its receiver. */
+  replaced(index: Index): void {
+    this.#last = index;
+    this.#pace.made();
+  }
+
+  async #cut(): Promise<void> {
+    const started = this.#clock.now();
+    const index = await this.#storage.current.flush();
+    const flushed = this.#clock.now();
+    this.#meters.snapDatabaseSyncSeconds.observe((flushed - started) / 1000);
+    const meta = snapshotMetaAt(this.#raft, index);
+    if (!meta || index <= this.#last) return;
+    this.#pace.grew(this.#log.bytesSinceSnapshot);
+    await this.#log.recordSnapshot(
+      meta,
+      this.#pace.keepBehind(index, this.#files.newest?.meta.index ?? null),
+    );
+    this.#meters.snapSyncSeconds.observe((this.#clock.now() - flushed) / 1000);
+    this.#last = index;
+    const { catchUpEntries = catchUpEntriesDefault } = this.#options;
+    const spared = Math.max(index - catchUpEntries + 1, this.#raft.log.firstIndexWithinBytes(catchUpBytes));
+    const held = this.holds.keepFrom;
+    const wanted =
+      held === null
+        ? spared
+        : Math.min(spared, Math.max(held, this.#raft.log.firstIndexWithinBytes(holdBytes)));
+    const alone = everybody(this.#raft.configurations.inForce).size === 1;
+    const keepFrom = Index(alone ? index + 1 : Math.min(Math.max(1, wanted), index + 1));
+    this.#shell.post({ type: "compact", now: this.#clock.now(), keepFrom });
+    this.#logger.info({ index, keepFrom }, "log cut");
+    if (this.#pace.isDue(this.#files.newest?.bytes ?? 0)) void this.#makeFile();
+  }
+
+  /** Goes on beside the cuts: it may take minutes. A disk that refuses it refuses nothing else. */
+  async #makeFile(): Promise<void> {
+    // Before the work, so that nothing asks for another one meanwhile; what the log grows by until then counts for the next.
+    this.#pace.made();
+    try {
+      await this.#maker.make();
+    } catch (error) {
+      if (error instanceof SnapshotFileError) this.#pace.failed();
+      this.#logger.warn({ error: messageOf(error) }, "no snapshot file made");
+    }
+  }
+}
+
+/** What a snapshot of the state at `index` stands for; null if raft's log no longer knows that entry. */
+export function snapshotMetaAt(raft: Raft, index: Index): SnapshotMeta | null {
+  return raft.log.termAt(index) === null ? null : snapshotMeta(raft, index);
+}

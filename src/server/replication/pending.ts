@@ -1,0 +1,203 @@
+/**
+ * Proposals of this member that wait for their entry to be applied. Each is settled exactly once: by its entry, by its
+ * deadline, or by the end of the member. Each is applied at most once, so it is proposed again only when the last attempt
+ * can no longer commit:
+ *
+ * - It never left this member, for want of a leader or of a connection to it. It is held until there is one.
+ * - Its term ended without it. A leader appends only proposals of its own term (raft/receive/receive.ts), and terms never
+ *   decrease along the log. Once an entry of a later term is applied here, every entry of that term has been seen.
+ *
+ * Request ids are unique across members and restarts: 16 bits of the member id, 40 bits of the start time in
+ * milliseconds, 8 bits of room; counted up from there (as etcd's idutil).
+ */
+import type { CancelSignal } from "../../base/cancel.ts";
+import { Deadline, Deadlines } from "../../base/deadlines.ts";
+import type { MemberId, Term } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { ShortLivedMap } from "../../base/short-lived-map.ts";
+import { KvError } from "../../store/errors.ts";
+
+/** What applying a command came to: an error, or a response (null where the command has none). */
+export interface Outcome {
+  readonly response?: object | null | undefined;
+  readonly error?: KvError | undefined;
+}
+
+/** Shared by the proposals that raft takes in one step. */
+export interface Attempt {
+  /** The term of that step; null until then. */
+  term: Term | null;
+}
+
+/** Hands a proposal to raft. Returns null for one that must not be repeated when its term ends. */
+type Propose = (data: Uint8Array) => Attempt | null;
+
+/** Bytes of proposals that wait at once, besides their number. */
+const proposalBytesPendingMax = 64 << 20;
+const once = { once: true };
+
+/**
+ * One that waits: its own deadline, and its own listener of the signal. A thousand are under way when the collector comes, and it
+ * copies whatever each is made of.
+ */
+class PendingProposal extends Deadline {
+  readonly data: Uint8Array;
+  readonly signal: CancelSignal | undefined;
+  readonly resolve: (response: unknown) => void;
+  readonly reject: (error: KvError) => void;
+  /** Null while it is held, and when the fate of the last attempt cannot be known. */
+  attempt: Attempt | null = null;
+  readonly #requestId: bigint;
+  readonly #owner: PendingProposals;
+
+  constructor(
+    options: { requestId: bigint; data: Uint8Array; signal: CancelSignal | undefined },
+    modules: {
+      resolve: (response: unknown) => void;
+      reject: (error: KvError) => void;
+      owner: PendingProposals;
+    },
+  ) {
+    super();
+    this.data = options.data;
+    this.signal = options.signal;
+    this.resolve = modules.resolve;
+    this.reject = modules.reject;
+    this.#requestId = options.requestId;
+    this.#owner = modules.owner;
+  }
+
+  expire(): void {
+    this.#owner.abandon(this.#requestId, null);
+  }
+
+  /** The signal has fired. */
+  handleEvent(): void {
+    this.#owner.abandon(this.#requestId, new KvError("kv.canceled"));
+  }
+}
+
+export class PendingProposals {
+  readonly #max: number;
+  readonly #deadlines: Deadlines;
+  readonly #propose: Propose;
+  readonly #timeoutError: () => KvError;
+  readonly #open = new ShortLivedMap<bigint, PendingProposal>();
+  #held = new Set<bigint>();
+  #nextId: bigint;
+  readonly #bytesMax: number;
+  #bytes = 0;
+  /** Proposals whose owner got an error instead of an applied entry. */
+  failed = 0;
+
+  constructor(
+    options: { memberId: MemberId; proposalsPendingMax: number; bytesMax?: number; timeoutMs: number },
+    modules: { clock: Clock; propose: Propose; timeoutError: () => KvError },
+  ) {
+    this.#max = options.proposalsPendingMax;
+    this.#bytesMax = options.bytesMax ?? proposalBytesPendingMax;
+    this.#deadlines = new Deadlines({ lengthMs: options.timeoutMs }, { clock: modules.clock });
+    this.#propose = modules.propose;
+    this.#timeoutError = modules.timeoutError;
+    const startMs = BigInt(Math.floor(modules.clock.wallMs()));
+    this.#nextId = ((options.memberId & 0xffffn) << 48n) | ((startMs & 0xff_ffff_ffffn) << 8n);
+  }
+
+  /** Whether one more of `bytes` would be too much. */
+  #isFull(bytes: number): boolean {
+    return this.#open.size >= this.#max || this.#bytes + bytes > this.#bytesMax;
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /**
+   * Proposes what `encode` makes for the new request id. Resolves with the response of the applied command; rejects with
+   * its KvError, `kv.too-many-requests` when full (nothing proposed), `kv.timeout` (maybe applied later) or
+   * `kv.canceled` when `signal` fires (likewise).
+   */
+  submit<Response>(
+    encode: (requestId: bigint) => Uint8Array,
+    signal?: CancelSignal,
+    propose: Propose = this.#propose,
+  ): Promise<Response> {
+    if (signal?.aborted) return Promise.reject(new KvError("kv.canceled"));
+    const requestId = this.#nextId++;
+    const data = encode(requestId);
+    if (this.#isFull(data.length)) return Promise.reject(new KvError("kv.too-many-requests"));
+    this.#bytes += data.length;
+    const { promise, resolve, reject } = Promise.withResolvers<Response>();
+    const modules = { resolve: resolve as (response: unknown) => void, reject, owner: this };
+    const pending = new PendingProposal({ requestId, data, signal }, modules);
+    this.#deadlines.start(pending);
+    signal?.addEventListener("abort", pending, once);
+    this.#open.set(requestId, pending);
+    pending.attempt = propose(data);
+    return promise;
+  }
+
+  /** Its owner stops waiting for it; null: for too long. */
+  abandon(requestId: bigint, error: KvError | null): void {
+    this.failed++;
+    this.settle(requestId, { error: error ?? this.#timeoutError() });
+  }
+
+  /** The entry with this request id was applied, or its owner stopped waiting. Unknown ids are somebody else's. */
+  settle(requestId: bigint, outcome: Outcome): void {
+    const pending = this.#open.get(requestId);
+    if (!pending) return;
+    this.#open.delete(requestId);
+    this.#bytes -= pending.data.length;
+    // Hashing a bigint is a call into the runtime.
+    if (this.#held.size > 0) this.#held.delete(requestId);
+    this.#deadlines.remove(pending);
+    pending.signal?.removeEventListener("abort", pending);
+    if (outcome.error) pending.reject(outcome.error);
+    else pending.resolve(outcome.response);
+  }
+
+  /** The proposal was not appended and may be proposed again later. */
+  hold(requestId: bigint): void {
+    const pending = this.#open.get(requestId);
+    if (!pending) return;
+    pending.attempt = null;
+    this.#held.add(requestId);
+  }
+
+  /** Proposes what was held, in order. */
+  retryHeld(): void {
+    const held = this.#held;
+    if (held.size === 0) return;
+    this.#held = new Set();
+    for (const requestId of held) {
+      const pending = this.#open.get(requestId);
+      if (pending) pending.attempt = this.#propose(pending.data);
+    }
+  }
+
+  /** An entry of `term` was applied, and all before it are settled: repeats the proposals of earlier terms. */
+  retryBefore(term: Term): void {
+    for (const pending of this.#attemptedUpTo(term - 1)) pending.attempt = this.#propose(pending.data);
+  }
+
+  /** A snapshot that ends in `term` was installed. It may contain proposals of that term or before, so they are left to time out. */
+  forgetAttemptsUpTo(term: Term): void {
+    for (const pending of this.#attemptedUpTo(term)) pending.attempt = null;
+  }
+
+  /** In the order of submission. */
+  #attemptedUpTo(term: number): PendingProposal[] {
+    return [...this.#open.keys()]
+      .sort((left, right) => (left < right ? -1 : 1))
+      .map((requestId) => this.#open.get(requestId)!)
+      .filter(({ attempt }) => (attempt?.term ?? Number.POSITIVE_INFINITY) <= term);
+  }
+
+  /** Ends all with `kv.stopped`. */
+  close(): void {
+    for (const requestId of [...this.#open.keys()])
+      this.settle(requestId, { error: new KvError("kv.stopped") });
+    this.#deadlines.close();
+  }
+}

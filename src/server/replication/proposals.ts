@@ -1,0 +1,128 @@
+/**
+ * What this member proposes, for its clients and for itself: one command each, answered when its entry is applied here. A client's
+ * command is judged first, so that what it may not do costs no log entry; whether it still may is judged again when it is applied.
+ */
+import type { CancelSignal } from "../../base/cancel.ts";
+import type { LeaseId } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { largeRequestBytes } from "../../config/limits.ts";
+import {
+  type Command,
+  type CommandKind,
+  type CommandRequests,
+  type CommandResponses,
+  encodeCommand,
+  encodeRequest,
+} from "../../store/command.ts";
+import { KvError } from "../../store/errors.ts";
+import type { CallOptions } from "../../store/kv.ts";
+import type { Store } from "../../store/store.ts";
+import * as wire from "../../store/wire/messages.ts";
+import { asOfNow, permitted } from "../auth/permitted.ts";
+import type { PendingProposals } from "./pending.ts";
+import type { RaftShell } from "./raft-shell.ts";
+
+export interface ProposalsModules {
+  readonly store: Pick<Store, "auth">;
+  readonly shell: Pick<RaftShell, "term" | "applyBacklog">;
+  readonly pending: PendingProposals;
+  /** Until everything acknowledged before is applied here. */
+  readonly barrier: (signal?: CancelSignal) => Promise<void>;
+  /** Rejects unless the other members can store a request above `largeRequestBytes`. */
+  readonly admitLarge: () => Promise<void>;
+  readonly clock: Clock;
+}
+
+/** Committed entries that wait to be applied; beyond this new proposals are refused (etcd.md 11). */
+const applyBacklogMax = 5000;
+
+export class Proposals {
+  readonly #requestBytesMax: number;
+  readonly #modules: ProposalsModules;
+  #closed = false;
+
+  constructor(options: { readonly requestBytesMax: number }, modules: ProposalsModules) {
+    this.#requestBytesMax = options.requestBytesMax;
+    this.#modules = modules;
+  }
+
+  close(): void {
+    this.#closed = true;
+  }
+
+  /** Proposes on behalf of a client; what he may not do is refused before it costs a log entry. */
+  proposeAs<Response extends object>(
+    kind: CommandKind,
+    request: object,
+    body: Uint8Array,
+    options: CallOptions,
+  ): Promise<Response> {
+    return this.#modules.store.auth.access.isOpen(options.caller)
+      ? this.#submit(kind, body, options)
+      : this.#proposePermitted(kind, request, body, options);
+  }
+
+  async #proposePermitted<Response extends object>(
+    kind: CommandKind,
+    request: object,
+    body: Uint8Array,
+    options: CallOptions,
+  ): Promise<Response> {
+    const { caller, signal } = options;
+    const command = { kind, request, caller } as unknown as Command;
+    const later = permitted(
+      () => this.#modules.store.auth.access.command(command),
+      () => this.#modules.barrier(signal),
+    );
+    if (later) await later;
+    return asOfNow(caller!, () => this.#submit<Response>(kind, body, options));
+  }
+
+  /** Proposes one command; resolves with its response once it is applied here. Errors are KvError. */
+  propose<Kind extends CommandKind>(
+    kind: Kind,
+    request: CommandRequests[Kind],
+    options: CallOptions = {},
+  ): Promise<CommandResponses[Kind] & object> {
+    return this.#submit(kind, encodeRequest(kind, request), options);
+  }
+
+  #submit<Response extends object>(
+    kind: CommandKind,
+    body: Uint8Array,
+    options: Pick<CallOptions, "signal" | "caller"> = {},
+    isAdmitted = body.length <= largeRequestBytes,
+  ): Promise<Response> {
+    if (this.#closed) return Promise.reject(new KvError("kv.stopped"));
+    if (body.length > this.#requestBytesMax) return Promise.reject(new KvError("kv.request-too-large"));
+    if (!isAdmitted) return this.#modules.admitLarge().then(() => this.#submit(kind, body, options, true));
+    if (this.#modules.shell.applyBacklog > applyBacklogMax)
+      return Promise.reject(new KvError("kv.too-many-requests"));
+    const { signal, caller } = options;
+    const wallMs = this.#modules.clock.wallMs();
+    return this.#modules.pending.submit<Response>(
+      (requestId) => encodeCommand({ kind, requestId, wallMs, caller }, body),
+      signal,
+    );
+  }
+
+  /**
+   * Revokes what the leader found expired. The entry counts only in the leader's own term (state-machine.ts): a successor,
+   * to whom a late proposal may be forwarded, has given these leases their time again.
+   */
+  expireLeases(ids: readonly LeaseId[]): Promise<unknown> {
+    const term = this.#modules.shell.term;
+    return this.#submit("lease-expire", wire.LeaseExpire.encode({ IDs: [...ids], term }));
+  }
+
+  /** Tells the log what remains of leases, 0 for all; counts in this term only, as an expiry does. */
+  checkpointLeases(checkpoints: readonly wire.LeaseCheckpoint[]): Promise<unknown> {
+    const term = this.#modules.shell.term;
+    return this.#submit("lease-checkpoint", wire.LeaseCheckpoints.encode({ checkpoints, term }));
+  }
+
+  /** Tells the cluster this member's name and client URLs. */
+  publish(attributes: wire.MemberAttributes): Promise<unknown> {
+    return this.#submit("member-attributes", wire.MemberAttributes.encode(attributes));
+  }
+}

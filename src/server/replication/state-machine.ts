@@ -1,0 +1,155 @@
+/**
+ * The replicated state machine as the raft shell drives it: committed entries become store commands, their writes become
+ * one batch for level together with the position they bring the member to, and the waiting callers get their answers.
+ */
+import { Index, type Instant } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { contextOf } from "../../raft/configuration.ts";
+import type { Entry } from "../../raft/entry.ts";
+import { type Command, decodeCommand } from "../../store/command.ts";
+import { KvError } from "../../store/errors.ts";
+import type { Steps } from "../../store/steps.ts";
+import { rowsIn, type StoreWrite } from "../../store/storage.ts";
+import type { Store } from "../../store/store.ts";
+import { isWide, type WideCommand } from "../../store/wide.ts";
+import type { ApplyObserver } from "../maintenance/apply-meter.ts";
+import type { Outcome } from "./pending.ts";
+
+/** What the state machine needs of level. */
+export interface StateStorage {
+  /** Queues one atomic batch that brings level to `appliedIndex`. */
+  write(batch: readonly StoreWrite[], appliedIndex: Index): void;
+  /** Bytes queued and not yet in level. */
+  readonly pendingBytes: number;
+}
+
+/** Rows queued for level beyond which applying waits. */
+export const pendingBytesMax: number = 64 << 20;
+
+/** The clock is looked at once in so many entries, or rows: one entry may write thousands, and take a tenth of a millisecond. */
+const entriesPerClockCheck = 8;
+
+/** An entry that is applied in steps, and is not through. */
+interface Begun {
+  readonly command: WideCommand;
+  readonly steps: Steps<Outcome>;
+}
+
+export class StateMachine {
+  readonly #store: Store;
+  readonly #storage: StateStorage;
+  readonly #clock: Clock;
+  readonly #settle: (requestId: bigint, outcome: Outcome) => void;
+  readonly #observer: ApplyObserver;
+  readonly #compacted: ((revision: number, previous: number) => void) | undefined;
+  readonly #pauses: () => boolean;
+  /** The batch that is being filled. */
+  #writes: StoreWrite[] = [];
+  /** The next entry, if a turn has ended in the middle of it. */
+  #begun: Begun | null = null;
+  /** What former turns have spent on it. */
+  #spentMs = 0;
+
+  constructor(modules: {
+    store: Store;
+    storage: StateStorage;
+    clock: Clock;
+    settle: (requestId: bigint, outcome: Outcome) => void;
+    observer?: ApplyObserver;
+    /** Called when a compaction was applied, before it has deleted anything. */
+    compacted?: (revision: number, previous: number) => void;
+    /** Asked after each step of an entry: whether the turn ends there, whatever the clock says. For the simulation, whose clock stands. */
+    pauses?: (() => boolean) | undefined;
+  }) {
+    this.#store = modules.store;
+    this.#storage = modules.storage;
+    this.#clock = modules.clock;
+    this.#settle = modules.settle;
+    this.#observer = modules.observer ?? { applied() {}, batch() {} };
+    this.#compacted = modules.compacted;
+    this.#pauses = modules.pauses ?? (() => false);
+  }
+
+  /**
+   * Applies as many of `entries` as fit before `deadline` and into level's queue; returns how many. The answers go out
+   * after the batch is queued: the log already holds the entries durably, level catches up by replay after a crash. An entry that
+   * changes very much may take several calls: it counts in the last of them, and is the first of `entries` until then.
+   */
+  apply(entries: readonly Entry[], deadline: Instant): number {
+    if (this.#storage.pendingBytes > pendingBytesMax) return 0;
+    const writes: StoreWrite[] = [];
+    this.#writes = writes;
+    const settled: [bigint, Outcome][] = [];
+    let taken = 0;
+    let rows = 0;
+    let counted = 0;
+    let next = entriesPerClockCheck;
+    const started = this.#clock.now();
+    for (const entry of entries) {
+      if (!this.#applyOne(entry, settled, deadline)) break;
+      taken++;
+      for (; counted < writes.length; counted++) rows += rowsIn(writes[counted]!);
+      if (Math.max(taken, rows) < next) continue;
+      if (this.#clock.now() >= deadline) break;
+      next = Math.max(taken, rows) + entriesPerClockCheck;
+    }
+    const spentMs = this.#spentMs + this.#clock.now() - started;
+    const last = entries[taken - 1];
+    this.#spentMs = last ? 0 : spentMs;
+    if (!last) return 0;
+    this.#observer.batch(spentMs / 1000);
+    this.#storage.write(writes, Index(last.index));
+    for (const [requestId, outcome] of settled) this.#settle(requestId, outcome);
+    return taken;
+  }
+
+  /** False if the time was up in the middle of it. */
+  #applyOne(entry: Entry, settled: [bigint, Outcome][], deadline: Instant): boolean {
+    if (this.#begun !== null) return this.#goOn(this.#begun, settled, deadline);
+    const data = commandOf(entry);
+    if (data === null) {
+      this.#store.skip(entry.index);
+      return true;
+    }
+    const command = decodeCommand(data);
+    const byClock = command.kind === "lease-expire" || command.kind === "lease-checkpoint";
+    if (byClock && command.request.term !== entry.term) {
+      // Said by a leader that was deposed before this was appended: its successor keeps time anew.
+      this.#store.skip(entry.index);
+      settled.push([command.requestId, { error: new KvError("kv.leader-changed") }]);
+      return true;
+    }
+    if (isWide(command)) {
+      const steps = this.#store.applySteps(entry.index, command, () => this.#writes);
+      return this.#goOn({ command, steps }, settled, deadline);
+    }
+    const previous = this.#store.compactRevision;
+    this.#applied(command, this.#store.apply(entry.index, command, this.#writes), settled);
+    if (this.#store.compactRevision > previous) this.#compacted?.(this.#store.compactRevision, previous);
+    return true;
+  }
+
+  #goOn(begun: Begun, settled: [bigint, Outcome][], deadline: Instant): boolean {
+    this.#begun = begun;
+    for (;;) {
+      const { done, value } = begun.steps.next();
+      if (done) {
+        this.#begun = null;
+        this.#applied(begun.command, value, settled);
+        return true;
+      }
+      if (this.#clock.now() >= deadline || this.#pauses()) return false;
+    }
+  }
+
+  #applied(command: Command, outcome: Outcome, settled: [bigint, Outcome][]): void {
+    this.#observer.applied(command, outcome);
+    settled.push([command.requestId, outcome]);
+  }
+}
+
+/** The command in an entry; a change of the configuration has one as its context. Null if there is none. */
+export function commandOf(entry: Pick<Entry, "type" | "data">): Uint8Array | null {
+  if (entry.type === "normal") return entry.data;
+  return entry.type === "configuration" ? contextOf(entry.data) : null;
+}

@@ -1,0 +1,51 @@
+/**
+ * Maintenance.Defragment (etcd.md 8.5): level merges its files in a thread of its own, so reads and writes go on. One at a time;
+ * who asks meanwhile gets the answer of the one under way. The merge writes new files before it removes the old ones, and level takes no
+ * write after one without room: so while the disk is low it is refused.
+ */
+
+import type { Logger } from "../../base/ports.ts";
+import type { AdminHandlers } from "../../store/admin.ts";
+import { KvError } from "../../store/errors.ts";
+import type { Store } from "../../store/store.ts";
+import { DefragmentResponse } from "../../store/wire/admin-messages.ts";
+import type { StorageSlot } from "../disk/storage-slot.ts";
+import type { WatchPump } from "../kv/watch-pump.ts";
+
+export interface DefragmentModules {
+  readonly compactFiles: () => Promise<void>;
+  /** The disk is almost full: refused with `kv.no-space`. */
+  readonly diskIsLow?: () => boolean;
+  /** True while it runs: health and metrics want to know. */
+  readonly running?: (running: boolean) => void;
+  readonly logger: Logger;
+}
+
+export function defragmentHandler(modules: DefragmentModules): Pick<AdminHandlers, "Defragment"> {
+  let running: Promise<void> | null = null;
+  const run = async (): Promise<void> => {
+    modules.running?.(true);
+    try {
+      await modules.compactFiles();
+      modules.logger.info({}, "finished defragmenting");
+    } finally {
+      running = null;
+      modules.running?.(false);
+    }
+  };
+  return {
+    Defragment: async () => {
+      if (running === null && modules.diskIsLow?.()) throw new KvError("kv.no-space");
+      running ??= run();
+      await running;
+      return DefragmentResponse.create();
+    },
+  };
+}
+
+/** Defragment: what compaction has freed, and is about to, goes back to the file system. */
+export async function reclaimSpace(store: Store, pump: WatchPump, storage: StorageSlot): Promise<void> {
+  await pump.until(() => store.compactionFinished >= store.compactRevision);
+  await storage.current.compactFiles();
+  store.reclaimed();
+}

@@ -1,0 +1,94 @@
+/**
+ * Makes snapshot files of the state: one at a time, from a view pinned at one applied index, while writes go on. Whoever asks
+ * while one is being made shares it.
+ */
+import { AgentError } from "../../base/errors.ts";
+import type { Index } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { SnapshotMeta } from "../../raft/entry.ts";
+import type { SnapshotFile } from "../../storage/snapshot/snapshot-file.ts";
+import type { SnapshotFiles } from "../../storage/snapshot/snapshot-files.ts";
+import type { StorageSlot } from "../disk/storage-slot.ts";
+
+/** No file, although the disk is well: the next attempt will do. */
+export class SnapshotMakeError extends AgentError<{
+  /** The entry that the state stands at is not in raft's log any more; or the database is closed or replaced. */
+  readonly code: "snapshot.unknown-index" | "snapshot.canceled";
+}> {
+  override readonly name = "SnapshotMakeError";
+}
+
+export interface SnapshotMakerModules {
+  readonly files: SnapshotFiles;
+  readonly storage: StorageSlot;
+  /** What a snapshot at this index stands for; null if raft's log does not know it. */
+  readonly metaAt: (index: Index) => SnapshotMeta | null;
+  /** About how large the file will be. */
+  readonly databaseBytes: () => number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class SnapshotMaker {
+  readonly #modules: SnapshotMakerModules;
+  #making: Promise<SnapshotFile> | null = null;
+  #stopping = false;
+
+  constructor(modules: SnapshotMakerModules) {
+    this.#modules = modules;
+  }
+
+  /**
+   * `pinned` hears at which index the file will stand, unless the call joins one that is being made. Throws SnapshotFileError,
+   * SnapshotMakeError, or what level throws; the former file then stands.
+   */
+  make(pinned: (index: Index) => void = () => {}): Promise<SnapshotFile> {
+    this.#making ??= this.#make(pinned).finally(() => {
+      this.#making = null;
+    });
+    return this.#making;
+  }
+
+  /** Gives up a file that is being made, and waits until nothing reads the database. */
+  async stop(): Promise<void> {
+    this.#stopping = true;
+    await this.#making?.catch(() => {});
+    this.#stopping = false;
+  }
+
+  async #make(pinned: (index: Index) => void): Promise<SnapshotFile> {
+    const { files, storage, metaAt, databaseBytes, clock, logger } = this.#modules;
+    const started = clock.now();
+    const { appliedIndex, chunks } = await storage.current.snapshotChunks();
+    // In the same turn: raft's log is not cut between.
+    const meta = metaAt(appliedIndex);
+    if (meta === null) {
+      await chunks.return(undefined);
+      throw new SnapshotMakeError("the log has moved on", { code: "snapshot.unknown-index" });
+    }
+    pinned(appliedIndex);
+    let last = appliedIndex;
+    /** Whether anything was written since the last question. */
+    const isBusy = (): boolean => {
+      const former = last;
+      last = storage.current.appliedIndex;
+      return last !== former;
+    };
+    try {
+      const file = await files.make(meta, this.#until(chunks), databaseBytes(), isBusy);
+      const seconds = (clock.now() - started) / 1000;
+      logger.info({ index: meta.index, bytes: file.bytes, seconds }, "snapshot file made");
+      return file;
+    } finally {
+      // An error before the first chunk was read must not leave level's view open.
+      await chunks.return(undefined);
+    }
+  }
+
+  async *#until(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      if (this.#stopping) throw new SnapshotMakeError("given up", { code: "snapshot.canceled" });
+      yield chunk;
+    }
+  }
+}

@@ -1,0 +1,286 @@
+/**
+ * Snapshots between members (Raft paper 7): the leader sends a snapshot file, a recent one or one that it makes, to all followers
+ * that are behind its log; a follower keeps what came over broken connections and restarts, makes a new database of the rows while they
+ * come, and when the whole file is proven that takes the old one's place.
+ */
+import { AgentError, messageOf } from "../../base/errors.ts";
+import { hex, Index, type MemberId, type Term } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import { PeerError } from "../../peer/errors.ts";
+import type { SnapshotDelivery, SnapshotOffer, SnapshotSource } from "../../peer/snapshot-offer.ts";
+import type { SnapshotMeta } from "../../raft/entry.ts";
+import type { InstallSnapshot } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { installSnapshot, isSnapshotNeeded } from "../../raft/snapshot.ts";
+import { spaced } from "../../storage/snapshot/pace.ts";
+import type { SnapshotFile } from "../../storage/snapshot/snapshot-file.ts";
+import type { SnapshotFiles } from "../../storage/snapshot/snapshot-files.ts";
+import type { Store } from "../../store/store.ts";
+import { loadStore } from "../disk/server-storage.ts";
+import type { StorageSlot } from "../disk/storage-slot.ts";
+import type { ServerMeters } from "../maintenance/server-meters.ts";
+import type { LogCompaction, SnapshotRecorder } from "../replication/log-compaction.ts";
+import type { RaftShell } from "../replication/raft-shell.ts";
+import type { StateDatabases } from "../server-parts.ts";
+import type { LogHold } from "./log-holds.ts";
+import type { SnapshotMaker } from "./snapshot-maker.ts";
+
+/** Pieces of a file, or slices of rows, after which the sender hears that something happens here. */
+const itemsPerProgress = 64;
+/**
+ * Between two pieces that a leader sends, at least. One costs it half a millisecond of the loop, so a transfer takes a quarter of its time, and
+ * goes at 128 MiB a second at most.
+ */
+const msPerPiece = 2;
+
+/** Why a transfer did not happen; the leader tries again. */
+export class SnapshotError extends AgentError<{
+  code:
+    | "snapshot.busy"
+    | "snapshot.not-started"
+    | "snapshot.stale"
+    | "snapshot.unknown-index"
+    | "snapshot.not-leader";
+}> {
+  override readonly name = "SnapshotError";
+}
+
+export interface SnapshotModules {
+  readonly raft: Raft;
+  readonly shell: RaftShell;
+  readonly store: Store;
+  readonly storage: StorageSlot;
+  readonly databases: StateDatabases;
+  readonly log: SnapshotRecorder;
+  readonly compaction: LogCompaction;
+  readonly files: SnapshotFiles;
+  readonly maker: SnapshotMaker;
+  /** Tells the peer what is coming. */
+  readonly announce: (message: InstallSnapshot) => void;
+  readonly send: (to: MemberId, source: SnapshotSource) => Promise<void>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly fatal: (error: unknown) => void;
+  readonly meters: Pick<ServerMeters, "snapshots" | "snapReceiveSeconds">;
+}
+
+export class SnapshotTransfer {
+  readonly #modules: SnapshotModules;
+  #receiving = false;
+  #installing: Promise<void> | null = null;
+
+  constructor(modules: SnapshotModules) {
+    this.#modules = modules;
+  }
+
+  /** While not null the state machine must not be touched: its storage is being replaced. */
+  get installing(): Promise<void> | null {
+    return this.#installing;
+  }
+
+  /** Streams the present state to `to`, if this member still leads `term`, and tells raft how it went. */
+  async send(to: MemberId, term: Term): Promise<void> {
+    const { shell, clock, logger, meters } = this.#modules;
+    const started = clock.now();
+    let index = Index(0);
+    let ok = false;
+    try {
+      index = await this.#stream(to, term);
+      ok = true;
+      logger.info({ peer: hex(to), index }, "snapshot sent");
+    } catch (error) {
+      logger.warn({ peer: hex(to), error: messageOf(error) }, "snapshot was not sent");
+    }
+    meters.snapshots.sent(hex(to), ok, (clock.now() - started) / 1000);
+    shell.post({ type: "snapshot-sent", now: clock.now(), to, index, ok });
+  }
+
+  /** Takes a snapshot from the leader. Throws SnapshotError, SnapshotFileError or what the delivery throws; the old state then stands. */
+  async receive(from: MemberId, offer: SnapshotOffer, delivery: SnapshotDelivery): Promise<void> {
+    const { shell, clock, meters } = this.#modules;
+    if (this.#receiving)
+      throw new SnapshotError("another snapshot is being received", { code: "snapshot.busy" });
+    if (!shell.started) {
+      // What the initial corruption check looks at must stay, and raft hears of nothing before its start.
+      throw new SnapshotError("this member does not take part yet", { code: "snapshot.not-started" });
+    }
+    if (offer.meta.index <= shell.applied) {
+      throw new SnapshotError("the state is already newer", { code: "snapshot.stale" });
+    }
+    this.#receiving = true;
+    const started = clock.now();
+    const received = (ok: boolean): void => {
+      const seconds = (clock.now() - started) / 1000;
+      meters.snapshots.received(hex(from), ok, seconds);
+      if (ok) meters.snapReceiveSeconds.observe(seconds);
+    };
+    try {
+      const file = await this.#take(from, offer, delivery);
+      await this.#use(file, delivery);
+      received(true);
+    } catch (error) {
+      received(false);
+      throw error;
+    } finally {
+      this.#receiving = false;
+      this.#installing = null;
+    }
+  }
+
+  /** Everything that is missing of the file, and a new database of its rows; what came of the file is kept if the rest does not. */
+  async #take(from: MemberId, offer: SnapshotOffer, delivery: SnapshotDelivery): Promise<SnapshotFile> {
+    const { databases, files, logger } = this.#modules;
+    const { meta, bytes, checksum } = offer;
+    const file = await files.incoming({ ...meta, bytes, checksum });
+    const { offset } = file;
+    const progress = (): void => delivery.progress();
+    try {
+      await databases.receive(meta, watched(file.stream(delivery.from(offset), progress), progress));
+    } catch (error) {
+      await file.suspend();
+      // It would be as bad the next time.
+      if (isDamage(error)) await file.remove();
+      throw error;
+    }
+    logger.info({ peer: hex(from), index: meta.index, bytes, offset }, "snapshot received");
+    try {
+      return await file.finish();
+    } catch (error) {
+      await databases.discard();
+      throw error;
+    }
+  }
+
+  async #use(file: SnapshotFile, delivery: SnapshotDelivery): Promise<void> {
+    const { raft, shell, databases, files } = this.#modules;
+    const { meta } = file;
+    await shell.install(meta, async () => {
+      if (!isSnapshotNeeded(raft, meta)) return false;
+      this.#installing = this.#install(file, delivery);
+      await this.#installing;
+      return true;
+    });
+    if (this.#installing !== null) return;
+    // The log has brought it meanwhile.
+    await databases.discard();
+    await files.discard(file);
+  }
+
+  async #stream(to: MemberId, term: Term): Promise<Index> {
+    const { raft, announce, send, files, clock } = this.#modules;
+    const { file, hold } = await this.#fileToSend();
+    const release = files.use(file);
+    try {
+      const { meta, bytes, checksum } = file;
+      if (raft.role !== "leader" || raft.term !== term) {
+        throw new SnapshotError("this member does not lead any more", { code: "snapshot.not-leader" });
+      }
+      if (!this.#followsFrom(meta)) {
+        throw new SnapshotError("the log has moved on", { code: "snapshot.unknown-index" });
+      }
+      const announcement = installSnapshot(raft, to, meta.index);
+      if (announcement) announce(announcement);
+      await send(to, {
+        offer: { meta, bytes, checksum },
+        read: (offset) => spaced(file.read(offset), msPerPiece, clock),
+      });
+      return meta.index;
+    } catch (error) {
+      // It would be as bad for everybody, every time: the next attempt makes another.
+      if (isDamage(error) || wasDamaged(error)) await files.discard(file);
+      throw error;
+    } finally {
+      hold.release();
+      await release();
+    }
+  }
+
+  /** A file behind which the log goes on, and stays until the hold ends: from before the file is made, which may take minutes. */
+  async #fileToSend(): Promise<{ file: SnapshotFile; hold: LogHold }> {
+    const { maker, compaction } = this.#modules;
+    const { holds } = compaction;
+    const recent = this.#recentFile();
+    if (recent !== null) return { file: recent, hold: holds.hold(recent.meta.index) };
+    let hold: LogHold | null = null;
+    const pinned = (index: Index): void => {
+      hold = holds.hold(index);
+    };
+    try {
+      let file = await maker.make(pinned);
+      // One that was being made already, for nobody: the log may have moved on.
+      if (!this.#followsFrom(file.meta)) file = await maker.make(pinned);
+      return { file, hold: hold ?? holds.hold(file.meta.index) };
+    } catch (error) {
+      (hold as LogHold | null)?.release();
+      throw error;
+    }
+  }
+
+  /** The newest file, if the log goes on behind it: a follower that has it needs no other. */
+  #recentFile(): SnapshotFile | null {
+    const { newest } = this.#modules.files;
+    return newest !== null && this.#followsFrom(newest.meta) ? newest : null;
+  }
+
+  #followsFrom({ index, term }: SnapshotMeta): boolean {
+    return this.#modules.raft.log.matches({ index, term });
+  }
+
+  /** A failure in here leaves neither state whole in memory: the member stops, and finds either on its disk. */
+  async #install(file: SnapshotFile, delivery: SnapshotDelivery): Promise<void> {
+    const { store, storage, databases, log, compaction, files, logger, fatal } = this.#modules;
+    const { meta } = file;
+    try {
+      // First of all: from here on nobody reads rows, the watch pump included.
+      store.reset();
+      await compaction.idle();
+      await storage.current.close();
+      storage.replace(await databases.install());
+      await loadStore(
+        store,
+        storage,
+        seldom(() => delivery.progress()),
+      );
+      await log.recordSnapshot(meta);
+      // Not before the log knows: a file that is ahead of the log could not be gone on from.
+      await files.adopt(file);
+      compaction.replaced(meta.index);
+      logger.info({ index: meta.index }, "snapshot installed");
+    } catch (error) {
+      fatal(error);
+      throw error;
+    }
+  }
+}
+
+/** Whether the file itself is no good, and not the way that it came, or a disk. */
+function isDamage(error: unknown): boolean {
+  const damage: readonly unknown[] = ["level.stream-damaged", "snapshot-file.damaged"];
+  return error instanceof AgentError && damage.includes(error.code);
+}
+
+/** Whether the receiver found no rows in what came, although each piece came as it was sent. */
+function wasDamaged(error: unknown): boolean {
+  return (
+    error instanceof PeerError &&
+    error.detail.code === "peer.call-failed" &&
+    error.detail.remote === "level.stream-damaged"
+  );
+}
+
+/** The same items; `each` is called once in a while. */
+async function* watched<Item>(items: AsyncIterable<Item>, each: () => void): AsyncGenerator<Item> {
+  const seen = seldom(each);
+  for await (const item of items) {
+    seen();
+    yield item;
+  }
+}
+
+/** Calls `each` once in many calls. */
+function seldom(each: () => void): () => void {
+  let count = 0;
+  return () => {
+    if (++count % itemsPerProgress === 0) each();
+  };
+}

@@ -1,0 +1,79 @@
+/**
+ * How much room the file system of a data directory has, and two files in that directory: `reserve`, real bytes that are
+ * given back when the disk is full, and `disk-low`, an empty file that says so to the next process. Place in the map: host/,
+ * driven by agent/disk-space.
+ */
+import { randomBytes } from "node:crypto";
+import { open, rename, rm, stat, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { syncDirectory } from "../host/sync-directory.ts";
+
+const chunkBytes = 1024 * 1024;
+
+export class DiskRoom {
+  readonly #directory: string;
+  readonly #reserve: string;
+  readonly #low: string;
+
+  constructor(options: { readonly directory: string }) {
+    this.#directory = options.directory;
+    this.#reserve = join(options.directory, "reserve");
+    this.#low = join(options.directory, "disk-low");
+  }
+
+  /** Bytes that this process may still write, and of the whole file system. Throws what the file system says. */
+  async space(): Promise<{ readonly freeBytes: number; readonly totalBytes: number }> {
+    const { bavail, blocks, bsize } = await statfs(this.#directory);
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  }
+
+  /** Whether the reserve is there, whole. Removes one of zeros, as earlier releases wrote it, so that it is made again. */
+  async hasReserve(): Promise<boolean> {
+    if (!(await exists(this.#reserve))) return false;
+    await using file = await open(this.#reserve, "r");
+    const { buffer } = await file.read(Buffer.alloc(64), 0, 64, 0);
+    if (buffer.some((byte) => byte !== 0)) return true;
+    await rm(this.#reserve);
+    return false;
+  }
+
+  /** Makes the reserve: random bytes, which take their full size on a file system that compresses or deduplicates. */
+  async makeReserve(bytes: number): Promise<void> {
+    const temporary = `${this.#reserve}.tmp`;
+    const file = await open(temporary, "w", 0o600);
+    try {
+      for (let at = 0; at < bytes; ) {
+        const chunk = await promisify(randomBytes)(Math.min(chunkBytes, bytes - at));
+        const { bytesWritten } = await file.write(chunk, 0, chunk.length, at);
+        at += bytesWritten;
+      }
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(temporary, this.#reserve);
+  }
+
+  /** Gives the reserve back to the file system. */
+  async dropReserve(): Promise<void> {
+    await rm(this.#reserve, { force: true });
+    await rm(`${this.#reserve}.tmp`, { force: true });
+    // Some file systems free the blocks with the next commit of their journal.
+    await syncDirectory(this.#directory);
+  }
+
+  /** Whether this or the last process has found the disk too full to take writes. */
+  async wasLow(): Promise<boolean> {
+    return exists(this.#low);
+  }
+
+  async setLow(low: boolean): Promise<void> {
+    if (low) await (await open(this.#low, "a", 0o600)).close();
+    else await rm(this.#low, { force: true });
+  }
+}
+
+async function exists(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => null)) !== null;
+}

@@ -1,0 +1,89 @@
+/**
+ * What snapshot files need of a disk: the log's own port (storage/wal/log-files.ts), so that one simulated disk serves both,
+ * and reads that do not hold the loop. A snapshot is read while the member serves, the log only before.
+ */
+import { open, statfs } from "node:fs/promises";
+import type { LogFiles } from "../wal/log-files.ts";
+import { realFiles } from "../wal/real-files.ts";
+
+/** A file that is read in pieces. Errors are those of Node. */
+export interface ReadFile {
+  /** Bytes of the file when it was opened. */
+  readonly size: number;
+  /** The bytes at `position`: `length` of them, fewer only at the end. The caller may keep them. */
+  read(position: number, length: number): Promise<Buffer>;
+  close(): Promise<void>;
+}
+
+export interface SnapshotDisk
+  extends Pick<LogFiles, "makeDirectory" | "list" | "openToFill" | "rename" | "unlink" | "syncDirectory"> {
+  openToStream(path: string): Promise<ReadFile>;
+  /** Room for this process in the file system of `path`. */
+  bytesFree(path: string): Promise<number>;
+}
+
+export const realSnapshotDisk: SnapshotDisk = {
+  ...realFiles,
+  openToStream,
+  async bytesFree(path) {
+    const { bavail, bsize } = await statfs(path);
+    return bavail * bsize;
+  },
+};
+
+/** A snapshot disk on any implementation of the log's port; of its room nothing is known unless given. */
+export function snapshotDiskOn(
+  files: LogFiles,
+  bytesFree: () => number = () => Number.MAX_SAFE_INTEGER,
+): SnapshotDisk {
+  return {
+    makeDirectory: (path) => files.makeDirectory(path),
+    list: (directory) => files.list(directory),
+    openToFill: (path) => files.openToFill(path),
+    rename: (from, to) => files.rename(from, to),
+    unlink: (path) => files.unlink(path),
+    syncDirectory: (directory) => files.syncDirectory(directory),
+    async openToStream(path) {
+      const file = files.openToRead(path);
+      return {
+        size: file.size,
+        async read(position, length) {
+          const bytes = Buffer.alloc(Math.max(0, Math.min(length, file.size - position)));
+          let filled = 0;
+          while (filled < bytes.length) {
+            const count = file.read(bytes, filled, bytes.length - filled, position + filled);
+            if (count === 0) break;
+            filled += count;
+          }
+          return bytes.subarray(0, filled);
+        },
+        close: async () => file.close(),
+      };
+    },
+    bytesFree: async () => bytesFree(),
+  };
+}
+
+async function openToStream(path: string): Promise<ReadFile> {
+  const handle = await open(path, "r");
+  try {
+    const { size } = await handle.stat();
+    return {
+      size,
+      async read(position, length) {
+        const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, size - position)));
+        let filled = 0;
+        while (filled < bytes.length) {
+          const { bytesRead } = await handle.read(bytes, filled, bytes.length - filled, position + filled);
+          if (bytesRead === 0) break;
+          filled += bytesRead;
+        }
+        return bytes.subarray(0, filled);
+      },
+      close: () => handle.close(),
+    };
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}

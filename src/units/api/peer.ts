@@ -1,0 +1,56 @@
+/** What agents ask the engine's agent: to take a report, and for what only the engine knows (`engine/`). Under /argosy/v1. */
+import type { FastifyPluginAsync } from "fastify";
+import { readReport } from "../core/report.ts";
+import type { UnitsService } from "../core/service.ts";
+import { replyError, replyThrown } from "./errors.ts";
+import { settleWithin } from "./questions.ts";
+
+/** Room for a report of some ten thousand units. */
+const reportBytesMax = 16 * 1024 * 1024;
+
+const elsewhere = "the unit engine does not run on this agent";
+
+/** Register without a prefix. */
+export function unitsPeerApi(modules: { readonly units: UnitsService }): FastifyPluginAsync {
+  const { units } = modules;
+  return async (root) => {
+    await root.register(
+      async (api) => {
+        api.setErrorHandler((error, _request, reply) => replyThrown(reply, error));
+        api.post("/machines/:id/report", { bodyLimit: reportBytesMax }, async (request, reply) => {
+          const report = readReport(request.body);
+          const { id } = request.params as { id: string };
+          if (!report || report.machine.id !== id)
+            return replyError(reply, 400, "this is not a report of that machine");
+          return units.report(report);
+        });
+        api.get("/engine/machines", async (_request, reply) => {
+          const machines = await units.ownMachines();
+          return machines ? { machines } : replyError(reply, 503, elsewhere);
+        });
+        api.get("/engine/states", async (request, reply) => {
+          const { list, from } = request.query as { list?: string; from?: string };
+          const piece = await units.ownStates(list === undefined ? null : Number(list), Number(from ?? 0));
+          return piece ?? replyError(reply, 503, elsewhere);
+        });
+        // Commas cannot be in names.
+        api.get("/engine/units", async (request, reply) => {
+          const { names } = request.query as { names?: unknown };
+          const facts = await units.ownUnitFacts(typeof names === "string" ? names.split(",") : []);
+          return facts ?? replyError(reply, 503, elsewhere);
+        });
+        api.get("/engine/units/:name/explanation", async (request, reply) => {
+          const { name } = request.params as { name: string };
+          return (await units.ownExplanation(name)) ?? replyError(reply, 503, elsewhere);
+        });
+        api.get("/engine/units/:name/settled", async (request, reply) => {
+          const { name } = request.params as { name: string };
+          // Two agents that each take the other for the leader must not ask in a circle.
+          if (!(await units.ownUnitFacts([name]))) return replyError(reply, 503, elsewhere);
+          return settleWithin(units, request);
+        });
+      },
+      { prefix: "/argosy/v1" },
+    );
+  };
+}

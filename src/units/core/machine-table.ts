@@ -1,0 +1,162 @@
+/**
+ * The engine's knowledge of machines: their last reports, in memory only. A machine is *live*, *suspect* once it has
+ * missed reports, and *gone* after its TTL. A machine that never reported to this engine, but that the registry names, is
+ * suspect until a full TTL has passed since the engine began: an earlier engine may have confirmed it just before.
+ */
+import { Instant } from "../../base/ids.ts";
+import { type MachineDescription, type MachineReport, reportPeriodMs, type UnitReport } from "./report.ts";
+
+export type Condition = "live" | "suspect" | "gone";
+
+export interface KnownMachine {
+  /** The last report, but for its units. */
+  readonly report: Omit<MachineReport, "units" | "gone">;
+  readonly receivedAt: Instant;
+  /** Every unit that the machine holds, by name. */
+  readonly units: ReadonlyMap<string, UnitReport>;
+}
+
+/** What a report changed of the facts that decisions depend on. */
+export interface ReportChange {
+  /** It was unknown or silent before, or describes itself otherwise. */
+  readonly machine: boolean;
+  /** It has acted on more of the registry. */
+  readonly revision: boolean;
+  /** Units that it holds since, or no more. */
+  readonly units: readonly string[];
+}
+
+type Machines = Map<string, KnownMachine & { readonly units: Map<string, UnitReport> }>;
+
+/** Missing this many periods makes a machine suspect. */
+const missedReportsMax = 3;
+
+export class MachineTable {
+  readonly #ttlMs: number;
+  #since: Instant;
+  readonly #machines: Machines = new Map();
+  /** By machine id, who was refused last, and whether the other one has reported since: then it is no earlier boot of the same host. */
+  readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
+
+  constructor(options: { ttlMs: number; since: Instant }) {
+    this.#ttlMs = options.ttlMs;
+    this.#since = options.since;
+  }
+
+  /** From now on no machine is gone before a full TTL: for an engine that claims again, or that did not listen for a while. */
+  renew(now: Instant): void {
+    this.#since = now;
+  }
+
+  /**
+   * Whether the report comes from a second host with the id of one that is not gone. It must then not be taken. A new engine
+   * may hear of the second host first: one that was refused before has to wait until the other would be gone.
+   */
+  isDuplicate(report: MachineReport, now: Instant): boolean {
+    const { machine, incarnation, formerly, challenged } = report;
+    const known = this.#machines.get(machine.id);
+    if (known ? known.report.incarnation === incarnation : !challenged) return false;
+    const condition = this.conditionOf(machine.id, now);
+    // It has booted again. A copy of its disk says the same, but then the original still reports, or has done so beside it.
+    const refused = this.#refused.get(machine.id);
+    const isCopy = refused?.incarnation === incarnation && refused.isOtherHost;
+    if (known && known.report.incarnation === formerly && !isCopy) return condition === "live";
+    return condition !== "gone";
+  }
+
+  /** Takes note of a duplicate that was refused. True if it is another than the last one. */
+  refuse({ machine: { id }, incarnation }: MachineReport): boolean {
+    if (this.#refused.get(id)?.incarnation === incarnation) return false;
+    this.#refused.set(id, { incarnation, isOtherHost: false });
+    return true;
+  }
+
+  /** Machines that reported and are not gone, in no order. */
+  get machines(): ReadonlyMap<string, KnownMachine> {
+    return this.#machines;
+  }
+
+  /** Whether the report can be taken: it is the newest, and what it builds on is known. */
+  follows({ machine, session, sequence, since }: MachineReport): boolean {
+    const known = this.#machines.get(machine.id)?.report;
+    if (known?.session !== session || session === 0) return since === 0;
+    return since <= known.sequence && sequence > known.sequence;
+  }
+
+  /** Takes a report that `follows`. */
+  take({ units, gone, ...report }: MachineReport, now: Instant): ReportChange {
+    const { id } = report.machine;
+    const old = this.#machines.get(id);
+    const refused = this.#refused.get(id);
+    if (refused?.incarnation === report.incarnation) this.#refused.delete(id);
+    else if (refused) this.#refused.set(id, { ...refused, isOtherHost: true });
+    const held = old?.units ?? new Map<string, UnitReport>();
+    const touched: string[] = [];
+    const absent = report.since > 0 ? gone : namesBeyond(held, units);
+    for (const name of absent) if (held.delete(name)) touched.push(name);
+    for (const unit of units) {
+      if (!held.has(unit.name)) touched.push(unit.name);
+      held.set(unit.name, unit);
+    }
+    const wasLive = old !== undefined && this.conditionOf(id, now) === "live";
+    this.#machines.set(id, { report, receivedAt: now, units: held });
+    return {
+      machine: !wasLive || report.left === true || !sameDescription(old.report.machine, report.machine),
+      revision: report.revision !== old?.report.revision,
+      units: touched,
+    };
+  }
+
+  conditionOf(machine: string, now: Instant): Condition {
+    const known = this.#machines.get(machine);
+    if (!known) return now >= this.#since + this.#ttlMs ? "gone" : "suspect";
+    const ttlMs = this.#ttlOf(known);
+    if (known.report.left || now >= this.#goneAt(known)) return "gone";
+    return now - known.receivedAt > reportPeriodMs(ttlMs) * missedReportsMax ? "suspect" : "live";
+  }
+
+  /** When the condition of any machine may change next by silence alone; null if never. */
+  nextChange(now: Instant): Instant | null {
+    let next = now < this.#since + this.#ttlMs ? this.#since + this.#ttlMs : Number.POSITIVE_INFINITY;
+    for (const known of this.#machines.values()) {
+      const ttlMs = this.#ttlOf(known);
+      // One millisecond late, because a machine is suspect only beyond the limit.
+      const suspectAt = known.receivedAt + reportPeriodMs(ttlMs) * missedReportsMax + 1;
+      const at = now < suspectAt ? suspectAt : this.#goneAt(known);
+      if (at > now) next = Math.min(next, at);
+    }
+    return Number.isFinite(next) ? Instant(next) : null;
+  }
+
+  /** Forgets a machine that is gone. One without a report is gone after the first TTL anyway. */
+  forget(machine: string): void {
+    this.#machines.delete(machine);
+    this.#refused.delete(machine);
+  }
+
+  #goneAt(known: KnownMachine): number {
+    return Math.max(known.receivedAt, this.#since) + this.#ttlOf(known);
+  }
+
+  /** A machine may be configured with a longer TTL than this engine: then its own counts. */
+  #ttlOf(known: KnownMachine): number {
+    return Math.max(this.#ttlMs, known.report.ttlMs);
+  }
+}
+
+function namesBeyond(held: ReadonlyMap<string, UnitReport>, units: readonly UnitReport[]): string[] {
+  const names = new Set(units.map(({ name }) => name));
+  return [...held.keys()].filter((name) => !names.has(name));
+}
+
+function sameDescription(old: MachineDescription, description: MachineDescription): boolean {
+  const { metadata } = description;
+  const keys = Object.keys(metadata);
+  return (
+    old.name === description.name &&
+    old.primaryIp === description.primaryIp &&
+    old.draining === description.draining &&
+    keys.length === Object.keys(old.metadata).length &&
+    keys.every((key) => Object.hasOwn(old.metadata, key) && old.metadata[key] === metadata[key])
+  );
+}

@@ -1,0 +1,99 @@
+/** What the engine on this agent knows of machines and units, for those who ask. */
+import type { Clock } from "../../base/ports.ts";
+import type { Engine } from "../core/engine.ts";
+import type { UnitExplanation } from "../core/explain.ts";
+import type { MachineTable } from "../core/machine-table.ts";
+import { presumedStates } from "../core/presumed.ts";
+import type { Registry } from "../core/registry.ts";
+import type { MachineView, UnitFacts, UnitStateView } from "../core/service.ts";
+import { sortInTurns, Turns } from "./sort-in-turns.ts";
+
+export interface EngineAnswersModules {
+  readonly engine: Engine;
+  readonly table: MachineTable;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  /** The revision at which the engine began: what was asked of silent machines since, they have not reported as done. */
+  readonly since: number;
+}
+
+export class EngineAnswers {
+  readonly #modules: EngineAnswersModules;
+
+  constructor(modules: EngineAnswersModules) {
+    this.#modules = modules;
+  }
+
+  /** Machines that are not gone, in id order. */
+  machines(): readonly MachineView[] {
+    const { table, registry, clock } = this.#modules;
+    const now = clock.now();
+    return [...table.machines.values()]
+      .filter(({ report }) => table.conditionOf(report.machine.id, now) !== "gone")
+      .map(({ report, receivedAt }) => ({
+        ...report.machine,
+        metadata: registry.metadataOf(report.machine),
+        condition: table.conditionOf(report.machine.id, now),
+        lastReportMs: Math.round(now - receivedAt),
+      }))
+      .sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  /** States of all units, by name, then machine. */
+  async states(): Promise<readonly UnitStateView[]> {
+    const { table, registry, clock } = this.#modules;
+    const turns = new Turns(clock);
+    const states: UnitStateView[] = [];
+    const presumed = new Map<string, UnitStateView[]>();
+    for (const { id } of this.machines()) {
+      for (const unit of table.machines.get(id)?.units.keys() ?? []) states.push(this.#stateAt(id, unit));
+      await turns.rest();
+    }
+    const unheard = [...registry.machinesWithUnits].filter((id) => this.#isUnheard(id));
+    for (const names of [...unheard.map((id) => registry.assignedTo(id)), registry.releases]) {
+      for (const name of names.keys()) presumed.set(name, this.#presumedOf(name));
+      await turns.rest();
+    }
+    for (const some of presumed.values()) states.push(...some);
+    const before = (one: UnitStateView, other: UnitStateView): boolean =>
+      one.name === other.name ? one.machineId < other.machineId : one.name < other.name;
+    return sortInTurns(states, before, clock);
+  }
+
+  /** States of some units, each by machine. */
+  factsOf(names: readonly string[]): UnitFacts {
+    return { states: names.flatMap((name) => this.#statesOf(name)) };
+  }
+
+  /** See Engine.explain. */
+  explain(name: string): UnitExplanation | null {
+    return this.#modules.engine.explain(name);
+  }
+
+  #statesOf(name: string): UnitStateView[] {
+    const states = [...this.#modules.engine.holdersOf(name)].sort().map((id) => this.#stateAt(id, name));
+    return [...states, ...this.#presumedOf(name)];
+  }
+
+  /** Of a unit that was launched anew, what runs does not count before its machine has heard of that: it is the former start's. */
+  #stateAt(machineId: string, name: string): UnitStateView {
+    const { table, registry } = this.#modules;
+    const { report, units } = table.machines.get(machineId)!;
+    const unit = units.get(name)!;
+    // An agent that has just started reports what it has found, before it has read the registry.
+    const isFormer = report.revision > 0 && (registry.units.get(name)?.order ?? 0) > report.revision;
+    const launched = unit.launched && !(isFormer && registry.units.get(name)?.desired === "launched");
+    return { ...unit, launched, machineId };
+  }
+
+  #presumedOf(name: string): UnitStateView[] {
+    const { registry, since } = this.#modules;
+    return presumedStates(registry, name, since).filter(({ machineId }) => this.#isUnheard(machineId));
+  }
+
+  /** Whether the machine may hold units, though it has not reported to this engine. */
+  #isUnheard(machine: string): boolean {
+    const { table, clock } = this.#modules;
+    return !table.machines.has(machine) && table.conditionOf(machine, clock.now()) !== "gone";
+  }
+}

@@ -1,0 +1,316 @@
+/**
+ * The shell of the machine reconciler: feeds it the registry, the driver's events and confirmations, carries its tasks
+ * out, and reports to the engine: regularly, and at once when something changed.
+ */
+import { messageOf } from "../../base/errors.ts";
+import { Instant } from "../../base/ids.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { desiredUnits } from "../core/desired.ts";
+import type { DriverEvent, UnitDriver } from "../core/driver.ts";
+import { Machine, type MachineEffect, type MachineEvent } from "../core/machine.ts";
+import type { RegistryDelta } from "../core/registry.ts";
+import {
+  drainingKey,
+  duplicateIdAdvice,
+  fenceMs,
+  fenceStepMs,
+  type MachineDescription,
+  type MachineReport,
+  type ReportAnswer,
+  reportPeriodMs,
+  reportRetryMs,
+} from "../core/report.ts";
+import { ReportDelta } from "../core/report-delta.ts";
+import { hashOfUnitText } from "../core/unit-file.ts";
+import type { RegistryView } from "./registry-view.ts";
+
+export interface MachineLoopOptions {
+  readonly machine: MachineDescription;
+  readonly ttlMs: number;
+  /** See MachineReport. */
+  readonly incarnation: string;
+  readonly formerly?: string;
+}
+
+export interface MachineLoopModules {
+  readonly driver: UnitDriver;
+  readonly view: RegistryView;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Brings a report to the engine, wherever it is. Rejects when there is none. */
+  readonly send: (report: MachineReport) => Promise<ReportAnswer>;
+  /** The driver is of no further use, and this loop has closed itself. */
+  readonly lost: () => void;
+}
+
+const reportDelayMs = 10;
+
+type Task = Extract<MachineEffect, { type: "task" }>;
+
+export class MachineLoop {
+  #options: MachineLoopOptions;
+  readonly #modules: MachineLoopModules;
+  readonly #machine: Machine;
+  readonly #delta = new ReportDelta();
+  readonly #session: number;
+  #sending = false;
+  #unreported = false;
+  #confirmed: boolean | null = null;
+  #duplicate = false;
+  #wakeTimer: Timer | null = null;
+  #reportTimer: Timer | null = null;
+  #soon: Timer | null = null;
+  #started = false;
+  #closed = false;
+  #draining = false;
+  #letsGo = false;
+
+  constructor(options: MachineLoopOptions, modules: MachineLoopModules) {
+    this.#options = options;
+    this.#modules = modules;
+    this.#machine = new Machine({ fenceStepMs: fenceStepMs(options.ttlMs) });
+    // 0 would mean that no report can build on another.
+    this.#session = Math.max(1, Math.floor(modules.clock.wallMs()));
+  }
+
+  /** Takes over what runs already. Rejects if the driver cannot say what that is. */
+  async start(): Promise<void> {
+    const { driver, logger } = this.#modules;
+    driver.listen((event) => this.#driverEvent(event));
+    const found = await driver.inventory();
+    for (const { name, state } of found) logger.info({ unit: name, active: state.active }, "unit adopted");
+    const units = found.map((unit) => ({ ...unit, hash: hashOfUnitText(unit.text) }));
+    this.#step({ now: this.#now(), type: "found", units });
+    this.#started = true;
+    this.#report();
+  }
+
+  /** Units go on running. */
+  close(): void {
+    this.#closed = true;
+    this.#wakeTimer?.cancel();
+    this.#reportTimer?.cancel();
+    this.#soon?.cancel();
+  }
+
+  /** The machine has other metadata, or another address. */
+  describe(machine: MachineDescription): void {
+    this.#options = { ...this.#options, machine };
+    this.registryChanged(null);
+    this.#report();
+  }
+
+  /** Says from now on that this machine is leaving: it gets nothing new, and the engine takes its units away. */
+  drain(): void {
+    this.#draining = true;
+    this.#report();
+  }
+
+  /** Stops and unloads everything, whatever the registry says. */
+  letGo(): void {
+    this.#letsGo = true;
+    this.registryChanged(null);
+  }
+
+  /** Drained by an operator, by metadata that others can see and set, or because its agent is about to end. */
+  #description(): MachineDescription {
+    const { machine } = this.#options;
+    const drained = this.#modules.view.registry.metadataOf(machine)[drainingKey] === "true";
+    return { ...machine, draining: this.#draining || drained };
+  }
+
+  /** Units that are here, or not quite gone. */
+  get holds(): number {
+    return this.#machine.reports().length;
+  }
+
+  /** Whether the engine confirmed the last report. */
+  get confirmed(): boolean {
+    return this.#confirmed === true;
+  }
+
+  #now(): Instant {
+    return this.#modules.clock.now();
+  }
+
+  /** The registry changed; null: it may have. What touches other machines only is not looked at. */
+  registryChanged(delta: RegistryDelta | null): void {
+    const { registry } = this.#modules.view;
+    if (!this.#started || registry.revision === 0) return;
+    const { id } = this.#options.machine;
+    if (delta && !delta.everywhere && !delta.machines.has(id) && !delta.metadata.has(id)) return;
+    const units = this.#letsGo ? new Map() : desiredUnits(registry, this.#options.machine);
+    const { defaultLost, revision } = registry;
+    this.#step({ now: this.#now(), type: "wanted", units, defaultLost, revision });
+  }
+
+  #driverEvent(event: DriverEvent): void {
+    const { logger } = this.#modules;
+    if (event.type === "lost") {
+      // What cannot be driven must not be confirmed either: the fence and the engine do the rest.
+      logger.error({ reason: event.reason }, "service manager lost, units are no longer driven");
+      this.close();
+      this.#modules.lost();
+      return;
+    }
+    // A lease that nobody needed any more runs out, too.
+    const units = event.type === "fenced" ? this.#machine.behindFence : 0;
+    if (units > 0) logger.warn({ units }, "fence fired, units with Lost=stop were stopped");
+    this.#step({ now: this.#now(), ...event });
+  }
+
+  #step(event: MachineEvent): void {
+    if (this.#closed) return;
+    for (const effect of this.#machine.step(event)) this.#do(effect);
+  }
+
+  #do(effect: MachineEffect): void {
+    switch (effect.type) {
+      case "task":
+        void this.#run(effect);
+        return;
+      case "arm":
+        void this.#arm(effect.until);
+        return;
+      case "report":
+        this.#reportSoon();
+        return;
+      case "wake":
+        this.#wakeTimer?.cancel();
+        this.#wakeTimer = this.#modules.clock.at(effect.at, () =>
+          this.#step({ now: this.#now(), type: "wake" }),
+        );
+    }
+  }
+
+  async #run({ task, unit, given, order, reason }: Task): Promise<void> {
+    const { driver, logger } = this.#modules;
+    try {
+      if (task === "load") await driver.load(unit, given.text, given.fenced);
+      else if (task === "start") await driver.start(unit, order);
+      else await driver[task](unit);
+      logger.info({ task, unit, reason }, "unit task done");
+      this.#step({ now: this.#now(), type: "done", unit, task });
+    } catch (error) {
+      logger.warn({ task, unit, reason, problem: messageOf(error) }, "unit task failed, will be tried again");
+      this.#step({ now: this.#now(), type: "failed", unit, task });
+    }
+  }
+
+  async #arm(until: Instant): Promise<void> {
+    const { driver, logger } = this.#modules;
+    try {
+      await driver.arm(until);
+      this.#step({ now: this.#now(), type: "armed", until });
+    } catch (error) {
+      logger.warn({ problem: messageOf(error) }, "fence could not be armed");
+      this.#step({ now: this.#now(), type: "arm-failed" });
+    }
+  }
+
+  /** One report at a time: what changes meanwhile goes into the next, which leaves as soon as this one is answered. */
+  #report(): void {
+    // Before it is known what runs here, a report would say that nothing does.
+    if (!this.#started || this.#closed) return;
+    if (this.#sending) this.#unreported = true;
+    else void this.#sendReport();
+  }
+
+  /** What a machine does at once, such as loading and starting a unit, is to go into one report. */
+  #reportSoon(): void {
+    if (this.#soon || this.#closed) return;
+    this.#soon = this.#modules.clock.at(Instant(this.#now() + reportDelayMs), () => {
+      this.#soon = null;
+      this.#report();
+    });
+  }
+
+  /** The engine may have moved to another agent: it is to hear of this machine soon. */
+  leaderChanged(): void {
+    this.#report();
+  }
+
+  /** The last report: the engine strikes this machine off the list at once. The loop is closed then. */
+  async farewell(): Promise<void> {
+    this.close();
+    // Whole, so that every engine can take it: it is sent once.
+    this.#delta.forget();
+    await this.#modules.send({ ...this.#nextReport(), left: true }).catch(() => {});
+  }
+
+  #nextReport(): MachineReport {
+    const { ttlMs, incarnation, formerly } = this.#options;
+    const machine = this.#description();
+    // What did not touch this machine was acted on by doing nothing.
+    const revision = this.#machine.revision === 0 ? 0 : this.#modules.view.registry.revision;
+    const challenged = this.#duplicate;
+    const session = this.#session;
+    const delta = this.#delta.next(this.#machine.reports());
+    const former = formerly ? { formerly } : {};
+    return { machine, incarnation, ...former, challenged, revision, ttlMs, session, ...delta };
+  }
+
+  async #sendReport(): Promise<void> {
+    this.#sending = true;
+    this.#reportTimer?.cancel();
+    // Let everything that this turn brings go into one report.
+    await null;
+    // Nothing is said after the farewell.
+    if (this.#closed) return;
+    this.#unreported = false;
+    const { ttlMs } = this.#options;
+    const sentAt = this.#now();
+    const report = this.#nextReport();
+    let answer: ReportAnswer | null = null;
+    let problem = "";
+    try {
+      answer = await this.#modules.send(report);
+    } catch (error) {
+      problem = messageOf(error);
+    }
+    this.#sending = false;
+    if (this.#closed) return;
+    this.#answered(answer, sentAt, problem);
+    const refusal = answer?.confirmed === false ? answer.reason : null;
+    if (answer && (this.#unreported || refusal === "resync")) this.#report();
+    else this.#reportAt(Instant(sentAt + (answer ? reportPeriodMs(ttlMs) : reportRetryMs(ttlMs))));
+    if (answer?.confirmed === false && refusal === "behind") this.#reportWhenAt(answer.revision);
+  }
+
+  /** The engine waits for a revision that is on its way: once it is here, it is said without waiting for the next period. */
+  #reportWhenAt(revision: number): void {
+    this.#modules.view.reached(revision).then(
+      () => this.#report(),
+      () => {},
+    );
+  }
+
+  #reportAt(at: Instant): void {
+    this.#reportTimer?.cancel();
+    this.#reportTimer = this.#modules.clock.at(at, () => this.#report());
+  }
+
+  #answered(answer: ReportAnswer | null, sentAt: Instant, problem: string): void {
+    const { ttlMs } = this.#options;
+    const confirmed = answer?.confirmed === true;
+    if (answer?.deltas) this.#delta.taken();
+    else if (answer) this.#delta.forget();
+    if (confirmed !== this.#confirmed) {
+      const { logger } = this.#modules;
+      const reason = answer?.confirmed === false ? answer.reason : problem;
+      if (confirmed) logger.info({}, "engine confirms this machine");
+      else logger.debug({ reason }, "engine does not confirm this machine");
+      this.#confirmed = confirmed;
+    }
+    const duplicate = answer?.confirmed === false && answer.reason === "duplicate-id";
+    if (duplicate && !this.#duplicate) {
+      this.#modules.logger.error({ machine: this.#options.machine.id }, duplicateIdAdvice);
+    }
+    // Only an engine that took the report has decided otherwise.
+    if (answer?.confirmed || answer?.reason === "behind") this.#duplicate = false;
+    else if (duplicate) this.#duplicate = true;
+    // A slow answer is no proof of a working way to the engine; the next one will tell.
+    if (!confirmed || this.#now() - sentAt > fenceStepMs(ttlMs)) return;
+    this.#step({ now: this.#now(), type: "confirmed", until: Instant(sentAt + fenceMs(ttlMs)) });
+  }
+}

@@ -1,0 +1,112 @@
+/** This agent's copy of the registry, kept up to date by a watch; who needs a certain revision can await it. */
+import { utf8 } from "../../base/bytes.ts";
+import { Instant } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import { followPrefix, isDelete } from "../../client/follow-prefix.ts";
+import { type Event, type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
+import { Registry, type RegistryChange, type RegistryDelta, registryPrefix } from "../core/registry.ts";
+import { Turns } from "./sort-in-turns.ts";
+
+interface Waiter {
+  readonly revision: number;
+  wake(): void;
+}
+
+/** Longest wait for a revision: without a quorum it may never come. */
+const reachedMs = 5_000;
+
+const pairsPerLook = 128;
+
+export class RegistryView {
+  readonly registry = new Registry();
+  readonly #waiters = new Set<Waiter>();
+  readonly #listeners: ((delta: RegistryDelta) => void)[] = [];
+  readonly #following: { close(): void };
+  readonly #modules: { readonly clock: Clock };
+  #closed = false;
+  #denied: KvError | null = null;
+
+  constructor(modules: { readonly kv: KvClient; readonly clock: Clock; readonly logger: Logger }) {
+    this.#modules = modules;
+    const follower = {
+      reset: async (pairs: readonly KeyValue[], revision: number): Promise<void> => {
+        const fresh = await this.#read(pairs, revision);
+        if (!this.#closed) this.#changed(this.registry.become(fresh, revision));
+      },
+      change: (events: readonly Event[], revision: number): void => {
+        const changes = events.map((event) =>
+          isDelete(event) ? { ...toChange(event.kv!), value: null } : toChange(event.kv!),
+        );
+        this.#changed(this.registry.apply(changes, revision));
+      },
+      denied: (error: KvError | null): void => {
+        if (error !== null && this.#denied === null)
+          modules.logger.warn({ problem: error.message }, "units cannot be read from the store");
+        this.#denied = error;
+      },
+    };
+    this.#following = followPrefix({ prefix: registryPrefix }, { ...modules, follower });
+  }
+
+  /** Calls `listener` after each change, synchronously. */
+  onChange(listener: (delta: RegistryDelta) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Resolves once the copy stands at `revision` or later, or when the view is closed. KvError `kv.timeout` after 5 s, or the cause if this agent may not read it. */
+  async reached(revision: number): Promise<void> {
+    if (this.#denied !== null) throw this.#denied;
+    if (this.registry.revision >= revision || this.#closed) return;
+    const { clock } = this.#modules;
+    await new Promise<void>((resolve, reject) => {
+      const waiter = {
+        revision,
+        wake: () => {
+          timer.cancel();
+          resolve();
+        },
+      };
+      const timer = clock.at(Instant(clock.now() + reachedMs), () => {
+        this.#waiters.delete(waiter);
+        reject(new KvError("kv.timeout"));
+      });
+      this.#waiters.add(waiter);
+    });
+  }
+
+  /** Callers of `reached` that still wait. */
+  get waiting(): number {
+    return this.#waiters.size;
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#following.close();
+    for (const waiter of this.#waiters) waiter.wake();
+    this.#waiters.clear();
+  }
+
+  /** A registry of many thousand units is read in turns, so that the agent goes on meanwhile. */
+  async #read(pairs: readonly KeyValue[], revision: number): Promise<Registry> {
+    const turns = new Turns(this.#modules.clock);
+    const fresh = new Registry();
+    for (let at = 0; at < pairs.length; at += pairsPerLook) {
+      fresh.apply(pairs.slice(at, at + pairsPerLook).map(toChange), revision);
+      await turns.rest();
+    }
+    return fresh;
+  }
+
+  #changed(delta: RegistryDelta): void {
+    for (const waiter of this.#waiters) {
+      if (waiter.revision > this.registry.revision) continue;
+      this.#waiters.delete(waiter);
+      waiter.wake();
+    }
+    for (const listener of this.#listeners) listener(delta);
+  }
+}
+
+function toChange(pair: KeyValue): RegistryChange {
+  return { key: utf8.decode(pair.key), value: utf8.decode(pair.value), revision: pair.mod_revision };
+}

@@ -1,0 +1,24 @@
+/** The host of firewall.test.ts: keeps its firewall inside a namespace, until its input ends. */
+
+import { silent } from "../../../../../src/base/ports.ts";
+import { systemClock } from "../../../../../src/host/clock.ts";
+import { firewallDefaults } from "../../../../../src/network/core/firewall/rules.ts";
+import { HostFirewall } from "../../../../../src/network/host/firewall/host-firewall.ts";
+import { openLibc } from "../../../../../src/network/host/netlink/libc.ts";
+import { Firewall } from "../../../../../src/network/shell/firewall.ts";
+
+const modules = { libc: await openLibc(), clock: systemClock };
+const firewall = new Firewall(
+  { ...firewallDefaults, deadEnds: true },
+  {
+    firewall: new HostFirewall(modules),
+    clock: systemClock,
+    logger: silent,
+  },
+);
+const networks = [
+  { network: "10.5.0.0/16", subnet: "10.5.34.0/24" },
+  { network: "fc00:5::/48", subnet: "fc00:5:0:34::/64" },
+];
+firewall.cover("test", { networks, changed: () => console.log(firewall.masquerades, firewall.problem) });
+process.stdin.on("end", () => firewall.close()).resume();

@@ -1,0 +1,193 @@
+/**
+ * A member whose file system is small and gets full, for real (tmpfs): writes are refused everywhere, reads go on, and when
+ * there is room again everything goes on by itself, with nothing lost that was acknowledged.
+ */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "tap";
+import type { KvClient } from "../../../../src/store/kv.ts";
+import { type TestAgent, testAgent } from "../../../support/agents.ts";
+import { freePorts } from "../../../support/ports.ts";
+import { until } from "../../../support/until.ts";
+
+const skip = process.getuid?.() === 0 ? false : "needs root to mount a small file system";
+const mebi = 1024 * 1024;
+
+/** Three servers; the first one's data is on a file system of `bytes`. */
+async function cluster(bytes: number) {
+  const root = mkdtempSync(join(tmpdir(), "argosy-full-"));
+  const small = join(root, "m1");
+  mkdirSync(small);
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${bytes}`, "tmpfs", small]);
+  const ports = await freePorts(6);
+  const initial = [1, 2, 3].map((n) => `m${n}=http://127.0.0.1:${ports[n - 1]}`).join(",");
+  const agents = [1, 2, 3].map((n) =>
+    testAgent(`m${n}`, ports[n + 2]!, {
+      name: `m${n}`,
+      "initial-cluster": initial,
+      "data-dir": join(root, `m${n}`, "data"),
+      "listen-client-urls": `http://127.0.0.1:${ports[n + 2]}`,
+      units: "off",
+      network: "off",
+    }),
+  );
+  const close = async (): Promise<void> => {
+    await Promise.allSettled(agents.map((agent) => agent.stop()));
+    execFileSync("umount", [small]);
+    rmSync(root, { recursive: true, force: true });
+  };
+  try {
+    await Promise.all(agents.map((agent) => agent.start()));
+    await Promise.all(agents.map(({ agent }) => agent.server?.published));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { agents, small, close };
+}
+
+function freeBytes(directory: string): number {
+  const { bavail, bsize } = statfsSync(directory);
+  return bavail * bsize;
+}
+
+/** Somebody else's file that leaves so much free. Returns how to remove it. */
+async function fill(directory: string, leave: number): Promise<() => void> {
+  const path = join(directory, "somebody-elses");
+  const file = await open(path, "w");
+  const piece = Buffer.alloc(256 * 1024);
+  try {
+    while (freeBytes(directory) > leave) {
+      const bytes = Math.min(piece.length, freeBytes(directory) - leave);
+      await file.write(piece, 0, bytes);
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
+  } finally {
+    await file.close();
+  }
+  return () => rmSync(path);
+}
+
+const key = (name: string): Buffer => Buffer.from(name);
+
+async function outcome(kv: KvClient, name: string, value: Uint8Array = Buffer.from("v")): Promise<string> {
+  return kv.put({ key: key(name), value }).then(
+    () => "ok",
+    (error: { code: string }) => error.code,
+  );
+}
+
+async function missing(kv: KvClient, names: readonly string[]): Promise<string[]> {
+  const { kvs } = await kv.range({ key: key("a"), range_end: key("z") });
+  const found = new Set(kvs.map((each) => Buffer.from(each.key).toString()));
+  return names.filter((name) => !found.has(name));
+}
+
+/** Puts until told to stop, on one member; the names that were acknowledged. */
+function load(agent: TestAgent, prefix: string): { stop(): Promise<string[]> } {
+  let running = true;
+  const acknowledged: string[] = [];
+  const done = (async () => {
+    for (let i = 0; running; i++) {
+      const name = `${prefix}${i}`;
+      if ((await outcome(agent.agent.kv, name, Buffer.alloc(20_000, i))) === "ok") acknowledged.push(name);
+      else await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+  })();
+  return {
+    stop: async () => {
+      running = false;
+      await done;
+      return acknowledged;
+    },
+  };
+}
+
+for (const [how, leave] of [
+  ["almost full", 2 * mebi],
+  ["full to the last byte", 0],
+] as const) {
+  test(`a disk that is ${how} under load`, { skip }, async (t) => {
+    const { agents, small, close } = await cluster(64 * mebi);
+    t.teardown(close);
+    const kvs = agents.map(({ agent }) => agent.kv);
+    const loads = agents.map((agent, n) => load(agent, `k${n}-`));
+    await until("the load is on its way", () => agents[0]!.agent.server!.store.revision > 50);
+    const remove = await fill(small, leave);
+    for (const kv of kvs)
+      await until("writes are refused", async () => (await outcome(kv, "probe")) === "kv.no-space");
+    for (const [n, kv] of kvs.entries()) {
+      // What the others took before they knew may have found no room here: it then serves what it has.
+      const serializable = n === 0 && leave === 0;
+      const { kvs: found } = await kv.range({ key: key("k0-1"), serializable });
+      t.equal(found.length, 1, "reads go on");
+    }
+    t.equal(await outcome(kvs[1]!, "probe"), "kv.no-space");
+    t.ok(agents[0]!.said.includes("disk almost full: writes are refused until there is room"));
+    await kvs[1]!.deleteRange({ key: key("k1-1") });
+    remove();
+    for (const kv of kvs) await until("writes are taken", async () => (await outcome(kv, "probe")) === "ok");
+    const acknowledged = (await Promise.all(loads.map((one) => one.stop()))).flat();
+    const names = acknowledged.filter((name) => name !== "k1-1");
+    t.ok(names.length > 50, `${names.length} writes acknowledged`);
+    for (const kv of kvs) t.strictSame(await missing(kv, names), []);
+    await agents[0]!.stop();
+    await agents[0]!.start();
+    t.strictSame(await missing(agents[0]!.agent.kv, names), [], "after a restart");
+  });
+}
+
+test("a log whose own disk gets full refuses writes, and goes on", { skip }, async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "argosy-full-"));
+  const small = join(root, "log");
+  mkdirSync(small);
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${64 * mebi}`, "tmpfs", small]);
+  const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
+  const agent = testAgent("m1", clientPort, {
+    ...{ name: "m1", "initial-cluster": `m1=http://127.0.0.1:${peerPort}`, units: "off", network: "off" },
+    ...{ "data-dir": join(root, "data"), "wal-dir": join(small, "wal") },
+    "listen-client-urls": `http://127.0.0.1:${clientPort}`,
+  });
+  t.teardown(async () => {
+    await agent.stop();
+    execFileSync("umount", [small]);
+    rmSync(root, { recursive: true, force: true });
+  });
+  await agent.start();
+  const writers = load(agent, "k");
+  await until("the load is on its way", () => agent.agent.server!.store.revision > 50);
+  const remove = await fill(small, 0);
+  const { kv } = agent.agent;
+  await until("writes are refused", async () => (await outcome(kv, "probe")) === "kv.no-space");
+  t.equal((await kv.range({ key: key("k1") })).kvs.length, 1, "reads go on");
+  remove();
+  await until("writes are taken", async () => (await outcome(kv, "probe")) === "ok");
+  const names = await writers.stop();
+  t.strictSame(await missing(kv, names), []);
+});
+
+test("a member that starts on a full disk serves reads, and writes when there is room", {
+  skip,
+}, async (t) => {
+  const { agents, small, close } = await cluster(64 * mebi);
+  t.teardown(close);
+  const [m1, m2] = agents as [TestAgent, TestAgent];
+  t.equal(await outcome(m2.agent.kv, "before"), "ok");
+  await until("m1 has it", () =>
+    m1.agent.kv.range({ key: key("before") }).then(({ kvs }) => kvs.length === 1),
+  );
+  // The reserve file is made a little after the start.
+  await until("the reserve is made", () => existsSync(join(m1.dataDir, "member/reserve")));
+  const remove = await fill(small, 0);
+  await m1.stop();
+  await fill(small, 0);
+  await m1.start();
+  t.equal((await m1.agent.kv.range({ key: key("before") })).kvs.length, 1);
+  t.equal(await outcome(m1.agent.kv, "probe"), "kv.no-space");
+  remove();
+  await until("writes are taken", async () => (await outcome(m1.agent.kv, "probe")) === "ok");
+});
