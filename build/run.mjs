@@ -1,7 +1,7 @@
 /**
  * `node build/run.mjs TASK [ARGS]`: what every npm script starts with. Runs on whatever Node the machine has (npm needs
- * one anyway), installs the dependencies if they are missing or older than the lock file, and goes on with build/TASK.ts
- * under the pinned Node 24 from the dependencies. Plain JavaScript without dependencies, for that reason.
+ * one anyway), installs the dependencies if they are missing or older than the lock file, and goes on with TASK.ts from build/
+ * or test/runner/ under the pinned Node 24 from the dependencies. Plain JavaScript without dependencies, for that reason.
  */
 import { spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
@@ -40,14 +40,14 @@ async function install() {
 
 async function main() {
   if (process.platform !== "linux") throw new Error(`Argosy runs on Linux, this is ${process.platform}`);
-  if (task === undefined || !existsSync(`${root}build/${task}.ts`))
-    throw new Error(`there is no build/${task}.ts`);
+  const script = ["build", "test/runner"].map((folder) => `${root}${folder}/${task}.ts`).find(existsSync);
+  if (script === undefined) throw new Error(`unknown task ${task}: see the scripts in package.json`);
   if (!isInstalled()) await install();
   const node = `${root}node_modules/.bin/node`;
   if (!existsSync(node))
     throw new Error(`no pinned Node for ${process.arch}: package.json names x64 and arm64`);
   const path = `${root}node_modules/.bin:${process.env.PATH ?? ""}`;
-  return run(node, [`${root}build/${task}.ts`, ...args], { ...process.env, PATH: path });
+  return run(node, [script, ...args], { ...process.env, PATH: path });
 }
 
 main().then(

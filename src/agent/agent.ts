@@ -8,6 +8,7 @@ import { Scope } from "../base/scope.ts";
 import { SharedTurn } from "../base/turn-budget.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
 import { storeProblem } from "../client/store-problem.ts";
+import { UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { assertTlsUsable, openClientTls } from "../config/open-tls.ts";
 import { assertApart, isTls } from "../config/urls.ts";
@@ -33,7 +34,6 @@ import { MemberLeaderLocator, RemoteLeaderLocator } from "./leader-locator.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { openMonitors, opsOf } from "./ops.ts";
 import { StatusGatherer } from "./status.ts";
-import { UncertifiedRelay } from "./uncertified-relay.ts";
 import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
 
 /** A running agent. */

@@ -11,6 +11,7 @@ import { Health } from "../api/v3/health.ts";
 import { v3Methods } from "../api/v3/methods.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
+import type { UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { connectionsMax, receiveLimit } from "../config/limits.ts";
 import { verifiesAllClients } from "../config/tls.ts";
@@ -30,7 +31,6 @@ import type { MetricsOfAgent } from "./metrics.ts";
 import { opsOf } from "./ops.ts";
 import { refuseCertified } from "./refuse-certified.ts";
 import type { StatusSource } from "./status-document.ts";
-import type { UncertifiedRelay } from "./uncertified-relay.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 import { openV2 } from "./v2.ts";
 

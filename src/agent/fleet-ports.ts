@@ -10,6 +10,7 @@ import { ClientListener, type ListenAddress, type TlsFront } from "../api/listen
 import { metricsRoute } from "../api/ops/plugin.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
+import type { UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { FleetPortConfig } from "../config/fleet.ts";
 import { type TlsConfig, verifiesAllClients } from "../config/tls.ts";
@@ -25,7 +26,6 @@ import { fleetVersion } from "../units/api/version.ts";
 import { certificateUserOf } from "./certificate-user.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import { noGrpc } from "./ops.ts";
-import type { UncertifiedRelay } from "./uncertified-relay.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 
 interface FleetPortModules {

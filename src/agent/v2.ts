@@ -9,6 +9,7 @@ import { v2Plugin } from "../api/v2/plugin.ts";
 import { hex, MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
+import { certificateRequired, type UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { openSocketCalls } from "../host/direct-socket/calls.ts";
 import { OnDemandSockets } from "../host/direct-socket/on-demand.ts";
@@ -18,7 +19,6 @@ import { statsOf } from "../server/kv/v2-stats.ts";
 import type { Server } from "../server/server.ts";
 import { relayedHeader } from "../store/kv.ts";
 import { certificateUserOf } from "./certificate-user.ts";
-import { certificateRequired, type UncertifiedRelay } from "./uncertified-relay.ts";
 
 export interface V2OfAgent {
   /** Takes connections before node's server does; null where there is nothing to be quick about. */

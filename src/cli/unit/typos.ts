@@ -4,15 +4,10 @@ import { serviceKeys } from "../../supervisor/core/directives/service-keys.ts";
 import { socketKeys } from "../../supervisor/core/directives/socket-keys.ts";
 import { timerKeys } from "../../supervisor/core/directives/timer-keys.ts";
 import { startLimitKeys, unitKeys } from "../../supervisor/core/directives/unit-keys.ts";
-import {
-  isCommentLine,
-  type LocatedOption,
-  readUnitText,
-  splitLines,
-} from "../../supervisor/core/directives/unit-text.ts";
 import { fleetOptions, requirementsOf, splitValue } from "../../units/core/requirements.ts";
 import { parseUnitFile, serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
 import { unitNameProblem } from "../../units/core/unit-name.ts";
+import { isCommentLine, type LocatedOption, readUnitText, splitLines } from "../../units/core/unit-text.ts";
 import { distance, nearest } from "../nearest.ts";
 
 export interface Typo {

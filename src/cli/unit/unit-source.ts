@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { decodeTextFile } from "../../base/text-file.ts";
-import { readUnitText } from "../../supervisor/core/directives/unit-text.ts";
 import { UnitsError } from "../../units/core/errors.ts";
 import { requirementsProblem } from "../../units/core/requirements.ts";
 import { parseSubmittedFile } from "../../units/core/submitted-file.ts";
 import { serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
+import { readUnitText } from "../../units/core/unit-text.ts";
 import { CliError } from "../errors.ts";
 
 export interface LocalUnitFile {

@@ -3,12 +3,12 @@
  * for something that needs the same right. A worker keeps a copy of what it shows, which nobody else would guard.
  */
 import { createHash } from "node:crypto";
-import { certificateRequired, type UncertifiedRelay } from "../../agent/uncertified-relay.ts";
 import type { HttpGuard, HttpNeed, HttpVerdict } from "../../api/http-guard.ts";
 import { anonymous } from "../../api/v3/gate.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { storeProblem } from "../../client/store-problem.ts";
+import { certificateRequired, type UncertifiedRelay } from "../../client/uncertified-relay.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { type Caller, type KvClient, KvError } from "../../store/kv.ts";
 import { registryPrefix } from "../../units/core/registry.ts";

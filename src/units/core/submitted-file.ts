@@ -2,10 +2,11 @@
  * Reads a unit file that a user submits. A file that fleet's parser accepts is read by fleet's rules, so that it has the same hash as in fleet.
  * Any other is read by systemd's rules for line ends, comments and continuation lines, and gives the options of the equivalent clean file.
  */
-import { continuesLine, isCommentLine, splitLines } from "../../supervisor/core/directives/unit-text.ts";
+
 import { UnitsError } from "./errors.ts";
 import { parseUnitFile, serializeUnitFile, type UnitOption } from "./unit-file.ts";
 import { optionsProblem, regroupOptions } from "./unit-options.ts";
+import { continuesLine, isCommentLine, splitLines } from "./unit-text.ts";
 
 /** Throws `units.file-malformed`. */
 export function parseSubmittedFile(text: string): UnitOption[] {

@@ -2,8 +2,9 @@
  * Options are written to unit files verbatim, so their text must not be able to start another option or section, or to swallow the next one.
  * Both readers of the file count: fleet's parser (unit-file.ts) and systemd (directives/unit-text.ts).
  */
-import { continuesLine, isCommentLine } from "../../supervisor/core/directives/unit-text.ts";
+
 import type { UnitOption } from "./unit-file.ts";
+import { continuesLine, isCommentLine } from "./unit-text.ts";
 
 /**
  * fleet's own fleetctl splits a continued value into several options if the file has CRLF line ends or a comment in the value, for example

@@ -3,6 +3,7 @@
  * unit-keys.ts ...); what no table knows is complained of and passed over, as systemd does.
  */
 import { unitNameParts } from "../../../units/core/unit-name.ts";
+import { readUnitText } from "../../../units/core/unit-text.ts";
 import type { Complaint, LoadedUnit, UnitBody } from "./loaded-unit.ts";
 import { finishService, newServiceDraft, serviceKeys } from "./service-keys.ts";
 import { FatalSetting, type SettingTable, within } from "./setting.ts";
@@ -10,7 +11,6 @@ import { finishSocket, newSocketDraft, socketKeys } from "./socket-keys.ts";
 import type { LoadContext, SpecifierHost } from "./specifiers.ts";
 import { finishTimer, newTimerDraft, timerKeys } from "./timer-keys.ts";
 import { finishUnit, newUnitDraft, startLimitKeys, type UnitDraft, unitKeys } from "./unit-keys.ts";
-import { readUnitText } from "./unit-text.ts";
 
 /** Sections by name, bound to their drafts, and what they make together. */
 interface Reading {

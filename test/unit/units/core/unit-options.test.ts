@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { test } from "tap";
-import { readUnitText } from "../../../../src/supervisor/core/directives/unit-text.ts";
 import { UnitsError } from "../../../../src/units/core/errors.ts";
 import { parseSubmittedFile } from "../../../../src/units/core/submitted-file.ts";
 import { parseUnitFile, serializeUnitFile } from "../../../../src/units/core/unit-file.ts";
 import { optionsProblem, regroupOptions } from "../../../../src/units/core/unit-options.ts";
+import { readUnitText } from "../../../../src/units/core/unit-text.ts";
 
 const user = { section: "Service", name: "User", value: "nobody" };
 const pieces = fc.constantFrom("\\", "\\\n", "\n", "\r", "#", " ", "a", "=", "[", "]", "[Unit]", "After=x");

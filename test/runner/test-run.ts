@@ -2,8 +2,8 @@
 import { spawn } from "node:child_process";
 import process from "node:process";
 import { type FinalResults, Parser, type Result } from "tap-parser";
+import { root } from "../../build/platform.ts";
 import { cpuSeconds } from "./cpu-time.ts";
-import { root } from "./platform.ts";
 
 /** What came of a test file. Counts are of single assertions. */
 export interface FileOutcome {
@@ -46,7 +46,7 @@ export async function runTogether(
 ): Promise<void> {
   const reader = new TapReader(files, onEnd);
   // The number tells the process from others: tap names the directories of its tests after the command line.
-  const child = spawn(process.execPath, [`${root}build/test-process.ts`, String(++processes)], {
+  const child = spawn(process.execPath, [`${root}test/runner/test-process.ts`, String(++processes)], {
     cwd: root,
     // The channel says nothing; its end tells the process that we are gone.
     stdio: ["ignore", "pipe", "pipe", "ipc"],

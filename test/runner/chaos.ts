@@ -1,5 +1,5 @@
 /** `npm run chaos`: real processes under every fault; see test/chaos/run.ts. */
-import { importTest, runTask } from "./task.ts";
+import { runTask } from "./task.ts";
 
 const usage = `
 npm run chaos -- [--minutes 10] [--seed N] [--site lab|processes] [--voters 3] [--clients 16] [--only LINES] [--keep DIR] [--mutant NAME]
@@ -10,4 +10,4 @@ npm run chaos -- [--minutes 10] [--seed N] [--site lab|processes] [--voters 3] [
     --only LINES      of the plan, the faults with these numbers
     --keep DIR        keeps logs and history there, whatever the end
 `;
-await runTask(usage, () => importTest("chaos/run.ts"));
+await runTask(usage, () => import("../chaos/run.ts"));

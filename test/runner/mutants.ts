@@ -1,9 +1,9 @@
 /** `npm run mutants`: the mutation proof; see test/mutation/run.ts. */
-import { importTest, runTask } from "./task.ts";
+import { runTask } from "./task.ts";
 
 const usage = `
 npm run mutants -- [NAME...] [--judge core|wal|cluster] [--from SEED] [--seeds MAX] [--jobs 2] [--write]
     Breaks the source on purpose, in a child process, one mutant after the other, and shows that the simulations notice each within
     its stated number of seeds. --write puts the table into docs/track-record.md, which also says what each mutant is.
 `;
-await runTask(usage, () => importTest("mutation/run.ts"));
+await runTask(usage, () => import("../mutation/run.ts"));

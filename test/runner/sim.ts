@@ -1,6 +1,6 @@
 /** `npm run sim`: the simulations of test/simulation, each kind behind its own first flag. */
 import process from "node:process";
-import { importTest, runTask } from "./task.ts";
+import { runTask } from "./task.ts";
 
 const usage = `
 npm run sim -- [--hours H] [--seed N] [--mutant NAME] [--jobs J]
@@ -18,9 +18,9 @@ npm run sim -- --core --seed N [--count M] [--story]
     The raft core alone: thousands of small clusters a minute.
 `;
 const scripts = {
-  "--core": () => importTest("simulation/run.ts"),
-  "--one": () => importTest("simulation/cluster/run.ts"),
-  "--shrink": () => importTest("simulation/shrink-run.ts"),
+  "--core": () => import("../simulation/run.ts"),
+  "--one": () => import("../simulation/cluster/run.ts"),
+  "--shrink": () => import("../simulation/shrink-run.ts"),
 } as const;
 
 await runTask(usage, () => {
@@ -30,5 +30,5 @@ await runTask(usage, () => {
     process.argv.splice(at, 1);
     return script();
   }
-  return importTest("simulation/sim.ts");
+  return import("../simulation/sim.ts");
 });

@@ -16,8 +16,3 @@ export async function runTask(usage: string, load: () => Promise<unknown>): Prom
     process.exitCode = 2;
   }
 }
-
-/** Runs a module under test/. The path is computed, which keeps tests out of the type check of build/. */
-export function importTest(path: string): Promise<unknown> {
-  return import(new URL(`../test/${path}`, import.meta.url).href);
-}

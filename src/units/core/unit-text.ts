@@ -2,7 +2,7 @@
  * A unit file as systemd reads it, which is not quite as fleet does (units/core/unit-file.ts): a line goes on behind an odd number of
  * backslashes, comments vanish from the middle of a value, and a line that makes no sense is passed over.
  */
-import type { UnitOption } from "../../../units/core/unit-file.ts";
+import type { UnitOption } from "./unit-file.ts";
 
 /** An option with its first and last line and the line of its section's header, counted from 1. */
 export interface LocatedOption extends UnitOption {

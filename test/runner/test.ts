@@ -3,12 +3,12 @@
  * tells at the end where the time went. A whole run begins with the type checker and the linter.
  */
 import process from "node:process";
+import { root } from "../../build/platform.ts";
+import { bringUpToDate, executablePath } from "../../build/up-to-date.ts";
 import { select } from "./groups.ts";
-import { root } from "./platform.ts";
 import { runStaticChecks } from "./static-checks.ts";
 import { printOutcomes, runGroups } from "./suite.ts";
 import { describeTimes } from "./times.ts";
-import { bringUpToDate, executablePath } from "./up-to-date.ts";
 
 const words = process.argv.slice(2);
 const names = words.filter((word) => word !== "--times");

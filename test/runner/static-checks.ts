@@ -1,6 +1,6 @@
 /** The type checker (src and build) and the linter (tests too). Shared by `npm test` and `npm run check`. */
 import { spawn } from "node:child_process";
-import { root } from "./platform.ts";
+import { root } from "../../build/platform.ts";
 
 /** Resolves to one report for each tool that found a problem. */
 export async function runStaticChecks(): Promise<string[]> {

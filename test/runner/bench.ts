@@ -1,7 +1,7 @@
 /** `npm run bench -- [start] [memory] [put]`: measures dist/agent, brought up to date first, beside Debian's etcd. */
 import process from "node:process";
-import { importTest, runTask } from "./task.ts";
-import { bringUpToDate } from "./up-to-date.ts";
+import { bringUpToDate } from "../../build/up-to-date.ts";
+import { runTask } from "./task.ts";
 
 const usage = `
 npm run bench -- [start memory put] [calls watch lease | etcd] [keys] [failover] [recovery] [replay] [newcomer] [loop] [backup] [v2] [--runs 50] [--mib 1024] [--phases ...]
@@ -16,13 +16,13 @@ npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [contain
 `;
 await runTask(usage, async () => {
   if (process.argv[2] === "scale") {
-    await importTest("bench/scale.ts");
+    await import("../bench/scale.ts");
     return;
   }
   await bringUpToDate();
   if (process.argv[2] === "network") {
-    await importTest("bench/network/main.ts");
+    await import("../bench/network/main.ts");
     return;
   }
-  await importTest("bench/main.ts");
+  await import("../bench/main.ts");
 });

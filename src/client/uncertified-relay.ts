@@ -6,12 +6,12 @@
 import type { Metadata } from "../api/transport/grpc-method.ts";
 import { type Gate, gateElsewhere } from "../api/v3/gate.ts";
 import { type Clock, type Logger, silent } from "../base/ports.ts";
-import { RemoteKv } from "../client/remote-kv.ts";
 import { type Dialing, dialing } from "../host/tls/dialing.ts";
 import type { DialTls } from "../host/tls/port-tls.ts";
 import type { Caller } from "../store/kv.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import { kvErrorOfStatus } from "../store/wire/status.ts";
+import { RemoteKv } from "./remote-kv.ts";
 
 export const certificateRequired =
   "the servers require a client certificate, and this worker does not share its own; connect to a server with your " +

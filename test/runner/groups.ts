@@ -1,6 +1,6 @@
 /** The test folders: what each holds, how its files run beside others. */
 import { glob } from "node:fs/promises";
-import { root } from "./platform.ts";
+import { root } from "../../build/platform.ts";
 
 export interface Group {
   readonly name: string;
@@ -38,7 +38,7 @@ export const groups: readonly Group[] = [
   group("conformance", "suites that every implementation of a port must pass", { filesPerProcess: 4 }),
   group("fuzz", "damaged input of every kind, seeded", { filesPerProcess: 5 }),
   group("unit", "parts by themselves, and the direction of imports", {
-    patterns: ["test/*.test.ts"],
+    patterns: ["test/*.test.ts", "test/harness/**/*.test.ts"],
     filesPerProcess: 12,
   }),
   group("scenario", "stories: what raft does, event by event"),
