@@ -38,7 +38,7 @@ for (const [at, file] of files.entries()) {
   tap.jobs = 1;
   tap.setTimeout(timeoutMs);
   try {
-    await import(`../${file}`);
+    await import(`../../${file}`);
   } catch (error) {
     tap.error(error, `${file} cannot be loaded`);
   }
