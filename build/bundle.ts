@@ -2,7 +2,8 @@
  * src/ and its dependencies as one CommonJS file for the single executable (Node 24 runs no ES module there), with the
  * loaders of native addons replaced by ours (build/runtime): theirs look for files that do not exist beside an executable.
  */
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
 import * as esbuild from "esbuild";
 import { type Arch, platform, root } from "./platform.ts";
 import { sha256 } from "./runtime/content-file.ts";
@@ -19,6 +20,8 @@ export interface Bundle {
   readonly bytes: number;
   /** Paths of all source files, relative to the repository. */
   readonly inputs: readonly string[];
+  /** The separately bundled `*.lazy.ts` files (src/host/lazy-module.ts): asset name -> path. */
+  readonly assets: Readonly<Record<string, string>>;
 }
 
 /** esbuild escapes strings by itself. V8 keeps the whole text, and with one letter of Greek all of it takes twice the memory: 3 MB of each agent. */
@@ -59,7 +62,22 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
   const stranger = /.{0,40}[^\0-\x7f]/.exec(readFileSync(options.outfile, "utf8"));
   if (stranger) throw new Error(`${onlyAscii}: ${stranger[0]}`);
   const output = Object.values(result.metafile.outputs)[0];
-  return { bytes: output?.bytes ?? 0, inputs: Object.keys(result.metafile.inputs) };
+  const inputs = Object.keys(result.metafile.inputs);
+  const eager = inputs.find((input) => input.endsWith(".lazy.ts"));
+  if (eager)
+    throw new Error(`${eager} is in the main script; load it with requireLazy, and import only its types`);
+  return { bytes: output?.bytes ?? 0, inputs, assets: await bundleLazyModules(options) };
+}
+
+async function bundleLazyModules({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {
+  const assets: Record<string, string> = {};
+  for (const entry of globSync("src/**/*.lazy.ts", { cwd: root }).sort()) {
+    const name = basename(entry);
+    if (name in assets) throw new Error(`${entry} has the name of another lazy module; rename one of them`);
+    assets[name] = `${outfile}.${name}.cjs`;
+    writeFileSync(assets[name], await standaloneScript(entry, arch));
+  }
+  return assets;
 }
 
 function argosyPlugin(arch: Arch): esbuild.Plugin {
@@ -77,9 +95,12 @@ function argosyPlugin(arch: Arch): esbuild.Plugin {
       });
       // A thread's program is a file of its own; the executable has it as a string.
       build.onLoad({ filter: /\/src\/[\w/-]+\/worker-source\.ts$/ }, async ({ path }) => {
-        const text = await threadProgram(path.replace(/worker-source\.ts$/, "worker.ts"), arch);
+        const text = await standaloneScript(path.replace(/worker-source\.ts$/, "worker.ts"), arch);
         return { contents: `export const workerSource=${JSON.stringify(text)};`, loader: "js" };
       });
+      build.onResolve({ filter: /\/lazy-module\.ts$/ }, () => ({
+        path: `${root}build/runtime/lazy-module.ts`,
+      }));
       // No route here carries a JSON schema; fastify would load its compilers all the same, at 50 ms and 5 MB of a start.
       build.onResolve({ filter: /^@fastify\/(ajv|fast-json-stringify)-compiler$/ }, ({ path }) => ({
         path,
@@ -114,8 +135,8 @@ function addonPlugin(arch: Arch): esbuild.Plugin {
   };
 }
 
-/** A thread's program with what it imports, as one CommonJS text. */
-async function threadProgram(entry: string, arch: Arch): Promise<string> {
+/** A thread's program or a lazy module with all that it imports, as one CommonJS text. */
+async function standaloneScript(entry: string, arch: Arch): Promise<string> {
   const result = await esbuild.build({
     absWorkingDir: root,
     entryPoints: [entry],

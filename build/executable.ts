@@ -37,8 +37,6 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   // Relative paths, since they end up in the blob: the same input gives the same output in any directory.
   config.main = `dist/build/${name}.cjs`;
   config.output = `dist/build/${name}.blob`;
-  const asset = ([addon, path]: [string, string]) => [`${addon}.node`, relative(root, path)];
-  config.assets = Object.fromEntries(Object.entries(parts.addons).map(asset));
   if (options.arch !== process.arch) config.useCodeCache = false;
 
   const { version } = JSON.parse(await readFile(`${root}package.json`, "utf8"));
@@ -49,6 +47,9 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
     version,
   });
   report(`bundled ${source.inputs.length} files, ${kilobytes(source.bytes)}`);
+  const addons = Object.entries(parts.addons).map(([addon, path]) => [`${addon}.node`, path] as const);
+  const assets = [...addons, ...Object.entries(source.assets)];
+  config.assets = Object.fromEntries(assets.map(([asset, path]) => [asset, relative(root, path)]));
 
   await writeFile(`${work}/${name}.sea.json`, JSON.stringify(config, null, 2));
   // The seed makes the code cache reproducible; the cache does not depend on it otherwise (V8 accepts it under any).

@@ -1,7 +1,7 @@
 /** Certificates of many kinds, each with CAs of its own: key usages, key types, chains, PEM forms and names. */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
-import { pem } from "../../src/host/tls/certificate.ts";
-import { bitString, element, integer, objectId, sequence, tags, time } from "../../src/host/tls/der.ts";
+import { pem } from "../../src/host/tls/x509.ts";
+import { bitString, element, integer, objectId, sequence, tags, time } from "./der.ts";
 
 export interface CertificateCase {
   readonly name: string;

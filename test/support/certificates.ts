@@ -1,4 +1,5 @@
 /** Certificates that a test makes for itself: an authority in a directory of its own, and what it signs. */
+import { sign } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,13 +8,12 @@ import {
   type Certificate,
   type CertificateOptions,
   makeCertificate,
-  pem,
-  signatureAlgorithm,
-  signed,
 } from "../../src/host/tls/certificate.ts";
-import { integer, sequence, time } from "../../src/host/tls/der.ts";
+import { pem } from "../../src/host/tls/x509.ts";
+import { bitString, integer, objectId, sequence, time } from "./der.ts";
 
 const dayMs = 86_400_000;
+const ecdsaWithSha256 = sequence(objectId("1.2.840.10045.4.3.2"));
 
 export interface Issued {
   readonly cert: string;
@@ -59,13 +59,14 @@ export function authority(t: Pick<Test, "teardown">, commonName = "test authorit
       const entries = list.map(({ serial }) => sequence(integer(serial), time(good.notBefore)));
       const body = sequence(
         integer(1n), // version 2
-        signatureAlgorithm,
+        ecdsaWithSha256,
         own.subject,
         time(good.notBefore),
         time(good.notAfter),
         ...(entries.length === 0 ? [] : [sequence(...entries)]),
       );
-      return write(name, pem("X509 CRL", signed(body, own.key)));
+      const signature = bitString(sign("sha256", body, own.key));
+      return write(name, pem("X509 CRL", sequence(body, ecdsaWithSha256, signature)));
     },
   };
 }

@@ -1,17 +1,17 @@
-/** Makes X.509 certificates (RFC 5280) with elliptic keys: for --auto-tls, and for the tests, which need all kinds. */
+/** Creates X.509 certificates (RFC 5280) with ECDSA P-256 keys, for --auto-tls and for tests. */
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIP } from "node:net";
-import { bitString, element, integer, objectId, sequence, tags, time } from "./der.ts";
+import { loadX509, pem, type X509 } from "./x509.ts";
 
 export interface CertificateOptions {
   readonly commonName?: string;
   readonly organization?: string;
-  /** Names and addresses. */
+  /** Subject alternative names: DNS names and IP addresses. */
   readonly hosts?: readonly string[];
   readonly notBefore: Date;
   readonly notAfter: Date;
   readonly isAuthority?: boolean;
-  /** Who signs; itself unless given. */
+  /** The signing CA. Without it the certificate is self-signed. */
   readonly issuer?: Certificate;
 }
 
@@ -20,102 +20,92 @@ export interface Certificate {
   readonly keyPem: string;
   readonly key: KeyObject;
   readonly serial: bigint;
-  /** The subject, as a certificate that this one signs repeats it. */
+  /** The subject name in DER. */
   readonly subject: Buffer;
-  /** What tells this key from others of the same subject. */
+  /** The subject key identifier. */
   readonly keyId: Buffer;
 }
 
-/** ecdsa-with-SHA256. */
-export const signatureAlgorithm: Buffer = sequence(objectId("1.2.840.10045.4.3.2"));
+const ecdsaWithSha256 = "1.2.840.10045.4.3.2";
+const attributeTypes = { organization: "2.5.4.10", commonName: "2.5.4.3" } as const;
 
 export function makeCertificate(options: CertificateOptions): Certificate {
+  const x509 = loadX509();
+  const { AsnConvert } = x509;
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  const serial = BigInt(`0x1${randomBytes(15).toString("hex")}`);
-  const subject = nameOf(options);
+  // The leading 1 keeps the DER integer positive and minimal.
+  const serial = Buffer.concat([Buffer.of(1), randomBytes(15)]);
+  const subject = subjectOf(options);
   const spki = publicKey.export({ type: "spki", format: "der" });
   const keyId = createHash("sha1").update(spki).digest();
-  const signer = options.issuer ?? { key: privateKey, subject };
-  const body = sequence(
-    element(0xa0, integer(2n)), // version 3
-    integer(serial),
-    signatureAlgorithm,
-    signer.subject,
-    sequence(time(options.notBefore), time(options.notAfter)),
+  const { issuer } = options;
+  const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ecdsaWithSha256 });
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: new Uint8Array(serial).buffer,
+    signature: signatureAlgorithm,
+    issuer: issuer ? AsnConvert.parse(issuer.subject, x509.Name) : subject,
+    validity: new x509.Validity(options),
     subject,
-    spki,
-    element(0xa3, sequence(...extensionsOf(options, keyId))),
-  );
+    subjectPublicKeyInfo: AsnConvert.parse(spki, x509.SubjectPublicKeyInfo),
+    extensions: new x509.Extensions(extensionsOf(options, keyId)),
+  });
+  const encode = (value: object): Buffer => Buffer.from(AsnConvert.serialize(value));
+  const signature = sign("sha256", encode(tbsCertificate), issuer?.key ?? privateKey);
+  const signatureValue = new Uint8Array(signature).buffer;
+  const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
   return {
-    certificatePem: pem("CERTIFICATE", signed(body, signer.key)),
+    certificatePem: pem("CERTIFICATE", encode(certificate)),
     keyPem: privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
     key: privateKey,
-    serial,
-    subject,
+    serial: BigInt(`0x${serial.toString("hex")}`),
+    subject: encode(subject),
     keyId,
   };
 }
 
-/** What is signed, how, and the signature: certificates and revocation lists are both so. */
-export function signed(body: Buffer, key: KeyObject): Buffer {
-  return sequence(body, signatureAlgorithm, bitString(sign("sha256", body, key)));
+function subjectOf(options: CertificateOptions): X509.Name {
+  const x509 = loadX509();
+  const subject = new x509.Name();
+  for (const attribute of ["organization", "commonName"] as const) {
+    const utf8String = options[attribute];
+    if (utf8String === undefined) continue;
+    const value = new x509.AttributeValue({ utf8String });
+    const pair = new x509.AttributeTypeAndValue({ type: attributeTypes[attribute], value });
+    subject.push(new x509.RelativeDistinguishedName([pair]));
+  }
+  return subject;
 }
 
-export function pem(label: string, der: Buffer): string {
-  const lines = der.toString("base64").match(/.{1,64}/g) ?? [];
-  return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
-}
-
-function nameOf(options: CertificateOptions): Buffer {
-  const attribute = (id: string, text: string | undefined): Buffer[] =>
-    text === undefined
-      ? []
-      : [element(tags.set, sequence(objectId(id), element(tags.utf8String, Buffer.from(text))))];
-  return sequence(
-    ...attribute("2.5.4.10", options.organization),
-    ...attribute("2.5.4.3", options.commonName),
-  );
-}
-
-function extensionsOf(options: CertificateOptions, keyId: Buffer): Buffer[] {
+function extensionsOf(options: CertificateOptions, keyId: Buffer): X509.Extension[] {
+  const x509 = loadX509();
   const { isAuthority = false, hosts = [], issuer } = options;
-  const yes = element(tags.boolean, Buffer.of(0xff));
-  const extension = (id: string, critical: boolean, value: Buffer): Buffer =>
-    sequence(objectId(id), ...(critical ? [yes] : []), element(tags.octetString, value));
-  const usage = isAuthority
-    ? element(tags.bitString, Buffer.of(1, 0x06)) // signs certificates and revocation lists
-    : element(tags.bitString, Buffer.of(5, 0xa0)); // signs, and takes keys
-  return [
-    extension("2.5.29.19", true, sequence(...(isAuthority ? [yes] : []))),
-    extension("2.5.29.15", true, usage),
-    extension("2.5.29.14", false, element(tags.octetString, keyId)),
-    ...(issuer ? [extension("2.5.29.35", false, sequence(element(0x80, issuer.keyId)))] : []),
-    ...(isAuthority
-      ? []
-      : [
-          extension(
-            "2.5.29.37",
-            false,
-            sequence(objectId("1.3.6.1.5.5.7.3.1"), objectId("1.3.6.1.5.5.7.3.2")),
-          ),
-        ]),
-    ...(hosts.length === 0 ? [] : [extension("2.5.29.17", false, sequence(...hosts.map(generalName)))]),
-  ];
+  const extensions: X509.Extension[] = [];
+  const add = (extnID: string, value: object, { critical = false } = {}): void => {
+    const extnValue = new x509.OctetString(x509.AsnConvert.serialize(value));
+    extensions.push(new x509.Extension({ extnID, critical, extnValue }));
+  };
+  const { keyCertSign, cRLSign, digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
+  const usage = isAuthority ? keyCertSign | cRLSign : digitalSignature | keyEncipherment;
+  add(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: isAuthority }), { critical: true });
+  add(x509.id_ce_keyUsage, new x509.KeyUsage(usage), { critical: true });
+  add(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(keyId));
+  if (issuer) {
+    const keyIdentifier = new x509.KeyIdentifier(issuer.keyId);
+    add(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier }));
+  }
+  if (!isAuthority)
+    add(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage([x509.id_kp_serverAuth, x509.id_kp_clientAuth]));
+  if (hosts.length > 0) {
+    const names = hosts.map((host) => new x509.GeneralName(generalName(host)));
+    add(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names));
+  }
+  return extensions;
 }
 
-/** A name, or the 4 or 16 bytes of an address. */
-function generalName(host: string): Buffer {
+function generalName(host: string): Partial<X509.GeneralName> {
   const family = isIP(host);
-  if (family === 0) return element(0x82, Buffer.from(host, "latin1"));
-  return element(0x87, family === 4 ? Buffer.from(host.split(".").map(Number)) : ipv6Bytes(host));
-}
-
-function ipv6Bytes(address: string): Buffer {
-  // URL writes an address in its shortest form, with an IPv4 tail in hexadecimal.
-  const [head = "", tail] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
-  const groups = (text: string | undefined): number[] =>
-    text ? text.split(":").map((group) => Number.parseInt(group, 16)) : [];
-  const [front, back] = [groups(head), groups(tail)];
-  const all = [...front, ...new Array<number>(8 - front.length - back.length).fill(0), ...back];
-  return Buffer.from(all.flatMap((group) => [group >> 8, group & 0xff]));
+  if (family === 0) return { dNSName: host };
+  // The library cannot read a dotted IPv4 suffix in an IPv6 address; URL rewrites it in hexadecimal.
+  return { iPAddress: family === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1) };
 }

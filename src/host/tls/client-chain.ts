@@ -4,8 +4,8 @@
  * constraints, so it accepts no chain that has them.
  */
 import type { X509Certificate } from "node:crypto";
-import { type Element, elements, objectId, tags } from "./der.ts";
 import { allows, isSignedBy } from "./trust.ts";
+import { loadX509 } from "./x509.ts";
 
 /** Certificates in a chain, the leaf included. */
 export const chainMax = 10;
@@ -13,13 +13,10 @@ const loggedNameMax = 256;
 const rsaBitsMin = 1024;
 const strongSignature = /sha(256|384|512)|ed25519/i;
 
-const idOf = (text: string): string => objectId(text).subarray(2).toString("hex");
-const basicConstraints = idOf("2.5.29.19");
-const nameConstraints = idOf("2.5.29.30");
 /** Key usage, subject alternative name, basic constraints and extended key usage. */
-const understood: ReadonlySet<string> = new Set(
-  ["2.5.29.15", "2.5.29.17", "2.5.29.19", "2.5.29.37"].map(idOf),
-);
+const understood: ReadonlySet<string> = new Set(["2.5.29.15", "2.5.29.17", "2.5.29.19", "2.5.29.37"]);
+/** Bounds the parsing time that an unauthenticated client can cause. A usual certificate has about 100 nodes. */
+const untrusted = { berOptions: { maxNodes: 1_000, parseEmbedded: false } };
 
 /** Why the client is not trusted, or null. `sent` are the certificates that came with the leaf. */
 export function clientChainProblem(
@@ -68,30 +65,19 @@ function problemOf(certificate: X509Certificate, depth: number, nowMs: number): 
   if (!allows(certificate, "clientAuth"))
     return "has an extended key usage without clientAuth; reissue it with clientAuth";
   if (depth > 0 && !certificate.ca) return "is not a CA, but has signed another certificate";
-  for (const { id, isCritical, value } of extensionsOf(certificate)) {
-    if (id === nameConstraints) return "has name constraints, and OpenSSL rejects the chain";
-    if (isCritical && !understood.has(id)) return "has an unsupported critical extension";
-    if (id === basicConstraints && depth - 1 > pathLengthOf(value))
+  return extensionProblem(certificate, depth) ?? shortKeyProblem(certificate);
+}
+
+function extensionProblem({ raw }: X509Certificate, depth: number): string | null {
+  const x509 = loadX509();
+  const { extensions = [] } = x509.AsnConvert.parse(raw, x509.Certificate, untrusted).tbsCertificate;
+  for (const { extnID, critical, extnValue } of extensions) {
+    if (extnID === x509.id_ce_nameConstraints) return "has name constraints, and OpenSSL rejects the chain";
+    if (critical && !understood.has(extnID)) return "has an unsupported critical extension";
+    if (extnID !== x509.id_ce_basicConstraints) continue;
+    const { pathLenConstraint } = x509.AsnConvert.parse(extnValue, x509.BasicConstraints, untrusted);
+    if (pathLenConstraint !== undefined && depth - 1 > pathLenConstraint)
       return "allows fewer intermediate CAs than the chain has";
   }
-  return shortKeyProblem(certificate);
-}
-
-/** RFC 5280, 4.1. */
-function extensionsOf({ raw }: X509Certificate): { id: string; isCritical: boolean; value: Buffer }[] {
-  const wrapped = inside(inside([...elements(raw)][0])[0]).find(({ tag }) => tag === 0xa3);
-  return inside(inside(wrapped)[0]).map((extension) => {
-    const parts = inside(extension);
-    const isCritical = parts[1]!.tag === tags.boolean && parts[1]!.body[0] !== 0;
-    return { id: parts[0]!.body.toString("hex"), isCritical, value: parts.at(-1)!.body };
-  });
-}
-
-function pathLengthOf(value: Buffer): number {
-  const length = inside([...elements(value)][0]).find(({ tag }) => tag === tags.integer);
-  return length ? Number.parseInt(length.body.toString("hex"), 16) : Number.POSITIVE_INFINITY;
-}
-
-function inside(element: Element | undefined): Element[] {
-  return element ? [...elements(element.body)] : [];
+  return null;
 }

@@ -3,8 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { DEFAULT_CIPHERS, rootCertificates } from "node:tls";
-import { pem } from "./certificate.ts";
-import { objectId, sequence } from "./der.ts";
+import { pem } from "./x509.ts";
 
 /** Only the first of these that can be read counts. */
 const bundles = [
@@ -19,6 +18,11 @@ const directories = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
 const purposes = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
 type Purpose = keyof typeof purposes;
+/** OpenSSL's trust settings for each purpose, `SEQUENCE { SEQUENCE { OID } }` in DER. Constants, so that a TLS start needs no ASN.1 library. */
+const trustSettings: Readonly<Record<Purpose, string>> = {
+  serverAuth: "300c300a06082b06010505070301",
+  clientAuth: "300c300a06082b06010505070302",
+};
 const anyUsage = "2.5.29.37.0";
 
 /** The ciphers at OpenSSL's security level 1, which like Go accepts RSA keys from 1024 bits and no SHA-1 signatures on certificates. */
@@ -74,7 +78,7 @@ export function allows({ keyUsage }: X509Certificate, purpose: Purpose): boolean
  */
 export function asAnchor(certificate: X509Certificate, purpose: Purpose): string {
   if (!allows(certificate, purpose)) return certificate.toString();
-  const trust = sequence(sequence(objectId(purposes[purpose])));
+  const trust = Buffer.from(trustSettings[purpose], "hex");
   return pem("TRUSTED CERTIFICATE", Buffer.concat([certificate.raw, trust]));
 }
 

@@ -11,7 +11,7 @@ const skip = existsSync(openssl) ? false : `${openssl} is not installed`;
 
 test("a certificate says what it was made with", async (t) => {
   const { issue, ca } = authority(t);
-  const hosts = ["h1.example", "10.0.0.1", "::1", "2001:db8::1:0:0:7"];
+  const hosts = ["h1.example", "10.0.0.1", "::1", "2001:db8::1:0:0:7", "64:ff9b::10.0.0.3"];
   const { cert, certificate } = issue("h1", { hosts, organization: "argosy" });
   const read = new X509Certificate(readFileSync(cert));
   t.ok(read.verify(new X509Certificate(readFileSync(ca)).publicKey));
@@ -37,6 +37,13 @@ test("openssl takes both certificates and revocation lists", { skip }, async (t)
     });
   t.match(verify(good.cert), /OK/);
   t.throws(() => verify(bad.cert), /revoked/);
+});
+
+test("a revocation list may exceed the default limits of the ASN.1 parser", async (t) => {
+  const { issue, revoke } = authority(t);
+  const { certificate } = issue("one");
+  const many = Array.from({ length: 4_000 }, (_, at) => ({ ...certificate, serial: BigInt(at + 1) }));
+  t.equal(revokedSerials(readFileSync(revoke("crl.pem", many))).size, many.length);
 });
 
 test("a revocation list, as PEM and as DER", async (t) => {

@@ -1,4 +1,4 @@
-/** The few forms of DER (ITU-T X.690) that certificates need: written whole, and read one element after the other. */
+/** A DER writer (ITU-T X.690) for test certificates and CRLs. It is independent of the library that reads them in src/. */
 
 export const tags = {
   boolean: 0x01,
@@ -59,25 +59,4 @@ export function time(at: Date): Buffer {
 function bytesOf(value: bigint): Buffer {
   const digits = value.toString(16);
   return Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex");
-}
-
-export interface Element {
-  readonly tag: number;
-  readonly body: Buffer;
-}
-
-/** The elements that follow each other in these bytes. Throws RangeError where they are cut off. */
-export function* elements(bytes: Buffer): Generator<Element> {
-  for (let at = 0; at < bytes.length; ) {
-    const tag = bytes.readUInt8(at++);
-    let length = bytes.readUInt8(at++);
-    if (length >= 0x80) {
-      const digits = length & 0x7f;
-      length = bytes.readUIntBE(at, digits);
-      at += digits;
-    }
-    if (at + length > bytes.length) throw new RangeError("an element is longer than what it is in");
-    yield { tag, body: bytes.subarray(at, at + length) };
-    at += length;
-  }
 }

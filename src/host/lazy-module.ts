@@ -1,0 +1,13 @@
+/**
+ * Loads a large library on first use. V8 keeps the whole text of the executable's main script in its heap, even the parts behind an
+ * `import()`, so the build stores each `*.lazy.ts` file outside that script and replaces this module with build/runtime/lazy-module.ts.
+ *
+ * A `*.lazy.ts` file only re-exports packages: it is bundled separately, so it would get its own copy of any other module of src/.
+ * Other files import it with `import type` only.
+ */
+import { createRequire } from "node:module";
+
+/** The exports of the `*.lazy.ts` file at `path`, relative to the module URL `from`. The file is evaluated once. */
+export function requireLazy<Exports>(from: string, path: `./${string}.lazy.ts`): Exports {
+  return createRequire(from)(path);
+}
