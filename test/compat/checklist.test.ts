@@ -25,7 +25,7 @@ interface Line {
 
 /** A case of the suite, by the beginning of `group: name`. */
 const cases = (...names: string[]): Proof => ({ cases: names });
-/** A test or, with docs/etcd-tasks.md, a task that test/operator runs. */
+/** A test or, with test/operator/tasks.md, a task that test/operator runs. */
 const inFile = (file: string, title: string): Proof => ({ file, title });
 
 /** In the order of the specification, from 1 on. */
@@ -117,11 +117,11 @@ const lines: readonly Line[] = [
   { text: "HashKV equal on all members", proofs: [cases("three members: hashes are equal")] },
   {
     text: "`ready to serve client requests` in the log",
-    proofs: [{ run: readyLine }, inFile("../docs/etcd-tasks.md", "### Wait until it serves")],
+    proofs: [{ run: readyLine }, inFile("operator/tasks.md", "### Wait until it serves")],
   },
   {
     text: "HTTP/1 and gRPC on one port",
-    proofs: [{ run: onePort }, inFile("../docs/etcd-tasks.md", "### Encrypt what clients say")],
+    proofs: [{ run: onePort }, inFile("operator/tasks.md", "### Encrypt what clients say")],
   },
 ];
 

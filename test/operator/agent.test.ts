@@ -1,4 +1,4 @@
-/** docs/etcd-tasks.md with dist/agent, called as `etcd` and `etcdctl`. */
+/** test/operator/tasks.md with dist/agent, called as `etcd` and `etcdctl`. */
 import { fileURLToPath } from "node:url";
 import { executableMissing } from "../support/drill/host.ts";
 import { testTasks } from "./tasks.ts";

@@ -1,4 +1,4 @@
-/** docs/etcd-tasks.md with Debian's etcd: the page is right. */
+/** test/operator/tasks.md with Debian's etcd: the page is right. */
 import { existsSync } from "node:fs";
 import { testTasks } from "./tasks.ts";
 

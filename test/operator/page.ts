@@ -1,4 +1,4 @@
-/** Reads docs/etcd-tasks.md: what all tasks share, and each task as a shell script. */
+/** Reads test/operator/tasks.md: what all tasks share, and each task as a shell script. */
 import { readFileSync } from "node:fs";
 
 export interface Task {

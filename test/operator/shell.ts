@@ -1,5 +1,5 @@
 /**
- * Runs a task of docs/etcd-tasks.md: one bash in a directory of its own, `etcd` and `etcdctl` found on PATH. The page's hosts 10.0.0.x are
+ * Runs a task of test/operator/tasks.md: one bash in a directory of its own, `etcd` and `etcdctl` found on PATH. The page's hosts 10.0.0.x are
  * loopback addresses that no other task has.
  */
 import { spawn, spawnSync } from "node:child_process";

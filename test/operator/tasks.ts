@@ -1,9 +1,9 @@
-/** The tasks of docs/etcd-tasks.md as tests, with whatever programs are called `etcd` and `etcdctl`. */
+/** The tasks of test/operator/tasks.md as tests, with whatever programs are called `etcd` and `etcdctl`. */
 import tap from "tap";
 import { readTasks } from "./page.ts";
 import { noOwnNetwork, noProgram, type Programs, runTask } from "./shell.ts";
 
-const page = new URL("../../docs/etcd-tasks.md", import.meta.url);
+const page = new URL("./tasks.md", import.meta.url);
 
 /** `network` is the second number of the 127.x.y.z that the tasks use. ONLY=WORD in the environment selects tasks by their titles. */
 export function testTasks(programs: Programs, network: number, missing: string | false): void {

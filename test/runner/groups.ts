@@ -18,7 +18,7 @@ export const wide: ReadonlySet<string> = new Set(["test/simulation/cluster.test.
 /** Long ones first: what is short fills the gaps at the end. */
 export const groups: readonly Group[] = [
   group("simulation", "many agents, virtual time, seeded faults"),
-  group("operator", "docs/etcd-tasks.md, run with Debian's etcd and with dist/agent", {
+  group("operator", "test/operator/tasks.md, run with Debian's etcd and with dist/agent", {
     needsExecutable: true,
   }),
   group("clients", "client libraries of others: npm etcd3, Go, Python, Java"),
