@@ -24,7 +24,7 @@ export interface Random {
   uint32(): number;
 }
 
-/** Structured log: a constant message, data in fields (docs/logging.md lists them). Shaped like pino. */
+/** Structured log: a constant message, data in fields (docs/reference/logging.md lists them). Shaped like pino. */
 export interface Logger {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;

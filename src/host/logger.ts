@@ -1,6 +1,6 @@
 /**
  * The log of the process, on stderr unless told otherwise: pino, synchronous, without worker threads. JSON lines for machines; `text`
- * for a person at a terminal; `etcd` has the keys that readers of etcd's log look for. Fields are listed in docs/logging.md.
+ * for a person at a terminal; `etcd` has the keys that readers of etcd's log look for. Fields are listed in docs/reference/logging.md.
  */
 
 import pino, { type DestinationStream } from "pino";

@@ -1,5 +1,5 @@
 /**
- * docs/drills.md, run as it stands: every command of the page with dist/agent, each host a loopback address with a directory of its own
+ * docs/guide/disaster-recovery.md, run as it stands: every command of the page with dist/agent, each host a loopback address with a directory of its own
  * (test/support/drill). What is in comments on the page happens to the hosts, or must be true by then. Each drill runs twice: as written, and as the page says for a cluster
  * with client certificates and auth.
  */
@@ -9,7 +9,7 @@ import { executableMissing } from "../support/drill/host.ts";
 import { readDrills } from "../support/drill/page.ts";
 import { DrillWorld } from "../support/drill/world.ts";
 
-const drills = readDrills(new URL("../../docs/drills.md", import.meta.url));
+const drills = readDrills(new URL("../../docs/guide/disaster-recovery.md", import.meta.url));
 
 tap.equal(drills.length, 7, "drills on the page");
 tap.jobs = 2;

@@ -3,8 +3,8 @@
  * the test's own use, a /tmp. No Node, no iproute2, no systemd, no D-Bus, no /dev/net/tun. The agent is started in it by
  * chroot, in namespaces of its own (network, processes, mounts), so that nothing outside is touched.
  *
- * The same by hand in a real Debian: `debootstrap --variant=minbase bookworm ROOT`, copy dist/agent in, chroot; README has
- * the commands. That takes minutes and a mirror, so the test does not.
+ * The same by hand in a real Debian: `debootstrap --variant=minbase bookworm ROOT`, copy dist/agent in, chroot.
+ * That takes minutes and a mirror, so the test does not.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -30,7 +30,7 @@ cp /bin/busybox /tmp/image/bin
 for name in sh nc sleep; do ln -s busybox /tmp/image/bin/$name; done
 tar -C /tmp/image -c . | podman import - box`;
 
-/** What docs/cni.md says, and podman told to use it. */
+/** What docs/guide/containers.md says, and podman told to use it. */
 export async function preparePodman(cluster: Cluster, host: Host): Promise<void> {
   host.write("/etc/containers/containers.conf", settings);
   host.write(

@@ -27,7 +27,7 @@ export const groups: readonly Group[] = [
   }),
   group("lab", "several hosts as network namespaces; root", { needsExecutable: true }),
   group("chaos", "real processes under every fault; in the lab where root", { needsExecutable: true }),
-  group("executable", "dist/agent in a minimal root, and the drills of docs/drills.md", {
+  group("executable", "dist/agent in a minimal root, and the drills of docs/guide/disaster-recovery.md", {
     needsExecutable: true,
   }),
   group("compat", "real clients, and a real etcd as the oracle", {

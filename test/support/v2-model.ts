@@ -1,5 +1,5 @@
 /**
- * The v2 tree as etcd.md 14.4 and docs/keyspace.md tell it, naively: maps that are searched from end to end, and a list of all events as
+ * The v2 tree as etcd.md 14.4 and docs/reference/keyspace.md tell it, naively: maps that are searched from end to end, and a list of all events as
  * texts (v2-world.ts). Paths are ASCII, so names and paths are the same.
  */
 import type { TextChange } from "./v2-world.ts";

@@ -53,6 +53,6 @@ test("a backup of the released build is restored", { skip: noRelease }, async (t
   const restore = `agent snapshot restore backup.db --name a --data-dir data --initial-cluster a=${agent.peerUrl}`;
   t.match(await agent.shell(`rm -r data; ${restore}`), { code: 0 });
   await agent.start();
-  // A backup is in etcd's format, which has no place for v2's directories (docs/keyspace.md).
+  // A backup is in etcd's format, which has no place for v2's directories (docs/reference/keyspace.md).
   t.strictSame({ ...(await contents(agent)), v2: null }, { ...before, v2: null });
 });

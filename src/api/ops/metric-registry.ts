@@ -67,7 +67,7 @@ export class MetricRegistry {
     this.#refreshers.push(refresh);
   }
 
-  /** Every metric, by name; docs/metrics.md is compared with it. */
+  /** Every metric, by name; docs/reference/metrics.md is compared with it. */
   list(): MetricInfo[] {
     return [...this.#metrics.values()].sort((left, right) => (left.name < right.name ? -1 : 1));
   }

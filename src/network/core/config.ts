@@ -2,7 +2,7 @@
  * The network configuration that an operator writes to `<prefix>/config` (flannel.md 1): read tolerantly, judged strictly.
  * A refusal is a value that names the field, since a bad configuration means "wait for a better one", never an error.
  *
- * Two deviations from flannel, both in docs/known-gaps.md: a configuration without Backend means vxlan here (flannel's
+ * Two deviations from flannel, both in docs/reference/compatibility.md: a configuration without Backend means vxlan here (flannel's
  * default is udp, although its documentation says vxlan), and backends that are missing in the table are refused.
  */
 

@@ -162,7 +162,7 @@ class Opening {
     return new StateError(
       `${problem}. It cannot be rebuilt: ${from}, and the log does not go on from there (${cause.message.split(". ")[0]}). ` +
         "Remove the member from the cluster, empty its data directory and add it again; a cluster of one is restored " +
-        "from a snapshot (docs/drills.md)",
+        "from a snapshot (docs/guide/disaster-recovery.md)",
       { code: "server.state-damaged", path: this.#data.db },
       { cause },
     );

@@ -17,7 +17,7 @@ import { DataDirError } from "../../storage/data-dir/errors.ts";
 import { type DirectoryLock, lockDirectory } from "../../storage/data-dir/lock.ts";
 import { RestoreError } from "./errors.ts";
 
-/** What mkfs puts at the root of an empty file system, and what is in a data directory besides the member's files (docs/operating.md). */
+/** What mkfs puts at the root of an empty file system, and what is in a data directory besides the member's files (docs/reference/files-and-ports.md). */
 const notOfTheMember = new Set([
   ...["lost+found", "fixtures", "incarnation", "machine-id"],
   ...["run", "unit-logs", "unit-timers"],

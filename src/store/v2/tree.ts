@@ -1,5 +1,5 @@
 /**
- * The v2 tree over the one keyspace (docs/keyspace.md) as replicated state: what the keys do not tell of it, which is the directories that
+ * The v2 tree over the one keyspace (docs/reference/keyspace.md) as replicated state: what the keys do not tell of it, which is the directories that
  * v2 made, with their leases, and the index. Operations are in apply.ts, what there is to see in view.ts.
  *
  * The index. Every event has one of its own; it is at least the main revision of the change, so a store without a trace of v2, as

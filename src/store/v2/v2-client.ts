@@ -1,5 +1,5 @@
 /**
- * The v2 view of the keyspace (etcd.md 14; docs/keyspace.md) as its front sees it. `V2Client` is implemented by the member;
+ * The v2 view of the keyspace (etcd.md 14; docs/reference/keyspace.md) as its front sees it. `V2Client` is implemented by the member;
  * api/v2 translates HTTP to it and back. Paths are clean: they begin with "/", have no empty, "." or ".." element and no slash
  * at the end; the root is "/".
  */

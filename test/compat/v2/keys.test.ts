@@ -44,7 +44,7 @@ async function followed(side: Side, since: number): Promise<string[]> {
     told.push(body);
     next = Number(/"modifiedIndex":\+(\d+)/.exec(body)![1]) + 1;
   }
-  // Of the past etcd tells those, too (docs/v2.md).
+  // Of the past etcd tells those, too (docs/reference/v2-api.md).
   return told.filter((body) => !/"node":\{"key":"[^"]*\/_/.test(body));
 }
 

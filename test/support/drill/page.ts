@@ -1,4 +1,4 @@
-/** Reads docs/drills.md: the drills, and in each the steps in their order. */
+/** Reads docs/guide/disaster-recovery.md: the drills, and in each the steps in their order. */
 import { readFileSync } from "node:fs";
 
 /** What happens next: an operator types commands on a host, or something happens to the world, or the last output said something. */

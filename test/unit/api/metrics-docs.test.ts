@@ -1,4 +1,4 @@
-/** docs/metrics.md lists every metric of a server, and only those, in the words of /metrics. */
+/** docs/reference/metrics.md lists every metric of a server, and only those, in the words of /metrics. */
 import { readFileSync } from "node:fs";
 import { test } from "tap";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
@@ -9,7 +9,7 @@ import { startCluster } from "../../support/agents.ts";
 
 const documented = /^\| `([a-z_]+)` \| (\w+) \| ([^|]*) \| (.+) \|$/gm;
 
-test("docs/metrics.md and the registry agree", async (t) => {
+test("docs/reference/metrics.md and the registry agree", async (t) => {
   const cluster = await startCluster(1);
   t.teardown(() => cluster.close());
   const scope = new Scope();
@@ -18,7 +18,7 @@ test("docs/metrics.md and the registry agree", async (t) => {
   metrics.observe(cluster.agents[0]!.agent.server!);
   grpcMetrics(metrics.registry, new Map(), { now: () => 0 });
 
-  const page = readFileSync(new URL("../../../docs/metrics.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(documented)].map(([, name, type, , help]) => `${name} ${type}: ${help}`);
   const registered = metrics.registry.list().map(({ name, type, help }) => `${name} ${type}: ${help}`);
   t.same(rows.sort(), registered.sort());
