@@ -1,5 +1,5 @@
 /**
- * Raft's messages as bytes (docs/format-peer.md). One type byte, from, to and term, then the fields in the order of
+ * Raft's messages as bytes (docs/internals/format-peer.md). One type byte, from, to and term, then the fields in the order of
  * raft/message.ts, little-endian. The names of raft/message.ts and the numbers here are the format.
  */
 import { assertNever } from "../base/assert.ts";

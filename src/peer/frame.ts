@@ -7,7 +7,7 @@ import { ByteReader, ByteReaderError } from "../storage/codec/byte-reader.ts";
 import { ByteWriter } from "../storage/codec/byte-writer.ts";
 import { PeerCodecError } from "./errors.ts";
 
-/** The numbers are the format (docs/format-peer.md). */
+/** The numbers are the format (docs/internals/format-peer.md). */
 export const frameTypes = {
   hello: 1,
   welcome: 2,

@@ -1,4 +1,4 @@
-/** The frames of a connection that carries a snapshot file (docs/format-peer.md). */
+/** The frames of a connection that carries a snapshot file (docs/internals/format-peer.md). */
 import { crc32c } from "../base/crc32c.ts";
 import { readSnapshotMeta, writeSnapshotMeta } from "../storage/codec/raft-values.ts";
 import { PeerCodecError } from "./errors.ts";

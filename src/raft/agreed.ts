@@ -1,6 +1,6 @@
 /**
  * How far a follower and the leader of its term agree, as this process has told the leader. A later process begins at nothing: what an
- * earlier one told may have been lost with the end of the log (docs/format-wal.md), so a heartbeat, which only names an index, is
+ * earlier one told may have been lost with the end of the log (docs/internals/format-wal.md), so a heartbeat, which only names an index, is
  * believed no further.
  */
 import { Index, type MemberId } from "../base/ids.ts";

@@ -97,7 +97,7 @@ export class Progress {
    * The follower refused the append after `rejected`; the logs agree at best at `agreeAtBest`. False when that answer is
    * outdated: it belongs to an append from before the last change of `next`.
    *
-   * One that refuses what it has acknowledged lost the end of its log (docs/format-wal.md): asked again, in probe, it is
+   * One that refuses what it has acknowledged lost the end of its log (docs/internals/format-wal.md): asked again, in probe, it is
    * believed, and `match` falls. A lower match is always safe: it takes back no commit, it only makes the next ones wait.
    */
   rejected(rejected: Index, agreeAtBest: Index): boolean {

@@ -10,7 +10,7 @@ import { KvError } from "../store/errors.ts";
 import { decodeAnswer, encodeResult } from "./forward/peer-calls.ts";
 import type { CallPeer } from "./maintenance/peer-hash.ts";
 
-/** The names are part of the peer protocol (docs/format-peer.md). */
+/** The names are part of the peer protocol (docs/internals/format-peer.md). */
 const features = ["auth-enable-keeps-revision", "large-requests"] as const;
 export type Feature = (typeof features)[number];
 

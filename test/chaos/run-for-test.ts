@@ -6,7 +6,7 @@ const script = fileURLToPath(new URL("run.ts", import.meta.url));
 
 export interface TestRun {
   readonly code: number;
-  /** The line for docs/track-record.md, or the last one that was printed. */
+  /** The summary line, or the last one that was printed. */
   readonly result: string;
   readonly output: string;
 }

@@ -87,7 +87,7 @@ async function main(): Promise<number> {
   return result.problems.length === 0 ? 0 : 1;
 }
 
-/** As docs/track-record.md has it. */
+/** The one-line summary of a run. */
 function resultLine(result: ChaosResult, { seed, minutes }: { seed: number; minutes: number }): string {
   const { ok, refused, unknown } = result.operations;
   const total = [...result.faults.values()].reduce((sum, each) => sum + each, 0);

@@ -6,7 +6,7 @@ type OfAgent = Omit<Mutant, "judge" | "seedsMax"> & Partial<Pick<Mutant, "judge"
 const shell: readonly OfAgent[] = [
   {
     name: "persisted-too-early",
-    what: "the shell tells raft that a write is durable when it begins",
+    what: "the shell reports a write as durable when it starts",
     file: "src/server/replication/raft-shell.ts",
     find: "    this.#writing = batch;\n",
     replace: "    this.#writing = batch;\n    this.#persisted(batch);\n",
@@ -20,14 +20,14 @@ const shell: readonly OfAgent[] = [
   },
   {
     name: "read-without-barrier",
-    what: "every read is answered from what this member has, as if it were serializable",
+    what: "every read is served from local state, as if it were serializable",
     file: "src/server/kv/member.ts",
     find: "return !serializable || isJoining() ? this.barrier",
     replace: "return isJoining() ? this.barrier",
   },
   {
     name: "proposed-again",
-    what: "a change of leader makes a member propose again what was appended already",
+    what: "after a leader change, a member proposes entries that were already appended",
     file: "src/server/replication/pending.ts",
     find: "this.#attemptedUpTo(term - 1)",
     replace: "this.#attemptedUpTo(term)",
@@ -37,7 +37,7 @@ const shell: readonly OfAgent[] = [
 const storage: readonly OfAgent[] = [
   {
     name: "index-before-data",
-    what: "the applied index is written in a batch of its own, in front of the data",
+    what: "the applied index is written in a separate batch, before the data",
     file: "src/server/replication/state-machine.ts",
     find: "this.#storage.write(writes, Index(last.index));",
     replace:
@@ -45,7 +45,7 @@ const storage: readonly OfAgent[] = [
   },
   {
     name: "log-cut-before-flush",
-    what: "the log is cut at an index that the database has not on its disk yet",
+    what: "the log is compacted to an index that the database has not flushed",
     file: "src/server/replication/log-compaction.ts",
     find: "const index = await this.#storage.current.flush();",
     replace: "const index = this.#storage.current.appliedIndex;",
@@ -59,14 +59,14 @@ const storage: readonly OfAgent[] = [
   },
   {
     name: "snapshot-not-recorded",
-    what: "the log is not told of an installed snapshot",
+    what: "an installed snapshot is not recorded in the log",
     file: "src/server/snapshot/snapshot-transfer.ts",
     find: "      await log.recordSnapshot(meta);\n",
     replace: "",
   },
   {
     name: "tail-not-replaced",
-    what: "at a start, entries of the log that were replaced come back beside their successors",
+    what: "at startup, replaced log entries reappear next to their replacements",
     file: "src/storage/wal/replay.ts",
     find: "this.#entries.length = Math.max(0, position);",
     replace: "void position;",
@@ -76,42 +76,42 @@ const storage: readonly OfAgent[] = [
 const store: readonly OfAgent[] = [
   {
     name: "compaction-drops-newest",
-    what: "compaction removes the newest version of a key with it",
+    what: "compaction also removes the newest version of a key",
     file: "src/store/mvcc/generation.ts",
     find: "for (let i = 0; i < first; i += markSize) drop(marks[i]!, marks[i + 1]!, marks[i + 2]!);",
     replace: "for (let i = 0; i <= first; i += markSize) drop(marks[i]!, marks[i + 1]!, marks[i + 2]!);",
   },
   {
     name: "compare-gone-key",
-    what: "a txn's condition on the revision of a key holds when the key is gone",
+    what: "a transaction's revision comparison succeeds for a deleted key",
     file: "src/store/mvcc/compare.ts",
     find: "order(live?.main ?? 0, compare.mod_revision ?? 0)",
     replace: "live === null ? 0 : order(live.main, compare.mod_revision ?? 0)",
   },
   {
     name: "read-half-revision",
-    what: "readers see a wide entry while it is being applied",
+    what: "readers see a multi-key entry while it is being applied",
     file: "src/store/mvcc/keyspace.ts",
     find: "    this.events.hide();\n",
     replace: "    this.events.hide();\n    this.revision += 1;\n",
   },
   {
     name: "watch-half-revision",
-    what: "a watcher gets one change of a revision only",
+    what: "a watcher receives only one change of a revision",
     file: "src/store/watch/offer.ts",
     find: "const batch = (this.#matched.get(group) ?? this.#start).with(event);",
     replace: "const batch = this.#start.with(event);",
   },
   {
     name: "watch-gap-at-hand-over",
-    what: "a watcher that begins with the newest revision is taken for one that has seen it",
+    what: "a watcher that starts at the newest revision is treated as having received it",
     file: "src/store/watch/hub.ts",
     find: "if (watcher.next > (this.#offer?.main ?? this.#cursor)) this.#sync(stream, watcher);",
     replace: "if (watcher.next >= (this.#offer?.main ?? this.#cursor)) this.#sync(stream, watcher);",
   },
   {
     name: "watch-gap-at-snapshot",
-    what: "watchers are not shown what an installed snapshot brought",
+    what: "watchers miss the changes in an installed snapshot",
     file: "src/store/watch/hub.ts",
     find: "if (!watcher.lagging) this.#fallBehind(stream, watcher, this.#cursor + 1);",
     replace: "if (!watcher.lagging) this.#fallBehind(stream, watcher, this.revision + 1);",
@@ -121,7 +121,7 @@ const store: readonly OfAgent[] = [
 const v2: readonly OfAgent[] = [
   {
     name: "v2-late-taken-for-live",
-    what: "a v2 watcher that asks for the past is shown only what comes",
+    what: "a v2 watcher with a past index receives only new events",
     file: "src/store/v2/watches.ts",
     find: "if (watcher.next < this.#cursor) {",
     replace: "if (watcher.next < 0) {",
@@ -131,7 +131,7 @@ const v2: readonly OfAgent[] = [
 const leases: readonly OfAgent[] = [
   {
     name: "expire-unconfirmed",
-    what: "a leader that stood still revokes what ended meanwhile, without asking whether it still leads",
+    what: "a stalled leader revokes expired leases without confirming its leadership",
     file: "src/server/lease/lease-expiry.ts",
     find: "        await this.#confirmLeadership();\n",
     replace: "",
@@ -143,14 +143,14 @@ const leases: readonly OfAgent[] = [
   },
   {
     name: "expire-too-early",
-    what: "a new leader lets leases run on as if they had been renewed long ago",
+    what: "a new leader treats leases as if they were last renewed long ago",
     file: "src/store/lease/lease-clock.ts",
     find: "const leftMs = shortened ? lease.remainingMs : lease.ttlSeconds * 1000;",
     replace: "const leftMs = shortened ? lease.remainingMs : lease.ttlSeconds * 250;",
   },
   {
     name: "renewed-after-expiry",
-    what: "a lease is renewed although its expiry is in the log already",
+    what: "a lease is renewed although its expiry is already in the log",
     file: "src/store/lease/lease-clock.ts",
     find: "if (running.expired || running.deadline <= arrived) return null;",
     replace: "if (running.deadline <= arrived && arrived < 0) return null;",
@@ -160,28 +160,28 @@ const leases: readonly OfAgent[] = [
 const units: readonly OfAgent[] = [
   {
     name: "subnet-without-compare",
-    what: "a subnet is taken without asking whether it is free",
+    what: "a subnet is leased without checking that it is free",
     file: "src/network/shell/lease-store.ts",
     find: '...(type === "create" ? this.#unleased(name, removes?.name) : [this.#unchanged(effect)]),',
     replace: '...(type === "create" ? [] : [this.#unchanged(effect)]),',
   },
   {
     name: "given-up-too-early",
-    what: "the engine gives a silent machine up before its fence has stopped the units there",
+    what: "the engine reassigns a silent machine's units before its fence has stopped them",
     file: "src/units/core/machine-table.ts",
     find: "Math.max(known.receivedAt, this.#since) + this.#ttlOf(known)",
     replace: "Math.max(known.receivedAt, this.#since) + this.#ttlOf(known) / 2",
   },
   {
     name: "new-engine-impatient",
-    what: "a new engine takes machines that have not reported to it yet for gone",
+    what: "a new engine treats machines that have not reported yet as gone",
     file: "src/units/core/machine-table.ts",
     find: `if (!known) return now >= this.#since + this.#ttlMs ? "gone" : "suspect";`,
     replace: `if (!known) return "gone";`,
   },
   {
     name: "fence-too-late",
-    what: "a machine that is out of touch stops its units after the engine has given them away",
+    what: "a partitioned machine stops its units after the engine has reassigned them",
     file: "src/units/shell/machine-loop.ts",
     find: "until: Instant(sentAt + fenceMs(ttlMs))",
     replace: "until: Instant(sentAt + 10 * fenceMs(ttlMs))",

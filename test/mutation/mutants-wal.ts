@@ -6,21 +6,21 @@ type OfLog = Omit<Mutant, "judge" | "seedsMax"> & Partial<Pick<Mutant, "judge" |
 const writing: readonly OfLog[] = [
   {
     name: "acknowledge-before-sync",
-    what: "a write is acknowledged before it is on the disk",
+    what: "a write is acknowledged before it is on disk",
     file: "src/storage/wal/segment-writer.ts",
     find: "written = await this.#file.write(bytes, this.#offset);",
     replace: "written = bytes.length;\n      void this.#file.write(bytes, this.#offset).catch(() => {});",
   },
   {
     name: "short-write-accepted",
-    what: "a write that the disk took only in part is acknowledged",
+    what: "a partial write is acknowledged",
     file: "src/storage/wal/segment-writer.ts",
     find: `if (written !== bytes.length) throw writeFailed(this.path, new Error("short write"));`,
     replace: "",
   },
   {
     name: "write-after-failure",
-    what: "the log goes on writing after a write has failed",
+    what: "the log keeps writing after a failed write",
     file: "src/storage/wal/wal.ts",
     find: "      if (this.#failure !== null) throw this.#failure;\n",
     replace: "",
@@ -51,21 +51,21 @@ const rotating: readonly OfLog[] = [
   },
   {
     name: "segment-name-not-synced",
-    what: "the directory is not synced when a segment gets its name",
+    what: "the directory is not synced after a segment is renamed",
     file: "src/storage/wal/segment-writer.ts",
     find: "    await files.syncDirectory(segment.directory);\n",
     replace: "",
   },
   {
     name: "segment-head-not-synced",
-    what: "a segment gets its name before its head is on the disk",
+    what: "a segment is renamed before its initial records are synced",
     file: "src/storage/wal/segment-writer.ts",
     find: "      await file.sync();\n",
     replace: "",
   },
   {
     name: "sealed-too-early",
-    what: "the old segment is sealed before the next one has its name",
+    what: "the old segment is sealed before the next one is renamed into place",
     file: "src/storage/wal/wal.ts",
     find: "    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head });\n    await old.write(seal);\n",
     replace:
@@ -73,7 +73,7 @@ const rotating: readonly OfLog[] = [
   },
   {
     name: "segment-released-too-early",
-    what: "a segment goes while the last entry in it is still needed",
+    what: "a segment is deleted while its last entry is still needed",
     file: "src/storage/wal/wal.ts",
     find: "next.firstIndex - 1 > behind",
     replace: "next.firstIndex - 2 > behind",
@@ -83,21 +83,21 @@ const rotating: readonly OfLog[] = [
 const recovering: readonly OfLog[] = [
   {
     name: "repair-cuts-too-much",
-    what: "the repair of a torn end also cuts the whole write before it",
+    what: "repairing a torn tail also truncates the preceding complete write",
     file: "src/storage/wal/recovery.ts",
     find: "from: end.offset, to: ",
     replace: "from: end.lastWrite, to: ",
   },
   {
     name: "torn-end-left",
-    what: "a torn end is not cut, new records are written over its beginning",
+    what: "a torn tail is partly overwritten instead of truncated",
     file: "src/storage/wal/recovery.ts",
     find: "const repaired = end.damage === null ? null : await repair(",
     replace: "const repaired = end.damage === null || end.offset >= 0 ? null : await repair(",
   },
   {
     name: "recovered-not-confirmed",
-    what: "what was read at a start is promised although it may be in the kernel's cache only",
+    what: "recovered records count as durable although they may be only in the page cache",
     file: "src/storage/wal/wal.ts",
     find: "    await confirm(files, directory, recovered.lastWrites);\n",
     replace: "",

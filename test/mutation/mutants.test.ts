@@ -1,6 +1,6 @@
 /**
  * The short form of the mutation proof: every mutant of the raft core and of the log before its judge, beginning at the seed at which
- * docs/track-record.md says that it was noticed; and of those that whole agents have to notice, the ones that the first seed noticed. When
+ * docs/internals/mutants.md says that it was noticed; and of those that whole agents have to notice, the ones that the first seed noticed. When
  * the source has changed since, chance is another one; then it may take as many seeds as are stated, of 5 s each for whole agents: hence
  * not all. The whole proof, from seed 1, is `npm run mutants`.
  */

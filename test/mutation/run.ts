@@ -1,7 +1,7 @@
 /**
  * The whole mutation proof: `node test/mutation/run.ts [NAME...] [--judge NAME] [--from SEED] [--seeds MAX] [--write]`. Every
  * mutant starts at seed 1 (or `--from`), and has to be caught within its stated number of seeds (or `--seeds`). `--write` puts
- * the result into docs/track-record.md. Ends with exit code 1 if one is not caught.
+ * the result into docs/internals/mutants.md. Ends with exit code 1 if one is not caught.
  */
 import process from "node:process";
 import { parseArgs } from "node:util";

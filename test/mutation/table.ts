@@ -1,4 +1,4 @@
-/** The table of mutants in docs/track-record.md, between two marks: written by run.ts --write, compared by a unit test. */
+/** The table of mutants in docs/internals/mutants.md, between two marks: written by run.ts --write, compared by a unit test. */
 import { readFileSync, writeFileSync } from "node:fs";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutants.ts";
@@ -21,11 +21,11 @@ export interface Row {
   readonly check: string;
 }
 
-const page = new URL("../../docs/track-record.md", import.meta.url);
+const page = new URL("../../docs/internals/mutants.md", import.meta.url);
 const begin = "<!-- mutants: begin, written by npm run mutants -- --write -->";
 const end = "<!-- mutants: end -->";
 const head = [
-  "| mutant | what is broken | judge | seeds | stated | noticed by |",
+  "| Mutant | Injected bug | Checker | Seeds | Limit | Checker output |",
   "|---|---|---|--:|--:|---|",
 ];
 
@@ -45,7 +45,7 @@ export function readTable(): Row[] {
   const text = readFileSync(page, "utf8");
   const [before, after] = [text.indexOf(begin), text.indexOf(end)];
   if (before === -1 || after < before)
-    throw new Error("docs/track-record.md has lost the marks of its table");
+    throw new Error("docs/internals/mutants.md has lost the marks of its table");
   const lines = text.slice(before + begin.length, after).split("\n");
   return lines.filter((line) => line.startsWith("| `")).map(parse);
 }

@@ -10,9 +10,9 @@ npm run bench -- [start memory put] [calls watch lease | etcd] [keys] [failover]
     --mib N   size of the store or the log (recovery, replay, newcomer, loop, backup)
     --phases puts,txns,ranges,watchers,fill,wide,hash,snapshots,compaction,lease,revoke,delete  of loop, instead of all
 npm run bench -- scale
-    1,000 machines and 50,000 units in one process, without dist/agent and etcd (docs/scale.md).
+    1,000 machines and 50,000 units in one process, without dist/agent and etcd (docs/performance.md).
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
-    The overlay on hosts of the lab, and with 1,000 hosts in one process (docs/network-figures.md). Needs root.
+    The overlay on hosts of the lab, and with 1,000 hosts in one process (docs/performance.md). Needs root.
 `;
 await runTask(usage, async () => {
   if (process.argv[2] === "scale") {

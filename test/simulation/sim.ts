@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- --seed N --hours H [--mutant NAME] [--jobs J]`: the cluster simulation (test/simulation/cluster) over consecutive seeds, in
- * as many processes as there are processors, until so many cluster-hours have passed. Ends with lines that docs/track-record.md can
- * quote; a failure prints one line that replays it. Exit code 0: everything held.
+ * as many processes as there are processors, until so many cluster-hours have passed. Ends with a summary;
+ * a failure prints one line that replays it. Exit code 0: everything held.
  */
 import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";

@@ -13,7 +13,7 @@ import { refuse } from "./append-entries.ts";
  * disk, because that is true already: votes for a later term leave only when durable, so even a crash cannot take one back.
  *
  * The commit index is what the leader believes this member to have. After a restart that may be more than it has, or equal
- * in index only, if the end of the log was lost (docs/format-wal.md): so no more is believed than what this process has told
+ * in index only, if the end of the log was lost (docs/internals/format-wal.md): so no more is believed than what this process has told
  * the leader, and the leader is made to ask.
  */
 export function receiveHeartbeat(raft: Raft, message: Heartbeat): void {

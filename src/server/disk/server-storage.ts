@@ -103,7 +103,7 @@ function assertLogAndStateJoin(path: string, recovered: RecoveredLog, applied: I
 
 /**
  * Nothing is applied before it is durable in the log, so a log that ends earlier has lost what this member had acknowledged, be
- * it to clients or to the leader; a vote may be gone with it (docs/format-wal.md). Throws ServerError.
+ * it to clients or to the leader; a vote may be gone with it (docs/internals/format-wal.md). Throws ServerError.
  */
 function assertLogReachesState(path: string, recovered: RecoveredLog, applied: Index): void {
   const last = recovered.snapshot.index + recovered.entries.length;

@@ -1,6 +1,6 @@
 /**
  * A snapshot file: whose state it is and at which entry, the rows as a stream (storage/level/stream-format.ts), and a trailer
- * that only a whole file has. docs/format-snapshot.md describes it byte by byte.
+ * that only a whole file has. docs/internals/format-snapshot.md describes it byte by byte.
  *
  *     "ARGOSNAP" | u32 version | u32 body length | body | u32 checksum of all before      the head
  *     body: id cluster, id maker, u64 index, u64 term, configuration

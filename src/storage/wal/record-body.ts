@@ -1,4 +1,4 @@
-/** What is inside the records of the write-ahead log, by type. docs/format-wal.md is the same in words. */
+/** What is inside the records of the write-ahead log, by type. docs/internals/format-wal.md is the same in words. */
 import { assertNever } from "../../base/assert.ts";
 import { ClusterId, Index, MemberId, Term } from "../../base/ids.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../raft/entry.ts";

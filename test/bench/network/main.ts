@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs N]`: the figures of docs/network-figures.md, as the tables
+ * `npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs N]`: the figures of docs/performance.md, as the tables
  * that stand there. All hosts of the lab share this machine's processors. Never fails on a figure.
  */
 import { cpus, release } from "node:os";

@@ -24,7 +24,7 @@ test("a mutant that no longer fits says so", async (t) => {
   t.throws(() => mutate("twice twice", { ...mutant, find: "twice" }), /2 times/);
 });
 
-test("docs/track-record.md shows every mutant, each caught within its stated number of seeds", async (t) => {
+test("docs/internals/mutants.md shows every mutant, each caught within its stated number of seeds", async (t) => {
   const rows = new Map(readTable().map((row) => [row.name, row]));
   for (const { name, what, judge, seedsMax } of mutants) {
     const row = rows.get(name);

@@ -1,4 +1,4 @@
-# m3's disk loses entries that m3 had acknowledged (docs/format-wal.md, "what cannot be told apart"), while the same leader goes on.
+# m3's disk loses entries that m3 had acknowledged (docs/internals/format-wal.md, "Undetectable loss of the last write"), while the same leader goes on.
 # m3 does not believe the heartbeat that says they are committed there; the leader asks, believes, and sends them again.
 > cluster 3
 > quiet

@@ -1,4 +1,4 @@
-/** A member whose log lost entries that it had acknowledged (docs/format-wal.md), while the same leader leads on. */
+/** A member whose log lost entries that it had acknowledged (docs/internals/format-wal.md), while the same leader leads on. */
 import { test } from "tap";
 import { Index, Term } from "../../../src/base/ids.ts";
 import type { RaftEffect } from "../../../src/raft/event.ts";

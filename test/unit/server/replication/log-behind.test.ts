@@ -1,4 +1,4 @@
-/** A log that ends before what the state has applied lost durable entries; the member does not take part (docs/format-wal.md). */
+/** A log that ends before what the state has applied lost durable entries; the member does not take part (docs/internals/format-wal.md). */
 import { test } from "tap";
 import { Index } from "../../../../src/base/ids.ts";
 import type { SnapshotMeta } from "../../../../src/raft/entry.ts";
