@@ -32,8 +32,8 @@ const door = { from: ["units", "network"], to: "src/store/kv.ts" };
 
 const cores = ["raft", "store", "units", "network", "http1", "http2"];
 
-/** Packages that a core may use: data structures, nothing that touches the world. None at present. */
-const corePackages: readonly string[] = [];
+/** Packages that a core may use: pure computation, no I/O. */
+const corePackages: readonly string[] = ["@noble/hashes", "ipaddr.js"];
 
 /** What a core must get from its events or its ports instead. */
 const worldly = [

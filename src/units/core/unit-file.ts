@@ -2,9 +2,10 @@
  * Unit files as fleet reads and writes them (fleet.md 3.2, 3.3): text to a list of options, options to the canonical text,
  * and the hash of that text. systemd's own rules (quotes, specifiers, resets) are left to whoever runs the unit.
  */
+
+import { sha1 } from "@noble/hashes/legacy.js";
 import { utf8 } from "../../base/bytes.ts";
 import { UnitsError } from "./errors.ts";
-import { sha1 } from "./sha1.ts";
 
 /** One `name=value` of a section. Order matters and duplicates are meaningful. */
 export interface UnitOption {
@@ -51,7 +52,7 @@ export function withoutSection(text: string, section: string): string {
 
 /** The SHA-1 of a canonical text, 40 hexadecimal digits. */
 export function hashOfUnitText(canonicalText: string): string {
-  return sha1(utf8.encode(canonicalText));
+  return Buffer.from(sha1(utf8.encode(canonicalText))).toString("hex");
 }
 
 class UnitFileParser {
