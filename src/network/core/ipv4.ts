@@ -2,6 +2,7 @@
  * IPv4 addresses and prefixes as unsigned 32-bit numbers in network order (10.5.1.0 is 0x0a050100), and the arithmetic
  * that subnet allocation needs. All functions are total: text that is not an address gives null.
  */
+import ipaddr from "ipaddr.js";
 import type { Brand } from "../../base/ids.ts";
 
 /** An IPv4 address as an unsigned number below 2^32. */
@@ -16,14 +17,8 @@ export interface Prefix {
 
 /** Reads dotted decimal: exactly four parts, no leading zeros (they are octal to some readers), nothing around. */
 export function parseIpv4(text: string): Ipv4 | null {
-  const parts = text.split(".");
-  if (parts.length !== 4) return null;
-  let value = 0;
-  for (const part of parts) {
-    if (!/^(0|[1-9]\d{0,2})$/.test(part) || Number(part) > 255) return null;
-    value = value * 256 + Number(part);
-  }
-  return Ipv4(value);
+  if (!ipaddr.IPv4.isValidFourPartDecimal(text)) return null;
+  return Ipv4(ipaddr.IPv4.parse(text).octets.reduce((value, octet) => value * 256 + octet));
 }
 
 export function formatIpv4(address: Ipv4): string {

@@ -2,6 +2,7 @@
  * IPv6 addresses and prefixes as unsigned 128-bit numbers, beside ipv4.ts and with the same operations. The text written is
  * always the canonical one (RFC 5952), because it is part of keys in the store that other programs compare (flannel.md 2).
  */
+import ipaddr from "ipaddr.js";
 import type { Brand } from "../../base/ids.ts";
 import { formatIpv4, Ipv4, parseIpv4 } from "./ipv4.ts";
 
@@ -15,21 +16,18 @@ export interface Prefix6 {
   readonly length: number;
 }
 
-const groupCount = 8;
-
 /** Reads any form of RFC 4291 2.2, in any case: `::` once, and dotted decimal in the last 32 bits. No zone, no port. */
 export function parseIpv6(text: string): Ipv6 | null {
-  const halves = withoutDots(text)?.split("::");
-  if (!halves || halves.length > 2) return null;
-  const [head = [], tail = []] = halves.map((half) => (half === "" ? [] : half.split(":")));
-  const missing = groupCount - head.length - tail.length;
-  if (halves.length === 1 ? missing !== 0 : missing < 1) return null;
-  const groups = [...head, ...Array<string>(missing).fill("0"), ...tail];
-  if (!groups.every((group) => /^[0-9a-f]{1,4}$/i.test(group))) return null;
-  return Ipv6(groups.reduce((value, group) => (value << 16n) | BigInt(`0x${group}`), 0n));
+  const hex = withoutDots(text);
+  // ipaddr.js also accepts a zone.
+  if (hex === null || hex.includes("%") || !ipaddr.IPv6.isValid(hex)) return null;
+  return Ipv6(ipaddr.IPv6.parse(hex).parts.reduce((value, group) => (value << 16n) | BigInt(group), 0n));
 }
 
-/** The same address with its last 32 bits as two groups if they were dotted; null if they are no IPv4 address. */
+/**
+ * Rewrites a dotted IPv4 suffix as two groups; null if it is invalid. ipaddr.js would accept octal and hexadecimal there, and read
+ * `::a.b.c.d` as `::ffff:a.b.c.d`.
+ */
 function withoutDots(text: string): string | null {
   if (!text.includes(".")) return text;
   const at = text.lastIndexOf(":") + 1;
@@ -44,23 +42,8 @@ function withoutDots(text: string): string | null {
  */
 export function formatIpv6(address: Ipv6): string {
   if (address >> 32n === 0xffffn) return `::ffff:${formatIpv4(Ipv4(Number(address & 0xffffffffn)))}`;
-  const groups = Array.from({ length: groupCount }, (_, at) =>
-    Number((address >> BigInt(112 - 16 * at)) & 0xffffn),
-  );
-  const { start, length } = longestZeros(groups);
-  const hex = groups.map((group) => group.toString(16));
-  if (length < 2) return hex.join(":");
-  return `${hex.slice(0, start).join(":")}::${hex.slice(start + length).join(":")}`;
-}
-
-function longestZeros(groups: readonly number[]): { start: number; length: number } {
-  let longest = { start: 0, length: 0 };
-  let start = 0;
-  groups.forEach((group, at) => {
-    if (group !== 0) start = at + 1;
-    else if (at + 1 - start > longest.length) longest = { start, length: at + 1 - start };
-  });
-  return longest;
+  const groups = Array.from({ length: 8 }, (_, at) => Number((address >> BigInt(112 - 16 * at)) & 0xffffn));
+  return new ipaddr.IPv6(groups).toRFC5952String();
 }
 
 /** Reads `address/n`, keeping host bits. */
@@ -98,8 +81,4 @@ export function contains6(prefix: Prefix6, address: Ipv6): boolean {
 /** Whether the two share an address: the longer one lies inside the shorter one, or they are the same. */
 export function overlaps6(left: Prefix6, right: Prefix6): boolean {
   return left.length <= right.length ? contains6(left, right.address) : contains6(right, left.address);
-}
-
-export function samePrefix6(left: Prefix6, right: Prefix6): boolean {
-  return left.address === right.address && left.length === right.length;
 }

@@ -1,6 +1,7 @@
 /** Sockets and pipes that wait for a service: opened here, served by whoever gets their descriptors. */
 import { chmodSync, chownSync, constants, mkdirSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import ipaddr from "ipaddr.js";
 import type { Listen, ListenAddress, SocketSettings } from "../core/directives/socket-keys.ts";
 import { readAccounts } from "./accounts.ts";
 import { type Libc, type SocketOption, SystemCallError } from "./libc.ts";
@@ -106,19 +107,12 @@ function addressBytes(address: ListenAddress): Buffer {
   const bytes = Buffer.alloc(ipv6 ? 28 : 16);
   bytes.writeUInt16LE(ipv6 ? families.ipv6 : families.ipv4);
   bytes.writeUInt16BE(address.port, 2);
-  if (ipv6) ipv6Bytes(address.host).copy(bytes, 8);
+  if (ipv6) bytes.set(ipv6Bytes(address.host), 8);
   else Buffer.from(address.host.split(".").map(Number)).copy(bytes, 4);
   return bytes;
 }
 
-function ipv6Bytes(host: string): Buffer {
-  // The URL parser writes every form of an address as groups of hexadecimal digits.
-  const plain = new URL(`http://[${host}]`).hostname.slice(1, -1);
-  const [front, back] = plain.split("::").map((part) => part.split(":").filter((group) => group !== ""));
-  const groups = [...front!, ...Array(back ? 8 - front!.length - back.length : 0).fill("0"), ...(back ?? [])];
-  const bytes = Buffer.alloc(16);
-  groups.forEach((group, at) => {
-    bytes.writeUInt16BE(Number.parseInt(group, 16), at * 2);
-  });
-  return bytes;
+function ipv6Bytes(host: string): number[] {
+  // URL rewrites a dotted IPv4 suffix in hexadecimal; ipaddr.js would read `::a.b.c.d` as `::ffff:a.b.c.d`.
+  return ipaddr.IPv6.parse(new URL(`http://[${host}]`).hostname.slice(1, -1)).toByteArray();
 }
