@@ -8,7 +8,6 @@
 import { assert } from "../base/assert.ts";
 import { type Index, MemberId } from "../base/ids.ts";
 import type { Configuration, Entry, EntryId } from "./entry.ts";
-import { everybody } from "./quorum.ts";
 
 /** Versions of the encoding below: without a context, and with one. */
 const versionBare = 1;
@@ -167,19 +166,6 @@ export class ConfigurationHistory {
   reset(base: EntryId, configuration: Configuration): void {
     this.#dated = [{ index: base.index, configuration }];
   }
-}
-
-/** Members that `to` has and `from` had not, and the reverse. */
-export function difference(
-  from: Configuration,
-  to: Configuration,
-): { added: MemberId[]; removed: MemberId[] } {
-  const before = everybody(from);
-  const after = everybody(to);
-  return {
-    added: [...after].filter((member) => !before.has(member)),
-    removed: [...before].filter((member) => !after.has(member)),
-  };
 }
 
 function sorted(members: readonly MemberId[]): MemberId[] {

@@ -1,5 +1,5 @@
 /** What subnet.env tells a plugin (flannel.md 5 and 6.2), whoever wrote it: this agent or a flanneld. */
-import { baseOf, type PrefixText, prefixParts } from "../address.ts";
+import { type PrefixText, prefixParts } from "../address.ts";
 import { cniError } from "./errors.ts";
 
 export interface SubnetFacts {
@@ -37,9 +37,4 @@ function unusable(path: string, problem: string): Error {
     `${path} cannot be used: ${problem}`,
     "the overlay's agent writes this file when it has its subnet",
   );
-}
-
-/** The gateway's address of each subnet. */
-export function gatewaysOf(facts: SubnetFacts): readonly string[] {
-  return facts.subnets.map(baseOf);
 }
