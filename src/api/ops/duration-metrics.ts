@@ -27,27 +27,31 @@ export function serverHistograms(registry: MetricRegistry): ServerHistograms {
     registry.histogram(`etcd_${name}_duration_seconds`, help, bounds);
   const milliseconds = (name: string, help: string, bounds: readonly number[]): Histogram =>
     registry.histogram(`etcd_debugging_mvcc_${name}_duration_milliseconds`, help, bounds);
-  const pauseHelp = "How long one slice of a compaction holds the event loop.";
+  const pauseHelp = "Time that one compaction step blocks the event loop.";
   const compactionPauseMs = milliseconds("db_compaction_pause", pauseHelp, exponentialBounds(1, 2, 13));
   return {
-    walSyncSeconds: seconds("disk_wal_fsync", "Synchronous writes of the write-ahead log."),
-    commitSeconds: seconds("disk_backend_commit", "Synchronous batches of the database."),
+    walSyncSeconds: seconds("disk_wal_fsync", "Latency of synchronous write-ahead log writes."),
+    commitSeconds: seconds("disk_backend_commit", "Latency of synchronous database writes."),
     snapshotSeconds: seconds(
       "disk_backend_snapshot",
-      "Whole database snapshots sent to clients.",
+      "Time to send a database snapshot to a client.",
       exponentialBounds(0.01, 2, 17),
     ),
-    defragmentSeconds: seconds("disk_backend_defrag", "Defragmentations.", exponentialBounds(0.1, 2, 13)),
+    defragmentSeconds: seconds(
+      "disk_backend_defrag",
+      "Duration of defragmentations.",
+      exponentialBounds(0.1, 2, 13),
+    ),
     applySeconds: registry.histograms(
       "etcd_server_apply_duration_seconds",
-      "Applying one entry, as the mean of its batch.",
+      "Time to apply one entry, averaged over its batch.",
       ["version", "op", "success"],
       exponentialBounds(0.0001, 2, 20),
     ),
-    hashSeconds: seconds("mvcc_hash_rev", "Hashes of the key history.", exponentialBounds(0.01, 2, 15)),
+    hashSeconds: seconds("mvcc_hash_rev", "Time to hash the key history.", exponentialBounds(0.01, 2, 15)),
     compactionMs: milliseconds(
       "db_compaction_total",
-      "Compactions from the request to the last removed row.",
+      "Total duration of a compaction.",
       exponentialBounds(100, 2, 14),
     ),
     compactionPauseMs,
@@ -56,11 +60,11 @@ export function serverHistograms(registry: MetricRegistry): ServerHistograms {
       "TTLs of granted leases, in seconds.",
       exponentialBounds(1, 2, 24),
     ),
-    snapSyncSeconds: seconds("snap_fsync", "Recording in the log what the database holds durably."),
-    snapDatabaseSyncSeconds: seconds("snap_db_fsync", "Waiting for the database to be durable."),
+    snapSyncSeconds: seconds("snap_fsync", "Latency of writing a snapshot record to the log."),
+    snapDatabaseSyncSeconds: seconds("snap_db_fsync", "Latency of syncing the database to disk."),
     snapReceiveSeconds: seconds(
       "snap_db_save_total",
-      "Receiving and installing a snapshot of another member.",
+      "Time to receive and install a snapshot.",
       exponentialBounds(0.1, 2, 10),
     ),
   };

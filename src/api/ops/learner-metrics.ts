@@ -11,7 +11,7 @@ export function learnerMetrics(registry: MetricRegistry): PromotionObserver {
   const failures = new Map<KvErrorCode, number>();
   const name = "etcd_server_learner_promote_";
   registry.counter(`${name}successes`, "Learners promoted by this leader.", () => successes);
-  registry.counter(`${name}failures`, "Learners that this leader did not promote, by reason.", () =>
+  registry.counter(`${name}failures`, "Failed learner promotions on this leader, by reason.", () =>
     [...failures].map(([code, value]) => ({ labels: { Reason: statusTable[code].text ?? code }, value })),
   );
   return (refusal) => {

@@ -66,19 +66,14 @@ export function loopDelayMetrics(registry: MetricRegistry, clock: Clock): () => 
   const histogram = monitorEventLoopDelay({ resolution: resolutionMs });
   histogram.enable();
   const delay = new LoopDelay({ histogram, clock });
-  registry.summary(
-    "argosy_event_loop_delay_seconds",
-    "How late the event loop ran its timers in the last whole minute.",
-    () =>
-      delay.quantiles().map((value, i) => ({
-        labels: { quantile: String(Number((percents[i]! / 100).toFixed(4))) },
-        value,
-      })),
+  registry.summary("argosy_event_loop_delay_seconds", "Event-loop delay in the last full minute.", () =>
+    delay.quantiles().map((value, i) => ({
+      labels: { quantile: String(Number((percents[i]! / 100).toFixed(4))) },
+      value,
+    })),
   );
-  registry.gauge(
-    "argosy_event_loop_delay_longest_seconds",
-    "How late the event loop ran its timers at most since the start.",
-    () => delay.longest(),
+  registry.gauge("argosy_event_loop_delay_longest_seconds", "Longest event-loop delay since startup.", () =>
+    delay.longest(),
   );
   return () => {
     delay.close();

@@ -19,16 +19,20 @@ export function processMetrics(registry: MetricRegistry, clock: Clock): () => vo
   registry.gauge("process_resident_memory_bytes", "Resident memory in bytes.", () =>
     process.memoryUsage.rss(),
   );
-  registry.gauge("process_start_time_seconds", "Start of the process, seconds since 1970.", () => startedS);
+  registry.gauge(
+    "process_start_time_seconds",
+    "Process start time in seconds since the Unix epoch.",
+    () => startedS,
+  );
   let open: number | null = null;
   const openFiles = (): Reading => open ?? [];
   registry.beforeScrape(async () => {
     open = await countOpenFiles().catch(() => null);
   });
   registry.gauge("process_open_fds", "Open file descriptors.", openFiles);
-  registry.gauge("process_max_fds", "Maximum of open file descriptors.", openFilesMax);
+  registry.gauge("process_max_fds", "Maximum number of open file descriptors.", openFilesMax);
   registry.gauge("os_fd_used", "Open file descriptors.", openFiles);
-  registry.gauge("os_fd_limit", "Maximum of open file descriptors.", openFilesMax);
+  registry.gauge("os_fd_limit", "Maximum number of open file descriptors.", openFilesMax);
   return loopDelayMetrics(registry, clock);
 }
 

@@ -31,10 +31,10 @@ type Row = readonly [name: string, type: "gauge" | "counter", help: string, read
 
 export function serverMetrics(registry: MetricRegistry, facts: ServerFacts): void {
   const rows: readonly Row[] = [
-    ["has_leader", "gauge", "Whether a leader is known.", facts.hasLeader],
-    ["is_leader", "gauge", "Whether this member leads.", facts.isLeader],
+    ["has_leader", "gauge", "Whether the cluster has a leader known to this member.", facts.hasLeader],
+    ["is_leader", "gauge", "Whether this member is the leader.", facts.isLeader],
     ["is_learner", "gauge", "Whether this member is a learner.", facts.isLearner],
-    ["leader_changes_seen_total", "counter", "Changes of the leader seen.", facts.leaderChanges],
+    ["leader_changes_seen_total", "counter", "Leader changes seen by this member.", facts.leaderChanges],
     ["proposals_committed_total", "gauge", "Index of the last committed entry.", facts.proposalsCommitted],
     ["proposals_applied_total", "gauge", "Index of the last applied entry.", facts.proposalsApplied],
     ["proposals_pending", "gauge", "Proposals waiting to be applied.", facts.proposalsPending],
@@ -42,11 +42,11 @@ export function serverMetrics(registry: MetricRegistry, facts: ServerFacts): voi
     [
       "heartbeat_send_failures_total",
       "counter",
-      "Heartbeats of this leader that left more than an interval late.",
+      "Leader heartbeats sent more than one interval late.",
       facts.heartbeatsLate,
     ],
     ["slow_apply_total", "counter", "Batches of entries that took over 100 ms to apply.", facts.slowApplies],
-    ["slow_read_indexes_total", "counter", "Read rounds that had to be asked again.", facts.slowReads],
+    ["slow_read_indexes_total", "counter", "Read index requests that had to be retried.", facts.slowReads],
     ["read_indexes_failed_total", "counter", "Linearizable reads that timed out.", facts.failedReads],
     ["quota_backend_bytes", "gauge", "Quota of the store in bytes.", facts.quotaBytes],
     [
@@ -60,12 +60,14 @@ export function serverMetrics(registry: MetricRegistry, facts: ServerFacts): voi
     registry[type](`etcd_server_${name}`, help, () => Number(read.call(facts)));
   }
   const labelled = (name: string, label: string, what: string, value: () => string): void => {
-    registry.gauge(name, `1, labelled with ${what}.`, () => [{ labels: { [label]: value() }, value: 1 }]);
+    registry.gauge(name, `Always 1. The label holds ${what}.`, () => [
+      { labels: { [label]: value() }, value: 1 },
+    ]);
   };
-  labelled("etcd_server_version", "server_version", "the version of this server", () => facts.etcdVersion);
-  labelled("etcd_server_id", "server_id", "the member id", () => facts.memberId);
-  labelled("etcd_server_go_version", "server_go_version", "the runtime's version", () => process.version);
-  registry.gauge("etcd_cluster_version", "1, labelled with the version of the cluster.", () =>
+  labelled("etcd_server_version", "server_version", "the server version", () => facts.etcdVersion);
+  labelled("etcd_server_id", "server_id", "the member ID", () => facts.memberId);
+  labelled("etcd_server_go_version", "server_go_version", "the runtime version", () => process.version);
+  registry.gauge("etcd_cluster_version", "Always 1. The label holds the cluster version.", () =>
     facts.clusterDecided()
       ? [{ labels: { cluster_version: facts.etcdVersion.replace(/\.\d+$/, "") }, value: 1 }]
       : [],

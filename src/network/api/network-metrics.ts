@@ -38,11 +38,11 @@ export function networkMetrics(registry: MetricRegistry, facts: () => OverlayFac
         const labels = { subnet: pulse.subnet, public_ip: pulse.publicIp };
         return found === null ? [] : [{ labels, value: found }];
       });
-  registry.gauge("argosy_network_up", "Whether this host's overlay is as it should be.", () => {
+  registry.gauge("argosy_network_up", "Whether the overlay on this host is healthy.", () => {
     const isWell = facts()?.isWell() ?? null;
     return isWell === null ? [] : Number(isWell);
   });
-  registry.gauge("argosy_network_peers", "Other hosts of the overlay, by whether they answer pings.", () => {
+  registry.gauge("argosy_network_peers", "Other overlay hosts, by whether they respond to pings.", () => {
     const answering = pulses().filter(({ roundTripMs }) => roundTripMs !== null).length;
     if (pulses().length === 0) return [];
     return [
@@ -52,17 +52,17 @@ export function networkMetrics(registry: MetricRegistry, facts: () => OverlayFac
   });
   registry.gauge(
     "argosy_network_peer_up",
-    "Whether a host answers pings through the overlay; of 100 hosts at most.",
+    "Whether a host responds to overlay pings (up to 100 hosts).",
     () => named(({ roundTripMs }) => Number(roundTripMs !== null)),
   );
   registry.gauge(
     "argosy_network_peer_last_round_trip_seconds",
-    "The last ping to a host through the overlay; of 100 hosts at most.",
+    "Last overlay round-trip time to a host (up to 100 hosts).",
     () => named(({ roundTripMs }) => roundTripMs && roundTripMs / 1000),
   );
   return registry.histogram(
     "argosy_network_peer_round_trip_seconds",
-    "Pings to all other hosts through the overlay.",
+    "Overlay round-trip time to all other hosts.",
     exponentialBounds(0.0001, 2, 14),
   );
 }

@@ -23,12 +23,12 @@ export function tunnelMetrics(
   };
   registry.counter(
     "argosy_tunnel_packets_total",
-    "Packets of the udp backend: sent, received, or why they were dropped.",
+    "Packets sent, received or dropped by the udp backend.",
     each((figures) => outcomes.map((outcome) => ({ labels: { outcome }, value: figures[outcome] }))),
   );
   registry.counter(
     "argosy_tunnel_bytes_total",
-    "Bytes in packets of the udp backend that were sent or received.",
+    "Bytes sent or received by the udp backend.",
     each((figures) =>
       Object.entries(directions).map(([direction, name]) => ({
         labels: { direction },

@@ -111,7 +111,7 @@ function assertLogReachesState(path: string, recovered: RecoveredLog, applied: I
   const problem =
     `${path} stands at entry ${applied}, but the log ends at ${last}: the disk has lost what was durable in the log. Remove ` +
     "the member from the cluster, empty its data directory and add it again; a cluster of one is restored from a snapshot " +
-    "(docs/drills.md)";
+    "(docs/guide/disaster-recovery.md)";
   throw new ServerError(problem, { code: "server.log-behind", path });
 }
 

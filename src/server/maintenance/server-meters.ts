@@ -31,7 +31,7 @@ export function serverMeters(registry: MetricRegistry): ServerMeters {
     defragmenting: 0,
     promoted: learnerMetrics(registry),
   };
-  registry.gauge("etcd_disk_defrag_inflight", "Defragmentations under way.", () => meters.defragmenting);
+  registry.gauge("etcd_disk_defrag_inflight", "Defragmentations in progress.", () => meters.defragmenting);
   return meters;
 }
 
