@@ -1,6 +1,6 @@
 /**
- * The map of src/ holds: imports point down only, and a core asks nothing of the world. Every rule is also shown a
- * made-up violation, so that a rule which sees nothing would fail here.
+ * Enforces the map of ARCHITECTURE.md: imports point down and form no cycle, and cores are pure. Each rule is also run on a
+ * made-up violation, so that a rule which detects nothing fails here.
  */
 import { glob, readFile } from "node:fs/promises";
 import { isBuiltin } from "node:module";
@@ -11,26 +11,24 @@ import { test } from "tap";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
-/** Folder -> the folders that it may import, besides itself. `main` is src/main.ts. */
-const arrows: Readonly<Record<string, readonly string[]>> = {
-  main: ["cli", "base"],
-  cli: ["agent", "api", "host", "http1", "http2", "raft", "store", "units", "network", "base"],
-  agent: ["api", "host", "http1", "http2", "raft", "store", "units", "network", "base"],
-  api: ["http1", "http2", "raft", "store", "units", "network", "base"],
-  host: ["http2", "raft", "store", "units", "network", "base"],
-  http1: ["base"],
-  http2: ["base"],
-  raft: ["base"],
-  store: ["base"],
-  units: ["base"],
-  network: ["base"],
-  base: [],
-};
+/** The folders of src/, highest first. A folder may import those of later levels. `main` is src/main.ts. */
+const levels = [
+  ["main"],
+  ["cli"],
+  ["agent"],
+  ["server", "supervisor"],
+  ["config"],
+  ["units", "network"],
+  ["client"],
+  ["api", "peer"],
+  ["storage"],
+  ["host"],
+  ["raft", "store", "http"],
+  ["base"],
+];
 
-/** The one door between cores: types and the KvClient interface. */
-const door = { from: ["units", "network"], to: "src/store/kv.ts" };
-
-const cores = ["raft", "store", "units", "network", "http1", "http2"];
+/** Outside its own folder, a core may import only base, the KvClient interface and a lower `core` folder. */
+const kvInterface = "src/store/kv.ts";
 
 /** Packages that a core may use: pure computation, no I/O. */
 const corePackages: readonly string[] = ["@noble/hashes", "ipaddr.js"];
@@ -54,6 +52,14 @@ function folderOf(file: string): string {
   return file.split("/").length === 2 ? posix.basename(file, ".ts") : (file.split("/")[1] ?? "");
 }
 
+function levelOf(file: string): number {
+  return levels.findIndex((folders) => folders.includes(folderOf(file)));
+}
+
+function isCore(file: string): boolean {
+  return /^src\/(raft|store|http|[^/]+\/core)\//.test(file);
+}
+
 /** Every specifier that the text imports, re-exports or names in a type. */
 function importsOf(text: string): string[] {
   const forms = [
@@ -72,14 +78,36 @@ function wrongImports(file: string, text: string, dependencies: readonly string[
     const target = posix.join(posix.dirname(file), specifier);
     if (!target.startsWith("src/")) return [`${file} leaves src/ for ${specifier}`];
     const to = folderOf(target);
-    const allowed =
-      from === to || arrows[from]?.includes(to) || (door.from.includes(from) && target === door.to);
-    return allowed ? [] : [`${file} imports ${target}: no arrow leads from ${from} to ${to}`];
+    if (from !== to && levelOf(target) <= levelOf(file))
+      return [`${file} imports ${target}: no import may lead from ${from} to ${to}`];
+    const isPure =
+      to === "base" ||
+      target === kvInterface ||
+      (isCore(target) && (from === to || target.includes("/core/")));
+    return isCore(file) && !isPure ? [`${file} is in a core and imports ${target}`] : [];
   });
 }
 
+/** Import cycles, each as a chain of files. Type-only and dynamic imports count. */
+function cyclesOf(files: ReadonlyMap<string, string>): string[] {
+  const cycles: string[] = [];
+  const finished = new Set<string>();
+  const visit = (file: string, chain: readonly string[]): void => {
+    if (finished.has(file)) return;
+    if (chain.includes(file)) {
+      cycles.push([...chain.slice(chain.indexOf(file)), file].join(" -> "));
+      return;
+    }
+    for (const specifier of importsOf(files.get(file) ?? ""))
+      if (specifier.startsWith(".")) visit(posix.join(posix.dirname(file), specifier), [...chain, file]);
+    finished.add(file);
+  };
+  for (const file of files.keys()) visit(file, []);
+  return cycles;
+}
+
 function wrongPackage(file: string, specifier: string, dependencies: readonly string[]): string[] {
-  const core = cores.includes(folderOf(file));
+  const core = isCore(file);
   if (isBuiltin(specifier)) {
     if (!specifier.startsWith("node:")) return [`${file} imports ${specifier} without node:`];
     return core ? [`${file} is in a core and imports ${specifier}`] : [];
@@ -117,9 +145,9 @@ for await (const path of glob("src/**/*.ts", { cwd: root })) {
   sources.set(path.replaceAll(sep, "/"), await readFile(join(root, path), "utf8"));
 }
 
-test("every import follows an arrow of the map", async (t) => {
+test("every import points down the map", async (t) => {
   t.ok(sources.size > 10, "the sources were found");
-  const unknown = [...sources.keys()].filter((file) => arrows[folderOf(file)] === undefined);
+  const unknown = [...sources.keys()].filter((file) => levelOf(file) < 0);
   t.same(unknown, [], "each file belongs to a folder of the map");
   t.same(
     [...sources].flatMap(([file, text]) => wrongImports(file, text, dependencies)),
@@ -127,35 +155,61 @@ test("every import follows an arrow of the map", async (t) => {
   );
 });
 
-test("a wrong arrow is seen, whatever its form", async (t) => {
+test("a wrong import is detected, whatever its form", async (t) => {
   const violations: Array<[file: string, text: string, found: RegExp]> = [
     ["src/raft/log.ts", 'import { Store } from "../store/store.ts";', /from raft to store/],
     ["src/raft/log.ts", 'import type { Store } from "../store/kv.ts";', /from raft to store/],
-    ["src/units/engine.ts", 'import {\n  a,\n  b,\n} from "../store/mvcc.ts";', /from units to store/],
-    ["src/store/apply.ts", 'export * from "../host/level/level.ts";', /from store to host/],
+    ["src/units/core/engine.ts", 'import {\n  a,\n  b,\n} from "../../store/mvcc.ts";', /in a core/],
+    ["src/units/core/engine.ts", 'import { Units } from "../shell/units.ts";', /in a core/],
+    ["src/units/shell/units.ts", 'await import("../../network/shell/open.ts");', /from units to network/],
+    ["src/store/apply.ts", 'export * from "../storage/level/level.ts";', /from store to storage/],
     ["src/host/clock.ts", 'import "../api/listener.ts";', /from host to api/],
     ["src/base/ids.ts", 'type T = import("../raft/entry.ts").Entry;', /from base to raft/],
     ["src/agent/agent.ts", 'import { notes } from "../../../shared/notes.ts";', /leaves src/],
-    ["src/network/diff.ts", 'import { isIP } from "node:net";', /in a core/],
+    ["src/network/core/diff.ts", 'import { isIP } from "node:net";', /in a core/],
     ["src/host/a.ts", 'import fs from "fs";', /without node:/],
-    ["src/units/a.ts", 'import pino from "pino";', /in a core/],
+    ["src/units/core/a.ts", 'import pino from "pino";', /in a core/],
     ["src/api/a.ts", 'import { test } from "tap";', /not in package.json's dependencies/],
   ];
   for (const [file, text, found] of violations)
     t.match(wrongImports(file, text, dependencies), [found], text);
 
   const fine: Array<[file: string, text: string]> = [
-    ["src/units/registry.ts", 'import type { KvClient } from "../store/kv.ts";'],
-    ["src/host/level/db.ts", 'import { Level } from "level";'],
+    ["src/units/core/registry.ts", 'import type { KvClient } from "../../store/kv.ts";'],
+    ["src/storage/level/db.ts", 'import { Level } from "level";'],
     ["src/api/v3/kv-put.ts", 'import { decodePut } from "../../store/wire/messages.ts";'],
   ];
   for (const [file, text] of fine) t.same(wrongImports(file, text, dependencies), [], text);
 });
 
+test("there is no import cycle", async (t) => {
+  t.same(cyclesOf(sources), []);
+  const files = new Map([
+    ["src/a.ts", 'import { b } from "./b.ts";'],
+    ["src/b.ts", 'const c = await import("./c.ts");'],
+    ["src/c.ts", 'import type { A } from "./a.ts";'],
+  ]);
+  t.same(
+    cyclesOf(files),
+    ["src/a.ts -> src/b.ts -> src/c.ts -> src/a.ts"],
+    "a cycle through a type is detected",
+  );
+});
+
+test("test/unit mirrors src", async (t) => {
+  const folders = new Set([...sources.keys()].map(posix.dirname));
+  const strays: string[] = [];
+  for await (const file of glob("**/*.test.ts", { cwd: join(root, "test/unit") })) {
+    const folder = `src/${posix.dirname(file)}`;
+    if (![...folders].some((each) => `${each}/`.startsWith(`${folder}/`))) strays.push(file);
+  }
+  t.same(strays, []);
+});
+
 test("a core reads no clock, draws no randomness, does no I/O", async (t) => {
   const found: string[] = [];
   for (const [file, text] of sources) {
-    if (!cores.includes(folderOf(file))) continue;
+    if (!isCore(file)) continue;
     for (const name of await worldlyNames(text)) found.push(`${file} uses ${name}`);
   }
   t.same(found, []);

@@ -22,7 +22,8 @@ import { absentNetwork, type OpenNetwork, openNetwork } from "../network/shell/o
 import { NetworkOperator } from "../network/shell/operator.ts";
 import { StorePass } from "../server/auth/store-pass.ts";
 import { machineIdOf } from "../server/identity.ts";
-import { openServer, type Server } from "../server/server.ts";
+import { openServer } from "../server/server.ts";
+import type { Server } from "../server/server-types.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import { KvElection } from "../units/shell/kv-election.ts";

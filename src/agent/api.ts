@@ -1,7 +1,6 @@
 /** The client port of this agent: gRPC and HTTP fronts over whatever store it has. */
 
 import { clientHttp } from "../api/client-http.ts";
-import { guardHttp } from "../api/http-guard.ts";
 import { ClientListener } from "../api/listener.ts";
 import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
 import { opsPlugin } from "../api/ops/plugin.ts";
@@ -13,14 +12,15 @@ import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
 import type { UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { connectionsMax, receiveLimit } from "../config/limits.ts";
+import { receiveLimit } from "../config/config.ts";
+import { connectionsMax } from "../config/limits.ts";
 import { verifiesAllClients } from "../config/tls.ts";
 import { ownOpenFilesMax } from "../host/open-files.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPort } from "../host/tls/tls-port.ts";
 import type { NetworkSource } from "../network/api/network.ts";
 import { RemoteAuthority } from "../server/auth/remote-authority.ts";
-import type { Server } from "../server/server.ts";
+import type { Server } from "../server/server-types.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import { fleetRouter } from "../units/api/plugin.ts";
@@ -30,6 +30,7 @@ import { accessOf, registerGateway } from "./gateway.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import { opsOf } from "./ops.ts";
 import { refuseCertified } from "./refuse-certified.ts";
+import { guardHttp } from "./route-permissions.ts";
 import type { StatusSource } from "./status-document.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 import { openV2 } from "./v2.ts";

@@ -5,7 +5,6 @@
 import { chmodSync, chownSync } from "node:fs";
 import fastify, { type FastifyInstance } from "fastify";
 import type { Access } from "../api/gateway/access.ts";
-import { guardHttp } from "../api/http-guard.ts";
 import { ClientListener, type ListenAddress, type TlsFront } from "../api/listener.ts";
 import { metricsRoute } from "../api/ops/plugin.ts";
 import { messageOf } from "../base/errors.ts";
@@ -17,7 +16,7 @@ import { type TlsConfig, verifiesAllClients } from "../config/tls.ts";
 import { activatedSockets } from "../host/activation.ts";
 import { assertListenable } from "../host/port-probe.ts";
 import { RemoteAuthority } from "../server/auth/remote-authority.ts";
-import type { Server } from "../server/server.ts";
+import type { Server } from "../server/server-types.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import { readAccounts } from "../supervisor/host/accounts.ts";
@@ -26,6 +25,7 @@ import { fleetVersion } from "../units/api/version.ts";
 import { certificateUserOf } from "./certificate-user.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import { noGrpc } from "./ops.ts";
+import { guardHttp } from "./route-permissions.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 
 interface FleetPortModules {

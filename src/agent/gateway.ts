@@ -1,27 +1,11 @@
-/** The JSON gateway of this agent: its flags, and what of it goes into the client port (etcd.md 12.7, 12.8). */
 import type { FastifyInstance } from "fastify";
-import { Access, type AccessOptions } from "../api/gateway/access.ts";
+import { Access } from "../api/gateway/access.ts";
 import { Gateway } from "../api/gateway/gateway.ts";
 import { accessPlugin, gatewayPlugin } from "../api/gateway/plugin.ts";
 import type { GrpcMethods, GrpcObserver } from "../api/transport/grpc-method.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
-import { type AgentConfig, boolean, ConfigError, type RunFlags } from "../config/config.ts";
-import { receiveLimit } from "../config/limits.ts";
-
-export interface GatewayConfig extends AccessOptions {
-  /** Whether /v3 is served at all. */
-  readonly enabled: boolean;
-}
-
-/** Throws ConfigError. */
-export function parseGateway(flags: RunFlags): GatewayConfig {
-  return {
-    enabled: boolean(flags, "enable-grpc-gateway", true),
-    cors: origins(flags.cors),
-    hostWhitelist: list("host-whitelist", flags["host-whitelist"]),
-  };
-}
+import { type AgentConfig, receiveLimit } from "../config/config.ts";
 
 /** Who may use the HTTP side. The names under which the other agents know this one are its own, whatever the whitelist says. */
 export function accessOf({
@@ -54,20 +38,4 @@ export async function registerGateway(
   const gateway = new Gateway({ methods, ...receiveLimit(config), ...limits }, rest);
   await http.register(gatewayPlugin(gateway, access));
   return gateway;
-}
-
-/** What a browser calls the place a page is from; anything else would never match. */
-function origins(text: string | undefined): string[] {
-  const given = list("cors", text);
-  const wrong = given.find((origin) => origin !== "*" && !/^[a-z][a-z0-9+.-]*:\/\/[^/]+$/i.test(origin));
-  if (wrong === undefined) return given;
-  throw new ConfigError("cors", `"${wrong}" is not an origin such as https://example.com, or * for all`);
-}
-
-/** A comma list; absent is empty, which allows all. */
-function list(flag: string, text: string | undefined): string[] {
-  if (text === undefined) return [];
-  const names = text.split(",").map((name) => name.trim());
-  if (names.includes("")) throw new ConfigError(flag, `"${text}" has an empty name; give names with commas`);
-  return names;
 }

@@ -13,7 +13,7 @@ import { networkMetrics, type OverlayFacts } from "../network/api/network-metric
 import { tunnelMetrics } from "../network/api/tunnel-metrics.ts";
 import type { OpenNetwork } from "../network/shell/open.ts";
 import { type ServerMeters, serverMeters } from "../server/maintenance/server-meters.ts";
-import type { Server } from "../server/server.ts";
+import type { Server } from "../server/server-types.ts";
 
 /** Bytes that went over the gRPC connections of clients. */
 export interface ClientTraffic {

@@ -8,7 +8,7 @@ import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
 import type { GrpcServer } from "../api/transport/grpc-server.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { ListenAddress } from "../config/urls.ts";
-import type { Server } from "../server/server.ts";
+import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
 import { AlarmType } from "../store/wire/admin-messages.ts";
 import type { MetricsOfAgent } from "./metrics.ts";

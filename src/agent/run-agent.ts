@@ -3,7 +3,8 @@
 import { AssertionFailure } from "../base/assert.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { printableLines } from "../base/printable.ts";
-import { type AgentConfig, ConfigError } from "../config/config.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { ConfigError } from "../config/values.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
 import { openLogger } from "../host/logger.ts";

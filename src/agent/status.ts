@@ -5,7 +5,7 @@ import { agentVersion } from "../base/version.ts";
 import { storeProblem } from "../client/store-problem.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import type { StorePass } from "../server/auth/store-pass.ts";
-import type { Server } from "../server/server.ts";
+import type { Server } from "../server/server-types.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./status-document.ts";

@@ -16,7 +16,7 @@ import { OnDemandSockets } from "../host/direct-socket/on-demand.ts";
 import { HttpRelay } from "../host/http-relay.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { statsOf } from "../server/kv/v2-stats.ts";
-import type { Server } from "../server/server.ts";
+import type { Server } from "../server/server-types.ts";
 import { relayedHeader } from "../store/kv.ts";
 import { certificateUserOf } from "./certificate-user.ts";
 

@@ -2,7 +2,6 @@
 import { AgentError } from "../base/errors.ts";
 import type { Command, Group } from "./command.ts";
 import { debug } from "./debug/index.ts";
-import type { Front } from "./fronts.ts";
 import { leave } from "./leave/index.ts";
 import { machine } from "./machine/index.ts";
 import { member } from "./member/index.ts";
@@ -13,7 +12,7 @@ import { run } from "./run/index.ts";
 import { snapshot } from "./snapshot/index.ts";
 import { status } from "./status/index.ts";
 import { storeLine } from "./store-commands.ts";
-import type { Terminal } from "./terminal.ts";
+import type { Front, Terminal } from "./terminal.ts";
 import { unit } from "./unit/index.ts";
 import { version } from "./version/index.ts";
 

@@ -3,10 +3,7 @@
  * all that a further name needs. Names that are not in the table get the agent's own front, so that the file may be
  * renamed freely.
  */
-import type { Terminal } from "./terminal.ts";
-
-/** A front: the words after the name, and the exit code. */
-export type Front = (words: readonly string[], terminal: Terminal) => Promise<number>;
+import type { Front } from "./terminal.ts";
 
 type FrontLoader = () => Promise<Front>;
 
@@ -36,6 +33,10 @@ const notByHand: FrontLoader = async () => async (_words, terminal) => {
   return 1;
 };
 
+/** flannel's script writes a file even if none is named, and units that call it rely on that. */
+const mkDockerOpts: FrontLoader = async () => async (words, terminal) =>
+  (await agent())(["net", "docker-opts", "-d", "/run/docker_opts.env", ...words], terminal);
+
 /** Names that other programs' users and scripts call, and the plugins that a container runtime looks for. */
 const reserved = ["fleetd", "bridge", "host-local", "portmap"];
 
@@ -49,7 +50,7 @@ const fronts: ReadonlyMap<string, FrontLoader> = new Map([
   ["systemctl", async () => (await import("./compat/systemctl/front.ts")).systemctlFront],
   ["journalctl", async () => (await import("./compat/journalctl/front.ts")).journalctlFront],
   ["etcdctl", async () => (await import("./compat/etcdctl/front.ts")).etcdctlFront],
-  ["mk-docker-opts.sh", async () => (await import("./net/docker-opts.ts")).mkDockerOptsFront],
+  ["mk-docker-opts.sh", mkDockerOpts],
   ["flanneld", async () => (await import("./compat/flanneld/front.ts")).flanneldFront],
   ["fleetctl", async () => (await import("./compat/fleetctl/front.ts")).fleetctlFront],
   ...reserved.map((name): [string, FrontLoader] => [name, later(name)]),

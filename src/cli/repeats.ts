@@ -1,7 +1,10 @@
 /** Flags that may be given several times. yargs keeps the last one only, so they are made one before it sees them. */
+import { flagTable } from "../config/flags.ts";
 
-/** No command gives one of these names to a flag that may not. */
-const repeatable: ReadonlySet<string> = new Set(["iface", "iface-regex", "network"]);
+/** No other command uses one of these names for a flag that cannot be repeated. */
+const repeatable: ReadonlySet<string> = new Set(
+  Object.entries(flagTable).flatMap(([name, [, , details]]) => (details?.repeatable ? [name] : [])),
+);
 
 /** The line with `--iface a --iface b` as `--iface=a b`, where the first one stood. */
 export function withRepeatsJoined(words: readonly string[]): string[] {

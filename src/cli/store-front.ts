@@ -3,9 +3,9 @@ import { identityProblem } from "./client.ts";
 import { rootCommand } from "./compat/etcdctl/commands.ts";
 import { type Caller, runLine } from "./compat/etcdctl/front.ts";
 import { withoutLoss } from "./compat/etcdctl/words.ts";
-import type { Front } from "./fronts.ts";
 import { storeLine } from "./store-commands.ts";
 import { agentFlags, withAgentEnvironment } from "./store-flags.ts";
+import type { Front } from "./terminal.ts";
 
 const agent: Caller = {
   root: { ...rootCommand, name: "agent" },

@@ -22,3 +22,6 @@ export interface Terminal {
   /** Environment variables. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
+
+/** A front: the words after the name, and the exit code. */
+export type Front = (words: readonly string[], terminal: Terminal) => Promise<number>;

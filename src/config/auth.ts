@@ -1,5 +1,7 @@
 /** The flags of auth (etcd.md 9.3, 9.5, 15.2): `--auth-token`, `--auth-token-ttl`, `--bcrypt-cost`. */
-import { ConfigError, duration, integer, type RunFlags } from "./config.ts";
+
+import { type RunFlags, read } from "./flags.ts";
+import { ConfigError, duration } from "./values.ts";
 
 /** The signature algorithms of JSON Web Tokens (RFC 7518, RFC 8037) that etcd knows. */
 export const signMethods = [
@@ -44,13 +46,13 @@ export interface AuthOptions {
 export function parseAuth(flags: RunFlags): AuthOptions {
   return {
     token: parseToken(flags),
-    bcryptCost: integer(flags, "bcrypt-cost", 10, { min: 4, max: 31 }),
+    bcryptCost: read(flags, "bcrypt-cost"),
   };
 }
 
 function parseToken(flags: RunFlags): SimpleTokenOptions | JwtOptions {
-  const ttlSeconds = integer(flags, "auth-token-ttl", 300, { min: 1, max: 31_536_000 });
-  const [type, ...rest] = (flags["auth-token"] ?? "simple").split(",");
+  const ttlSeconds = read(flags, "auth-token-ttl");
+  const [type, ...rest] = read(flags, "auth-token").split(",");
   if (type === "simple") {
     if (rest.length > 0) throw invalid(`"simple" takes no options; use --auth-token-ttl`);
     return { type, ttlMs: ttlSeconds * 1000 };
@@ -82,12 +84,9 @@ function parseJwt(parts: readonly string[]): JwtOptions {
     throw invalid(`${signMethod} needs priv-key=PATH, the file of the shared secret`);
   }
   if (publicKeyPath === undefined && privateKeyPath === undefined) {
-    throw invalid("jwt needs priv-key=PATH to give tokens, or pub-key=PATH to verify them");
+    throw invalid("jwt needs priv-key=PATH to issue tokens, or pub-key=PATH to verify them");
   }
-  const ttlMs = duration({ "auth-token": given.get("ttl") }, "auth-token", 5 * 60_000, {
-    min: 1000,
-    max: 31_536_000_000,
-  });
+  const ttlMs = duration(5 * 60_000, [1000, 31_536_000_000]).parse("auth-token", given.get("ttl"));
   return { type: "jwt", signMethod, publicKeyPath, privateKeyPath, ttlMs };
 }
 

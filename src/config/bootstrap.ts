@@ -1,8 +1,10 @@
 /** How a new member learns who else is in its cluster, where `--initial-cluster` does not say it (etcd.md 17.2, 17.3). */
+
 import { withHost } from "../base/address-text.ts";
 import type { DialTls } from "../host/tls/port-tls.ts";
-import { boolean, ConfigError, oneOf, type RunFlags } from "./config.ts";
+import { type RunFlags, read } from "./flags.ts";
 import { endpointUrls } from "./urls.ts";
+import { ConfigError } from "./values.ts";
 
 export type Bootstrap =
   | { readonly type: "service"; readonly url: string; readonly whenFull: "exit" | "proxy" }
@@ -23,14 +25,14 @@ export type Bootstrap =
       readonly suffix: string;
     };
 
-const flagsOf = ["initial-cluster", "discovery", "discovery-srv", "discovery-endpoints"];
+const flagsOf = ["initial-cluster", "discovery", "discovery-srv", "discovery-endpoints"] as const;
 
 /** Undefined: `--initial-cluster` says it, or there is nobody else. Throws ConfigError. */
 export function parseBootstrap(flags: RunFlags): Bootstrap | undefined {
   const given = flagsOf.filter((flag) => flags[flag]);
   if (given.length > 1) throw new ConfigError(given[1]!, `cannot be given together with --${given[0]}`);
   const { discovery, "discovery-srv": domain, "discovery-token": token } = flags;
-  const whenFull = oneOf(flags, "discovery-fallback", ["exit", "proxy"] as const, "exit");
+  const whenFull = read(flags, "discovery-fallback");
   if (discovery) return { type: "service", url: serviceUrl(withHost(discovery)), whenFull };
   if (domain) return { type: "dns", domain, suffix: suffix(flags["discovery-srv-name"]) };
   if (!flags["discovery-endpoints"]) {
@@ -40,7 +42,7 @@ export function parseBootstrap(flags: RunFlags): Bootstrap | undefined {
       "needs --discovery-endpoints, the client URLs of an etcd cluster",
     );
   }
-  if (!token) throw new ConfigError("discovery-token", "is needed with --discovery-endpoints");
+  if (!token) throw new ConfigError("discovery-token", "is required with --discovery-endpoints");
   const secure = Boolean(flags["discovery-cacert"] || flags["discovery-cert"]);
   const endpoints = endpointUrls("discovery-endpoints", flags["discovery-endpoints"], secure);
   return { type: "cluster", token, endpoints, dial: dialOf(flags), user: userOf(flags) };
@@ -52,7 +54,7 @@ function dialOf(flags: RunFlags): DialTls {
       caFile: flags["discovery-cacert"],
       certFile: flags["discovery-cert"],
       keyFile: flags["discovery-key"],
-      insecureSkipVerify: boolean(flags, "discovery-insecure-skip-tls-verify", false),
+      insecureSkipVerify: read(flags, "discovery-insecure-skip-tls-verify") === "true",
     },
     flags: { caFile: "discovery-cacert", certFile: "discovery-cert", keyFile: "discovery-key" },
   };
@@ -73,7 +75,7 @@ function serviceUrl(text: string): string {
   if (url && ["http:", "https:"].includes(url.protocol) && url.pathname !== "/")
     return text.replace(/\/+$/, "");
   const example = "https://discovery.example.com/v2/keys/discovery/TOKEN";
-  throw new ConfigError("discovery", `"${text}" is not the URL of a token such as ${example}`);
+  throw new ConfigError("discovery", `"${text}" is not a discovery token URL such as ${example}`);
 }
 
 function suffix(name: string | undefined): string {

@@ -9,7 +9,7 @@
 import { readFileSync } from "node:fs";
 import { messageOf } from "../base/errors.ts";
 import { decodeTextFile, textProblem, withLineFeeds } from "../base/text-file.ts";
-import { ConfigError } from "./config.ts";
+import { ConfigError } from "./values.ts";
 
 export interface Setting {
   readonly flag: string;
@@ -50,7 +50,7 @@ function settingsOf(text: string, known: ReadonlySet<string>): Setting[] {
     if (key === undefined || value === undefined)
       throw lineError(line, `"${text}" is not of the form name=value`);
     const flag = key.toLowerCase().replaceAll("_", "-").replace(/^--/, "");
-    if (!known.has(flag)) throw lineError(line, `"${key}" is no flag of agent run`);
+    if (!known.has(flag)) throw lineError(line, `"${key}" is not a flag of agent run`);
     return { flag, value: unquoted(value, line), line };
   });
 }

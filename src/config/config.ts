@@ -2,22 +2,23 @@
  * The configuration of one agent: what the flags of `agent run` mean, checked as a whole before anything on the machine
  * is touched. Every refusal names the flag. Defaults are safe: one member, everything on loopback.
  */
+
 import { hostname } from "node:os";
-import { type GatewayConfig, parseGateway } from "../agent/gateway.ts";
 import type { GrpcServerOptions } from "../api/transport/grpc-server-options.ts";
-import { durationOf } from "../base/duration.ts";
-import { AgentError } from "../base/errors.ts";
 import type { LogOptions } from "../host/logger.ts";
 import type { PeerTls } from "../host/tls/port-tls.ts";
+import type { NetworkFlags } from "../network/shell/options.ts";
 import { type AuthOptions, parseAuth } from "./auth.ts";
 import { type Bootstrap, parseBootstrap } from "./bootstrap.ts";
+import { type RunFlags, read } from "./flags.ts";
 import { type FleetPortConfig, parseFleetPort } from "./fleet.ts";
-import { parseGrpc } from "./grpc-options.ts";
-import { type LimitsConfig, parseLimits } from "./limits.ts";
-import { parseLog } from "./log-config.ts";
+import { type GatewayConfig, parseGateway } from "./gateway.ts";
+import { parseGrpc } from "./grpc.ts";
+import { type LimitsConfig, parseLimits, receiveSlackBytes } from "./limits.ts";
+import { parseLog } from "./log.ts";
 import { type MaintenanceConfig, parseEtcdVersion, parseMaintenance, parseMetrics } from "./maintenance.ts";
 import { type MembershipConfig, parseMembership } from "./membership.ts";
-import { type NetworkFlags, parseNetwork } from "./network.ts";
+import { parseNetwork } from "./network.ts";
 import { flagAskingForTls, parsePeerTls, parseTls, type TlsConfig } from "./tls.ts";
 import {
   endpointUrls,
@@ -28,17 +29,7 @@ import {
   placeOf,
   urls,
 } from "./urls.ts";
-
-/** A flag that cannot be used as given. `flag` is its name without dashes. Nothing has been read or written yet. */
-export class ConfigError extends AgentError<{ code: "config.invalid"; flag: string }> {
-  override readonly name = "ConfigError";
-  constructor(flag: string, problem: string) {
-    super(`--${flag}: ${problem}`, { code: "config.invalid", flag });
-  }
-}
-
-/** The flags of `agent run` by name, as text; absent ones are undefined. cli/run/ declares the same names. */
-export type RunFlags = { readonly [name: string]: string | undefined };
+import { ConfigError } from "./values.ts";
 
 /** One member as `--initial-cluster` names it. Peer URLs are sorted. */
 export interface InitialMember {
@@ -125,11 +116,11 @@ const socketPathBytesMax = 107;
 /** Checks the flags and fills in defaults. Throws ConfigError with the first flag that cannot stand. */
 export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig {
   const { name, dataDir } = parseNameAndDirectory(flags, rules);
-  const role = oneOf(flags, "role", ["server", "worker"] as const, "server");
+  const role = read(flags, "role");
   const store = parseStore(flags, name, role, dataDir);
   const client = parseClient(flags, store);
   const metrics = parseMetrics(flags);
-  const units = oneOf(flags, "units", ["auto", "off"] as const, "auto");
+  const units = read(flags, "units");
   const fleet = parseFleetPort(flags, { units });
   const listen = [...client.listenClient, ...metrics.listen, ...fleet.listen];
   limitWildcards([...listen, ...(store.type === "member" ? store.server.listenPeer : [])]);
@@ -144,18 +135,18 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
       { dataDir, listen, hosts: hostsOf(listen, client.advertiseClientUrls) },
       store.type === "member" ? store.server.peerTls : undefined,
     ),
-    agentTtlMs: duration(flags, "agent-ttl", 30_000, { min: 1_000, max: 86_400_000 }),
+    agentTtlMs: read(flags, "agent-ttl"),
     metadata: parseMetadata(flags.metadata ?? ""),
     units,
-    unitDriver: oneOf(flags, "unit-driver", ["auto", "systemd", "embedded"] as const, "auto"),
+    unitDriver: read(flags, "unit-driver"),
     fleet,
-    onStop: oneOf(flags, "on-stop", ["keep", "leave"] as const, "keep"),
+    onStop: read(flags, "on-stop"),
     network: parseNetwork(flags),
     cniSocket: parseCniSocket(flags),
     log: parseLog(flags),
     metrics,
     gateway: parseGateway(flags),
-    v2: boolean(flags, "enable-v2", true),
+    v2: read(flags, "enable-v2"),
     grpc: parseGrpc(flags),
     etcdVersion: parseEtcdVersion(flags),
   };
@@ -168,9 +159,12 @@ export function parseNameAndDirectory(
 ): Pick<AgentConfig, "name" | "dataDir"> {
   const name = flags.name ?? hostname();
   if (!(anyName ? /^\P{Cc}+$/u : /^[A-Za-z0-9._-]+$/).test(name)) {
-    throw new ConfigError("name", `"${name}" is not a name; use letters, digits, dot, dash and underscore`);
+    throw new ConfigError(
+      "name",
+      `"${name}" is not a valid name; use letters, digits, dot, dash and underscore`,
+    );
   }
-  const dataDir = flags["data-dir"] ?? "data";
+  const dataDir = read(flags, "data-dir");
   if (dataDir === "") throw new ConfigError("data-dir", "is empty; give the path of a directory");
   return { name, dataDir };
 }
@@ -178,11 +172,11 @@ export function parseNameAndDirectory(
 /** Without an overlay there is nothing to attach containers to. */
 function parseCniSocket(flags: RunFlags): string | null {
   if (flags["cni-socket"] === "off" || flags.network === "off") return null;
-  const path = absolutePath(flags, "cni-socket", "/run/argosy/cni.sock");
+  const path = read(flags, "cni-socket");
   if (Buffer.byteLength(path) <= socketPathBytesMax) return path;
   throw new ConfigError(
     "cni-socket",
-    `is longer than ${socketPathBytesMax} bytes, which no unix socket can be`,
+    `is longer than ${socketPathBytesMax} bytes, the limit for a unix socket; use a shorter path`,
   );
 }
 
@@ -197,14 +191,14 @@ function parseStore(flags: RunFlags, name: string, role: "server" | "worker", da
     if (flags["initial-cluster"] !== undefined) {
       throw new ConfigError(
         "initial-cluster",
-        "has no meaning with --etcd-endpoints: the store is elsewhere",
+        "cannot be used with --etcd-endpoints, which selects an external store; remove one of them",
       );
     }
     return { type: "etcd", endpoints: endpointUrls("etcd-endpoints", etcd, hasTlsFiles) };
   }
   if (role === "worker") {
     if (servers === undefined) {
-      throw new ConfigError("servers", "is needed by a worker: give the client URLs of the servers");
+      throw new ConfigError("servers", "is required for a worker; set it to the client URLs of the servers");
     }
     return { type: "servers", endpoints: endpointUrls("servers", servers, hasTlsFiles) };
   }
@@ -236,19 +230,19 @@ export function parseInitialMembers(
     const names = initialCluster.map((member) => member.name).join(", ");
     throw new ConfigError(
       "initial-cluster",
-      `does not name this member "${name}" (it names: ${names}); fix --name or --initial-cluster`,
+      `does not include this member "${name}" (it lists: ${names}); fix --name or --initial-cluster`,
     );
   }
   const advertisePeerUrls = explicit ? urls("initial-advertise-peer-urls", explicit).sort() : own.peerUrls;
   if (advertisePeerUrls.join() !== own.peerUrls.join()) {
     throw new ConfigError(
       "initial-advertise-peer-urls",
-      `${advertisePeerUrls.join(",")} differs from what --initial-cluster says of "${name}": ${own.peerUrls.join(",")}`,
+      `${advertisePeerUrls.join(",")} differs from the URLs of "${name}" in --initial-cluster (${own.peerUrls.join(",")}); make them equal`,
     );
   }
   return {
     initialCluster,
-    clusterToken: flags["initial-cluster-token"] ?? "etcd-cluster",
+    clusterToken: read(flags, "initial-cluster-token"),
     advertisePeerUrls,
   };
 }
@@ -262,12 +256,12 @@ function defaultPeerUrl(flags: RunFlags): string {
 
 function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConfig {
   const { initialCluster, clusterToken, advertisePeerUrls } = parseInitialMembers(flags, name);
-  const heartbeatMs = integer(flags, "heartbeat-interval", 100, { min: 10, max: 10_000 });
-  const electionMs = integer(flags, "election-timeout", 1000, { min: 50, max: 50_000 });
+  const heartbeatMs = read(flags, "heartbeat-interval");
+  const electionMs = read(flags, "election-timeout");
   if (electionMs < 5 * heartbeatMs) {
     throw new ConfigError(
       "election-timeout",
-      `${electionMs} ms is less than 5 heartbeat intervals (${heartbeatMs} ms each)`,
+      `${electionMs} ms is less than 5 heartbeat intervals (${heartbeatMs} ms each); raise it, or lower --heartbeat-interval`,
     );
   }
   const listen = flags["listen-peer-urls"];
@@ -289,13 +283,9 @@ function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConf
     }),
     heartbeatMs,
     electionMs,
-    // 0 is etcd's word for the usual.
-    snapshotCount: integer(flags, "snapshot-count", 10_000, { min: 0, max: 100_000_000 }) || 10_000,
-    snapshotBytes: integer(flags, "snapshot-bytes", 64 << 20, { min: 64 << 10, max: 2 ** 40 }),
-    watchProgressMs: duration(flags, "watch-progress-notify-interval", 600_000, {
-      min: 100,
-      max: 86_400_000,
-    }),
+    snapshotCount: read(flags, "snapshot-count"),
+    snapshotBytes: read(flags, "snapshot-bytes"),
+    watchProgressMs: read(flags, "watch-progress-notify-interval"),
     auth: parseAuth(flags),
     membership: parseMembership(flags),
     maintenance: parseMaintenance(flags),
@@ -406,61 +396,10 @@ function parseMetadata(text: string): Record<string, string> {
   return metadata;
 }
 
-/** Without a slash at its end. */
-export function absolutePath(flags: RunFlags, flag: string, fallback: string): string {
-  const value = flags[flag] ?? fallback;
-  if (!value.startsWith("/")) throw new ConfigError(flag, `"${value}" must start with /`);
-  return value.length > 1 && value.endsWith("/") ? value.slice(0, -1) : value;
-}
-
-/** A switch: absent, `true` or `false`. */
-export function boolean(flags: RunFlags, flag: string, fallback: boolean): boolean {
-  return oneOf(flags, flag, ["true", "false"] as const, fallback ? "true" : "false") === "true";
-}
-
-export function oneOf<Choice extends string>(
-  flags: RunFlags,
-  flag: string,
-  choices: readonly Choice[],
-  fallback: Choice,
-): Choice {
-  const value = flags[flag];
-  if (value === undefined) return fallback;
-  const choice = choices.find((candidate) => candidate === value);
-  if (choice === undefined) throw new ConfigError(flag, `"${value}" is not one of ${choices.join(", ")}`);
-  return choice;
-}
-
-export function integer(
-  flags: RunFlags,
-  flag: string,
-  fallback: number,
-  range: { min: number; max: number },
-): number {
-  const text = flags[flag];
-  if (text === undefined) return fallback;
-  const value = Number(text);
-  if (!/^\d+$/.test(text) || value < range.min || value > range.max) {
-    throw new ConfigError(flag, `"${text}" is not a whole number from ${range.min} to ${range.max}`);
-  }
-  return value;
-}
-
-/** A Go-style duration: `30s`, `1m30s`, `500ms`. Milliseconds. */
-export function duration(
-  flags: RunFlags,
-  flag: string,
-  fallback: number,
-  range: { min: number; max: number },
-): number {
-  const text = flags[flag];
-  if (text === undefined) return fallback;
-  const { ms: valueMs, problem } = durationOf(text);
-  if (problem !== undefined) {
-    throw new ConfigError(flag, `"${text}" is not a duration such as 30s or 1m30s`);
-  }
-  if (valueMs < range.min || valueMs > range.max) {
-    throw new ConfigError(flag, `"${text}" is not between ${range.min / 1000}s and ${range.max / 1000}s`);
-  }
-  return valueMs;
+/** What the client port takes in one message: a worker does not know the servers' limit, and keeps to the usual one. */
+export function receiveLimit({ store }: { readonly store: StoreConfig }): {
+  readonly receiveBytesMax?: number;
+} {
+  if (store.type !== "member") return {};
+  return { receiveBytesMax: store.server.limits.requestBytesMax + receiveSlackBytes };
 }

@@ -1,185 +1,232 @@
-/** The flags of `agent run`. Their meaning, defaults and checks are in config/config.ts; all are text until there. */
-import type { Options } from "yargs";
+/**
+ * The flags of `agent run`, one row each: name, type with default and range, help, and aliases. The command-line parser, the
+ * environment variables, the configuration file, `--help` and docs/reference/flags.md all derive from this table.
+ */
+import { serverVersion } from "../api/ops/version.ts";
+import { grpcServerDefaults as grpc } from "../api/transport/grpc-server-options.ts";
+import {
+  boolean,
+  duration,
+  integer,
+  list,
+  oneOf,
+  path,
+  type Range,
+  string,
+  type ValueType,
+  zeroIsDefault,
+} from "./values.ts";
 
-const describe: Readonly<Record<string, string>> = {
-  "config-file": "file with more of these flags, as name=value; read again on SIGHUP",
-  name: "name of this agent and its raft member; default: the host name",
-  "data-dir": "directory of the write-ahead log and the store; default: ./data",
-  "wal-dir":
-    "directory of the write-ahead log of a new server, such as one on a disk of its own; default: in --data-dir",
-  role: "server (raft member) or worker; default: server",
-  "initial-cluster": "all servers as name=peer-URL,name=peer-URL",
-  "initial-cluster-state": "new, or existing to join a cluster that has let this server in; default: new",
-  "strict-reconfig-check": "refuse changes of membership that could cost the quorum; default: true",
-  "max-learners": "learners that the cluster may have; default: 1",
-  voters:
-    "odd number of servers that vote, the others stand by; the same on all; default: as they were added",
-  "voter-replace-after": "with --voters: silence after which a voter is replaced by a standby; default: 30s",
-  "force-new-cluster": "once, after a majority was lost: go on alone with the data of this server",
-  "initial-cluster-token": "distinguishes clusters with equal URLs; default: etcd-cluster",
-  discovery: "instead of --initial-cluster: URL of a token of a discovery service, the same for all servers",
-  "discovery-fallback":
-    "what a server does that comes when all places are taken: exit, or proxy to go on as a worker; default: exit",
-  "discovery-token": "the same by an etcd cluster that runs already: what the new cluster is called there",
-  "discovery-endpoints": "and the client URLs of that cluster, with commas",
-  "discovery-cacert": "where these are https: authorities that sign its certificates",
-  "discovery-cert": "and the certificate to show there",
-  "discovery-key": "its private key",
-  "discovery-insecure-skip-tls-verify": "do not look at its certificates: true or false",
-  "discovery-user": "where auth is on there: NAME:PASSWORD, or NAME with --discovery-password",
-  "discovery-password":
-    "that password; better $AGENT_DISCOVERY_PASSWORD, for a command line is everybody's to read",
-  "discovery-srv":
-    "instead of --initial-cluster: domain whose SRV records _etcd-server._tcp name the servers",
-  "discovery-srv-name": "with it: the records are those of _etcd-server-NAME._tcp",
-  "initial-advertise-peer-urls": "peer URLs of this server for the others",
-  "listen-peer-urls": "where to accept the other servers; default: the advertised peer URLs",
-  "listen-client-urls":
-    "URLs to serve clients on; default: port 2379, with TLS if a client TLS flag is given",
-  "advertise-client-urls": "client URLs of this agent for the others",
-  servers: "worker: client URLs of servers, with commas",
-  "etcd-endpoints": "client URLs of an etcd cluster to use as the store",
-  "heartbeat-interval": "milliseconds between the leader's heartbeats; default: 100",
-  "election-timeout": "milliseconds of silence before an election; default: 1000",
-  "snapshot-count": "entries after which the log is cut; default: 10000",
-  "snapshot-bytes": "bytes after which the log is cut; default: 67108864",
-  "watch-progress-notify-interval": "how often idle watchers that ask for it hear of progress; default: 10m",
-  "auto-compaction-mode": "periodic or revision; default: periodic",
-  "auto-compaction-retention":
-    "history to keep: a duration (bare: hours) or a number of revisions, by mode; default: 0, all",
-  "initial-corrupt-check": "refuse to start with data that differ from the other servers'",
-  "corrupt-check-time": "how often the leader compares all servers' data; default: 0, never",
-  "compact-hash-check-enabled": "compare all servers' data after each compaction",
-  "compact-hash-check-time": "how often to look for a compaction to compare at; default: 1m",
-  metrics: "basic, or extensive with the duration of every gRPC call; default: basic",
-  "listen-metrics-urls": "more addresses for /metrics, /health, /livez and /readyz",
-  "cert-file": "certificate of the client port, for URLs with https://",
-  "key-file": "its private key",
-  "client-cert-auth": "clients must show a certificate; its common name is their user while auth is on",
-  "trusted-ca-file": "authorities that sign clients' certificates; asks for them, as --client-cert-auth",
-  "client-crl-file": "list of clients' certificates that were revoked",
-  "client-cert-allowed-cn": "common names that clients' certificates may have, with commas; default: any",
-  "client-cert-allowed-hostname": "host that clients' certificates must be for",
-  "client-cert-file": "certificate to show to other agents' client ports; default: --cert-file",
-  "client-key-file": "its private key",
-  "auto-tls": "make a certificate for the client port; nobody can tell whose it is",
-  "peer-cert-file": "certificate of the peer port, and towards other servers",
-  "peer-key-file": "its private key",
-  "peer-client-cert-auth": "other servers must show a certificate",
-  "peer-trusted-ca-file":
-    "authorities that sign servers' certificates; asks for them, as --peer-client-cert-auth",
-  "peer-client-cert-file": "certificate to show to other servers; default: --peer-cert-file",
-  "peer-client-key-file": "its private key",
-  "peer-crl-file": "list of servers' certificates that were revoked",
-  "peer-cert-allowed-cn": "common names that servers' certificates may have, with commas; default: any",
-  "peer-cert-allowed-hostname": "hosts that servers' certificates may be for, with commas; default: any",
-  "peer-skip-client-san-verification": "do not compare a server's certificate with the address it comes from",
-  "peer-auto-tls": "make a certificate for the peer port; servers do not know each other by it",
-  "self-signed-cert-validity":
-    "years that a certificate of --auto-tls or --peer-auto-tls is good for; default: 1",
-  "cipher-suites": "suites of TLS 1.2 to offer, by their names in Go, with commas",
-  "tls-min-version": "TLS1.2 or TLS1.3; default: TLS1.2",
-  "tls-max-version": "TLS1.2 or TLS1.3; default: TLS1.3",
-  "servers-ca-file":
-    "authorities that sign the certificates of the servers' client ports; default: --trusted-ca-file",
-  "servers-cert-file": "certificate to show to servers; default: --client-cert-file",
-  "servers-key-file": "its private key",
-  "share-servers-cert":
-    "let clients of this worker reach the servers with the worker's certificate, without one of their own; default: false",
-  "auth-token": "simple, or jwt,priv-key=PATH,pub-key=PATH,sign-method=RS256,ttl=10m; default: simple",
-  "auth-token-ttl": "seconds that a simple token lives since its last use; default: 300",
-  "bcrypt-cost": "rounds of bcrypt for passwords, as a power of two, 4 to 31; default: 10",
-  "enable-grpc-gateway": "serve the JSON gateway under /v3; default: true",
-  "enable-v2": "serve the v2 API under /v2; default: true",
-  cors: "origins whose pages may use the HTTP API, with commas, or * for all; default: none",
-  "host-whitelist": "names by which HTTP clients may address this agent, with commas; default: * for all",
-  "quota-backend-bytes": "size of the database from which writes are refused; default: 0, 2 GiB; -1: none",
-  "max-request-bytes": "largest request, in bytes, up to 128 MiB; default: 1572864",
-  "reported-etcd-version":
-    "etcd version reported to clients that check it; changes no behaviour; default: 3.5.36",
-  "max-txn-ops": "most operations in a transaction; default: 128",
-  "grpc-keepalive-min-time": "how often gRPC clients may ping at most; default: 5s",
-  "grpc-keepalive-interval": "silence after which a gRPC client is asked whether it is there; default: 2h",
-  "grpc-keepalive-timeout": "how long it has to answer; default: 20s",
-  "max-concurrent-streams": "calls that one gRPC connection may have open; default, and at most: 65536",
-  "agent-ttl": "how long a machine may be silent before its units move, such as 30s (the default)",
-  metadata: "this machine's metadata as key=value,key=value",
-  units: "auto or off: run units on this machine; default: auto",
-  "unit-driver":
-    "who runs them: systemd, embedded (the agent's own supervisor), or auto (the default): systemd where it is there",
-  "fleet-listen":
-    "addresses of their own for fleet's API, which the client port serves too, such as http://10.0.0.1:49153",
-  "fleet-socket":
-    "unix socket of fleet's API, where fleetctl looks for it, or off; default: /var/run/fleet.sock, with --units off none",
-  "on-stop":
-    "keep or leave: what happens to this machine's units when the agent is stopped; leave moves them first; default: keep",
-  network:
-    "auto or off: overlay network on this machine; or NAME=PATH of the keys of one or several others, with commas; default: auto",
-  iface:
-    "interfaces, by name or address, of which the first that is there carries the overlay; default: that of the default route",
-  "iface-regex": "the same by regular expressions for addresses and names, with blanks between them",
-  "iface-can-reach": "or the interface by which this address is reached",
-  "public-ip": "address at which other hosts reach this one; default: the interface's",
-  "public-ipv6": "the same for the IPv6 side of a network",
-  "subnet-lease-renew-margin":
-    "minutes before the end of this host's lease at which it is renewed; default: 60",
-  "network-prefix": "path of the overlay's keys; default: /coreos.com/network",
-  "subnet-file": "file that tells the subnet to others; default: /run/flannel/subnet.env",
-  "ip-masq":
-    "whether packets of containers to the outside get this host's address; default: true; false leaves it to Docker or CNI",
-  "ip-masq-fully-random-disable": "keep their source ports where that is possible; default: false",
-  "iptables-forward-rules":
-    "whether the overlay may pass iptables' FORWARD chain, where Docker drops what it does not know; default: true",
-  "ip-blackhole-route":
-    "whether packets to addresses of this host's subnet that no container has are dropped, while it has no bridge; default: false",
-  "ip-forward": "whether the kernel is told to forward packets once there is an overlay; default: true",
-  "cni-socket":
-    "unix socket on which the CNI plugin asks for containers' networks, or off; default: /run/argosy/cni.sock",
-  "log-level": "debug, info, warn or error; default: info",
-  "log-format": "json, text, or etcd for JSON with the keys of etcd's log; default: json",
-  "log-outputs": "stderr, stdout, or files to add to, with commas; default: stderr",
+interface Details {
+  /** Listed first in `--help`. */
+  readonly common?: true;
+  /** Describes a default that depends on other flags or on the host. */
+  readonly derivedDefault?: string;
+  readonly aliases?: readonly string[];
+  /** May be given several times on the command line; the values are joined with spaces. */
+  readonly repeatable?: true;
+}
+
+export type Flag = readonly [value: ValueType<unknown>, help: string, details?: Details];
+
+const hourMs = 3_600_000;
+const dayMs = 24 * hourMs;
+export const longDurations: Range = [0, 10_000 * hourMs];
+
+// biome-ignore format: one row per flag
+const general = {
+  name: [string(), "Name of this agent and of its raft member", { common: true, derivedDefault: "the host name" }],
+  "data-dir": [string("data"), "Path to the data directory", { common: true }],
+  role: [oneOf(["server", "worker"], "server"), "Role of this agent. A server is a raft member; a worker connects to servers", { common: true }],
+  "config-file": [string(), "Path to a file of name=value lines that set these flags; reloaded on SIGHUP", { common: true }],
+  "log-level": [oneOf(["debug", "info", "warn", "error"], "info"), "Minimum severity of log messages", { common: true }],
+  "log-format": [oneOf(["json", "text", "etcd"], "json"), "Log format; etcd is JSON with etcd's field names", { common: true }],
+  "log-outputs": [string("stderr"), "Comma-separated log destinations: stderr, stdout or files to append to"],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const clustering = {
+  "initial-cluster": [string(), "Servers of a new cluster, as NAME=PEER_URL,NAME=PEER_URL", { common: true, derivedDefault: "only this server" }],
+  servers: [string(), "Comma-separated client URLs of the servers that a worker connects to", { common: true }],
+  "etcd-endpoints": [string(), "Comma-separated client URLs of an external etcd cluster to use as the store"],
+  "initial-cluster-state": [oneOf(["new", "existing"], "new"), "Use existing to join a running cluster after agent member add"],
+  "initial-cluster-token": [string("etcd-cluster"), "Token that distinguishes clusters with the same peer URLs"],
+  "initial-advertise-peer-urls": [string(), "Comma-separated peer URLs that other servers use to reach this one", { derivedDefault: "from --initial-cluster, or http://localhost:2380" }],
+  "listen-peer-urls": [string(), "Comma-separated URLs to listen on for peer traffic", { derivedDefault: "the advertised peer URLs" }],
+  "heartbeat-interval": [integer(100, [10, 10_000]), "Time between the leader's heartbeats, in milliseconds"],
+  "election-timeout": [integer(1000, [50, 50_000]), "Time without a heartbeat before an election starts, in milliseconds; at least 5 heartbeat intervals"],
+  "strict-reconfig-check": [boolean(true), "Reject membership changes that could cause a loss of quorum"],
+  "max-learners": [integer(1, [0, 100]), "Maximum number of learners in the cluster", { aliases: ["experimental-max-learners"] }],
+  voters: [integer(undefined, [1, 9]), "Odd number of voting servers; the others are standbys. Use the same value on every server", { derivedDefault: "every server that is not a learner votes" }],
+  "voter-replace-after": [duration(30_000, [1000, dayMs]), "Time after which a standby replaces an unreachable voter, if --voters is set"],
+  "force-new-cluster": [boolean(false), "Start a one-member cluster from this server's data. Use it once, after quorum is permanently lost"],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const discovery = {
+  discovery: [string(), "Token URL of a v2 discovery service, used instead of --initial-cluster; the same on every server"],
+  "discovery-fallback": [oneOf(["exit", "proxy"], "exit"), "Action when the --discovery cluster is already full; proxy continues as a worker"],
+  "discovery-srv": [string(), "DNS domain whose _etcd-server._tcp SRV records list the servers, used instead of --initial-cluster"],
+  "discovery-srv-name": [string(), "Suffix for the SRV lookup, which becomes _etcd-server-SUFFIX._tcp"],
+  "discovery-endpoints": [string(), "Comma-separated client URLs of a running etcd cluster to use for v3 discovery"],
+  "discovery-token": [string(), "Name of the new cluster in v3 discovery"],
+  "discovery-cacert": [string(), "Path to the CA bundle that verifies the discovery endpoints"],
+  "discovery-cert": [string(), "Path to the client certificate for the discovery endpoints"],
+  "discovery-key": [string(), "Path to the private key of --discovery-cert"],
+  "discovery-insecure-skip-tls-verify": [oneOf(["true", "false"], "false"), "Skip verification of the discovery endpoints' certificates"],
+  "discovery-user": [string(), "User for the discovery endpoints, as NAME:PASSWORD or NAME"],
+  "discovery-password": [string(), "Password of --discovery-user. Prefer the environment variable: command lines are visible to all local users"],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const clientApi = {
+  "listen-client-urls": [string(), "Comma-separated URLs to listen on for client traffic. Without authentication, anyone who can reach them can run commands as root on every host", { common: true, derivedDefault: "port 2379 on loopback and on the peer address; https if a client TLS flag is set" }],
+  "advertise-client-urls": [string(), "Comma-separated client URLs to advertise to the rest of the cluster", { common: true, derivedDefault: "from the listen addresses" }],
+  "enable-v2": [boolean(true), "Serve the etcd v2 API under /v2"],
+  "enable-grpc-gateway": [boolean(true), "Serve the JSON gateway under /v3"],
+  cors: [string(), "Comma-separated origins that may call the HTTP API from a browser, or * for all", { derivedDefault: "none" }],
+  "host-whitelist": [string(), "Comma-separated host names that HTTP clients may use to address this agent", { derivedDefault: "any" }],
+  "reported-etcd-version": [string(serverVersion), "etcd version to report to clients that check it; changes no behaviour"],
+  // The maximum lets a proposal fit into one frame of the peer protocol and of a snapshot file (256 MiB), beside other proposals.
+  "max-request-bytes": [integer(1_572_864, [1, 128 * 2 ** 20]), "Maximum size of a client request, in bytes"],
+  "max-txn-ops": [integer(128, [1, 1_000_000]), "Maximum number of operations in a transaction"],
+  "max-concurrent-streams": [integer(grpc.streamsMax, [1, 2 ** 32 - 1]), "Maximum number of concurrent streams on one gRPC connection; values above the default count as the default"],
+  "grpc-keepalive-min-time": [duration(grpc.keepaliveMinTimeMs, [0, dayMs]), "Minimum time that a gRPC client must wait between pings"],
+  // At least a second, so that a mistaken unit cannot cause a flood of pings. With 0, etcd falls back to grpc-go's defaults, which equal ours.
+  "grpc-keepalive-interval": [zeroIsDefault(duration(grpc.keepaliveIntervalMs, [1000, dayMs])), "Idle time after which the agent pings a gRPC client"],
+  "grpc-keepalive-timeout": [zeroIsDefault(duration(grpc.keepaliveTimeoutMs, [1000, dayMs])), "Time to wait for a ping response before closing the connection"],
+  "watch-progress-notify-interval": [duration(600_000, [100, dayMs]), "Time between progress notifications to idle watchers that request them", { aliases: ["experimental-watch-progress-notify-interval"] }],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const storage = {
+  "wal-dir": [string(), "Path to a dedicated directory for the write-ahead log; applies to a new server only", { derivedDefault: "inside --data-dir" }],
+  "quota-backend-bytes": [zeroIsDefault(integer(2 * 2 ** 30)), "Database size at which writes are rejected and the NOSPACE alarm is raised; -1 disables the quota"],
+  "snapshot-count": [zeroIsDefault(integer(10_000, [0, 100_000_000])), "Number of applied entries that triggers log compaction"],
+  "snapshot-bytes": [integer(64 * 2 ** 20, [64 * 2 ** 10, 2 ** 40]), "Size of applied entries that triggers log compaction, in bytes"],
+  "auto-compaction-mode": [oneOf(["periodic", "revision"], "periodic"), "Whether --auto-compaction-retention is a duration (periodic) or a number of revisions"],
+  "auto-compaction-retention": [string("0"), "Amount of key history to keep. In periodic mode a bare number means hours. 0 disables automatic compaction"],
+  "initial-corrupt-check": [boolean(false), "Compare this server's data with its peers' at startup, and exit if it differs", { aliases: ["experimental-initial-corrupt-check"] }],
+  "corrupt-check-time": [duration(0, longDurations), "Time between the leader's comparisons of all servers' data; 0 disables them", { aliases: ["experimental-corrupt-check-time"] }],
+  "compact-hash-check-enabled": [boolean(false), "Compare all servers' data after each compaction", { aliases: ["experimental-compact-hash-check-enabled"] }],
+  "compact-hash-check-time": [duration(60_000, [1, longDurations[1]]), "Time between the leader's checks for a new compaction to compare", { aliases: ["experimental-compact-hash-check-time"] }],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const clientTls = {
+  "cert-file": [string(), "Path to the TLS certificate of the client port"],
+  "key-file": [string(), "Path to the private key of --cert-file"],
+  "auto-tls": [boolean(false), "Generate a self-signed certificate for the client port (encrypts, does not authenticate)"],
+  "trusted-ca-file": [string(), "Path to the CA bundle that verifies client certificates; setting it makes them required"],
+  "client-cert-auth": [boolean(false), "Require client certificates. With authentication enabled, the common name is the user name"],
+  "client-crl-file": [string(), "Path to the revocation list for client certificates"],
+  "client-cert-allowed-cn": [list(), "Comma-separated common names allowed in client certificates", { derivedDefault: "any" }],
+  "client-cert-allowed-hostname": [list(), "Comma-separated host names allowed in client certificates", { derivedDefault: "any" }],
+  "client-cert-file": [string(), "Path to the certificate to present to other agents' client ports", { derivedDefault: "--cert-file" }],
+  "client-key-file": [string(), "Path to the private key of --client-cert-file"],
+  "servers-ca-file": [string(), "Path to the CA bundle that verifies the servers' client ports", { derivedDefault: "--trusted-ca-file" }],
+  "servers-cert-file": [string(), "Path to the certificate to present to the servers", { derivedDefault: "--client-cert-file" }],
+  "servers-key-file": [string(), "Path to the private key of --servers-cert-file"],
+  "share-servers-cert": [boolean(false), "Let this worker's clients reach the servers with the worker's certificate, without one of their own"],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const peerTls = {
+  "peer-cert-file": [string(), "Path to the TLS certificate for peer traffic"],
+  "peer-key-file": [string(), "Path to the private key of --peer-cert-file"],
+  "peer-auto-tls": [boolean(false), "Generate a self-signed certificate for the peer port (encrypts, does not authenticate)"],
+  "peer-trusted-ca-file": [string(), "Path to the CA bundle that verifies peer certificates; setting it makes them required"],
+  "peer-client-cert-auth": [boolean(false), "Require certificates from peers"],
+  "peer-crl-file": [string(), "Path to the revocation list for peer certificates"],
+  "peer-cert-allowed-cn": [list(), "Comma-separated common names allowed in peer certificates", { derivedDefault: "any" }],
+  "peer-cert-allowed-hostname": [list(), "Comma-separated host names allowed in peer certificates", { derivedDefault: "any" }],
+  "peer-client-cert-file": [string(), "Path to the certificate to present when connecting to peers", { derivedDefault: "--peer-cert-file" }],
+  "peer-client-key-file": [string(), "Path to the private key of --peer-client-cert-file"],
+  "peer-skip-client-san-verification": [boolean(false), "Do not check a peer's certificate against its source address", { aliases: ["experimental-peer-skip-client-san-verification"] }],
+} as const satisfies Record<string, Flag>;
+
+const tlsVersions = ["TLS1.2", "TLS1.3"] as const;
+
+// biome-ignore format: one row per flag
+const security = {
+  "tls-min-version": [oneOf(tlsVersions, "TLS1.2"), "Minimum TLS version of the client and peer ports"],
+  "tls-max-version": [oneOf(tlsVersions, "TLS1.3"), "Maximum TLS version of the client and peer ports"],
+  "cipher-suites": [list(), "Comma-separated TLS 1.2 cipher suites, named as in Go"],
+  "self-signed-cert-validity": [integer(1, [1, 100]), "Validity of certificates from --auto-tls and --peer-auto-tls, in years"],
+  "auth-token": [string("simple"), "Type of auth tokens: simple, or jwt,priv-key=PATH,pub-key=PATH,sign-method=RS256,ttl=10m"],
+  "auth-token-ttl": [integer(300, [1, 31_536_000]), "Lifetime of a simple token after its last use, in seconds"],
+  "bcrypt-cost": [integer(10, [4, 31]), "bcrypt cost factor for password hashes"],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const units = {
+  metadata: [string(), "Machine metadata for placing units, as KEY=VALUE,KEY=VALUE", { common: true }],
+  units: [oneOf(["auto", "off"], "auto"), "Whether to run units on this machine"],
+  "unit-driver": [oneOf(["auto", "systemd", "embedded"], "auto"), "Service manager for units. auto uses systemd if it is running, and otherwise the embedded supervisor"],
+  "agent-ttl": [duration(30_000, [1000, dayMs]), "Time without a report from a machine after which its units are rescheduled"],
+  "on-stop": [oneOf(["keep", "leave"], "keep"), "What happens to this machine's units when the agent stops: keep lets them run, leave moves them first"],
+  "fleet-listen": [string(), "Comma-separated additional URLs for the fleet API, such as http://10.0.0.1:49153"],
+  "fleet-socket": [string("/var/run/fleet.sock"), "Path to the unix socket of the fleet API, or off. With --units off, it is served only if this flag is set"],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const network = {
+  iface: [string(), "Interface for overlay traffic, by name or address. Of several, the first that exists is used", { common: true, repeatable: true, derivedDefault: "the default route's interface" }],
+  "iface-regex": [string(), "Space-separated regular expressions that select the overlay's interface by name or address", { repeatable: true }],
+  "iface-can-reach": [string(), "Select the overlay's interface by the route to this IP address"],
+  network: [string("auto"), "Overlay networks to join: auto, off, or comma-separated NAME=KEY_PREFIX for named networks", { repeatable: true }],
+  "network-prefix": [path("/coreos.com/network"), "Key prefix of the overlay's configuration and leases"],
+  "public-ip": [string(), "IPv4 address that other hosts use to reach this one", { derivedDefault: "the interface's address" }],
+  "public-ipv6": [string(), "IPv6 address that other hosts use to reach this one", { derivedDefault: "the interface's address" }],
+  "subnet-file": [path("/run/flannel/subnet.env"), "File to write this host's subnet and MTU to"],
+  "subnet-lease-renew-margin": [integer(60, [1, 1439]), "Time before expiry at which the subnet lease is renewed, in minutes"],
+  "ip-masq": [boolean(true), "Masquerade traffic that leaves the overlay. Set to false to leave this to Docker or CNI"],
+  "ip-masq-fully-random-disable": [boolean(false), "Keep source ports where possible when masquerading"],
+  "iptables-forward-rules": [boolean(true), "Accept overlay traffic in the iptables FORWARD chain, where Docker sets a drop policy"],
+  "ip-forward": [boolean(true), "Enable IP forwarding in the kernel once an overlay is configured"],
+  "ip-blackhole-route": [boolean(false), "Add a blackhole route for this host's subnet, which drops packets to it until a bridge exists"],
+  "cni-socket": [path("/run/argosy/cni.sock"), "Path to the unix socket that the CNI plugin connects to, or off"],
+} as const satisfies Record<string, Flag>;
+
+// biome-ignore format: one row per flag
+const monitoring = {
+  metrics: [oneOf(["basic", "extensive"], "basic"), "Level of detail of metrics; extensive adds gRPC latency histograms"],
+  "listen-metrics-urls": [string(), "Comma-separated additional URLs for /metrics, /health, /livez and /readyz"],
+} as const satisfies Record<string, Flag>;
+
+/** In the order of `--help` and of the reference page. */
+export const flagGroups = {
+  General: general,
+  Clustering: clustering,
+  Discovery: discovery,
+  "Client API": clientApi,
+  Storage: storage,
+  "Client TLS": clientTls,
+  "Peer TLS": peerTls,
+  Security: security,
+  Units: units,
+  Network: network,
+  Monitoring: monitoring,
 };
 
-/** Flags that are on when they are named; `--flag=false` turns them off (etcd.md 15.2). */
-const switches: ReadonlySet<string> = new Set([
-  "strict-reconfig-check",
-  "force-new-cluster",
-  "initial-corrupt-check",
-  "compact-hash-check-enabled",
-  "enable-grpc-gateway",
-  "enable-v2",
-  "ip-masq",
-  "ip-masq-fully-random-disable",
-  "iptables-forward-rules",
-  "ip-forward",
-  "ip-blackhole-route",
-  "client-cert-auth",
-  "auto-tls",
-  "share-servers-cert",
-  "peer-client-cert-auth",
-  "peer-auto-tls",
-  "peer-skip-client-san-verification",
-]);
+type Intersection<Union> = (Union extends unknown ? (each: Union) => void : never) extends (
+  all: infer All,
+) => void
+  ? All
+  : never;
+type Table = Intersection<(typeof flagGroups)[keyof typeof flagGroups]>;
 
-/** Older names of flags (etcd.md 15.2, `experimental-`). */
-const aliases: Readonly<Record<string, string>> = {
-  "watch-progress-notify-interval": "experimental-watch-progress-notify-interval",
-  "max-learners": "experimental-max-learners",
-  "initial-corrupt-check": "experimental-initial-corrupt-check",
-  "corrupt-check-time": "experimental-corrupt-check-time",
-  "compact-hash-check-enabled": "experimental-compact-hash-check-enabled",
-  "compact-hash-check-time": "experimental-compact-hash-check-time",
-  "peer-skip-client-san-verification": "experimental-peer-skip-client-san-verification",
-};
+export type FlagName = keyof Table;
 
-/** Each as yargs wants it. There are no defaults here, so that "not given" reaches the configuration as such. */
-export const runOptions: Readonly<Record<string, Options>> = Object.fromEntries(
-  Object.entries(describe).map(([flag, text]): [string, Options] => [
-    flag,
-    {
-      type: switches.has(flag) ? "boolean" : "string",
-      describe: text,
-      ...(aliases[flag] === undefined ? {} : { alias: aliases[flag] }),
-    },
-  ]),
-);
+export const flagTable: Readonly<Record<FlagName, Flag>> = Object.assign({}, ...Object.values(flagGroups));
+
+/** The flags as the user gave them, as text. An absent flag is undefined, so "not given" differs from the default. */
+export type RunFlags = { readonly [Name in FlagName]?: string | undefined };
+
+/** The parsed value of a flag, or its default. Throws ConfigError. */
+export function read<Name extends FlagName>(
+  flags: RunFlags,
+  name: Name,
+): ReturnType<Table[Name][0]["parse"]> {
+  return flagTable[name][0].parse(name, flags[name]) as ReturnType<Table[Name][0]["parse"]>;
+}

@@ -1,7 +1,9 @@
 /** Where fleet's API is served besides the client port (fleet.md 1.1). */
+
 import { isAbsolute } from "node:path";
-import { ConfigError, type RunFlags } from "./config.ts";
+import { type RunFlags, read } from "./flags.ts";
 import { type ListenAddress, listenAddresses, urls } from "./urls.ts";
+import { ConfigError } from "./values.ts";
 
 export interface FleetPortConfig {
   readonly listen: readonly ListenAddress[];
@@ -9,16 +11,13 @@ export interface FleetPortConfig {
   readonly socket: { readonly path: string; readonly isAsked: boolean } | null;
 }
 
-/** Where fleetctl looks unless it is told otherwise. */
-const usualSocket = "/var/run/fleet.sock";
-
 /** `--fleet-listen` and `--fleet-socket`. Throws ConfigError. */
 export function parseFleetPort(flags: RunFlags, { units }: { units: "auto" | "off" }): FleetPortConfig {
   const listen = flags["fleet-listen"];
   const path = flags["fleet-socket"];
   if (path !== undefined && path !== "off" && !isAbsolute(path))
-    throw new ConfigError("fleet-socket", `"${path}" is not an absolute path, nor off`);
-  const usual = units === "off" ? null : { path: usualSocket, isAsked: false };
+    throw new ConfigError("fleet-socket", `"${path}" must be an absolute path or off`);
+  const usual = units === "off" ? null : { path: read({}, "fleet-socket"), isAsked: false };
   return {
     listen: listen ? listenAddresses("fleet-listen", urls("fleet-listen", listen)) : [],
     socket: path === undefined ? usual : path === "off" ? null : { path, isAsked: true },

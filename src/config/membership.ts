@@ -1,5 +1,6 @@
 /** The flags of membership (etcd.md 15.2). */
-import { boolean, ConfigError, duration, integer, oneOf, type RunFlags } from "./config.ts";
+import { type RunFlags, read } from "./flags.ts";
+import { ConfigError } from "./values.ts";
 
 export interface MembershipConfig {
   /** `existing`: a first start joins a cluster that has let this member in (etcd.md 17.4). */
@@ -18,22 +19,22 @@ export interface MembershipConfig {
 /** Throws ConfigError. */
 export function parseMembership(flags: RunFlags): MembershipConfig {
   return {
-    clusterState: oneOf(flags, "initial-cluster-state", ["new", "existing"] as const, "new"),
-    strictReconfigCheck: boolean(flags, "strict-reconfig-check", true),
-    learnersMax: integer(flags, "max-learners", 1, { min: 0, max: 100 }),
+    clusterState: read(flags, "initial-cluster-state"),
+    strictReconfigCheck: read(flags, "strict-reconfig-check"),
+    learnersMax: read(flags, "max-learners"),
     voters: parseVoters(flags),
-    voterReplaceAfterMs: duration(flags, "voter-replace-after", 30_000, { min: 1_000, max: 86_400_000 }),
-    forceNewCluster: boolean(flags, "force-new-cluster", false),
+    voterReplaceAfterMs: read(flags, "voter-replace-after"),
+    forceNewCluster: read(flags, "force-new-cluster"),
   };
 }
 
 /** An even number is refused: it survives no more failures than the odd one below it, and needs one more answer each time. */
 function parseVoters(flags: RunFlags): number | null {
-  if (flags.voters === undefined) return null;
-  const wanted = integer(flags, "voters", 3, { min: 1, max: 9 });
+  const wanted = read(flags, "voters");
+  if (wanted === undefined) return null;
   if (wanted % 2 === 1) return wanted;
   throw new ConfigError(
     "voters",
-    `${wanted} is even and survives no more failures than ${wanted - 1}; give ${wanted - 1} or ${wanted + 1}`,
+    `${wanted} is even and tolerates no more failures than ${wanted - 1}; use ${wanted - 1} or ${wanted + 1}`,
   );
 }

@@ -28,7 +28,7 @@ export function openClientTls(
 ): TlsPort | null {
   const logger = modules.logger.child({ module: "tls" });
   for (const { flag, reason } of tls.ignored)
-    logger.warn({ flag, reason }, "a flag of TLS has no effect on who may connect");
+    logger.warn({ flag, reason }, "TLS flag has no effect and does not restrict connections");
   for (const address of tls.unprotected)
     logger.warn(
       { flag: address.flag, address: placeOf(address) },
@@ -37,7 +37,7 @@ export function openClientTls(
   if (tls.client?.requireCertificate && tls.client.ca === null)
     logger.warn(
       { flag: "client-cert-auth" },
-      "clients need a certificate of a public authority: name your own authority with --trusted-ca-file",
+      "client certificates are verified against the public CAs; set --trusted-ca-file to use your own CA",
     );
   return tls.client && new TlsPort(tls.client, { clock: modules.clock, logger });
 }

@@ -1,8 +1,14 @@
 /** The flags of `gateway start` and `grpc-proxy start` (etcd.md 17.13), which are etcd's. */
+
 import { hostname } from "node:os";
 import type { HostPort } from "../host/gateway/tcp-gateway.ts";
-import { type AgentConfig, ConfigError, integer, parseConfig, type RunFlags } from "./config.ts";
+import { type AgentConfig, parseConfig } from "./config.ts";
+import type { FlagName } from "./flags.ts";
 import { verifiesAllClients } from "./tls.ts";
+import { ConfigError, integer } from "./values.ts";
+
+/** The flags of a proxy command by name, as text. cli/proxy declares them. */
+export type ProxyFlags = Readonly<Record<string, string | undefined>>;
 
 const defaultAddress = "127.0.0.1:23790";
 
@@ -27,7 +33,7 @@ export function hostPort(flag: string, text: string): HostPort {
 }
 
 /** `--endpoints`; `found` are those of --discovery-srv. Throws ConfigError. */
-export function endpointsOf(flags: RunFlags, found: readonly string[] | null): readonly string[] {
+export function endpointsOf(flags: ProxyFlags, found: readonly string[] | null): readonly string[] {
   const list = found ?? (flags.endpoints ?? "127.0.0.1:2379").split(",").map((each) => each.trim());
   const named = list.filter((each) => each !== "");
   if (named.length === 0)
@@ -37,7 +43,7 @@ export function endpointsOf(flags: RunFlags, found: readonly string[] | null): r
 }
 
 /** Throws ConfigError. */
-export function parseProxy(flags: RunFlags, found: readonly string[] | null): ProxyConfig {
+export function parseProxy(flags: ProxyFlags, found: readonly string[] | null): ProxyConfig {
   const servesTls = flags["cert-file"] !== undefined || flags["auto-tls"] === "true";
   const asksTls = ["cacert", "cert", "key"].some((flag) => flags[flag] !== undefined);
   const skipsVerify = flags["insecure-skip-tls-verify"] === "true";
@@ -48,7 +54,7 @@ export function parseProxy(flags: RunFlags, found: readonly string[] | null): Pr
     const { host, port } = hostPort("listen-addr", text);
     return `${servesTls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
   };
-  const own = [
+  const own: readonly FlagName[] = [
     "cert-file",
     "key-file",
     "trusted-ca-file",
@@ -92,7 +98,7 @@ export function parseProxy(flags: RunFlags, found: readonly string[] | null): Pr
   if (prefix !== "" && advertise === "")
     throw new ConfigError(
       "advertise-client-url",
-      "is needed with --resolver-prefix: it is what the others are told",
+      "is required with --resolver-prefix; set it to the address that clients use for this proxy",
     );
   return {
     agent: { ...agent, name: hostname(), tls },
@@ -102,6 +108,6 @@ export function parseProxy(flags: RunFlags, found: readonly string[] | null): Pr
     resolver:
       prefix === ""
         ? null
-        : { prefix, ttlSeconds: integer(flags, "resolver-ttl", 60, { min: 1, max: 86_400 }) },
+        : { prefix, ttlSeconds: integer(60, [1, 86_400]).parse("resolver-ttl", flags["resolver-ttl"]) },
   };
 }

@@ -2,6 +2,7 @@
  * The security flags (etcd.md 15.2, 17.8): what the client port and the peer port show and ask for, and how this agent shows
  * itself to others. Which files they name is decided here; they are read when the agent starts (host/tls).
  */
+
 import { join } from "node:path";
 import { cipherSuiteNames, opensslCiphers } from "../host/tls/cipher-suites.ts";
 import type {
@@ -13,8 +14,9 @@ import type {
   SelfSigned,
   TlsVersions,
 } from "../host/tls/port-tls.ts";
-import { boolean, ConfigError, integer, oneOf, type RunFlags } from "./config.ts";
+import { type FlagName, type RunFlags, read } from "./flags.ts";
 import { type ListenAddress, placeOf } from "./urls.ts";
+import { ConfigError } from "./values.ts";
 
 export interface TlsConfig {
   /** Of the client port, and of monitoring; null where no URL asks for it. */
@@ -43,14 +45,14 @@ export interface TlsPlaces {
 
 /** The flags of one port, which differ by their beginning only. */
 interface PortFlags {
-  readonly certFile: string;
-  readonly keyFile: string;
-  readonly ca: string;
-  readonly crl: string;
-  readonly requireCertificate: string;
-  readonly auto: string;
+  readonly certFile: FlagName;
+  readonly keyFile: FlagName;
+  readonly ca: FlagName;
+  readonly crl: FlagName;
+  readonly requireCertificate: "client-cert-auth" | "peer-client-cert-auth";
+  readonly auto: "auto-tls" | "peer-auto-tls";
   /** Which of the certificates that the authority signed may connect. */
-  readonly allowed: readonly string[];
+  readonly allowed: readonly FlagName[];
 }
 
 const clientFlags: PortFlags = {
@@ -76,14 +78,14 @@ const peerFlags: PortFlags = {
 /** `peer` is what `parsePeerTls` made; undefined for an agent without a peer port. Throws ConfigError. */
 export function parseTls(flags: RunFlags, places: TlsPlaces, peer: PeerTls | undefined): TlsConfig {
   const client = parsePort(flags, clientFlags, "client", places, {
-    allowedNames: names(flags, "client-cert-allowed-cn"),
-    allowedHosts: names(flags, "client-cert-allowed-hostname"),
+    allowedNames: read(flags, "client-cert-allowed-cn"),
+    allowedHosts: read(flags, "client-cert-allowed-hostname"),
     checkAddress: false,
   });
   return {
     client,
     servers: parseServersDial(flags),
-    shareServersCert: boolean(flags, "share-servers-cert", false),
+    shareServersCert: read(flags, "share-servers-cert"),
     unprotected: client?.requireCertificate
       ? places.listen.filter(
           ({ tls, path, flag }) => tls !== "only" && !path && flag !== "listen-metrics-urls",
@@ -106,7 +108,7 @@ export function flagAskingForTls(flags: RunFlags, port: "client" | "peer"): stri
   return asking.find((flag) => isGiven(flags, flag));
 }
 
-function isGiven(flags: RunFlags, flag: string): boolean {
+function isGiven(flags: RunFlags, flag: FlagName): boolean {
   return !["", "false"].includes(flags[flag] ?? "");
 }
 
@@ -120,20 +122,20 @@ export function verifiesAllClients(
 
 function ignoredOf(flags: RunFlags, own: PortFlags, port: PortTls | null): IgnoredFlag[] {
   const judging = [own.crl, ...own.allowed];
-  const given = (list: readonly string[], reason: string): IgnoredFlag[] =>
+  const given = (list: readonly FlagName[], reason: string): IgnoredFlag[] =>
     list.filter((flag) => isGiven(flags, flag)).map((flag) => ({ flag, reason }));
   if (port === null) {
     const all = [own.certFile, own.requireCertificate, own.auto, ...judging];
-    return given(all, "no URL to listen on has TLS");
+    return given(all, "no listen URL uses TLS");
   }
   if (port.requireCertificate) return [];
-  return given(judging, `nobody is asked for a certificate: give --${own.requireCertificate}`);
+  return given(judging, `client certificates are not required; set --${own.requireCertificate}`);
 }
 
 /** Throws ConfigError. */
 export function parsePeerTls(flags: RunFlags, places: TlsPlaces): PeerTls {
-  const allowedNames = names(flags, "peer-cert-allowed-cn");
-  const allowedHosts = names(flags, "peer-cert-allowed-hostname");
+  const allowedNames = read(flags, "peer-cert-allowed-cn");
+  const allowedHosts = read(flags, "peer-cert-allowed-hostname");
   if (allowedNames.length > 0 && allowedHosts.length > 0) {
     throw new ConfigError(
       "peer-cert-allowed-cn",
@@ -144,13 +146,13 @@ export function parsePeerTls(flags: RunFlags, places: TlsPlaces): PeerTls {
   if (both !== undefined) {
     throw new ConfigError(
       both.flag,
-      `${placeOf(both)} is given with TLS and without: peers need one of them`,
+      `${placeOf(both)} is listed both with and without TLS; a peer address must use one scheme`,
     );
   }
   const port = parsePort(flags, peerFlags, "peer", places, {
     allowedNames,
     allowedHosts,
-    checkAddress: !boolean(flags, "peer-skip-client-san-verification", false),
+    checkAddress: !read(flags, "peer-skip-client-san-verification"),
   });
   const own =
     pairOf(flags, "peer-client-cert-file", "peer-client-key-file") ??
@@ -164,7 +166,7 @@ export function parsePeerTls(flags: RunFlags, places: TlsPlaces): PeerTls {
         certFile: own?.certificate.path,
         keyFile: own?.key.path,
         // Nobody signed the others' certificates, so nobody can tell whose they are.
-        insecureSkipVerify: ca === undefined && boolean(flags, "peer-auto-tls", false),
+        insecureSkipVerify: ca === undefined && read(flags, "peer-auto-tls"),
       },
       flags: {
         caFile: "peer-trusted-ca-file",
@@ -185,16 +187,16 @@ function parsePort(
   allowed: Pick<PortTls, "allowedNames" | "allowedHosts" | "checkAddress">,
 ): PortTls | null {
   const pair = pairOf(flags, own.certFile, own.keyFile);
-  const automatic = boolean(flags, own.auto, false);
-  const requireCertificate = boolean(flags, own.requireCertificate, false);
+  const automatic = read(flags, own.auto);
+  const requireCertificate = read(flags, own.requireCertificate);
   const versions = parseVersions(flags);
-  const validityYears = integer(flags, "self-signed-cert-validity", 1, { min: 1, max: 100 });
+  const validityYears = read(flags, "self-signed-cert-validity");
   const secured = places.listen.find((address) => address.tls !== undefined);
   if (secured === undefined) return null;
   if (pair === null && !automatic) {
-    const asking = flags[secured.flag] ? undefined : flagAskingForTls(flags, kind);
+    const asking = flags[secured.flag as FlagName] ? undefined : flagAskingForTls(flags, kind);
     const reason = asking ? `--${asking} turns on TLS` : `--${secured.flag} has a URL with TLS`;
-    const problem = `is needed, since ${reason}; give it with --${own.keyFile}, or --${own.auto}`;
+    const problem = `is required because ${reason}; set it and --${own.keyFile}, or use --${own.auto}`;
     throw new ConfigError(own.certFile, problem);
   }
   const selfSigned: SelfSigned = {
@@ -223,13 +225,15 @@ function parseServersDial(flags: RunFlags): DialTls {
     pairOf(flags, "servers-cert-file", "servers-key-file") ??
     pairOf(flags, "client-cert-file", "client-key-file") ??
     pairOf(flags, "cert-file", "key-file");
-  const ca = ["servers-ca-file", "trusted-ca-file", "peer-trusted-ca-file"].find((flag) => flags[flag]);
+  const ca = (["servers-ca-file", "trusted-ca-file", "peer-trusted-ca-file"] as const).find(
+    (flag) => flags[flag],
+  );
   return {
     tls: {
       caFile: ca === undefined ? undefined : flags[ca],
       certFile: pair?.certificate.path,
       keyFile: pair?.key.path,
-      insecureSkipVerify: ca === undefined && pair === null && boolean(flags, "auto-tls", false),
+      insecureSkipVerify: ca === undefined && pair === null && read(flags, "auto-tls"),
     },
     flags: {
       caFile: ca ?? "servers-ca-file",
@@ -242,21 +246,20 @@ function parseServersDial(flags: RunFlags): DialTls {
 const versionNames = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" } as const;
 
 function parseVersions(flags: RunFlags): TlsVersions {
-  const choices = ["TLS1.2", "TLS1.3"] as const;
-  const min = oneOf(flags, "tls-min-version", choices, "TLS1.2");
-  const max = oneOf(flags, "tls-max-version", choices, "TLS1.3");
+  const min = read(flags, "tls-min-version");
+  const max = read(flags, "tls-max-version");
   if (min > max) throw new ConfigError("tls-min-version", `${min} is above --tls-max-version ${max}`);
-  const suites = names(flags, "cipher-suites");
+  const suites = read(flags, "cipher-suites");
   const unknown = suites.find((suite) => !cipherSuiteNames.includes(suite));
   if (unknown !== undefined) {
     const example = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
     throw new ConfigError(
       "cipher-suites",
-      `"${unknown}" is not a suite that is served; an example is ${example}`,
+      `"${unknown}" is not a supported cipher suite; use a name such as ${example}`,
     );
   }
   if (suites.length > 0 && min === "TLS1.3") {
-    throw new ConfigError("cipher-suites", "cannot be chosen when --tls-min-version is TLS1.3");
+    throw new ConfigError("cipher-suites", "cannot be set when --tls-min-version is TLS1.3");
   }
   return {
     minVersion: versionNames[min],
@@ -265,24 +268,17 @@ function parseVersions(flags: RunFlags): TlsVersions {
   };
 }
 
-function pairOf(flags: RunFlags, certFlag: string, keyFlag: string): CertificateFiles | null {
+function pairOf(flags: RunFlags, certFlag: FlagName, keyFlag: FlagName): CertificateFiles | null {
   const certificate = file(flags, certFlag);
   const key = file(flags, keyFlag);
   if (certificate === null && key === null) return null;
-  if (certificate === null) throw new ConfigError(keyFlag, `needs its certificate: give --${certFlag} too`);
-  if (key === null) throw new ConfigError(certFlag, `needs its private key: give --${keyFlag} too`);
+  if (certificate === null) throw new ConfigError(keyFlag, `requires a certificate; set --${certFlag} too`);
+  if (key === null) throw new ConfigError(certFlag, `requires a private key; set --${keyFlag} too`);
   return { type: "files", certificate, key };
 }
 
 /** An empty path is as none, as in etcd. */
-function file(flags: RunFlags, flag: string): NamedFile | null {
+function file(flags: RunFlags, flag: FlagName): NamedFile | null {
   const path = flags[flag];
   return path === undefined || path === "" ? null : { flag, path };
-}
-
-function names(flags: RunFlags, flag: string): string[] {
-  return (flags[flag] ?? "")
-    .split(",")
-    .map((name) => name.trim())
-    .filter((name) => name !== "");
 }

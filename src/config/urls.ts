@@ -1,6 +1,6 @@
 /** The URLs of flags (etcd.md section 1): http, https, unix and unixs, with nothing behind the host and port. */
 import { withHost } from "../base/address-text.ts";
-import { ConfigError } from "./config.ts";
+import { ConfigError } from "./values.ts";
 
 /** Where to listen: a host name or address and a port, or the file of a unix socket. */
 export interface ListenAddress {
@@ -53,7 +53,7 @@ function canonical(flag: string, piece: string): string {
   if (socket) return `${socket[1]!.toLowerCase()}://${socket[2]}`;
   const url = URL.canParse(piece) ? new URL(piece) : null;
   if (url?.protocol === "unix:" || url?.protocol === "unixs:")
-    throw new ConfigError(flag, `"${piece}" names no socket; write ${url.protocol}///run/etcd.sock`);
+    throw new ConfigError(flag, `"${piece}" has no socket path; write ${url.protocol}///run/etcd.sock`);
   if (!url || url.hostname === "")
     throw new ConfigError(flag, `"${piece}" is not a URL such as http://10.0.0.1:${usualPort(flag)}`);
   if (url.protocol !== "http:" && url.protocol !== "https:")
@@ -121,8 +121,8 @@ export function assertApart(lists: readonly (readonly ListenAddress[])[]): void 
       if (other === undefined) continue;
       throw new ConfigError(
         address.flag,
-        `${placeOf(address)} is taken by --${other.flag} (${placeOf(other)}); give each a port of its own, ` +
-          "usually 2380 for servers and 2379 for clients",
+        `${placeOf(address)} is already used by --${other.flag} (${placeOf(other)}); use different ports, ` +
+          "usually 2380 for peers and 2379 for clients",
       );
     }
 }

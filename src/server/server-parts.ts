@@ -14,8 +14,6 @@ import type { Message } from "../raft/message.ts";
 import type { SnapshotFiles } from "../storage/snapshot/snapshot-files.ts";
 import type { StoreRecords } from "../store/storage.ts";
 import type { DiskWatch } from "./disk/disk-space.ts";
-import type { ForceMarker } from "./membership/force-new-cluster.ts";
-import type { SnapshotRecorder } from "./replication/log-compaction.ts";
 import type { LogWriter } from "./replication/raft-shell.ts";
 import type { StateStorage } from "./replication/state-machine.ts";
 
@@ -127,4 +125,20 @@ export interface ServerParts {
   readonly forced?: ForceMarker;
   /** Makes the network; `listen` opens it. */
   readonly peers: (handlers: PeerNetworkHandlers) => PeerNetwork;
+}
+
+/** Remembers, beside the data, that it was done. */
+export interface ForceMarker {
+  readonly path: string;
+  exists(): Promise<boolean>;
+  make(): Promise<void>;
+}
+
+/** What it needs of the write-ahead log. */
+export interface SnapshotRecorder {
+  readonly bytesSinceSnapshot: number;
+  /** About what it holds, at the start, beside the segment that is written to. */
+  readonly bytesKept?: number;
+  /** Keeps what is behind `keepBehind`, or behind the snapshot itself. */
+  recordSnapshot(meta: SnapshotMeta, keepBehind?: Index): Promise<void>;
 }

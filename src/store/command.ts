@@ -17,7 +17,7 @@ import { asBuffer } from "../base/bytes.ts";
 import { highHalf, lowHalf, ofHalves } from "../base/halves.ts";
 import { CommandError } from "./errors.ts";
 import type { Caller } from "./kv.ts";
-import type { V2Outcome } from "./v2/apply.ts";
+import type { V2Outcome } from "./v2/change-request.ts";
 import { V2ChangeRequest } from "./v2/change-request.ts";
 import * as admin from "./wire/admin-messages.ts";
 import * as wire from "./wire/messages.ts";

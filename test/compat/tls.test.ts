@@ -3,7 +3,8 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { join } from "node:path";
 import { type ConnectionOptions, connect } from "node:tls";
 import { test } from "tap";
-import { parseConfig, type RunFlags } from "../../src/config/config.ts";
+import { parseConfig } from "../../src/config/config.ts";
+import type { RunFlags } from "../../src/config/flags.ts";
 import { type TestAgent, testAgent } from "../support/agents.ts";
 import { authority, early, expired, type Issued, loopback } from "../support/certificates.ts";
 import { freePorts } from "../support/ports.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Level } from "level";
 import { type Test, test } from "tap";
 import { hex } from "../../src/base/ids.ts";
-import type { RunFlags } from "../../src/config/config.ts";
+import type { RunFlags } from "../../src/config/flags.ts";
 import { Table } from "../../src/store/tables.ts";
 import { AlarmAction, AlarmType } from "../../src/store/wire/admin-messages.ts";
 import { startCluster, type TestAgent } from "../support/agents.ts";

@@ -7,7 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Agent, startAgent } from "../../src/agent/agent.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { parseConfig, type RunFlags } from "../../src/config/config.ts";
+import { parseConfig } from "../../src/config/config.ts";
+import type { RunFlags } from "../../src/config/flags.ts";
 import { SystemRandom, systemClock } from "../../src/host/clock.ts";
 import { freePorts } from "./ports.ts";
 

@@ -1,6 +1,5 @@
 /** Histograms: what counts how long things took, or how large they were (one registry entry each, metric-registry.ts). */
 import { assert } from "../../base/assert.ts";
-import type { Labels } from "./metric-text.ts";
 
 /** Cumulative buckets of observations (in the unit of the metric's name, seconds as a rule). */
 export class Histogram {
@@ -60,3 +59,5 @@ export class HistogramFamily {
 export function exponentialBounds(first: number, factor: number, count: number): number[] {
   return Array.from({ length: count }, (_, i) => first * factor ** i);
 }
+
+export type Labels = Readonly<Record<string, string>>;

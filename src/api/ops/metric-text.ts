@@ -1,7 +1,6 @@
 /** Prometheus' text format 0.0.4: the lines of one metric, without its HELP and TYPE. */
-import type { Histogram } from "./histogram.ts";
+import type { Histogram, Labels } from "./histogram.ts";
 
-export type Labels = Readonly<Record<string, string>>;
 /** One value of a metric with labels. */
 export interface Sample {
   readonly labels: Labels;

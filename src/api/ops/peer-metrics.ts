@@ -1,7 +1,9 @@
 /** etcd's metrics of the network between members and with clients (etcd.md section 16, rows 37 to 39). */
+
+import type { Labels } from "./histogram.ts";
 import { exponentialBounds, type HistogramFamily } from "./histogram.ts";
 import type { MetricRegistry } from "./metric-registry.ts";
-import type { Labels, Sample } from "./metric-text.ts";
+import type { Sample } from "./metric-text.ts";
 
 /** What is known of the traffic with one member. */
 export interface PeerTraffic {

@@ -10,8 +10,7 @@ import { type CniReply, failure, versions } from "../../network/core/cni/reply.t
 import { askAgent, type CniRequest, parseEnvironment } from "../../network/host/netns/call-socket.ts";
 import { environmentVariable } from "../../network/host/netns/forwarder.ts";
 import { CniPlugin } from "../../network/shell/cni/plugin.ts";
-import type { Front } from "../fronts.ts";
-import type { Terminal } from "../terminal.ts";
+import type { Front, Terminal } from "../terminal.ts";
 import { defaultSocket, localModules } from "./local.ts";
 
 /** Whether a container runtime calls. */

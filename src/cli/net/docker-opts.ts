@@ -4,11 +4,7 @@ import { errnoOf, messageOf } from "../../base/errors.ts";
 import { dockerOptions } from "../../network/core/docker-options.ts";
 import type { Handler } from "../command.ts";
 import { CliError, failure, usageError } from "../errors.ts";
-import type { Front } from "../fronts.ts";
 import { isRoutedElsewhere } from "./kernel-routes.ts";
-
-/** Where the program of that name writes, unless told otherwise. */
-const usualOutput = "/run/docker_opts.env";
 
 export const handleDockerOpts: Handler = async (given, terminal) => {
   const key = given.text("key");
@@ -31,12 +27,6 @@ export const handleDockerOpts: Handler = async (given, terminal) => {
   if (output === undefined) terminal.out(verdict.text);
   else await write(output, verdict.text);
   return 0;
-};
-
-/** Writes a file even if none is named, as units that call it expect. */
-export const mkDockerOptsFront: Front = async (words, terminal) => {
-  const { agentFront } = await import("../agent-front.ts");
-  return agentFront(["net", "docker-opts", "-d", usualOutput, ...words], terminal);
 };
 
 async function readSubnetEnv(path: string): Promise<string> {

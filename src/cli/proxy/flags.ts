@@ -1,9 +1,9 @@
 /** What both proxies do with their flags. */
-import type { RunFlags } from "../../config/config.ts";
+import type { ProxyFlags } from "../../config/proxy.ts";
 import type { Arguments } from "../command.ts";
 import { discovered } from "../compat/etcdctl/discovery.ts";
 
-export function flagsOf(given: Arguments, names: readonly string[]): RunFlags {
+export function flagsOf(given: Arguments, names: readonly string[]): ProxyFlags {
   return Object.fromEntries(names.map((name) => [name, given.maybe(name)]));
 }
 

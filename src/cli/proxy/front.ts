@@ -1,8 +1,8 @@
 /** `etcd gateway` and `etcd grpc-proxy`: the commands below the program `etcd`, which take no variables. */
 import { AgentError } from "../../base/errors.ts";
 import type { Group } from "../command.ts";
-import type { Front } from "../fronts.ts";
 import { parse } from "../parse.ts";
+import type { Front } from "../terminal.ts";
 import { gateway, grpcProxy } from "./index.ts";
 
 const root: Group = {

@@ -7,12 +7,13 @@ import { systemClock } from "../../host/clock.ts";
 import { assertListenable } from "../../host/port-probe.ts";
 import type { Handler } from "../command.ts";
 import { flagsOf, foundServers } from "./flags.ts";
-import { proxyOptions } from "./index.ts";
 
-export const handleGrpcProxy: Handler = async (given) => {
-  const config = parseProxy(flagsOf(given, Object.keys(proxyOptions)), await foundServers(given));
-  for (const address of config.agent.listenClient) await assertListenable("listen-addr", address);
-  return runUntilSignal({ debug: given.flag("debug") }, (logger) =>
-    openProxy(config, { clock: systemClock, logger }),
-  );
-};
+export const grpcProxyHandler =
+  (flagNames: readonly string[]): Handler =>
+  async (given) => {
+    const config = parseProxy(flagsOf(given, flagNames), await foundServers(given));
+    for (const address of config.agent.listenClient) await assertListenable("listen-addr", address);
+    return runUntilSignal({ debug: given.flag("debug") }, (logger) =>
+      openProxy(config, { clock: systemClock, logger }),
+    );
+  };

@@ -34,7 +34,7 @@ export const gateway: Group = {
 };
 
 /** Names of etcd's; `cert-file` and what is like it are for the clients' side, `cert` and its like for the servers'. */
-export const proxyOptions: Readonly<Record<string, Options>> = {
+const proxyOptions: Readonly<Record<string, Options>> = {
   ...common,
   namespace: text("prefix that clients' keys get: they see only keys below it"),
   "resolver-prefix": text("where in the store proxies tell of each other; the same for all of them"),
@@ -83,7 +83,7 @@ export const grpcProxy: Group = {
         ["grpc-proxy start --endpoints 10.0.0.1:2379,10.0.0.2:2379", "clients use 127.0.0.1:23790"],
         ["grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/", "clients see only keys below app/"],
       ],
-      load: async () => (await import("./grpc-proxy.ts")).handleGrpcProxy,
+      load: async () => (await import("./grpc-proxy.ts")).grpcProxyHandler(Object.keys(proxyOptions)),
     },
   ],
 };

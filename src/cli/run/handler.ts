@@ -1,12 +1,14 @@
 /** `agent run`: flags -> configuration -> the agent, until it ends. */
 
 import { type Remark, runAgent } from "../../agent/run-agent.ts";
-import { type AgentConfig, ConfigError, parseConfig, type RunFlags } from "../../config/config.ts";
+import { type AgentConfig, parseConfig } from "../../config/config.ts";
 import { flagsOf, lineError, readConfigFile, type Setting } from "../../config/config-file.ts";
-import { runOptions } from "../../config/flags.ts";
+import type { RunFlags } from "../../config/flags.ts";
+import { ConfigError } from "../../config/values.ts";
 import { storedPeerUrls, withPeerUrls } from "../../server/membership/later-start.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { truthOf } from "../compat/etcdctl/flags.ts";
+import { runOptions } from "./options.ts";
 
 /** Throws ConfigError for a flag that cannot stand, before anything on the machine is touched. */
 export const handleRun: Handler = async (given) => {

@@ -39,8 +39,9 @@ async function runOurs(words: readonly string[], terminal: Terminal): Promise<nu
   if (program !== "systemctl" && program !== "journalctl") return null;
   const { isSystemdHost } = await import("../../units/systemd/probe.ts");
   if (await isSystemdHost()) return null;
-  const { frontFor } = await import("../fronts.ts");
-  return (await frontFor(program)())(rest, terminal);
+  if (program === "systemctl")
+    return (await import("../compat/systemctl/front.ts")).systemctlFront(rest, terminal);
+  return (await import("../compat/journalctl/front.ts")).journalctlFront(rest, terminal);
 }
 
 /** `command` is a line for the shell there; empty: a shell to talk to. */

@@ -1,7 +1,11 @@
 /** The watch stream of one client of a proxy: its watchers by their ids, and what waits while it takes no more. */
+
 import type { EncodedEvents, Init, KvError, WatchResponse, WatchSink, WatchStream } from "../../store/kv.ts";
-import { WatchResponse as Response, type WatchCreateRequest } from "../../store/wire/messages.ts";
-import type { SharedWatches, Source } from "./shared-watches.ts";
+import {
+  WatchResponse as Response,
+  type ResponseHeader,
+  type WatchCreateRequest,
+} from "../../store/wire/messages.ts";
 
 /** A watcher of a client. */
 export interface SharedWatcher {
@@ -22,7 +26,7 @@ const duplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
 
 export class ClientWatch implements WatchStream {
   readonly #sink: WatchSink;
-  readonly #shared: SharedWatches;
+  readonly #shared: WatchSharing;
   readonly #watchers = new Map<number, SharedWatcher>();
   /** Creations in their order, in which they are answered; null for one that is refused here. */
   readonly #creating: (SharedWatcher | null)[] = [];
@@ -33,7 +37,7 @@ export class ClientWatch implements WatchStream {
   #progressWanted = false;
   #nextId = 0;
 
-  constructor({ sink, shared }: { readonly sink: WatchSink; readonly shared: SharedWatches }) {
+  constructor({ sink, shared }: { readonly sink: WatchSink; readonly shared: WatchSharing }) {
     this.#sink = sink;
     this.#shared = shared;
   }
@@ -165,4 +169,26 @@ export class ClientWatch implements WatchStream {
     while (this.#watchers.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
+}
+
+/** A watcher in the store. */
+export interface Source {
+  /** What all its watchers have asked for. */
+  readonly kind: string;
+  /** Null until the store has created it. */
+  id: number | null;
+  /** Events before this revision have been shown; 0 until it is created. */
+  next: number;
+  /** The last response was a piece of one that goes on. */
+  inPieces: boolean;
+  readonly watchers: Set<SharedWatcher>;
+}
+
+/** What a client's stream needs from the set of shared watchers (shared-watches.ts). */
+interface WatchSharing {
+  readonly header: ResponseHeader | undefined;
+  attach(watcher: SharedWatcher): void;
+  detach(watcher: SharedWatcher): void;
+  requestProgress(): void;
+  left(client: ClientWatch): void;
 }

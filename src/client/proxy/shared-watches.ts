@@ -9,6 +9,7 @@
  * A client that takes no more leaves its sources with the next event, and begins with new ones where it was when it goes on: nobody waits
  * for it, and nothing is kept for it here.
  */
+
 import { assert } from "../../base/assert.ts";
 import type {
   EncodedEvents,
@@ -24,20 +25,8 @@ import {
   type ResponseHeader,
   type WatchCreateRequest,
 } from "../../store/wire/messages.ts";
+import type { Source } from "./client-watch.ts";
 import { ClientWatch, type SharedWatcher } from "./client-watch.ts";
-
-/** A watcher in the store. */
-export interface Source {
-  /** What all its watchers have asked for. */
-  readonly kind: string;
-  /** Null until the store has created it. */
-  id: number | null;
-  /** Events before this revision have been shown; 0 until it is created. */
-  next: number;
-  /** The last response was a piece of one that goes on. */
-  inPieces: boolean;
-  readonly watchers: Set<SharedWatcher>;
-}
 
 export interface SharedWatchesModules {
   readonly openStore: (sink: WatchSink) => WatchStream;

@@ -3,7 +3,7 @@
  * is no pipe to fill and nothing to read while the program runs.
  */
 import { accessSync, closeSync, constants, fstatSync, readSync, writeSync } from "node:fs";
-import { errnoName } from "../../network/host/netlink/errors.ts";
+import { errnoName } from "../errno.ts";
 import { type ChildCalls, openChildCalls } from "./child-calls.ts";
 import { CommandError } from "./errors.ts";
 

@@ -2,11 +2,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { assertNever } from "../../base/assert.ts";
 import { AgentError } from "../../base/errors.ts";
+import { errno } from "../../host/errno.ts";
 import { baseOf } from "../core/address.ts";
 import type { FailedChange } from "../core/kernel-port.ts";
 import { type Change, type Device, type EntryChange, isOwnDevice, type Route } from "../core/kernel-state.ts";
 import type { Hooks } from "./hooks.ts";
-import { errno, NetlinkError } from "./netlink/errors.ts";
+import { NetlinkError } from "./netlink/errors.ts";
 import { protocolBoot, protocolOwn } from "./netlink/route.ts";
 import { isRefusal, type Rtnetlink } from "./netlink/rtnetlink.ts";
 import type { Tunnels } from "./udp-tunnel/tunnels.ts";

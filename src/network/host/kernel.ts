@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../../base/ports.ts";
 import { finish, type Steps } from "../../base/steps.ts";
+import { errno } from "../../host/errno.ts";
 import { type AddressText, isWithin } from "../core/address.ts";
 import type {
   ExternalChoice,
@@ -24,7 +25,6 @@ import type {
 import { KernelChanger, missingKind } from "./change-kernel.ts";
 import { findExternal } from "./external.ts";
 import type { Hooks } from "./hooks.ts";
-import { errno } from "./netlink/errors.ts";
 import type { Libc } from "./netlink/libc.ts";
 import type { LinkRoute } from "./netlink/route.ts";
 import { isRefusal, Rtnetlink } from "./netlink/rtnetlink.ts";

@@ -3,7 +3,6 @@
  * one module, which answers for the first of them where only one can be meant.
  */
 
-import type { NetworkPlace } from "../../config/network.ts";
 import type { LeaseReport } from "../api/network.ts";
 import { doOverlap, type PrefixText } from "../core/address.ts";
 import { Claims } from "../core/claims.ts";
@@ -11,6 +10,7 @@ import type { Explanation } from "../core/explain.ts";
 import { networksOf } from "../core/this-host.ts";
 import type { NetworkModule, NetworkStatus } from "./module.ts";
 import { type NetworkModules, type NetworkOptions, startNetwork } from "./network.ts";
+import type { NetworkPlace } from "./options.ts";
 
 /** Starts a network for each place. The options are for all of them. */
 export function startNetworks(

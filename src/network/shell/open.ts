@@ -1,12 +1,12 @@
 /** The overlay where the host can carry it, and an explained absence where it cannot: the agent lives on either way. */
 
-import type { NetworkFlags } from "../../config/network.ts";
 import type { TunnelStatistics } from "../core/udp-tunnel/counters.ts";
 import { probeNetwork } from "../host/probe.ts";
 import { Firewall } from "./firewall.ts";
 import type { NetworkModule } from "./module.ts";
 import type { NetworkModules, NetworkOptions } from "./network.ts";
 import { startNetworks } from "./networks.ts";
+import type { NetworkFlags } from "./options.ts";
 
 export interface OpenNetwork extends NetworkModule {
   /** What the tunnels of the udp backend count, by device. */

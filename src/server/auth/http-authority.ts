@@ -1,5 +1,5 @@
 /**
- * Who may do what through our own HTTP interfaces while auth is on (api/http-guard.ts), by Basic credentials, a token or a client certificate. etcd has
+ * Who may do what through our own HTTP interfaces while auth is on (agent/route-permissions.ts), by Basic credentials, a token or a client certificate. etcd has
  * no such interfaces; what they do to the store, they do without a caller.
  */
 import type { HttpClient, HttpGuard, HttpNeed, HttpVerdict } from "../../api/http-guard.ts";

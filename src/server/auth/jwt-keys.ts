@@ -6,7 +6,7 @@ import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } fr
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
 import type { JwtOptions, SignMethod } from "../../config/auth.ts";
-import { ConfigError } from "../../config/config.ts";
+import { ConfigError } from "../../config/values.ts";
 
 export interface JwtKeys {
   /** Null: this member cannot give tokens. */

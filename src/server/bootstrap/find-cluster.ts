@@ -3,13 +3,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { hex } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { RemoteKv } from "../../client/remote-kv.ts";
-import {
-  ConfigError,
-  type InitialMember,
-  parseInitialCluster,
-  type ServerConfig,
-} from "../../config/config.ts";
+import { type InitialMember, parseInitialCluster, type ServerConfig } from "../../config/config.ts";
 import { isTls } from "../../config/urls.ts";
+import { ConfigError } from "../../config/values.ts";
 import { dialing } from "../../host/tls/dialing.ts";
 import { registeredFile } from "../../storage/data-dir/registered-file.ts";
 import type { Caller } from "../../store/kv.ts";

@@ -5,7 +5,7 @@
 import { KvError } from "../../store/errors.ts";
 import type { Caller, CallOptions } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
-import type { V2Outcome } from "../../store/v2/apply.ts";
+import type { V2Outcome } from "../../store/v2/change-request.ts";
 import { requestOf, V2ChangeRequest } from "../../store/v2/change-request.ts";
 import { type Need, needOfNode, needsOfWatch } from "../../store/v2/needs.ts";
 import { nameOf } from "../../store/v2/paths.ts";

@@ -4,7 +4,7 @@ import type { KeysStatistics } from "../../api/v2/keys-statistics.ts";
 import type { StatsFacts } from "../../api/v2/stats-routes.ts";
 import { hex } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { Server } from "../server.ts";
+import type { Server } from "../server-types.ts";
 
 export function statsOf(
   name: string,

@@ -6,12 +6,9 @@
  *   periodic, 30m:   a sample every 3 min; after 30 min, then every 30 min, compact to the sample of 30 min ago
  *   revision, 1000:  every 5 min compact to the current revision less 1000
  */
-import type { Instant } from "../../base/ids.ts";
 
-/** What `--auto-compaction-mode` and `--auto-compaction-retention` come to. */
-export type AutoCompactionPolicy =
-  | { readonly mode: "periodic"; readonly periodMs: number }
-  | { readonly mode: "revision"; readonly keep: number };
+import type { Instant } from "../../base/ids.ts";
+import type { AutoCompactionPolicy } from "../../config/maintenance.ts";
 
 const hourMs = 3_600_000;
 const samplesPerInterval = 10;

@@ -10,6 +10,7 @@
  * Whoever can still answer is not lost: one answer of another member, and the start is refused. So it is when the flag was left
  * behind after members had been added again.
  */
+
 import { AgentError } from "../../base/errors.ts";
 import { type ClusterId, hex, Index, type MemberId, Term } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -21,7 +22,7 @@ import type { Member } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
 import { Member as MemberCodec } from "../../store/wire/messages.ts";
 import { commandOf } from "../replication/state-machine.ts";
-import type { RecoveredLog, ServerLog } from "../server-parts.ts";
+import type { ForceMarker, RecoveredLog, ServerLog } from "../server-parts.ts";
 import { askMember } from "./ask-member.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
@@ -38,13 +39,6 @@ export class ForceError extends AgentError<
   | { readonly code: "force.unknown" }
 > {
   override readonly name = "ForceError";
-}
-
-/** Remembers, beside the data, that it was done. */
-export interface ForceMarker {
-  readonly path: string;
-  exists(): Promise<boolean>;
-  make(): Promise<void>;
 }
 
 export interface ForceModules {

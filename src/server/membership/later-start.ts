@@ -1,6 +1,7 @@
 /** Starting a member that already has data: what its directory adds to the flags, and where the two disagree. */
 import type { Logger } from "../../base/ports.ts";
-import { isLoopback, type RunFlags, type ServerConfig } from "../../config/config.ts";
+import { isLoopback, type ServerConfig } from "../../config/config.ts";
+import type { RunFlags } from "../../config/flags.ts";
 import { inspect } from "../../storage/data-dir/data-directory.ts";
 import type { Member } from "../../store/kv.ts";
 import type { ClusterIdentity } from "../identity.ts";

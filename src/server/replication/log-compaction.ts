@@ -4,6 +4,7 @@
  * for some that spare a slow follower a snapshot. On disk the log stays back to the newest snapshot file, and a new file is
  * made when that has become long (server/snapshot/file-pace.ts).
  */
+
 import { messageOf } from "../../base/errors.ts";
 import { Index } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -15,6 +16,7 @@ import { SnapshotFileError } from "../../storage/snapshot/errors.ts";
 import type { SnapshotFiles } from "../../storage/snapshot/snapshot-files.ts";
 import type { StorageSlot } from "../disk/storage-slot.ts";
 import type { ServerMeters } from "../maintenance/server-meters.ts";
+import type { SnapshotRecorder } from "../server-parts.ts";
 import { FilePace } from "../snapshot/file-pace.ts";
 import { LogHolds } from "../snapshot/log-holds.ts";
 import type { SnapshotMaker } from "../snapshot/snapshot-maker.ts";
@@ -25,15 +27,6 @@ const catchUpEntriesDefault = 5000;
 const catchUpBytes = 32 << 20;
 /** What they may take while a snapshot is on its way to somebody who will need what follows it. */
 const holdBytes = 256 << 20;
-
-/** What it needs of the write-ahead log. */
-export interface SnapshotRecorder {
-  readonly bytesSinceSnapshot: number;
-  /** About what it holds, at the start, beside the segment that is written to. */
-  readonly bytesKept?: number;
-  /** Keeps what is behind `keepBehind`, or behind the snapshot itself. */
-  recordSnapshot(meta: SnapshotMeta, keepBehind?: Index): Promise<void>;
-}
 
 type CutMeters = Pick<ServerMeters, "snapDatabaseSyncSeconds" | "snapSyncSeconds">;
 

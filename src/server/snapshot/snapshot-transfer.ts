@@ -19,9 +19,9 @@ import type { Store } from "../../store/store.ts";
 import { loadStore } from "../disk/server-storage.ts";
 import type { StorageSlot } from "../disk/storage-slot.ts";
 import type { ServerMeters } from "../maintenance/server-meters.ts";
-import type { LogCompaction, SnapshotRecorder } from "../replication/log-compaction.ts";
+import type { LogCompaction } from "../replication/log-compaction.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
-import type { StateDatabases } from "../server-parts.ts";
+import type { SnapshotRecorder, StateDatabases } from "../server-parts.ts";
 import type { LogHold } from "./log-holds.ts";
 import type { SnapshotMaker } from "./snapshot-maker.ts";
 

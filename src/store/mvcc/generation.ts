@@ -3,7 +3,7 @@
  * list, newest first. Only keys with a past have one: a key that was put once, or whose past was compacted, is a row of
  * plain numbers in its leaf (key-leaf.ts).
  */
-import type { Live, Mark } from "./key-leaf.ts";
+import type { Position } from "../tables.ts";
 
 export interface Generation {
   /** Main revision of the first put, even when that put was compacted. */
@@ -103,4 +103,17 @@ function dropAll(newest: Generation | null, drop: Drop): void {
   for (const { marks } of chain.reverse()) {
     for (let i = 0; i < marks.length; i += markSize) drop(marks[i]!, marks[i + 1]!, marks[i + 2]!);
   }
+}
+
+/** What a key is, or was, as far as the index knows; the value and the lease are elsewhere. */
+export interface Live extends Position {
+  /** Main revision of the put that created this generation. */
+  readonly created: number;
+  /** Puts in this generation so far, compacted ones included. */
+  readonly version: number;
+}
+
+/** One change as the index is told of it. `valueBytes` is for the account of what is stored. */
+export interface Mark extends Position {
+  readonly valueBytes: number;
 }

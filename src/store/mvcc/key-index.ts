@@ -16,10 +16,11 @@
 import { assert } from "../../base/assert.ts";
 import type { Interval } from "../interval.ts";
 import { type Position, revisionKeyBytes } from "../tables.ts";
-import { Leaf, type Live, type Mark } from "./key-leaf.ts";
+import type { Live, Mark } from "./generation.ts";
+import { Leaf } from "./key-leaf.ts";
 import { KeyTree, leafKeysMax } from "./key-tree.ts";
 
-export type { Live } from "./key-leaf.ts";
+export type { Live } from "./generation.ts";
 
 /** "The present": larger than every revision. */
 export const latest: number = Number.MAX_SAFE_INTEGER;

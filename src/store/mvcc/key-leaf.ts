@@ -7,23 +7,11 @@
  *     cells   [a: main sub created version bytes | b: its last change | c: ...]
  *     pasts   null, or [null, b: {generation}, null]
  */
+
 import { assert } from "../../base/assert.ts";
-import type { Position } from "../tables.ts";
+import type { Live, Mark } from "./generation.ts";
 import { addMark, copyOf, type Drop, dropBelow, type Generation, liveAt, markSize } from "./generation.ts";
 import { NameList } from "./name-list.ts";
-
-/** What a key is, or was, as far as the index knows; the value and the lease are elsewhere. */
-export interface Live extends Position {
-  /** Main revision of the put that created this generation. */
-  readonly created: number;
-  /** Puts in this generation so far, compacted ones included. */
-  readonly version: number;
-}
-
-/** One change as the index is told of it. `valueBytes` is for the account of what is stored. */
-export interface Mark extends Position {
-  readonly valueBytes: number;
-}
 
 /** Numbers of one key in `cells`. */
 const cellSize = 5;

@@ -6,8 +6,9 @@
  *
  *     b1 a2 | b3 c4     runs: a2 b1, b3 c4     merged: a2 b1 b3 c4
  */
+
+import type { Mark } from "./generation.ts";
 import type { KeyIndex, Restored } from "./key-index.ts";
-import type { Mark } from "./key-leaf.ts";
 import { sortedPlaces } from "./sort-names.ts";
 
 /** Sorted at once, in some milliseconds. */

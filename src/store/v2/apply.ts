@@ -16,6 +16,7 @@ import { Revision } from "../mvcc/revision.ts";
 import { finish, type Steps } from "../steps.ts";
 import type { StoreWrite } from "../storage.ts";
 import { Action, actionName } from "./actions.ts";
+import type { V2Outcome } from "./change-request.ts";
 import { changeOf, type V2ChangeRequest } from "./change-request.ts";
 import { V2Error, type V2ErrorCode } from "./errors.ts";
 import { eventOfDeletion } from "./event-of-change.ts";
@@ -26,11 +27,6 @@ import { createdIndexOf, directoryNode, fileNode, type TreeView } from "./view.t
 
 /** The longest lease that v3 grants, too. */
 const ttlSecondsMax = 9_000_000_000;
-
-/** What a change came to. Either way its entry counts as applied. */
-export type V2Outcome =
-  | { readonly event: V2Event; readonly index: number; readonly refusal: null }
-  | { readonly event: null; readonly index: number; readonly refusal: V2Error };
 
 export interface V2ApplierModules {
   readonly tree: V2Tree;

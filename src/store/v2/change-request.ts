@@ -15,7 +15,8 @@ import {
 } from "../wire/protobuf.ts";
 import { Reader } from "../wire/protobuf-reader.ts";
 import { Writer } from "../wire/protobuf-writer.ts";
-import type { V2Change } from "./v2-client.ts";
+import type { V2Error } from "./errors.ts";
+import type { V2Change, V2Event } from "./v2-client.ts";
 
 /** Their numbers in the log, for ever; 0 is none. */
 const operations: readonly (V2Change["operation"] | null)[] = [
@@ -137,3 +138,8 @@ export function changeOf(request: V2ChangeRequest): V2Change {
 export function isWideChange({ operation, recursive }: V2ChangeRequest): boolean {
   return recursive && operations[operation] === "delete";
 }
+
+/** What a change came to. Either way its entry counts as applied. */
+export type V2Outcome =
+  | { readonly event: V2Event; readonly index: number; readonly refusal: null }
+  | { readonly event: null; readonly index: number; readonly refusal: V2Error };

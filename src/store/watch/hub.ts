@@ -18,8 +18,8 @@ import { catchUp } from "./catch-up.ts";
 import { EventHistory } from "./event-history.ts";
 import { LateOffer } from "./late-offer.ts";
 import { Offer } from "./offer.ts";
-import { checkWatchers, type WatchPermit } from "./permit.ts";
-import { Stream, type StreamHost } from "./stream.ts";
+import type { WatchPermit } from "./permit.ts";
+import { checkWatchers, Stream, type StreamHost } from "./stream.ts";
 import type { Watcher } from "./watcher.ts";
 import { WatcherGroups } from "./watcher-groups.ts";
 

@@ -3,7 +3,6 @@
  * and the reader of the tables, the same code for all messages, takes three times as long.
  */
 import { emptyBytes } from "../../base/bytes.ts";
-import type { PutRequest } from "./messages.ts";
 import { Reader } from "./protobuf-reader.ts";
 
 /** Tags of the fields that are known here. */
@@ -11,8 +10,18 @@ const keyTag = 0x0a;
 const valueTag = 0x12;
 const leaseTag = 0x18;
 
+/** The PutRequest of messages.ts, with all options off. */
+interface PlainPut {
+  key: Uint8Array;
+  value: Uint8Array;
+  lease: bigint;
+  prev_kv: false;
+  ignore_value: false;
+  ignore_lease: false;
+}
+
 /** Null: it has other fields, and is for the table. Throws WireError, as the table does. */
-export function readPlainPut(bytes: Uint8Array): PutRequest | null {
+export function readPlainPut(bytes: Uint8Array): PlainPut | null {
   const reader = new Reader(bytes);
   let key = emptyBytes;
   let value = emptyBytes;

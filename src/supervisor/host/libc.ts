@@ -4,9 +4,9 @@
  */
 import { writeFileSync } from "node:fs";
 import { errnoOf } from "../../base/errors.ts";
+import { errnoName } from "../../host/errno.ts";
 import { posixSpawn } from "../../host/posix-spawn.ts";
 import { type Watched, watchReadable } from "../../host/readable-watch.ts";
-import { errnoName } from "../../network/host/netlink/errors.ts";
 import { type Datagram, DatagramReader } from "./datagram.ts";
 
 /** Level, name and value. */

@@ -18,7 +18,7 @@ import { type ClusterIdentity, clusterIdentity } from "../../../src/server/ident
 import { serverMeters } from "../../../src/server/maintenance/server-meters.ts";
 import { confirmedViewPath, parseClusterView } from "../../../src/server/membership/cluster-view.ts";
 import { joinCluster } from "../../../src/server/membership/join.ts";
-import type { Server, ServerOptions } from "../../../src/server/server.ts";
+import type { Server, ServerOptions } from "../../../src/server/server-types.ts";
 import { snapshotDiskOn } from "../../../src/storage/snapshot/disk.ts";
 import { SnapshotFiles } from "../../../src/storage/snapshot/snapshot-files.ts";
 import { Wal } from "../../../src/storage/wal/wal.ts";

@@ -1,7 +1,6 @@
 /** A terminal that remembers. */
 import { agentFront } from "../../../src/cli/agent-front.ts";
-import type { Front } from "../../../src/cli/fronts.ts";
-import type { Terminal } from "../../../src/cli/terminal.ts";
+import type { Front, Terminal } from "../../../src/cli/terminal.ts";
 
 export interface Seen {
   readonly code: number;

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
 import { type JwtOptions, parseAuth } from "../../../src/config/auth.ts";
-import { ConfigError } from "../../../src/config/config.ts";
+import { ConfigError } from "../../../src/config/values.ts";
 import { readJwtKeys } from "../../../src/server/auth/jwt-keys.ts";
 
 test("defaults are etcd's", (t) => {

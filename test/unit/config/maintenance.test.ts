@@ -1,9 +1,11 @@
 import { test } from "tap";
 import { agentCommands } from "../../../src/cli/agent-front.ts";
 import { parse } from "../../../src/cli/parse.ts";
-import { ConfigError, parseConfig, type RunFlags } from "../../../src/config/config.ts";
-import { runOptions } from "../../../src/config/flags.ts";
+import { runOptions } from "../../../src/cli/run/options.ts";
+import { parseConfig } from "../../../src/config/config.ts";
+import type { RunFlags } from "../../../src/config/flags.ts";
 import { parseMaintenance } from "../../../src/config/maintenance.ts";
+import { ConfigError } from "../../../src/config/values.ts";
 
 test("auto-compaction", async (t) => {
   const policy = (mode: string | undefined, retention: string | undefined) =>

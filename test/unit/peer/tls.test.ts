@@ -2,7 +2,8 @@
 import { test } from "tap";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { type Logger, silent } from "../../../src/base/ports.ts";
-import { parseConfig, type RunFlags } from "../../../src/config/config.ts";
+import { parseConfig } from "../../../src/config/config.ts";
+import type { RunFlags } from "../../../src/config/flags.ts";
 import { openPeerTls } from "../../../src/config/open-tls.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import type { PeerSecurity } from "../../../src/peer/transport.ts";

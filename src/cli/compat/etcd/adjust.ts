@@ -4,15 +4,16 @@
  */
 
 import { durationOf } from "../../../base/duration.ts";
-import type { RunFlags } from "../../../config/config.ts";
-import { requestBytesCeiling } from "../../../config/limits.ts";
+import { type FlagName, flagTable, longDurations, read } from "../../../config/flags.ts";
 import { failure } from "../../errors.ts";
 
-/** The value to use, or undefined for the default. */
-type Rule = (value: string, given: RunFlags) => string | undefined;
+/** The flags of `etcd` by name, as text. */
+export type EtcdValues = Readonly<Record<string, string | undefined>>;
 
-const dayMs = 86_400_000;
-const longestMs = 10_000 * 3_600_000;
+/** The value to use, or undefined for the default. */
+type Rule = (value: string, given: EtcdValues) => string | undefined;
+
+const [, longestMs] = longDurations;
 
 function integer(min: number, max: number): Rule {
   return (value) => String(Math.min(Math.max(Number(value), min), max));
@@ -26,6 +27,12 @@ function duration(minMs: number, maxMs: number): Rule {
     if (ms <= 0) return /^0(ms|s|m|h)$/.test(value) ? value : "0s";
     return ms < minMs || ms > maxMs ? `${Math.min(Math.max(ms, minMs), maxMs)}ms` : value;
   };
+}
+
+/** The nearest value within the range of the `agent run` flag of this name. */
+function clamped(name: FlagName): Rule {
+  const [{ type, range }] = flagTable[name];
+  return (type === "duration" ? duration : integer)(...range!);
 }
 
 function zeroIsDefault(rule: Rule): Rule {
@@ -62,39 +69,42 @@ const token: Rule = (value) => {
 };
 
 const rules: Readonly<Record<string, Rule>> = {
-  "snapshot-count": integer(0, 100_000_000),
-  "heartbeat-interval": integer(10, 10_000),
-  "election-timeout": integer(50, 50_000),
+  "snapshot-count": clamped("snapshot-count"),
+  "heartbeat-interval": clamped("heartbeat-interval"),
+  "election-timeout": clamped("election-timeout"),
   "quota-backend-bytes": integer(-1, Number.MAX_SAFE_INTEGER),
-  "max-txn-ops": integer(1, 1_000_000),
-  "max-request-bytes": zeroIsDefault(integer(1, requestBytesCeiling)),
+  "max-txn-ops": clamped("max-txn-ops"),
+  "max-request-bytes": zeroIsDefault(clamped("max-request-bytes")),
   "max-concurrent-streams": (value) => (value === "0" ? undefined : value),
-  "max-learners": integer(0, 100),
-  "grpc-keepalive-min-time": duration(0, dayMs),
-  "grpc-keepalive-interval": duration(1000, dayMs),
-  "grpc-keepalive-timeout": duration(1000, dayMs),
-  "watch-progress-notify-interval": zeroIsDefault(duration(100, dayMs)),
+  "max-learners": clamped("max-learners"),
+  "grpc-keepalive-min-time": clamped("grpc-keepalive-min-time"),
+  "grpc-keepalive-interval": clamped("grpc-keepalive-interval"),
+  "grpc-keepalive-timeout": clamped("grpc-keepalive-timeout"),
+  "watch-progress-notify-interval": zeroIsDefault(clamped("watch-progress-notify-interval")),
   "corrupt-check-time": duration(1, longestMs),
-  "compact-hash-check-time": duration(1, longestMs),
+  "compact-hash-check-time": clamped("compact-hash-check-time"),
   "auto-compaction-retention": retention,
-  "self-signed-cert-validity": integer(1, 100),
+  "self-signed-cert-validity": clamped("self-signed-cert-validity"),
   "auth-token": token,
-  "auth-token-ttl": zeroIsDefault(integer(1, 31_536_000)),
-  "bcrypt-cost": (value) => (Number(value) >= 4 && Number(value) <= 31 ? value : undefined),
+  "auth-token-ttl": zeroIsDefault(clamped("auth-token-ttl")),
+  "bcrypt-cost": (value, given) => (clamped("bcrypt-cost")(value, given) === value ? value : undefined),
   metrics: (value) => (value === "extensive" ? value : "basic"),
   "host-whitelist": list,
   "log-outputs": list,
 };
 
 export interface Adjusted {
-  readonly flags: RunFlags;
+  readonly flags: EtcdValues;
   /** The value in use, for each flag whose value was replaced. */
   readonly replaced: Readonly<Record<string, string>>;
 }
 
 /** Throws CliError `cli.failed` for timeouts that etcd rejects. */
-export function adjust(given: RunFlags): Adjusted {
-  checkTimeouts(Number(given["heartbeat-interval"] ?? 100), Number(given["election-timeout"] ?? 1000));
+export function adjust(given: EtcdValues): Adjusted {
+  checkTimeouts(
+    Number(given["heartbeat-interval"] ?? read({}, "heartbeat-interval")),
+    Number(given["election-timeout"] ?? read({}, "election-timeout")),
+  );
   const flags: Record<string, string> = {};
   const replaced: Record<string, string> = {};
   for (const [name, value = ""] of Object.entries(given)) {

@@ -3,9 +3,8 @@
  * 2 for a command line that Go's flag package would refuse, 1 for everything else that cannot stand (etcd.md 15.5).
  */
 import { AgentError } from "../../../base/errors.ts";
-import type { Front } from "../../fronts.ts";
 import { isProxyCommand } from "../../proxy/index.ts";
-import type { Terminal } from "../../terminal.ts";
+import type { Front, Terminal } from "../../terminal.ts";
 import { helpText, versionText } from "./help.ts";
 import { readSettings } from "./settings.ts";
 import { translate } from "./translate.ts";

@@ -1,7 +1,8 @@
 /** Runs the agent for the program `etcd`, and ends as that does. */
 import { stat } from "node:fs/promises";
 import { type Remark, runAgent } from "../../../agent/run-agent.ts";
-import { parseConfig, type RunFlags } from "../../../config/config.ts";
+import { parseConfig } from "../../../config/config.ts";
+import type { RunFlags } from "../../../config/flags.ts";
 import { storedPeerUrls } from "../../../server/membership/later-start.ts";
 import { inspect } from "../../../storage/data-dir/data-directory.ts";
 import { dieBy } from "./die-by.ts";

@@ -4,11 +4,11 @@
  */
 
 import type { Remark } from "../../../agent/run-agent.ts";
-import type { RunFlags } from "../../../config/config.ts";
+import type { FlagName, RunFlags } from "../../../config/flags.ts";
 import { primaryAddress } from "../../../host/primary-address.ts";
 import { failure } from "../../errors.ts";
 import { truthOf } from "../etcdctl/flags.ts";
-import { adjust } from "./adjust.ts";
+import { adjust, type EtcdValues } from "./adjust.ts";
 import { etcdFlags } from "./flag-table.ts";
 
 /** Ways to say who is in a new cluster. */
@@ -44,7 +44,7 @@ export function usesDiscovery(values: ReadonlyMap<string, string>): boolean {
 }
 
 /** Leaves out empty values, and the `--initial-cluster` of etcd's sample files, which etcd rewrites for the member's name. */
-function withoutPlaceholders(values: ReadonlyMap<string, string>): RunFlags {
+function withoutPlaceholders(values: ReadonlyMap<string, string>): EtcdValues {
   const isReplaced = (values.get("name") || "default") !== "default" && !usesDiscovery(values);
   const sample = isReplaced ? etcdFlags.get("initial-cluster")!.initial : "";
   const isPlaceholder = (name: string, value: string): boolean =>
@@ -53,7 +53,7 @@ function withoutPlaceholders(values: ReadonlyMap<string, string>): RunFlags {
 }
 
 /** With the reason, those that ask for something else than their default. */
-function idleFlags(given: RunFlags): Record<string, string> {
+function idleFlags(given: EtcdValues): Record<string, string> {
   const reasons: Record<string, string> = {};
   for (const [name, value] of Object.entries(given)) {
     const { idle, initial } = etcdFlags.get(name)!;
@@ -62,7 +62,7 @@ function idleFlags(given: RunFlags): Record<string, string> {
   return reasons;
 }
 
-function defaults(given: RunFlags): RunFlags {
+function defaults(given: EtcdValues): RunFlags {
   const name = given.name ?? "default";
   const listenPeer = given["listen-peer-urls"] ?? "http://localhost:2380";
   const local = "http://localhost:2380";
@@ -89,7 +89,7 @@ function defaults(given: RunFlags): RunFlags {
 }
 
 /** What has another name, or other values. Absent ones must not hide a default. */
-function renamed(given: RunFlags): RunFlags {
+function renamed(given: EtcdValues): RunFlags {
   const http = given["listen-client-http-urls"];
   const client = given["listen-client-urls"] ?? "http://localhost:2379";
   return {
@@ -101,7 +101,7 @@ function renamed(given: RunFlags): RunFlags {
   };
 }
 
-function logLevel(given: RunFlags): string {
+function logLevel(given: EtcdValues): string {
   if (given.debug === "true") return "debug";
   const level = given["log-level"]?.toLowerCase() ?? "info";
   if (level === "warning") return "warn";
@@ -114,7 +114,7 @@ function logOutputs(text: string): string {
   return names.map((name) => (["default", "systemd/journal"].includes(name) ? "stderr" : name)).join(",");
 }
 
-const gates: ReadonlyMap<string, string> = new Map([
+const gates: ReadonlyMap<string, FlagName> = new Map([
   ["InitialCorruptCheck", "initial-corrupt-check"],
   ["CompactHashCheck", "compact-hash-check-enabled"],
 ]);

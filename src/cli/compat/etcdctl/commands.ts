@@ -6,7 +6,8 @@ import { check } from "./check/index.ts";
 import { alarm, defrag, downgrade, endpoint, member, moveLeader } from "./cluster/index.ts";
 import type { Group } from "./command.ts";
 import { elect, lock } from "./concurrency/index.ts";
-import { compaction, del, get, put, txn, watch } from "./kv/index.ts";
+import { compaction, txn, watch } from "./kv/index.ts";
+import { del, get, put } from "./kv/single-requests.ts";
 import { lease } from "./lease/index.ts";
 import { makeMirror } from "./mirror/index.ts";
 import { completion, help, migrate, version } from "./program/index.ts";
@@ -48,7 +49,7 @@ export const rootCommand: Group = {
     user,
     role,
     check,
-    completion,
+    completion(() => rootCommand),
     version,
     help,
   ],

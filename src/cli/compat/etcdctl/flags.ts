@@ -3,8 +3,9 @@
  * words; a yes-or-no flag takes a value only behind `=`; `--` ends them. The complaints are etcd's, since scripts compare them.
  * yargs reads none of these rules the same way, and costs more time than a whole `get`.
  */
+
+import { durationOf } from "../../../base/duration.ts";
 import { AgentError } from "../../../base/errors.ts";
-import { durationOf } from "./go-duration.ts";
 
 export interface Flag {
   readonly name: string;

@@ -4,8 +4,7 @@
  */
 import { AgentError } from "../../../base/errors.ts";
 import { KvError } from "../../../store/errors.ts";
-import type { Front } from "../../fronts.ts";
-import type { Terminal } from "../../terminal.ts";
+import type { Front, Terminal } from "../../terminal.ts";
 import type { Command, Group } from "./command.ts";
 import { rootCommand } from "./commands.ts";
 import { CtlError, exitCode, Told } from "./exit.ts";

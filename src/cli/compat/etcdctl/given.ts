@@ -1,7 +1,7 @@
 /** What a command line gave, after environment and defaults. */
 
+import { durationOf } from "../../../base/duration.ts";
 import { type Flag, isYes, type Parsed, safeNumber, wholeValue } from "./flags.ts";
-import { durationOf } from "./go-duration.ts";
 
 export class Given {
   readonly words: readonly string[];

@@ -2,8 +2,7 @@
 import { AgentError } from "../../../base/errors.ts";
 import { KvError } from "../../../store/errors.ts";
 import { statusOfKvError } from "../../../store/wire/status.ts";
-import type { Front } from "../../fronts.ts";
-import type { Terminal } from "../../terminal.ts";
+import type { Front, Terminal } from "../../terminal.ts";
 import type { Command } from "../etcdctl/command.ts";
 import { CtlError, exitCode } from "../etcdctl/exit.ts";
 import { findCommand } from "../etcdctl/find.ts";

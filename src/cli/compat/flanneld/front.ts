@@ -3,8 +3,7 @@
  * as Go has them: 2 for a command line that its flag package would refuse, 1 for what cannot be done, 0 after a signal.
  */
 import { AgentError } from "../../../base/errors.ts";
-import type { Front } from "../../fronts.ts";
-import type { Terminal } from "../../terminal.ts";
+import type { Front, Terminal } from "../../terminal.ts";
 import { helpText, versionText } from "./help.ts";
 import { readSettings } from "./settings.ts";
 import { renamed, translate } from "./translate.ts";

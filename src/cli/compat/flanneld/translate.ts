@@ -2,7 +2,7 @@
 import { dirname, resolve } from "node:path";
 import type { Remark } from "../../../agent/run-agent.ts";
 import type { AloneOptions } from "../../../agent/standalone-network.ts";
-import type { RunFlags } from "../../../config/config.ts";
+import type { RunFlags } from "../../../config/flags.ts";
 import { failure } from "../../errors.ts";
 import { flanneldFlags } from "./flag-table.ts";
 

@@ -3,9 +3,8 @@
  * instead of nothing, is in docs/fleet.md.
  */
 import { AgentError } from "../../../base/errors.ts";
-import type { Front } from "../../fronts.ts";
 import { parse } from "../../parse.ts";
-import type { Terminal } from "../../terminal.ts";
+import type { Front, Terminal } from "../../terminal.ts";
 import { fleetctlCommands } from "./commands.ts";
 import { fleetctlVariable, withEndpoint } from "./global-options.ts";
 import { arranged } from "./line.ts";

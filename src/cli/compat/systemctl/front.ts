@@ -5,8 +5,7 @@
 import type { ControlVerb, UnitFacts } from "../../../supervisor/host/unit-facts.ts";
 import { globMatches } from "../../../units/core/glob.ts";
 import { CliError } from "../../errors.ts";
-import type { Front } from "../../fronts.ts";
-import type { Terminal } from "../../terminal.ts";
+import type { Front, Terminal } from "../../terminal.ts";
 import { lastLines } from "../journalctl/front.ts";
 import { listOf, readFlags, type SystemctlFlags } from "./flags.ts";
 import { fullName } from "./full-name.ts";

@@ -3,7 +3,8 @@
  * one that is made later. flannel's have the first, and then cut the containers off.
  */
 
-import { errno, NetlinkError } from "../netlink/errors.ts";
+import { errno } from "../../../host/errno.ts";
+import { NetlinkError } from "../netlink/errors.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { AF_INET, AF_INET6, flag } from "../netlink/message.ts";
 import { RequestSocket } from "../netlink/request-socket.ts";

@@ -1,5 +1,7 @@
 /** Notifications of the kernel, on a socket of their own that is read when the event loop says so. */
-import { errno, errnoName, NetlinkError } from "./errors.ts";
+
+import { errno, errnoName } from "../../../host/errno.ts";
+import { NetlinkError } from "./errors.ts";
 import type { Libc } from "./libc.ts";
 import { decodeMessages, type Message } from "./message.ts";
 import { NETLINK_NETFILTER, NETLINK_ROUTE, openSocket, option, receiveBytes, setOption } from "./socket.ts";

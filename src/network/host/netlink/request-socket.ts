@@ -5,7 +5,8 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { finish, type Steps } from "../../../base/steps.ts";
-import { errno, errnoName, NetlinkError } from "./errors.ts";
+import { errno, errnoName } from "../../../host/errno.ts";
+import { NetlinkError } from "./errors.ts";
 import type { Libc } from "./libc.ts";
 import {
   type Answer,

@@ -3,12 +3,13 @@
  * and codecs together; knows nothing of subnets or peers. Methods throw NetlinkError.
  */
 import type { Steps } from "../../../base/steps.ts";
+import { errno } from "../../../host/errno.ts";
 import type { AddressText, PrefixText } from "../../core/address.ts";
 import type { Forwarding, Neighbour, Route } from "../../core/kernel-state.ts";
 import type { Mac } from "../../core/mac.ts";
 import { addressType, encodeAddress } from "./address.ts";
 import { encodeDevice, type LinkDevice } from "./device.ts";
-import { errno, NetlinkError } from "./errors.ts";
+import { NetlinkError } from "./errors.ts";
 import type { Libc } from "./libc.ts";
 import {
   decodeLink,

@@ -1,5 +1,7 @@
 /** What all netlink sockets have in common: they are raw and never block. */
-import { errnoName, NetlinkError } from "./errors.ts";
+
+import { errnoName } from "../../../host/errno.ts";
+import { NetlinkError } from "./errors.ts";
 import type { Libc } from "./libc.ts";
 
 const AF_NETLINK = 16;

@@ -1,8 +1,9 @@
 /** The bridge that a host's containers hang on (flannel.md 6.3 A and C). */
+
+import { errno } from "../../../host/errno.ts";
 import { type AddressText, baseOf, familyOf, isWithin, type PrefixText } from "../../core/address.ts";
 import type { BridgeNetwork } from "../../core/cni/bridge-network.ts";
 import { cniError } from "../../core/cni/errors.ts";
-import { errno } from "../netlink/errors.ts";
 import { isRefusal } from "../netlink/rtnetlink.ts";
 import type { ContainerLink } from "./container-link.ts";
 import type { Links } from "./links.ts";

@@ -3,13 +3,13 @@
  * go (flannel.md 6.3). Synchronous: it runs on a thread of its own (thread.ts), or in a process that does nothing else.
  */
 import { randomBytes } from "node:crypto";
+import { errno } from "../../../host/errno.ts";
 import { prefixParts } from "../../core/address.ts";
 import { AddressRange } from "../../core/cni/address-range.ts";
 import type { BridgeNetwork } from "../../core/cni/bridge-network.ts";
 import type { Attachment } from "../../core/cni/call.ts";
 import { cniError } from "../../core/cni/errors.ts";
 import type { AddResult, ResultInterface } from "../../core/cni/result.ts";
-import { errno } from "../netlink/errors.ts";
 import { isRefusal } from "../netlink/rtnetlink.ts";
 import { AddressFiles } from "./address-files.ts";
 import { ensureBridge, missingGateways } from "./bridge.ts";

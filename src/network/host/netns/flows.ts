@@ -2,7 +2,7 @@
  * Flows that the kernel remembers (ctnetlink). One of UDP is the same for as long as packets come, so a client that never falls silent would go on
  * talking to a container that is gone, or to the host itself, after a port was published anew.
  */
-import { errno } from "../netlink/errors.ts";
+import { errno } from "../../../host/errno.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { attribute, decodeAttributes } from "../netlink/message.ts";
 import { RequestSocket } from "../netlink/request-socket.ts";

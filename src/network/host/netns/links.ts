@@ -2,9 +2,10 @@
  * Links, addresses and routes of one network namespace, as far as containers need them. The socket stays in the namespace in which it was
  * opened. Methods throw NetlinkError.
  */
+
+import { errno } from "../../../host/errno.ts";
 import type { AddressText, PrefixText } from "../../core/address.ts";
 import { addressType, decodeAddress, encodeAddress, encodeAddressQuery } from "../netlink/address.ts";
-import { errno } from "../netlink/errors.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { encodeLinkBody, encodeLinkQuery, linkType } from "../netlink/link.ts";
 import { flag } from "../netlink/message.ts";

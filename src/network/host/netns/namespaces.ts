@@ -7,8 +7,8 @@
  */
 import { closeSync, openSync, statfsSync, statSync } from "node:fs";
 import { errnoOf } from "../../../base/errors.ts";
+import { errnoName } from "../../../host/errno.ts";
 import { cniError } from "../../core/cni/errors.ts";
-import { errnoName } from "../netlink/errors.ts";
 import type { NamespaceCalls } from "./calls.ts";
 
 /** CLONE_NEWNET */

@@ -2,7 +2,7 @@
  * Whether a device leaves checksums of what it sends to the hardware (`tx-checksum-ip-generic` of ethtool), and switching that off: for
  * tunnels over virtual cards that compute them wrongly (flannel.md 4.1).
  */
-import { errnoName } from "../netlink/errors.ts";
+import { errnoName } from "../../../host/errno.ts";
 import type { ProbeCalls } from "./calls.ts";
 import { ProbeError } from "./errors.ts";
 

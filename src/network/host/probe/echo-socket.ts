@@ -5,8 +5,8 @@
 import { assert } from "../../../base/assert.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Random, Timer } from "../../../base/ports.ts";
+import { errnoName } from "../../../host/errno.ts";
 import { type AddressText, addressText, type Family } from "../../core/address.ts";
-import { errnoName } from "../netlink/errors.ts";
 import type { ProbeCalls } from "./calls.ts";
 import { decodeEchoNews, encodeEcho, icmp } from "./echo-message.ts";
 import { RawSocket } from "./raw-socket.ts";

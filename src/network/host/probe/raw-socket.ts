@@ -1,6 +1,7 @@
 /** A raw socket of IP, non-blocking: opened, read when the event loop says so, closed. */
+
+import { errnoName } from "../../../host/errno.ts";
 import type { Family } from "../../core/address.ts";
-import { errnoName } from "../netlink/errors.ts";
 import { AF_INET, AF_INET6 } from "../netlink/message.ts";
 import type { ProbeCalls } from "./calls.ts";
 import { ProbeError } from "./errors.ts";

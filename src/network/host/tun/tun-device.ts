@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, openSync, writeFileSync } from "node:fs";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
-import { errnoName } from "../netlink/errors.ts";
+import { errnoName } from "../../../host/errno.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { TunError } from "./errors.ts";
 

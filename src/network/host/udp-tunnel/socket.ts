@@ -1,6 +1,7 @@
 /** The tunnel's UDP socket: a plain descriptor, since the thread that reads it has no use for an object of Node. */
+
+import { errnoName } from "../../../host/errno.ts";
 import { formatIpv4 } from "../../core/ipv4.ts";
-import { errnoName } from "../netlink/errors.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { TunnelError } from "./errors.ts";
 import { AF_INET, socketAddress, type TunnelAddress } from "./socket-address.ts";

@@ -5,11 +5,11 @@
  */
 import { closeSync } from "node:fs";
 import { assert } from "../../../base/assert.ts";
+import { errnoName } from "../../../host/errno.ts";
 import type { AddressText, PrefixText } from "../../core/address.ts";
 import { type Ipv4, type Prefix, parseIpv4, parsePrefix } from "../../core/ipv4.ts";
 import type { TunDevice, TunnelPeer } from "../../core/kernel-state.ts";
 import { newCounters, readCounters, type TunnelStatistics } from "../../core/udp-tunnel/counters.ts";
-import { errnoName } from "../netlink/errors.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { openTun } from "../tun/tun-device.ts";
 import { TunnelError } from "./errors.ts";

@@ -1,7 +1,9 @@
 /** `agent net docker-opts` writes what mk-docker-opts.sh writes, byte for byte (flannel.md 5). */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
+import { frontFor } from "../../../../src/cli/fronts.ts";
 import { gatewayed } from "../../../../src/cli/net/kernel-routes.ts";
 import { call } from "../fake-terminal.ts";
 
@@ -34,7 +36,7 @@ test("every combination of its flags", async (t) => {
   t.same(await print(`-c -d ${file}`), { code: 0, out: "", err: "" });
   t.equal(readFileSync(file, "utf8"), `DOCKER_OPTS="${all}"\n`);
 
-  const { mkDockerOptsFront: front } = await import("../../../../src/cli/net/docker-opts.ts");
+  const front = await frontFor("mk-docker-opts.sh")();
   t.same(await call(`-f ${path} -i -d ${file}`, {}, { front }), { code: 0, out: "", err: "" });
   t.equal(readFileSync(file, "utf8"), single, "called by the program's name");
 

@@ -1,7 +1,8 @@
 import { test } from "tap";
+import { errno } from "../../../../src/host/errno.ts";
 import type { Change } from "../../../../src/network/core/kernel-state.ts";
 import { KernelChanger } from "../../../../src/network/host/change-kernel.ts";
-import { errno, NetlinkError } from "../../../../src/network/host/netlink/errors.ts";
+import { NetlinkError } from "../../../../src/network/host/netlink/errors.ts";
 import type { Rtnetlink } from "../../../../src/network/host/netlink/rtnetlink.ts";
 
 const entry = {

@@ -3,11 +3,11 @@
  * at alarms since 3.5.
  */
 import { performance } from "node:perf_hooks";
+import { durationText } from "../../../../base/duration.ts";
 import { KvError } from "../../../../store/errors.ts";
 import { AlarmAction, AlarmType } from "../../../../store/wire/admin-messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { CtlError, exitCode } from "../exit.ts";
-import { durationText } from "../go-duration.ts";
 import type { EndpointHealth } from "../print/answers.ts";
 import { show } from "../print/show.ts";
 import { refusalOf, sayWhy } from "../refusal.ts";

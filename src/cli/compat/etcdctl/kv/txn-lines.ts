@@ -14,8 +14,8 @@ import { FlagError, helpFlag, parseFlags, safeNumber } from "../flags.ts";
 import { Given } from "../given.ts";
 import { hexProblem, hexValue } from "../ids.ts";
 import { bytesOf, wordOf } from "../words.ts";
-import { del, get, put } from "./index.ts";
 import { delRequest, getRequest, putRequest } from "./requests.ts";
+import { del, get, put } from "./single-requests.ts";
 
 const invalid = (message: string): CtlError => new CtlError(exitCode.invalidInput, message);
 

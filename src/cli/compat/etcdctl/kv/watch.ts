@@ -5,6 +5,7 @@ import type { WatchStream } from "../../../../store/kv.ts";
 import { EventType, type WatchResponse } from "../../../../store/wire/messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode, Told } from "../exit.ts";
+import type { Flag } from "../flags.ts";
 import { FlagError, parseFlags } from "../flags.ts";
 import { Given } from "../given.ts";
 import { Lines } from "../input.ts";
@@ -13,16 +14,18 @@ import { show } from "../print/show.ts";
 import { refusalOf } from "../refusal.ts";
 import { runProgram } from "../run-program.ts";
 import { type Servers, withServers } from "../servers.ts";
-import { watch } from "./index.ts";
 import { wordsOf } from "./txn-lines.ts";
 import { type WatchWords, watchWords } from "./watch-words.ts";
 
-export const handleWatch: Handler = async (call) => {
-  const { given, terminal } = call;
-  if (given.yes("interactive")) return withServers(call, (servers) => watchLines(call, servers));
-  const wanted = watchWords({ given, interactive: false }, terminal.environment);
-  return withServers(call, (servers) => follow(call, servers, wanted));
-};
+/** `flags` are those of the command; each interactive line accepts them too. */
+export const watchHandler =
+  (flags: readonly Flag[]): Handler =>
+  async (call) => {
+    const { given, terminal } = call;
+    if (given.yes("interactive")) return withServers(call, (servers) => watchLines(call, servers, flags));
+    const wanted = watchWords({ given, interactive: false }, terminal.environment);
+    return withServers(call, (servers) => follow(call, servers, wanted));
+  };
 
 /** Prints until the server ends it. Throws CtlError `interrupted` then, `failed` when a program does. `opened` gets the stream. */
 async function follow(
@@ -82,7 +85,7 @@ async function runFor(
  * `watch KEY`, `watch --rev 5 KEY -- PROGRAM` and so on, a line each; all go on beside each other. `progress` asks each of them how far it
  * has come.
  */
-async function watchLines(call: Call, servers: Servers): Promise<never> {
+async function watchLines(call: Call, servers: Servers, flags: readonly Flag[]): Promise<never> {
   const { terminal } = call;
   const lines = new Lines(terminal);
   const watches: Promise<never>[] = [];
@@ -104,16 +107,20 @@ async function watchLines(call: Call, servers: Servers): Promise<never> {
     } else if (words.length === 0 && !terminal.environment.ETCDCTL_WATCH_KEY) {
       terminal.complain(`Invalid command ${line} (command type or key is not provided)`);
     } else {
-      const wanted = readLine(words, terminal.environment);
+      const wanted = readLine(words, flags, terminal.environment);
       watches.push(follow(call, servers, wanted, (stream) => void streams.push(stream)));
     }
   }
 }
 
 /** Throws CtlError. */
-function readLine(words: readonly string[], environment: Call["terminal"]["environment"]): WatchWords {
+function readLine(
+  words: readonly string[],
+  flags: readonly Flag[],
+  environment: Call["terminal"]["environment"],
+): WatchWords {
   try {
-    const given = new Given(watch.flags, parseFlags(words, watch.flags));
+    const given = new Given(flags, parseFlags(words, flags));
     return watchWords({ given, interactive: true }, environment);
   } catch (error) {
     if (error instanceof FlagError) throw badArguments(error.message);

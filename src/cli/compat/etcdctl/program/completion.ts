@@ -1,6 +1,5 @@
 /** `etcdctl completion SHELL`: a script with every command and its flags, made from the tables that --help is made from. */
 import type { Command, Handler } from "../command.ts";
-import { rootCommand } from "../commands.ts";
 import { helpFlag } from "../flags.ts";
 import { globalFlags } from "../global-flags.ts";
 
@@ -10,9 +9,9 @@ interface Choice {
   readonly next: readonly string[];
 }
 
-export function completionFor(shell: string): Handler {
+export function completionFor(shell: string, root: Command): Handler {
   return async ({ terminal }) => {
-    const all = choices(rootCommand, "", []);
+    const all = choices(root, "", []);
     terminal.out(shell === "fish" ? fish(all) : shell === "zsh" ? zsh(all) : bash(all));
     return undefined;
   };

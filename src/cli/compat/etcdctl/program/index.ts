@@ -1,26 +1,27 @@
 /** Commands about the program itself. */
 import { type Action, type Group, text, yes } from "../command.ts";
 
-const shell = (name: string, example: string): Action => ({
+const shell = (name: string, example: string, root: () => Group): Action => ({
   name,
   takes: "",
   summary: `Completion for ${name}`,
   flags: [],
   examples: [[example, "in this shell, now"]],
-  load: async () => (await import("./completion.ts")).completionFor(name),
+  load: async () => (await import("./completion.ts")).completionFor(name, root()),
 });
 
-export const completion: Group = {
+/** `root` gives the command tree to complete, which includes this command. */
+export const completion = (root: () => Group): Group => ({
   name: "completion",
   summary: "Let the shell complete commands and flags",
   flags: [],
   examples: [["completion bash > /etc/bash_completion.d/etcdctl", "for everybody"]],
   commands: [
-    shell("bash", "completion bash | source /dev/stdin"),
-    shell("fish", "completion fish | source"),
-    shell("zsh", "completion zsh > ~/.zfunc/_etcdctl"),
+    shell("bash", "completion bash | source /dev/stdin", root),
+    shell("fish", "completion fish | source", root),
+    shell("zsh", "completion zsh > ~/.zfunc/_etcdctl", root),
   ],
-};
+});
 
 export const version: Action = {
   name: "version",

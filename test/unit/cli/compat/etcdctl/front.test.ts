@@ -1,12 +1,12 @@
 /** etcdctl's command line where no server is needed: the grammar of flags, the environment, help. What it prints of answers is test/compat's. */
 import { test } from "tap";
+import { durationOf, durationText } from "../../../../../src/base/duration.ts";
 import type { Command, Group } from "../../../../../src/cli/compat/etcdctl/command.ts";
 import { rootCommand } from "../../../../../src/cli/compat/etcdctl/commands.ts";
 import { findCommand } from "../../../../../src/cli/compat/etcdctl/find.ts";
 import { FlagError, parseFlags } from "../../../../../src/cli/compat/etcdctl/flags.ts";
 import { etcdctlFront } from "../../../../../src/cli/compat/etcdctl/front.ts";
 import { globalFlags } from "../../../../../src/cli/compat/etcdctl/global-flags.ts";
-import { durationOf, durationText } from "../../../../../src/cli/compat/etcdctl/go-duration.ts";
 import { parseCompare, wordsOf } from "../../../../../src/cli/compat/etcdctl/kv/txn-lines.ts";
 import { byRevision } from "../../../../../src/cli/compat/etcdctl/mirror/make-mirror.ts";
 import { quoted } from "../../../../../src/cli/compat/etcdctl/print/pieces.ts";

@@ -2,7 +2,8 @@
 import fastify, { type HTTPMethods } from "fastify";
 import { test } from "tap";
 import { agentApi } from "../../../src/agent/argosy-routes.ts";
-import { guardHttp, type HttpKeys, type HttpNeed, needs } from "../../../src/api/http-guard.ts";
+import { guardHttp, needs } from "../../../src/agent/route-permissions.ts";
+import type { HttpKeys, HttpNeed } from "../../../src/api/http-guard.ts";
 import { opsPlugin } from "../../../src/api/ops/plugin.ts";
 import { unitsPeerApi } from "../../../src/units/api/peer.ts";
 import { fleetApi } from "../../../src/units/api/plugin.ts";

@@ -1,6 +1,6 @@
 import { test } from "tap";
-import type { RunFlags } from "../../../src/config/config.ts";
-import { parseGrpc } from "../../../src/config/grpc-options.ts";
+import type { RunFlags } from "../../../src/config/flags.ts";
+import { parseGrpc } from "../../../src/config/grpc.ts";
 
 const parse = (flags: Readonly<Record<string, string>>) => parseGrpc(flags as RunFlags);
 
