@@ -1,4 +1,4 @@
-/** What this agent counts: the process from the start, the raft member once there is one (docs/metrics.md). */
+/** What this agent counts: the process from the start, the raft member once there is one (docs/reference/metrics.md). */
 import { type HealthObserver, healthMetrics } from "../api/ops/health-metrics.ts";
 import type { Histogram } from "../api/ops/histogram.ts";
 import { MetricRegistry } from "../api/ops/metric-registry.ts";
@@ -78,7 +78,7 @@ export class MetricsOfAgent {
       "Bytes free on the file system of the data directory.",
       () => server.disk?.freeBytes ?? 0,
     );
-    registry.gauge("argosy_disk_low", "1 while writes are refused because the disk is almost full.", () =>
+    registry.gauge("argosy_disk_low", "1 while writes are rejected because the disk is almost full.", () =>
       Number(server.disk?.isLow ?? false),
     );
     storeMetrics(registry, {

@@ -78,8 +78,10 @@ export class StatusGatherer implements StatusSource {
       problems.push("store: no leader; is a majority of the members running and reachable?");
     // Alarms: NOSPACE refuses writes, CORRUPT everything (etcd.md 8.1).
     for (const error of status.errors.filter((text) => text.includes("alarm:"))) {
-      const sections = error.includes("NOSPACE") ? '"A full disk" and "Space"' : '"Space"';
-      problems.push(`store: ${inHex(error.trim())}; see docs/operating.md, ${sections}`);
+      const sections = error.includes("NOSPACE")
+        ? '"Full disk" and "Compaction and the quota"'
+        : '"Compaction and the quota"';
+      problems.push(`store: ${inHex(error.trim())}; see docs/guide/maintenance.md, ${sections}`);
     }
     return {
       cluster: {

@@ -28,7 +28,7 @@ const plugin =
 
 const notByHand: FrontLoader = async () => async (_words, terminal) => {
   terminal.complain(
-    "container runtimes call this plugin, with CNI_COMMAND in the environment; see docs/cni.md",
+    "container runtimes call this plugin, with CNI_COMMAND in the environment; see docs/guide/containers.md",
   );
   return 1;
 };

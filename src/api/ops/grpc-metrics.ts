@@ -97,13 +97,17 @@ function clientRequests(
   registry: MetricRegistry,
 ): (kind: GrpcMethod["kind"], version: string | undefined) => void {
   const versions = new Map<string, VersionCount>();
-  registry.counter("etcd_server_client_requests_total", "Requests by the client's version.", function* () {
-    for (const [client_api_version, count] of versions) {
-      for (const type of ["unary", "stream"] as const) {
-        if (count[type] > 0) yield { labels: { client_api_version, type }, value: count[type] };
+  registry.counter(
+    "etcd_server_client_requests_total",
+    "Client requests, by client API version.",
+    function* () {
+      for (const [client_api_version, count] of versions) {
+        for (const type of ["unary", "stream"] as const) {
+          if (count[type] > 0) yield { labels: { client_api_version, type }, value: count[type] };
+        }
       }
-    }
-  } as () => Iterable<Sample>);
+    } as () => Iterable<Sample>,
+  );
   return (kind, given) => {
     const version = given || "unknown";
     let count = versions.get(version);

@@ -30,12 +30,12 @@ export function healthMetrics(registry: MetricRegistry): HealthObserver {
       });
     }
   }
-  registry.counter("etcd_server_health_success", "Successful answers of /health.", () => successes);
-  registry.counter("etcd_server_health_failures", "Failed answers of /health.", () => failures);
-  registry.gauge("etcd_server_healthcheck", "1 if the check was good when it last ran.", () =>
+  registry.counter("etcd_server_health_success", "Successful /health checks.", () => successes);
+  registry.counter("etcd_server_health_failures", "Failed /health checks.", () => failures);
+  registry.gauge("etcd_server_healthcheck", "1 if the last run of the check succeeded.", () =>
     [...checks.values()].map(({ labels, lastOk }) => ({ labels, value: lastOk ? 1 : 0 })),
   );
-  registry.counter("etcd_server_healthchecks_total", "Runs of each check by how they ended.", () =>
+  registry.counter("etcd_server_healthchecks_total", "Health check runs, by result.", () =>
     [...checks.values()].flatMap(({ labels, succeeded, failed }) => [
       { labels: { ...labels, status: "success" }, value: succeeded },
       { labels: { ...labels, status: "error" }, value: failed },

@@ -53,12 +53,12 @@ export function peerMetrics(registry: MetricRegistry, facts: PeerFacts): void {
   );
   registry.counter(
     `${name}peer_sent_failures_total`,
-    "Messages to a member that were not sent.",
+    "Messages that could not be sent to a member.",
     each("To", (p) => p.sendFailures),
   );
   registry.counter(
     `${name}peer_received_failures_total`,
-    "Connections of a member that broke the protocol or fell silent.",
+    "Peer connections closed by a protocol error or timeout.",
     each("From", (p) => p.receiveFailures),
   );
   registry.gauge(
@@ -83,7 +83,7 @@ export function peerMetrics(registry: MetricRegistry, facts: PeerFacts): void {
 export function roundTripMetric(registry: MetricRegistry): HistogramFamily {
   return registry.histograms(
     "etcd_network_peer_round_trip_time_seconds",
-    "Round trips between members.",
+    "Round-trip time to a member.",
     ["To"],
     exponentialBounds(0.0001, 2, 16),
   );
@@ -95,14 +95,14 @@ export function snapshotMetrics(registry: MetricRegistry): SnapshotObserver {
     const counts = new Map<string, { success: number; failures: number }>();
     const durations = registry.histograms(
       `etcd_network_snapshot_${verb}_total_duration_seconds`,
-      `Whole snapshots ${done} a member, in seconds.`,
+      `Transfer time of snapshots ${done} a member.`,
       [label],
       exponentialBounds(0.1, 2, 10),
     );
     for (const how of ["success", "failures"] as const) {
       registry.counter(
         `etcd_network_snapshot_${verb}_${how}`,
-        how === "success" ? `Snapshots ${done} a member.` : `Snapshots not wholly ${done} a member.`,
+        how === "success" ? `Snapshots ${done} a member.` : `Snapshots that could not be ${done} a member.`,
         () => [...counts].map(([peer, count]) => ({ labels: { [label]: peer }, value: count[how] })),
       );
     }

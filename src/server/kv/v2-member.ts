@@ -1,5 +1,5 @@
 /**
- * The v2 tree as this server offers it: V2Client over the same member, log and store as v3 (docs/keyspace.md). Changes are proposed and
+ * The v2 tree as this server offers it: V2Client over the same member, log and store as v3 (docs/reference/keyspace.md). Changes are proposed and
  * answered when they are applied here; reads are of local state, after a read round if the client wants a quorum.
  */
 import { KvError } from "../../store/errors.ts";

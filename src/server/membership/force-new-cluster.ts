@@ -111,7 +111,7 @@ export function planForce(
   const own = members.find((member) => member.ID === self);
   if (own === undefined) {
     throw new ForceError(
-      "the data do not say who this member is: restore a snapshot instead (docs/drills.md)",
+      "the data do not say who this member is: restore a snapshot instead (docs/guide/disaster-recovery.md)",
       {
         code: "force.unknown",
       },
@@ -184,7 +184,7 @@ async function assertSilent(
 /** For a directory without a member: a first start has nothing to go on with, and must not be mistaken for a rescue. */
 export function nothingToForce(dataDir: string): ForceError {
   return new ForceError(
-    `--force-new-cluster: ${dataDir} holds no member; give --data-dir the directory of the survivor, or restore a snapshot (docs/drills.md)`,
+    `--force-new-cluster: ${dataDir} holds no member; give --data-dir the directory of the survivor, or restore a snapshot (docs/guide/disaster-recovery.md)`,
     { code: "force.unknown" },
   );
 }

@@ -1,6 +1,6 @@
 /**
  * The front `fleetctl`: fleet's command line over the commands that `agent unit` has too. What it takes beyond fleet's, and where it says no
- * instead of nothing, is in docs/fleet.md.
+ * instead of nothing, is in docs/reference/compatibility.md.
  */
 import { AgentError } from "../../../base/errors.ts";
 import { parse } from "../../parse.ts";
