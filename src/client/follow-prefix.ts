@@ -1,51 +1,50 @@
 /**
- * Follows all keys under a prefix: lists them, then watches from the next revision; goes on after a lost stream where it
- * was, and lists again when the store has compacted what was missed, or was restored from a backup. The follower sees
- * one reset, then changes, each revision once and in order.
+ * List, then watch: reads all keys under a prefix and watches them from the next revision. It lists again if the store has compacted
+ * the missed revisions or was restored from a backup. The follower sees a reset, then each revision once and in order. While the store
+ * is unreachable, the follower's view does not change.
  */
 import { prefixEnd, utf8 } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
 import type { Clock, Logger, Timer } from "../base/ports.ts";
-import { type Event, type KeyValue, type KvClient, KvError, type WatchStream } from "../store/kv.ts";
+import type { Event, KeyValue, KvClient, WatchStream } from "../store/kv.ts";
 import { EventType, type WatchResponse } from "../store/wire/messages.ts";
-import { lacksRights, storeFailure } from "./store-problem.ts";
 
 export interface Follower {
-  /** Everything there is, as of `revision`; what was known before is void. No change comes before this is resolved. */
-  reset(pairs: readonly KeyValue[], revision: number): Promise<void>;
-  /** Changes in order, whole revisions; the last one is `revision`. */
+  /** All keys as of `revision`; replaces the previous state. The watch starts when this resolves. */
+  reset(pairs: readonly KeyValue[], revision: number, clusterId: bigint): Promise<void> | void;
+  /** The events of one or more whole revisions, in order; the last one is `revision`. */
   change(events: readonly Event[], revision: number): void;
-  /** The store rejects this agent's user, with the remedy in the message; null once the keys can be read again. */
-  denied?(error: KvError | null): void;
+  /** The list failed and will be retried. */
+  failed(error: unknown): void;
 }
 
 export interface FollowOptions {
   readonly prefix: string;
+  /** After an interrupted watch: resume it at the next revision, or list again. Resuming suits a prefix with many keys. */
+  readonly recovery: "resume" | "list";
+  /** The delay before a retry doubles from `first` up to `max`. */
+  readonly backoffMs: { readonly first: number; readonly max: number };
 }
 
-const retryFirstMs = 50;
-const retryMaxMs = 2_000;
+export interface FollowModules {
+  readonly kv: KvClient;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly follower: Follower;
+}
 
-/** Starts to follow. The first `reset` comes when the store can be read; failures are logged and tried again. */
-export function followPrefix(
-  options: FollowOptions,
-  modules: {
-    readonly kv: KvClient;
-    readonly clock: Clock;
-    readonly logger: Logger;
-    readonly follower: Follower;
-  },
-): { close(): void } {
+/** Starts following, and retries every failure until closed. */
+export function followPrefix(options: FollowOptions, modules: FollowModules): { close(): void } {
   const following = new Following(options, modules);
   following.list();
   return following;
 }
 
 class Following {
-  readonly #key: Uint8Array;
-  readonly #end: Uint8Array;
-  readonly #modules: Parameters<typeof followPrefix>[1];
+  readonly #options: FollowOptions;
+  readonly #range: { readonly key: Uint8Array; readonly range_end: Uint8Array };
+  readonly #modules: FollowModules;
   readonly #abort = new AbortController();
   #revision = 0;
   #clusterId = 0n;
@@ -53,107 +52,117 @@ class Following {
   #timer: Timer | null = null;
   #failures = 0;
 
-  constructor(options: FollowOptions, modules: Parameters<typeof followPrefix>[1]) {
-    this.#key = utf8.encode(options.prefix);
-    this.#end = prefixEnd(this.#key);
+  constructor(options: FollowOptions, modules: FollowModules) {
+    const key = utf8.encode(options.prefix);
+    this.#options = options;
+    this.#range = { key, range_end: prefixEnd(key) };
     this.#modules = modules;
   }
 
   close(): void {
     this.#abort.abort();
     this.#timer?.cancel();
-    this.#stream?.close();
+    this.#closeStream();
   }
 
   list(): void {
     this.#list().catch((error: unknown) => {
-      if (lacksRights(error)) {
-        const message = storeFailure(error, utf8.decode(this.#key));
-        this.#modules.follower.denied?.(new KvError(error.detail.code, message, { cause: error }));
-      }
-      this.#again(error, () => this.list());
+      if (this.#abort.signal.aborted) return;
+      this.#modules.follower.failed(error);
+      this.#listLater(error);
     });
   }
 
   async #list(): Promise<void> {
     const { kv, follower } = this.#modules;
-    const signal = this.#abort.signal;
-    const response = await kv.range({ key: this.#key, range_end: this.#end }, { signal });
+    const { signal } = this.#abort;
+    const { kvs, header } = await kv.range({ ...this.#range }, { signal });
     if (signal.aborted) return;
-    follower.denied?.(null);
-    this.#revision = response.header!.revision;
-    this.#clusterId = response.header!.cluster_id;
-    await follower.reset(response.kvs, this.#revision);
+    this.#revision = header?.revision ?? 0;
+    this.#clusterId = header?.cluster_id ?? 0n;
+    await follower.reset(kvs, this.#revision, this.#clusterId);
+    if (this.#options.recovery === "list") this.#failures = 0;
     if (!signal.aborted) this.#watch();
   }
 
   #watch(): void {
-    // A stream is its own proof of being the current one: late calls of a former one are dropped.
+    const resumes = this.#options.recovery === "resume";
+    // Late callbacks of a previous stream are ignored.
     const stream: WatchStream = this.#modules.kv.openWatch({
-      deliver: (response) => this.#stream !== stream || this.#deliver(response),
+      deliver: (response) => {
+        if (this.#stream === stream) this.#deliver(response);
+        return true;
+      },
       resumed: (header) => {
         if (this.#stream !== stream) return;
-        if (this.#isOtherCluster(header) || (header?.revision ?? 0) < this.#revision) this.#startOver();
+        if (!resumes) this.#listLater("the connection was lost");
+        else if (this.#isOtherCluster(header) || (header?.revision ?? 0) < this.#revision) this.#restored();
       },
       closed: (error) => {
-        if (this.#stream === stream) this.#lost(error);
+        if (this.#stream !== stream) return;
+        this.#stream = null;
+        this.#retry(error ?? "the store stopped", () => (resumes ? this.#watch() : this.list()));
       },
     });
     this.#stream = stream;
-    stream.create({ key: this.#key, range_end: this.#end, start_revision: this.#revision + 1 });
+    stream.create({ ...this.#range, start_revision: this.#revision + 1 });
   }
 
-  #deliver(response: WatchResponse): boolean {
-    if (response.canceled) {
-      this.#stream?.close();
-      this.#stream = null;
-      if (response.compact_revision > 0) this.list();
-      // The reason is only text; if it is a lack of rights, a list fails with the code.
-      else this.#again(response.cancel_reason, () => this.list());
-      return true;
+  #deliver(response: WatchResponse): void {
+    if (response.canceled) this.#canceled(response);
+    else if (this.#isOtherCluster(response.header)) this.#restored();
+    else {
+      this.#failures = 0;
+      if (response.events.length === 0) return;
+      this.#revision = response.events.at(-1)!.kv!.mod_revision;
+      this.#modules.follower.change(response.events, this.#revision);
     }
-    if (this.#isOtherCluster(response.header)) {
-      this.#startOver();
-      return true;
-    }
-    this.#failures = 0;
-    if (response.events.length === 0) return true;
-    this.#revision = response.events.at(-1)!.kv!.mod_revision;
-    this.#modules.follower.change(response.events, this.#revision);
-    return true;
   }
 
-  /** A proxy may answer a create itself, without a cluster id. */
+  /** The reason is only text. If it is a missing permission, the list fails with the error code. */
+  #canceled({ compact_revision, cancel_reason }: WatchResponse): void {
+    if (compact_revision > 0 && this.#options.recovery === "resume") {
+      this.#closeStream();
+      this.list();
+    } else this.#listLater(cancel_reason || `compacted at ${compact_revision}`);
+  }
+
+  /** A proxy may respond to a create request itself, without a cluster ID. */
   #isOtherCluster(header: WatchResponse["header"]): boolean {
     return header !== undefined && header.cluster_id !== 0n && header.cluster_id !== this.#clusterId;
   }
 
-  /** A restored store reuses revisions for other changes. A member that merely lags looks the same, and costs one needless list. */
-  #startOver(): void {
+  /** A restored store reuses revisions for other changes. A lagging member looks the same, and costs one needless list. */
+  #restored(): void {
     this.#modules.logger.info(
       { revision: this.#revision },
-      "the store has another cluster id or an earlier revision; reading the registry again",
+      `the store has a different cluster ID or an earlier revision; listing ${this.#options.prefix} again`,
     );
-    this.#stream?.close();
-    this.#stream = null;
-    this.#again("another history", () => this.list());
+    this.#listLater("the store may have been restored");
   }
 
-  #lost(error: KvError | null): void {
-    this.#stream = null;
-    this.#again(error, () => this.#watch());
+  #listLater(reason: unknown): void {
+    this.#closeStream();
+    this.#retry(reason, () => this.list());
   }
 
-  #again(error: unknown, what: () => void): void {
+  #closeStream(): void {
+    const stream = this.#stream;
+    this.#stream = null;
+    stream?.close();
+  }
+
+  #retry(reason: unknown, attempt: () => void): void {
     if (this.#abort.signal.aborted) return;
     const { clock, logger } = this.#modules;
-    const waitMs = Math.min(retryMaxMs, retryFirstMs * 2 ** Math.min(this.#failures++, 10));
-    logger.debug({ problem: messageOf(error), waitMs }, "registry stream lost, trying again");
-    this.#timer = clock.at(Instant(clock.now() + waitMs), what);
+    const { prefix, backoffMs } = this.#options;
+    const waitMs = Math.min(backoffMs.max, backoffMs.first * 2 ** Math.min(this.#failures++, 10));
+    logger.debug({ problem: messageOf(reason), waitMs }, `list or watch of ${prefix} failed; retrying`);
+    this.#timer = clock.at(Instant(clock.now() + waitMs), attempt);
   }
 }
 
-/** Whether the event removes its key. */
+/** True if the event deletes its key. */
 export function isDelete(event: Event): boolean {
   return event.type === EventType.DELETE;
 }

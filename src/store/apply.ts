@@ -4,6 +4,7 @@
  */
 import { assertNever } from "../base/assert.ts";
 import { type Index, LeaseId, MemberId } from "../base/ids.ts";
+import { finish, type Steps, sortSteps } from "../base/steps.ts";
 import type { AlarmTable } from "./alarms.ts";
 import type { Auth } from "./auth/auth.ts";
 import type { AuthCommand } from "./auth/commands.ts";
@@ -20,7 +21,6 @@ import type { V2Mark } from "./mvcc/record.ts";
 import { Revision } from "./mvcc/revision.ts";
 import { checkPutKey, checkPutLease, plan, planSteps, run, runSteps } from "./mvcc/txn.ts";
 import type { StoreOptions } from "./options.ts";
-import { finish, type Steps, sortSteps } from "./steps.ts";
 import type { StoreWrite } from "./storage.ts";
 import { Action } from "./v2/actions.ts";
 import { V2Applier } from "./v2/apply.ts";

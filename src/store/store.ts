@@ -8,6 +8,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { Index, type Instant } from "../base/ids.ts";
+import { finish, type Steps } from "../base/steps.ts";
 import { AlarmTable } from "./alarms.ts";
 import { type Applied, Applier } from "./apply.ts";
 import { Auth } from "./auth/auth.ts";
@@ -27,7 +28,6 @@ import { checkRevision, type EncodedRange, encodedRangeSteps, range, rangeSteps 
 import { checkRangeStream, type RangePieces, rangePieces } from "./mvcc/range-stream.ts";
 import { readTxnSteps } from "./mvcc/txn.ts";
 import { defaultStoreOptions, type StoreOptions } from "./options.ts";
-import { finish, type Steps } from "./steps.ts";
 import type { StoreRecords, StoreWrite } from "./storage.ts";
 import { Table } from "./tables.ts";
 import { V2Tree } from "./v2/tree.ts";

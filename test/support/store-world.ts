@@ -3,9 +3,9 @@
  * machine drive. Batches stay open until `flush`, as in a member that collects the entries of one turn.
  */
 import { Index } from "../../src/base/ids.ts";
+import type { Steps } from "../../src/base/steps.ts";
 import type { Command, CommandKind, CommandOf, CommandRequests } from "../../src/store/command.ts";
 import type { StoreOptions } from "../../src/store/options.ts";
-import type { Steps } from "../../src/store/steps.ts";
 import type { StoreWrite } from "../../src/store/storage.ts";
 import { type ApplyOutcome, Store } from "../../src/store/store.ts";
 import { isWide } from "../../src/store/wide.ts";

@@ -3,9 +3,10 @@
  * nothing but its own variable; only histograms are fed. One registry per agent, made by the composition root: no
  * module-level state, several agents in one process do not mix.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/ports.ts";
+import { finish, type Steps } from "../../base/steps.ts";
+import { runSliced } from "../../base/time-slice.ts";
 import { Histogram, HistogramFamily } from "./histogram.ts";
 import { histogramLines, type Reading, readingLines, type Sample } from "./metric-text.ts";
 
@@ -74,7 +75,7 @@ export class MetricRegistry {
 
   /** Every metric, by name. */
   render(): string {
-    return [...this.#pieces()].join("");
+    return finish(this.#renderSteps());
   }
 
   /**
@@ -83,19 +84,12 @@ export class MetricRegistry {
    */
   async renderInSlices(clock: Clock): Promise<string> {
     await Promise.allSettled(this.#refreshers.map((refresh) => refresh()));
-    let text = "";
-    let sliceEnd = clock.now() + sliceMs;
-    for (const piece of this.#pieces()) {
-      text += piece;
-      if (clock.now() < sliceEnd) continue;
-      await nextTurn();
-      sliceEnd = clock.now() + sliceMs;
-    }
-    return text;
+    return runSliced(this.#renderSteps(), sliceMs, clock);
   }
 
-  /** A metric each. A callback that throws leaves out its own metric only. */
-  *#pieces(): Generator<string> {
+  /** One step per metric. A callback that throws omits only its own metric. */
+  *#renderSteps(): Steps<string> {
+    let all = "";
     for (const { name } of this.list()) {
       const { help, type, lines } = this.#metrics.get(name)!;
       let text = "";
@@ -106,8 +100,10 @@ export class MetricRegistry {
         continue;
       }
       // One with labels, of which nothing was seen yet, has no lines.
-      if (text !== "") yield `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${text}`;
+      if (text !== "") all += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${text}`;
+      yield;
     }
+    return all;
   }
 
   #add(metric: Metric): void {

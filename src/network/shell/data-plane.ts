@@ -8,6 +8,7 @@ import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { Steps } from "../../base/steps.ts";
+import { runSliced } from "../../base/time-slice.ts";
 import type { AddressText } from "../core/address.ts";
 import type { BackendSelf } from "../core/backends/backend.ts";
 import { backendOf } from "../core/backends/table.ts";
@@ -32,8 +33,7 @@ import { ChangeLog } from "./change-log.ts";
 import { Contest } from "./contest.ts";
 import { checkMs, ExternalWatch, othersEveryMs } from "./external-watch.ts";
 import { leftovers, withLeftovers } from "./leftovers.ts";
-import { Rounds } from "./rounds.ts";
-import { unhurried } from "./unhurried.ts";
+import { TaskQueue } from "./task-queue.ts";
 
 /** /run/flannel/subnet.env: who starts containers reads it, and a restarted agent finds its subnet there. */
 export type SubnetFile = Pick<SubnetEnvFile, "read" | "write" | "onChange">;
@@ -42,6 +42,7 @@ export type SubnetFile = Pick<SubnetEnvFile, "read" | "write" | "onChange">;
 const settleMs = 5;
 /** Full check after something could not be corrected, and to see whether a correction stays. */
 const retryMs = 1_000;
+const explainSliceMs = 2;
 /** Changes made in one step: at about 45 microseconds each, about a millisecond. */
 const changesPerStep = 25;
 /** Entries that wait to be looked at one by one; beyond that, all are. */
@@ -79,7 +80,7 @@ export class DataPlane {
   readonly #log: ChangeLog;
   /** While it is on we slow down. */
   readonly #contest = new Contest();
-  readonly #rounds: Rounds<"look" | "follow" | "search">;
+  readonly #tasks: TaskQueue<"look" | "follow" | "search">;
   readonly #look: Appointment;
   readonly #follow: Appointment;
   readonly #search: Appointment;
@@ -113,13 +114,13 @@ export class DataPlane {
       search: () => this.#searchSteps(),
     };
     const failed = (error: Error): void => this.#conclude(messageOf(error));
-    this.#rounds = new Rounds({ kinds }, { clock, failed });
+    this.#tasks = new TaskQueue({ kinds }, { clock, failed });
     this.#look = new Appointment({ act: () => this.#checkAll() }, { clock });
-    this.#follow = new Appointment({ act: () => this.#rounds.begin("follow") }, { clock });
-    this.#search = new Appointment({ act: () => this.#rounds.begin("search") }, { clock });
+    this.#follow = new Appointment({ act: () => this.#tasks.request("follow") }, { clock });
+    this.#search = new Appointment({ act: () => this.#tasks.request("search") }, { clock });
     this.#fileWatch = modules.subnetFile.onChange(() => this.#lookSoon());
     this.#former = options.former ?? [];
-    this.#rounds.begin("look");
+    this.#tasks.request("look");
   }
 
   /** What could not be brought about, in one line. */
@@ -148,7 +149,7 @@ export class DataPlane {
     const { backend } = this.#options.config;
     const self = this.#external.self;
     const territory = territoryOf(backendOf(backend).desired(backend, self, []));
-    const actual = await unhurried(kernel.readSteps(territory), clock);
+    const actual = await runSliced(kernel.readSteps(territory), explainSliceMs, clock);
     const route = kernel.routeTo(destination);
     return explain(destination, { backend, self, leases: this.#modules.leases(), actual, route });
   }
@@ -167,7 +168,7 @@ export class DataPlane {
   /** Stops looking. Everything in the kernel stays as it is (flannel.md 3.6). */
   close(): void {
     for (const appointment of [this.#look, this.#follow, this.#search]) appointment.cancel();
-    this.#rounds.close();
+    this.#tasks.close();
     this.#subscription?.close();
     this.#fileWatch.close();
   }
@@ -180,8 +181,8 @@ export class DataPlane {
       return;
     }
     this.#news.push(...news.entries);
-    if (news.own || this.#news.length > newsMax) this.#rounds.begin("look");
-    else if (news.entries.length > 0) this.#rounds.begin("follow");
+    if (news.own || this.#news.length > newsMax) this.#tasks.request("look");
+    else if (news.entries.length > 0) this.#tasks.request("follow");
   }
 
   /** Not at once: who changes what made us look may go on doing so. */
@@ -191,7 +192,7 @@ export class DataPlane {
 
   #checkAll(): void {
     this.#external.suspect();
-    this.#rounds.begin("look");
+    this.#tasks.request("look");
   }
 
   /** Compares everything. */
@@ -267,7 +268,7 @@ export class DataPlane {
   *#searchSteps(): Steps<void> {
     if (yield* this.#external.refresh()) {
       this.#desired = null;
-      this.#rounds.begin("look");
+      this.#tasks.request("look");
     }
     if (this.#external.problem !== null) this.#look.within(retryMs);
     this.#report();

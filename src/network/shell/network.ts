@@ -126,8 +126,7 @@ class Network implements NetworkModule {
     this.#view = new StoreView({ keys: this.#keys }, { logger: modules.logger, sink });
     this.#scope.defer(() => this.#timer?.cancel());
     this.#scope.defer(() => this.#overlay?.close());
-    const following = this.#view.follow(signal, modules);
-    this.#scope.defer(() => following);
+    this.#view.follow(signal, modules);
   }
 
   status(): NetworkStatus {

@@ -1,11 +1,15 @@
 /** A network as the store has it: who leases what, and the text of the configuration. Kept up to date by a watch. */
 import { utf8 } from "../../base/bytes.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { type Follower, followPrefix, isDelete } from "../../client/follow-prefix.ts";
+import { storeFailure } from "../../client/store-problem.ts";
 import type { KeyValue, KvClient } from "../../store/kv.ts";
 import type { SubnetLease } from "../core/lease.ts";
 import { LeaseSet, parseLeaseRecord } from "../core/lease-set.ts";
-import { watchKeys } from "./key-watch.ts";
 import type { NetworkKeys } from "./keys.ts";
+
+/** Delay before listing again (flannel.md 2). */
+const backoffMs = { first: 100, max: 5_000 } as const;
 
 export interface StoreViewSink {
   /** The stored text; null if there is none. Also told when it is the same as before. */
@@ -34,15 +38,23 @@ export class StoreView {
   }
 
   /** Follows the store until the signal aborts. */
-  follow(signal: AbortSignal, modules: { kv: KvClient; clock: Clock; logger: Logger }): Promise<void> {
-    const sink = {
-      snapshot: (kvs: readonly KeyValue[], revision: number, clusterId: bigint) =>
-        this.#snapshot(kvs, revision, clusterId),
-      put: (kv: KeyValue) => this.#put(kv),
-      deleted: (key: Uint8Array, revision: number) => this.#deleted(key, revision),
-      problem: (problem: string | null) => this.#sink.problem(problem),
+  follow(signal: AbortSignal, modules: { kv: KvClient; clock: Clock; logger: Logger }): void {
+    const prefix = this.#keys.root;
+    const follower: Follower = {
+      reset: (kvs, revision, clusterId) => {
+        this.#sink.problem(null);
+        this.#snapshot(kvs, revision, clusterId);
+      },
+      change: (events) => {
+        for (const event of events) {
+          if (isDelete(event)) this.#deleted(event.kv!.key, event.kv!.mod_revision);
+          else this.#put(event.kv!);
+        }
+      },
+      failed: (error) => this.#sink.problem(storeFailure(error, prefix)),
     };
-    return watchKeys({ prefix: this.#keys.root, signal }, { ...modules, sink });
+    const following = followPrefix({ prefix, recovery: "list", backoffMs }, { ...modules, follower });
+    signal.addEventListener("abort", () => following.close(), { once: true });
   }
 
   /** In the order of the store's keys. */

@@ -1,34 +1,35 @@
 /**
- * Long reads in slices. All readers of a member share one turn per iteration of the event loop and one budget of time in it, so
- * a hundred wide ranges hold the loop no longer than a few do. What is done in its first slice never leaves the turn.
+ * Schedules the long reads of a member. They share one time slice per event-loop iteration, so a hundred large ranges block the loop
+ * no longer than a few do. A read that completes in its first slice is never queued.
  */
 import type { CancelSignal } from "../../base/cancel.ts";
+import { runSlice } from "../../base/time-slice.ts";
 import type { TurnBudget } from "../../base/turn-budget.ts";
 import { KvError } from "../../store/errors.ts";
 
-/** Time of one turn, for all jobs together. The loop's limit is 10 ms; a step adds up to one at the end. */
+/** The time slice of all jobs together. The last step may add 1 ms; the event loop may be blocked for 10 ms at most. */
 const mostMs = 4;
-/** When the turn was used up by other work of clients. */
+/** The slice when other client work has used up the iteration's budget. */
 const leastMs = 1;
-/** What a job may use at once when it arrives: enough for nearly every range. */
+/** The slice of a job on arrival: enough for nearly every range. */
 const firstMs = 1;
-/** Who arrives while so many wait gets one step at once, and the rest in turn: else each arrival would add to the hold. */
+/** With this many jobs queued, a new job gets only one step on arrival. Otherwise each arrival would block the loop longer. */
 const firstWaitingMax = 4;
 
 interface Job {
-  /** Works until the time; true when it is done, one way or the other. */
+  /** Runs until the deadline. True once the job has settled. */
   readonly work: (deadline: number) => boolean;
 }
 
 export class Slices {
-  readonly #now: () => number;
+  readonly #clock: { now(): number };
   readonly #budget: TurnBudget;
   #jobs: Job[] = [];
   #turn: NodeJS.Immediate | undefined;
 
   /** `now` is in milliseconds, with fractions. */
   constructor(modules: { now: () => number; turn: TurnBudget }) {
-    this.#now = modules.now;
+    this.#clock = { now: modules.now };
     this.#budget = modules.turn;
   }
 
@@ -37,20 +38,19 @@ export class Slices {
     return this.#jobs.length;
   }
 
-  /** The result; without a turn in between if the work is small. Rejects with what the work throws, or `kv.canceled`. */
+  /** Runs `steps` to the end, within the call if the work is small. Rejects with what the work throws, or `kv.canceled`. */
   async run<Result>(steps: Generator<void, Result>, signal?: CancelSignal): Promise<Result> {
     return (await this.next(steps, { signal })).value as Result;
   }
 
   /**
-   * Works on until there is something: a value other than null or undefined, or the end. Pauses in between are the places
-   * where the work yielded nothing. Who comes back for a further piece is `queued`: a fast reader would otherwise be served all
-   * its pieces in one turn.
+   * Runs `steps` until it yields a chunk (any value but null or undefined) or ends. Request every chunk after the first as `queued`:
+   * a fast reader would otherwise get all its chunks in one event-loop iteration.
    */
-  next<Piece, Result>(
-    steps: Generator<Piece, Result>,
+  next<Chunk, Result>(
+    steps: Generator<Chunk, Result>,
     { signal, turn = "now" }: { signal?: CancelSignal | undefined; turn?: "now" | "queued" } = {},
-  ): Promise<IteratorResult<NonNullable<Piece>, Result>> {
+  ): Promise<IteratorResult<NonNullable<Chunk>, Result>> {
     return new Promise((resolve, reject) => {
       const work = (deadline: number): boolean => {
         try {
@@ -59,13 +59,9 @@ export class Slices {
             reject(new KvError("kv.canceled"));
             return true;
           }
-          do {
-            const result = steps.next();
-            if (!result.done && (result.value === null || result.value === undefined)) continue;
-            resolve(result as IteratorResult<NonNullable<Piece>, Result>);
-            return true;
-          } while (this.#now() < deadline);
-          return false;
+          const result = runSlice(steps, deadline, this.#clock);
+          if (result !== null) resolve(result);
+          return result !== null;
         } catch (error) {
           reject(error);
           return true;
@@ -81,7 +77,7 @@ export class Slices {
     this.#turn ??= setImmediate(() => this.#runTurn());
   }
 
-  /** Every job has its share of the turn, in the order of arrival; those that had none come first in the next. */
+  /** Divides the slice among the jobs in order of arrival. Jobs that got no share go first next time. */
   #runTurn(): void {
     this.#turn = undefined;
     const jobs = this.#jobs;
@@ -89,9 +85,9 @@ export class Slices {
     const end = this.#budget.until(mostMs, leastMs);
     let served = 0;
     const unfinished: Job[] = [];
-    for (; served < jobs.length && this.#now() < end; served++) {
-      const share = (end - this.#now()) / (jobs.length - served);
-      if (!jobs[served]!.work(this.#now() + share)) unfinished.push(jobs[served]!);
+    for (; served < jobs.length && this.#clock.now() < end; served++) {
+      const share = (end - this.#clock.now()) / (jobs.length - served);
+      if (!jobs[served]!.work(this.#clock.now() + share)) unfinished.push(jobs[served]!);
     }
     this.#jobs = [...jobs.slice(served), ...this.#jobs, ...unfinished];
     if (this.#jobs.length > 0) this.#turn ??= setImmediate(() => this.#runTurn());

@@ -10,7 +10,6 @@
 
 import { assert, assertNever } from "../../base/assert.ts";
 import { hex, Index, type Instant, type MemberId, type Term } from "../../base/ids.ts";
-import { Portions } from "../../base/portions.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../raft/entry.ts";
@@ -18,6 +17,7 @@ import type { DropReason, RaftEffect, RaftEvent, Role } from "../../raft/event.t
 import type { Message, Proposal } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { step } from "../../raft/step.ts";
+import { ApplyLoop } from "./apply-loop.ts";
 import type { Attempt } from "./pending.ts";
 import { type Read, ReadRounds } from "./read-rounds.ts";
 
@@ -56,7 +56,7 @@ interface LogBatch {
   lastSequence: number;
 }
 
-/** Committed entries are applied in portions of about this time; portions.ts says how many a turn has. */
+/** Committed entries are applied in batches of about this duration; apply-loop.ts decides how many fit in a time slice. */
 const applyPortionMs = 0.5;
 
 export class RaftShell {
@@ -65,7 +65,7 @@ export class RaftShell {
   readonly #machine: ReplicatedMachine;
   readonly #send: (message: Message) => void;
   readonly #clock: Clock;
-  readonly #answering: Portions;
+  readonly #applyLoop: ApplyLoop;
   readonly #logger: Logger;
   readonly #fatal: (error: unknown) => void;
   readonly #metrics: RaftShellMetrics;
@@ -125,8 +125,8 @@ export class RaftShell {
     this.#metrics = modules.metrics;
     this.#reads = new ReadRounds(modules.clock, () => this.#schedule());
     const now = () => modules.clock.now();
-    this.#answering = new Portions({
-      portion: () => this.#applyPortion(),
+    this.#applyLoop = new ApplyLoop({
+      batch: () => this.#applyBatch(),
       later: () => this.#schedule(),
       now,
       turn: modules.turn ?? ownTurn(now),
@@ -304,7 +304,7 @@ export class RaftShell {
       this.#execute(step(this.#raft, { type: "propose", now, proposals }));
     }
     this.#writeBatch();
-    this.#answering.run();
+    this.#applyLoop.run();
   }
 
   #execute(effects: readonly RaftEffect[]): void {
@@ -433,7 +433,7 @@ export class RaftShell {
   }
 
   /** Applies some of what is committed and serves reads that waited for it; whether there is more to do at once. */
-  #applyPortion(): boolean {
+  #applyBatch(): boolean {
     if (this.#stopped || this.#installing) return false;
     let more = false;
     if (this.#committed.length > 0) {

@@ -27,7 +27,7 @@ interface ReadyReads {
   served: number;
 }
 
-/** At some 20 microseconds from here to the answer, the share of a turn that is decided on without a look at the clock (portions.ts). */
+/** At some 20 microseconds from here to the answer, the share of a turn that is decided on without a look at the clock (apply-loop.ts). */
 const releasedAtOnceMax = 32;
 /** A round without an answer for this long is asked again (as etcd's read index retry). */
 const retryAfterMs = 500;

@@ -4,11 +4,11 @@
  */
 import { Index, type Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import type { Steps } from "../../base/steps.ts";
 import { contextOf } from "../../raft/configuration.ts";
 import type { Entry } from "../../raft/entry.ts";
 import { type Command, decodeCommand } from "../../store/command.ts";
 import { KvError } from "../../store/errors.ts";
-import type { Steps } from "../../store/steps.ts";
 import { rowsIn, type StoreWrite } from "../../store/storage.ts";
 import type { Store } from "../../store/store.ts";
 import { isWide, type WideCommand } from "../../store/wide.ts";

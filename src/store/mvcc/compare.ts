@@ -3,8 +3,8 @@
  * or leases reads the key's row.
  */
 import { compareBytes, emptyBytes, toLatin1 } from "../../base/bytes.ts";
+import type { Steps } from "../../base/steps.ts";
 import { intervalOf } from "../interval.ts";
-import type { Steps } from "../steps.ts";
 import { type Compare, CompareResult, CompareTarget } from "../wire/messages.ts";
 import type { Live } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";

@@ -5,8 +5,8 @@
 import { assert } from "../../base/assert.ts";
 import { asBuffer, emptyBytes } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import type { Steps } from "../../base/steps.ts";
 import { KvError } from "../errors.ts";
-import type { Steps } from "../steps.ts";
 import type { StoreRecords, StoreWrite } from "../storage.ts";
 import { revisionKey, revisionOf } from "../tables.ts";
 import { EventLog } from "../v2/event-log.ts";

@@ -4,7 +4,7 @@
  * hold the loop for longer than anything may.
  */
 import { toLatin1 } from "../../base/bytes.ts";
-import { type Steps, sortSteps } from "../steps.ts";
+import { type Steps, sortSteps } from "../../base/steps.ts";
 import type { Position } from "../tables.ts";
 import { type RangeRequest, SortOrder, SortTarget } from "../wire/messages.ts";
 import type { Facts, Keyspace } from "./keyspace.ts";

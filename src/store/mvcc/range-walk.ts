@@ -2,8 +2,9 @@
  * The way through an interval at one revision, in steps: every key is shown to somebody, or all are counted. Later revisions do
  * not show, and compaction leaves alone what is still needed (Keyspace.pin).
  */
+
+import type { Steps } from "../../base/steps.ts";
 import { type Interval, intervalOf, isSingleKey } from "../interval.ts";
-import type { Steps } from "../steps.ts";
 import type { Position } from "../tables.ts";
 import type { RangeRequest } from "../wire/messages.ts";
 import type { Keyspace } from "./keyspace.ts";

@@ -5,9 +5,9 @@
  * A wide range is read in steps, all of them at the revision at which the first one began.
  */
 import { toLatin1 } from "../../base/bytes.ts";
+import { finish, type Steps } from "../../base/steps.ts";
 import { KvError } from "../errors.ts";
 import { headerOf } from "../header.ts";
-import { finish, type Steps } from "../steps.ts";
 import type { KeyValue, RangeRequest, RangeResponse, ResponseHeader } from "../wire/messages.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { KvPieces } from "./kv-pieces.ts";

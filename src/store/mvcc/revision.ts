@@ -6,10 +6,10 @@
 
 import { toLatin1 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import type { Steps } from "../../base/steps.ts";
 import { headerOf } from "../header.ts";
 import { intervalOf } from "../interval.ts";
 import type { LeaseTable } from "../lease/lease-table.ts";
-import type { Steps } from "../steps.ts";
 import type { StoreWrite } from "../storage.ts";
 import { isPath } from "../v2/paths.ts";
 import type * as wire from "../wire/messages.ts";

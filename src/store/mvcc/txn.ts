@@ -4,11 +4,11 @@
  */
 import { toLatin1 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import { finish, type Steps } from "../../base/steps.ts";
 import { KvError } from "../errors.ts";
 import { headerOf } from "../header.ts";
 import { intervalOf } from "../interval.ts";
 import type { LeaseTable } from "../lease/lease-table.ts";
-import { finish, type Steps } from "../steps.ts";
 import type * as wire from "../wire/messages.ts";
 import { holdsForKey, holdsSteps } from "./compare.ts";
 import type { Keyspace } from "./keyspace.ts";

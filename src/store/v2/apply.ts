@@ -5,6 +5,7 @@
 
 import { equalBytes, fromLatin1, utf8 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import { finish, type Steps } from "../../base/steps.ts";
 import type { AlarmTable } from "../alarms.ts";
 import type { CommandHeader } from "../command.ts";
 import { KvError } from "../errors.ts";
@@ -13,7 +14,6 @@ import { latest } from "../mvcc/key-index.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
 import type { Change, V2Mark } from "../mvcc/record.ts";
 import { Revision } from "../mvcc/revision.ts";
-import { finish, type Steps } from "../steps.ts";
 import type { StoreWrite } from "../storage.ts";
 import { Action, actionName } from "./actions.ts";
 import type { V2Outcome } from "./change-request.ts";

@@ -8,10 +8,10 @@
  */
 
 import { LeaseId } from "../../base/ids.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { LeaseTable } from "../lease/lease-table.ts";
 import { latest } from "../mvcc/key-index.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
-import type { Steps } from "../steps.ts";
 import type { StoreWrite } from "../storage.ts";
 import { Table } from "../tables.ts";
 import { int64, message } from "../wire/protobuf.ts";

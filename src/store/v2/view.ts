@@ -5,10 +5,10 @@
  */
 
 import type { LeaseId } from "../../base/ids.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Interval } from "../interval.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
 import type { Change } from "../mvcc/record.ts";
-import type { Steps } from "../steps.ts";
 import type { Position } from "../tables.ts";
 import type { Directories, Directory } from "./directories.ts";
 import { type FoundKey, KeyCursor } from "./key-cursor.ts";

@@ -2,9 +2,10 @@
  * The events of one revision as watchers get them. An event is made once and shared by all watchers of its kind; previous
  * pairs are looked up only if somebody asked for them.
  */
+
+import type { Steps } from "../../base/steps.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
 import type { Change } from "../mvcc/record.ts";
-import type { Steps } from "../steps.ts";
 import { EventType } from "../wire/messages.ts";
 import { SharedEvent } from "./event-batch.ts";
 

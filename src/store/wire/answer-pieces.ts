@@ -5,7 +5,7 @@
  * A message in parts is the message (protobuf: a repeated field goes on where it stopped); only what is nested in another has its length
  * in front, and so must be whole before that can be written.
  */
-import type { Steps } from "../steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import {
   DeleteRangeResponse,
   type KeyValue,

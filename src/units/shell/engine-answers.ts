@@ -1,12 +1,15 @@
 /** What the engine on this agent knows of machines and units, for those who ask. */
 import type { Clock } from "../../base/ports.ts";
+import { type Steps, sortSteps } from "../../base/steps.ts";
+import { runSliced } from "../../base/time-slice.ts";
 import type { Engine } from "../core/engine.ts";
 import type { UnitExplanation } from "../core/explain.ts";
 import type { MachineTable } from "../core/machine-table.ts";
 import { presumedStates } from "../core/presumed.ts";
 import type { Registry } from "../core/registry.ts";
 import type { MachineView, UnitFacts, UnitStateView } from "../core/service.ts";
-import { sortInTurns, Turns } from "./sort-in-turns.ts";
+
+const sliceMs = 4;
 
 export interface EngineAnswersModules {
   readonly engine: Engine;
@@ -40,24 +43,29 @@ export class EngineAnswers {
   }
 
   /** States of all units, by name, then machine. */
-  async states(): Promise<readonly UnitStateView[]> {
-    const { table, registry, clock } = this.#modules;
-    const turns = new Turns(clock);
+  states(): Promise<readonly UnitStateView[]> {
+    return runSliced(this.#stateSteps(), sliceMs, this.#modules.clock);
+  }
+
+  *#stateSteps(): Steps<UnitStateView[]> {
+    const { table, registry } = this.#modules;
     const states: UnitStateView[] = [];
     const presumed = new Map<string, UnitStateView[]>();
     for (const { id } of this.machines()) {
       for (const unit of table.machines.get(id)?.units.keys() ?? []) states.push(this.#stateAt(id, unit));
-      await turns.rest();
+      yield;
     }
     const unheard = [...registry.machinesWithUnits].filter((id) => this.#isUnheard(id));
     for (const names of [...unheard.map((id) => registry.assignedTo(id)), registry.releases]) {
       for (const name of names.keys()) presumed.set(name, this.#presumedOf(name));
-      await turns.rest();
+      yield;
     }
     for (const some of presumed.values()) states.push(...some);
-    const before = (one: UnitStateView, other: UnitStateView): boolean =>
-      one.name === other.name ? one.machineId < other.machineId : one.name < other.name;
-    return sortInTurns(states, before, clock);
+    const order = (one: string, other: string): number => (one < other ? -1 : one > other ? 1 : 0);
+    return yield* sortSteps(
+      states,
+      (one, other) => order(one.name, other.name) || order(one.machineId, other.machineId),
+    );
   }
 
   /** States of some units, each by machine. */

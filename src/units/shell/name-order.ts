@@ -1,6 +1,11 @@
 /** The names of all units, in order, for lists that are read page by page. Sorted again only when units came or went. */
 import type { Clock } from "../../base/ports.ts";
-import { sortInTurns } from "./sort-in-turns.ts";
+import { sortSteps } from "../../base/steps.ts";
+import { runSliced } from "../../base/time-slice.ts";
+
+const sliceMs = 4;
+
+const byName = (one: string, other: string): number => (one < other ? -1 : one > other ? 1 : 0);
 
 export class NameOrder {
   readonly #clock: Clock;
@@ -17,7 +22,7 @@ export class NameOrder {
 
   /** `names` are those of now; they are read only where the order is not known. */
   sorted(names: () => Iterable<string>): Promise<readonly string[]> {
-    this.#sorted ??= sortInTurns([...names()], (one, other) => one < other, this.#clock);
+    this.#sorted ??= runSliced(sortSteps([...names()], byName), sliceMs, this.#clock);
     return this.#sorted;
   }
 }

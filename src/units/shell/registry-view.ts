@@ -2,10 +2,12 @@
 import { utf8 } from "../../base/bytes.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import type { Steps } from "../../base/steps.ts";
+import { runSliced } from "../../base/time-slice.ts";
 import { followPrefix, isDelete } from "../../client/follow-prefix.ts";
+import { lacksRights, storeFailure } from "../../client/store-problem.ts";
 import { type Event, type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
 import { Registry, type RegistryChange, type RegistryDelta, registryPrefix } from "../core/registry.ts";
-import { Turns } from "./sort-in-turns.ts";
 
 interface Waiter {
   readonly revision: number;
@@ -15,7 +17,9 @@ interface Waiter {
 /** Longest wait for a revision: without a quorum it may never come. */
 const reachedMs = 5_000;
 
-const pairsPerLook = 128;
+const sliceMs = 4;
+const pairsPerStep = 128;
+const backoffMs = { first: 50, max: 2_000 } as const;
 
 export class RegistryView {
   readonly registry = new Registry();
@@ -30,7 +34,8 @@ export class RegistryView {
     this.#modules = modules;
     const follower = {
       reset: async (pairs: readonly KeyValue[], revision: number): Promise<void> => {
-        const fresh = await this.#read(pairs, revision);
+        this.#denied = null;
+        const fresh = await runSliced(readRegistry(pairs, revision), sliceMs, modules.clock);
         if (!this.#closed) this.#changed(this.registry.become(fresh, revision));
       },
       change: (events: readonly Event[], revision: number): void => {
@@ -39,13 +44,17 @@ export class RegistryView {
         );
         this.#changed(this.registry.apply(changes, revision));
       },
-      denied: (error: KvError | null): void => {
-        if (error !== null && this.#denied === null)
-          modules.logger.warn({ problem: error.message }, "units cannot be read from the store");
-        this.#denied = error;
+      failed: (error: unknown): void => {
+        if (!lacksRights(error)) return;
+        const problem = storeFailure(error, registryPrefix);
+        if (this.#denied === null) modules.logger.warn({ problem }, "units cannot be read from the store");
+        this.#denied = new KvError(error.detail.code, problem, { cause: error });
       },
     };
-    this.#following = followPrefix({ prefix: registryPrefix }, { ...modules, follower });
+    this.#following = followPrefix(
+      { prefix: registryPrefix, recovery: "resume", backoffMs },
+      { ...modules, follower },
+    );
   }
 
   /** Calls `listener` after each change, synchronously. */
@@ -86,17 +95,6 @@ export class RegistryView {
     this.#waiters.clear();
   }
 
-  /** A registry of many thousand units is read in turns, so that the agent goes on meanwhile. */
-  async #read(pairs: readonly KeyValue[], revision: number): Promise<Registry> {
-    const turns = new Turns(this.#modules.clock);
-    const fresh = new Registry();
-    for (let at = 0; at < pairs.length; at += pairsPerLook) {
-      fresh.apply(pairs.slice(at, at + pairsPerLook).map(toChange), revision);
-      await turns.rest();
-    }
-    return fresh;
-  }
-
   #changed(delta: RegistryDelta): void {
     for (const waiter of this.#waiters) {
       if (waiter.revision > this.registry.revision) continue;
@@ -105,6 +103,15 @@ export class RegistryView {
     }
     for (const listener of this.#listeners) listener(delta);
   }
+}
+
+function* readRegistry(pairs: readonly KeyValue[], revision: number): Steps<Registry> {
+  const registry = new Registry();
+  for (let at = 0; at < pairs.length; at += pairsPerStep) {
+    registry.apply(pairs.slice(at, at + pairsPerStep).map(toChange), revision);
+    yield;
+  }
+  return registry;
 }
 
 function toChange(pair: KeyValue): RegistryChange {

@@ -1,8 +1,8 @@
 /** Wide ranges: in steps, encoded and in pieces they say what a plain range says, whatever happens between two steps. */
 import fc from "fast-check";
 import { type Test, test } from "tap";
+import { finish } from "../../../src/base/steps.ts";
 import { KvError, type KvErrorCode } from "../../../src/store/errors.ts";
-import { finish } from "../../../src/store/steps.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import type { Init } from "../../../src/store/wire/protobuf.ts";
 import { StoreWorld } from "../../support/store-world.ts";

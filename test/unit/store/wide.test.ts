@@ -5,9 +5,9 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { Instant } from "../../../src/base/ids.ts";
+import { finish } from "../../../src/base/steps.ts";
 import type { CommandKind, CommandRequests } from "../../../src/store/command.ts";
 import { hashStore } from "../../../src/store/hash.ts";
-import { finish } from "../../../src/store/steps.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { compareBytes, toLatin1, utf8 } from "../../../../src/base/bytes.ts";
+import { finish } from "../../../../src/base/steps.ts";
 import { AuthRow } from "../../../../src/store/auth/auth-table.ts";
 import type { EtcdEntry } from "../../../../src/store/etcd-file/buckets.ts";
 import { rowBuckets } from "../../../../src/store/etcd-file/buckets.ts";
@@ -8,7 +9,6 @@ import { type RestoredRow, restoredRows } from "../../../../src/store/etcd-file/
 import { LeaseRecord } from "../../../../src/store/lease/lease-table.ts";
 import { CompactionRecord } from "../../../../src/store/mvcc/compaction.ts";
 import { decodeChange, encodeChange } from "../../../../src/store/mvcc/record.ts";
-import { finish } from "../../../../src/store/steps.ts";
 import { Store } from "../../../../src/store/store.ts";
 import { idKey, metaKey, revisionKey, revisionOf, Table } from "../../../../src/store/tables.ts";
 import { KeyValue } from "../../../../src/store/wire/messages.ts";

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { LeaseId } from "../../../../src/base/ids.ts";
+import { finish, type Steps } from "../../../../src/base/steps.ts";
 import { hashStore } from "../../../../src/store/hash.ts";
-import { finish, type Steps } from "../../../../src/store/steps.ts";
 import { requestOf } from "../../../../src/store/v2/change-request.ts";
 import type { V2Node } from "../../../../src/store/v2/v2-client.ts";
 import * as wire from "../../../../src/store/wire/messages.ts";

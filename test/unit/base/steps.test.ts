@@ -1,7 +1,7 @@
 /** The sort in steps: stable, and never long between two yields. */
 import fc from "fast-check";
 import { test } from "tap";
-import { finish, sortSteps } from "../../../src/store/steps.ts";
+import { finish, sortSteps } from "../../../src/base/steps.ts";
 
 test("law: it sorts as the stable sort of the language does", async () => {
   fc.assert(
