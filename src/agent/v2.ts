@@ -11,8 +11,6 @@ import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
 import { certificateRequired, type UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { openSocketCalls } from "../host/direct-socket/calls.ts";
-import { OnDemandSockets } from "../host/direct-socket/on-demand.ts";
 import { HttpRelay } from "../host/http-relay.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { statsOf } from "../server/kv/v2-stats.ts";
@@ -70,12 +68,7 @@ async function serveV2(
     isRemoved: (id: bigint) => server.store.members.isRemoved(MemberId(id)),
   };
   await http.register(v2Plugin({ clusterId }, plugin));
-  const loans = new OnDemandSockets({ ...modules, openCalls: openSocketCalls });
-  const close = (): void => {
-    keys.close();
-    loans.close();
-  };
-  return { port: new KeysPort({ clusterId }, { ...modules, keys, loans }), close };
+  return { port: new KeysPort({ clusterId }, { ...modules, keys }), close: () => keys.close() };
 }
 
 /** For an agent whose store is elsewhere: all of /v2 is answered there. Returns what has to be closed before the port. */

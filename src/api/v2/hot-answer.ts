@@ -1,8 +1,14 @@
 /** An answer on the short way to /v2/keys: bytes for the socket, in one write where it can be. */
-import type { HotSocket } from "./hot-socket.ts";
+import type { Socket } from "node:net";
+import type { AnswerHeads } from "./answer-heads.ts";
 import type { AnswerPosition, KeysAnswer } from "./keys-answer.ts";
-import type { KeysPort } from "./keys-port.ts";
 import type { TextWriter } from "./text-writer.ts";
+
+/** Shared by all connections of a port. */
+export interface ResponseWriters {
+  readonly heads: AnswerHeads;
+  readonly output: TextWriter;
+}
 
 const nothing = (): void => {};
 
@@ -10,13 +16,13 @@ export class HotAnswer implements KeysAnswer {
   onDrain: () => void = nothing;
   onClose: () => void = nothing;
   readonly #hasBody: boolean;
-  readonly #port: KeysPort;
-  readonly #socket: HotSocket;
+  readonly #port: ResponseWriters;
+  readonly #socket: Socket;
   readonly #owner: { answered(): void };
   #isOver = false;
 
   /** One for each request: not in an object, which would be one more. */
-  constructor(hasBody: boolean, port: KeysPort, socket: HotSocket, owner: { answered(): void }) {
+  constructor(hasBody: boolean, port: ResponseWriters, socket: Socket, owner: { answered(): void }) {
     this.#hasBody = hasBody;
     this.#port = port;
     this.#socket = socket;
@@ -27,20 +33,20 @@ export class HotAnswer implements KeysAnswer {
     const { heads, output } = this.#port;
     heads.write(output.begin(), status, position, body.length);
     if (this.#hasBody) output.bytes(body);
-    this.#socket.write(output.take());
+    this.#send(output);
     this.#finish();
   }
 
   begin(position: AnswerPosition): void {
     const { heads, output } = this.#port;
     heads.write(output.begin(), 200, position, null);
-    this.#socket.write(output.take());
+    this.#send(output);
   }
 
   write(text: string): boolean {
     if (this.#isOver || text === "" || !this.#hasBody) return true;
-    this.#socket.write(chunk(this.#port.output.begin(), text).take());
-    return !this.#socket.needsDrain;
+    this.#send(chunk(this.#port.output.begin(), text));
+    return !this.#socket.writableNeedDrain;
   }
 
   end(text: string): void {
@@ -48,14 +54,19 @@ export class HotAnswer implements KeysAnswer {
     if (this.#hasBody) {
       const output = this.#port.output.begin();
       if (text !== "") chunk(output, text);
-      this.#socket.write(chunk(output, "").take());
+      this.#send(chunk(output, ""));
     }
     this.#finish();
   }
 
   break(): void {
     this.#isOver = true;
-    this.#socket.reclaim().destroy();
+    this.#socket.destroy();
+  }
+
+  /** Copies the bytes: the socket may queue them, and the next response reuses the writer's buffer. */
+  #send(output: TextWriter): void {
+    this.#socket.write(Buffer.from(output.take()));
   }
 
   #finish(): void {

@@ -1,16 +1,14 @@
 /** One client's connection on the short way to /v2/keys: its socket, driven by http1/'s state machine. */
 import type { Socket } from "node:net";
 import { Instant } from "../../base/ids.ts";
-import type { Timer } from "../../base/ports.ts";
+import type { Clock, Timer } from "../../base/ports.ts";
 import { Http1Connection, type Http1Request, type Http1Sink } from "../../http/http1/connection.ts";
 import type { RequestHead } from "../../http/http1/request-head.ts";
 import { relayedHeader } from "../../store/kv.ts";
-import type { InputReader } from "../transport/input-turns.ts";
+import type { InputReader, InputTurns } from "../transport/input-turns.ts";
 import { hasForm, isFormType } from "./form.ts";
-import { HotAnswer } from "./hot-answer.ts";
-import { HotSocket } from "./hot-socket.ts";
-import type { Credentials } from "./keys.ts";
-import type { KeysPort } from "./keys-port.ts";
+import { HotAnswer, type ResponseWriters } from "./hot-answer.ts";
+import type { Credentials, Keys } from "./keys.ts";
 
 const limits = { path: "/v2/keys", headBytesMax: 8 * 1024, bodyBytesMax: 64 * 1024 };
 /** Of requests behind the one that is answered; then the client is not read any more. */
@@ -18,8 +16,22 @@ const heldBytesMax = 128 * 1024;
 /** For the rest of a request whose beginning is there. */
 const requestTimeoutMs = 30_000;
 
+/** The port that accepted the connection (keys-port.ts). */
+export interface ConnectionOwner extends ResponseWriters {
+  readonly keys: Keys;
+  readonly clock: Clock;
+  readonly input: InputTurns;
+  readonly isClosing: boolean;
+  /** True if the fast path serves this request target. */
+  takes(target: string): boolean;
+  /** True if the fast path serves this Host header. */
+  serves(host: string): boolean;
+  /** The connection has closed, or was handed over to Node's HTTP server. */
+  left(connection: KeysConnection): void;
+}
+
 export interface KeysConnectionModules {
-  readonly port: KeysPort;
+  readonly port: ConnectionOwner;
   readonly socket: Socket;
   /** Hands the socket to the server that knows all of HTTP. */
   readonly giveAway: () => void;
@@ -38,8 +50,8 @@ interface Sender {
 export class KeysConnection implements Http1Sink, InputReader {
   readonly #user: string | null;
   readonly #address: string | undefined;
-  readonly #port: KeysPort;
-  readonly #socket: HotSocket;
+  readonly #port: ConnectionOwner;
+  readonly #socket: Socket;
   readonly #giveAway: () => void;
   readonly #http1 = new Http1Connection(limits, this);
   #sender: Sender | null = null;
@@ -58,18 +70,17 @@ export class KeysConnection implements Http1Sink, InputReader {
     this.#user = options.user;
     this.#address = modules.socket.remoteAddress;
     this.#port = modules.port;
-    this.#socket = new HotSocket({ socket: modules.socket, loans: modules.port.loans, reader: this });
+    this.#socket = modules.socket;
     this.#giveAway = modules.giveAway;
   }
 
   start(): void {
-    const socket = this.#socket.reclaim();
-    socket.on("data", this.#onData).on("drain", this.#onDrain).on("close", this.#onClose);
-    socket.resume();
+    this.#socket.on("data", this.#onData).on("drain", this.#onDrain).on("close", this.#onClose);
+    this.#socket.resume();
   }
 
   closeIfIdle(): void {
-    if (this.#answer === null) this.#socket.reclaim().destroySoon();
+    if (this.#answer === null) this.#socket.destroySoon();
   }
 
   // What the turns of input ask.
@@ -89,14 +100,13 @@ export class KeysConnection implements Http1Sink, InputReader {
 
   /** A client that waits for its answer sends nothing more: only who does is stopped. */
   pause(): void {
-    if (++this.#keptChunks > 1) this.#socket.reclaim().pause();
+    if (++this.#keptChunks > 1) this.#socket.pause();
   }
 
   resume(): void {
     this.#keptChunks--;
     if (this.#leaving !== null) this.#handOn(this.#leaving);
     else this.#readOn();
-    this.#offerSocket();
   }
 
   // What the state machine tells.
@@ -117,7 +127,7 @@ export class KeysConnection implements Http1Sink, InputReader {
   }
 
   giveAway(bytes: Buffer): void {
-    this.#socket.reclaim().pause();
+    this.#socket.pause();
     this.#leaving = [bytes];
     this.#handOn(this.#leaving);
   }
@@ -125,15 +135,14 @@ export class KeysConnection implements Http1Sink, InputReader {
   /** The answer has left, or is on its way. */
   answered(): void {
     this.#answer = null;
-    this.#socket.served();
-    if (this.#port.isClosing) this.#socket.reclaim().destroySoon();
+    if (this.#port.isClosing) this.#socket.destroySoon();
     // A client that does not take its answers is not asked for more.
-    else if (!this.#socket.needsDrain) this.#next();
+    else if (!this.#socket.writableNeedDrain) this.#next();
   }
 
   #handOn(pieces: readonly Buffer[]): void {
     if (this.#keptChunks > 0) return;
-    const socket = this.#socket.reclaim();
+    const socket = this.#socket;
     this.#leave();
     socket.off("data", this.#onData).off("drain", this.#onDrain).off("close", this.#onClose);
     const bytes = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
@@ -159,7 +168,6 @@ export class KeysConnection implements Http1Sink, InputReader {
   #next(): void {
     if (this.#http1.held === 0) {
       this.#http1.answered();
-      this.#offerSocket();
       return;
     }
     setImmediate(() => {
@@ -168,11 +176,6 @@ export class KeysConnection implements Http1Sink, InputReader {
       this.#watchRequest();
       this.#readOn();
     });
-  }
-
-  /** Not while anything that Node has read waits: what is read during a loan would overtake it. */
-  #offerSocket(): void {
-    if (this.#keptChunks === 0 && !this.#isGone) this.#socket.lendIfEarned();
   }
 
   /** Nobody keeps a place by half a request; and a client that sends without end is not read without end. */
@@ -184,11 +187,9 @@ export class KeysConnection implements Http1Sink, InputReader {
       this.#deadline = undefined;
     } else if (this.#deadline === undefined) {
       const { clock } = this.#port;
-      this.#deadline = clock.at(Instant(clock.now() + requestTimeoutMs), () =>
-        this.#socket.reclaim().destroy(),
-      );
+      this.#deadline = clock.at(Instant(clock.now() + requestTimeoutMs), () => this.#socket.destroy());
     }
-    if (this.#http1.held >= heldBytesMax) this.#socket.reclaim().pause();
+    if (this.#http1.held >= heldBytesMax) this.#socket.pause();
   }
 
   #readOn(): void {
@@ -197,7 +198,6 @@ export class KeysConnection implements Http1Sink, InputReader {
   }
 
   #closed(): void {
-    this.#socket.reclaim();
     this.#leave();
     this.#answer?.onClose();
   }

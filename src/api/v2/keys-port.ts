@@ -10,14 +10,12 @@ import type { Access } from "../gateway/access.ts";
 import type { HotHttp } from "../listener.ts";
 import { InputTurns } from "../transport/input-turns.ts";
 import { AnswerHeads } from "./answer-heads.ts";
-import type { SocketLoans } from "./hot-socket.ts";
 import type { Keys } from "./keys.ts";
-import { KeysConnection } from "./keys-connection.ts";
+import { type ConnectionOwner, KeysConnection } from "./keys-connection.ts";
 import { TextWriter } from "./text-writer.ts";
 
 export interface KeysPortModules {
   readonly keys: Keys;
-  readonly loans: SocketLoans;
   readonly access: Access;
   readonly clock: Clock;
   readonly turn: TurnBudget;
@@ -26,9 +24,8 @@ export interface KeysPortModules {
 /** Paths that etcd redirects to a cleaner one. */
 const unclean = /^[^?]*(?:\/\/|\/\.|%2[EeFf])/;
 
-export class KeysPort implements HotHttp {
+export class KeysPort implements HotHttp, ConnectionOwner {
   readonly keys: Keys;
-  readonly loans: SocketLoans;
   readonly clock: Clock;
   readonly input: InputTurns;
   readonly heads: AnswerHeads;
@@ -41,7 +38,6 @@ export class KeysPort implements HotHttp {
   /** `clusterId` in hex, as the header has it. */
   constructor(options: { readonly clusterId: string }, modules: KeysPortModules) {
     this.keys = modules.keys;
-    this.loans = modules.loans;
     this.clock = modules.clock;
     const lines = `${modules.access.lines}Content-Type: application/json\r\nX-Etcd-Cluster-Id: ${options.clusterId}\r\n`;
     this.heads = new AnswerHeads({ lines }, modules);

@@ -71,12 +71,9 @@ export class Http1Connection {
     return this.#state === "answering";
   }
 
-  /** The caller may overwrite `chunk` afterwards. */
   receive(chunk: Buffer): void {
-    const isAlone = this.#rest.length === 0;
-    this.#rest = isAlone ? chunk : Buffer.concat([this.#rest, chunk]);
+    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     this.#read();
-    if (isAlone && this.#rest.length > 0) this.#rest = Buffer.from(this.#rest);
   }
 
   /** The request has its whole answer: the next one may come. */

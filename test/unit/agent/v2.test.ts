@@ -1,8 +1,7 @@
 /** The v2 API around the keys: who passes it on, how waiting requests end, TLS, and how to turn it off. */
-import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { Agent, get, type IncomingMessage } from "node:http";
-import { connect, type Socket } from "node:net";
+import { connect } from "node:net";
 import { text as textOf } from "node:stream/consumers";
 import { test } from "tap";
 import { openProxy } from "../../../src/agent/open-proxy.ts";
@@ -60,22 +59,6 @@ test("requests that come together are answered in order", async (t) => {
   await until("all answers are there", () => answer.includes("etcdserver"));
   socket.destroy();
   t.same(answer.match(/HTTP\/1.1 \d+/g), ["HTTP/1.1 200", "HTTP/1.1 404", "HTTP/1.1 200", "HTTP/1.1 200"]);
-});
-
-test("the socket of a client that stays is borrowed: Node reads no more of it", async (t) => {
-  const accepted: Socket[] = [];
-  const note = (message: unknown): void => void accepted.push((message as { socket: Socket }).socket);
-  subscribe("net.server.socket", note);
-  const client = connect(Number(endpoint.split(":")[1]), "127.0.0.1");
-  t.teardown(() => {
-    unsubscribe("net.server.socket", note);
-    client.destroy();
-  });
-  await until("a request is answered that Node has not seen", async () => {
-    client.write("GET /v2/keys/none HTTP/1.1\r\nHost: h\r\n\r\n");
-    await once(client, "data");
-    return accepted.find((socket) => socket.remotePort === client.localPort)!.bytesRead < client.bytesWritten;
-  });
 });
 
 test("a value that is no text keeps its bytes: for comparisons, and for v3", async (t) => {

@@ -19,7 +19,6 @@ test("a busy port hands on every byte of what is not for it", async (t) => {
     { clusterId: "1" },
     {
       keys: {} as Keys, // it is asked for nothing
-      loans: { borrow: () => null },
       access: new Access({ cors: [], hostWhitelist: [] }),
       clock: new HandClock(),
       turn: { until: () => Instant(isBusy ? 0 : 1) },
@@ -53,15 +52,10 @@ async function echoing() {
     story.push(path);
     answer.whole(200, { etcdIndex: 1 }, Buffer.from(path));
   };
-  const borrow = (): null => {
-    story.push("offered");
-    return null;
-  };
   const port = new KeysPort(
     { clusterId: "1" },
     {
       keys: { serve } as Keys,
-      loans: { borrow },
       access: new Access({ cors: [], hostWhitelist: [] }),
       clock: new HandClock(),
       turn: { until: () => Instant(state.isBusy ? 0 : 1) },
@@ -88,14 +82,14 @@ async function echoing() {
   return { state, story, written, ask, take: () => take() };
 }
 
-test("a socket is offered after four requests, but not while input waits", async (t) => {
+test("requests are served in order, also those that wait for a time slice", async (t) => {
   const { state, story, written, ask } = await echoing();
   await ask("/1", "/2", "/3", "/4", "/5", "/6", "/7");
   state.isBusy = true;
   await ask("/8", "/9");
   state.isBusy = false;
   await until("all are answered", () => story.includes("/9"));
-  t.equal(story.join(" "), "/1 /2 /3 /4 offered /5 /6 /7 /8 /9 offered");
+  t.equal(story.join(" "), "/1 /2 /3 /4 /5 /6 /7 /8 /9");
   t.match(String(written[0]), /\/1$/, "what the socket was given is not overwritten");
 });
 

@@ -15,11 +15,7 @@ function read(...pieces: readonly string[]): string[] {
     },
     giveAway: (bytes) => events.push(bytes),
   });
-  for (const piece of pieces) {
-    const chunk = Buffer.from(piece, "latin1");
-    connection.receive(chunk);
-    chunk.fill(0);
-  }
+  for (const piece of pieces) connection.receive(Buffer.from(piece, "latin1"));
   return events.map((event) => (typeof event === "string" ? event : `away ${event.toString("latin1")}`));
 }
 
