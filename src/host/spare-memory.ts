@@ -84,8 +84,7 @@ export class ProcessMemory implements MemoryHost {
 /** Looks once for what can be given back, which takes as long as to give it back: the mappings of an executable stay as they are. */
 async function openRelease(): Promise<() => void> {
   const mappings = cleanMappings(readFileSync("/proc/self/smaps", "latin1"), readlinkSync("/proc/self/exe"));
-  const { default: koffi } = await import("koffi");
-  const libc = koffi.load(null);
+  const { libc } = await import("./libc.ts");
   const trim = libc.func("int malloc_trim(size_t)");
   const madvise = libc.func("int madvise(uintptr_t, size_t, int)");
   return () => {

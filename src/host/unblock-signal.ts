@@ -13,10 +13,10 @@ const delayMs = 200;
 /** Unblocks SIGUSR1 in the main thread shortly. Install its handler first. */
 export function unblockSigusr1(logger: Logger): void {
   const unblock = async (): Promise<void> => {
-    const { default: koffi } = await import("koffi");
+    const { libc } = await import("./libc.ts");
     const signals = Buffer.alloc(signalSetBytes);
     signals.writeUInt32LE(1 << (constants.signals.SIGUSR1 - 1));
-    koffi.load(null).func("int pthread_sigmask(int, const void *, void *)")(SIG_UNBLOCK, signals, null);
+    libc.func("int pthread_sigmask(int, const void *, void *)")(SIG_UNBLOCK, signals, null);
   };
   const warn = (error: unknown): void =>
     logger.warn({ error }, "SIGUSR1 is ignored; use `agent status` instead");

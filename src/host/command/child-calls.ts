@@ -1,6 +1,6 @@
 /** The system calls that running a program takes, through koffi. */
 import { type PosixSpawn, posixSpawn } from "../posix-spawn.ts";
-import { type Watched, watchReadable } from "../readable-watch.ts";
+import type { Watched } from "../readable-watch.ts";
 
 const closeOnExec = 1;
 const pidfdOpen = 434;
@@ -17,14 +17,13 @@ export interface ChildCalls {
 
 /** Throws if koffi does not load. */
 export async function openChildCalls(): Promise<ChildCalls> {
-  const { default: koffi } = await import("koffi");
-  const library = koffi.load(null);
-  const create = library.func("int memfd_create(const char *, uint32_t)");
-  const waitpid = library.func("int waitpid(int, void *, int)");
-  const systemCall = library.func("long syscall(long, long, long)");
-  const closeDescriptor = library.func("int close(int)");
+  const { libc, onReadable } = await import("../libc.ts");
+  const create = libc.func("int memfd_create(const char *, uint32_t)");
+  const waitpid = libc.func("int waitpid(int, void *, int)");
+  const systemCall = libc.func("long syscall(long, long, long)");
+  const closeDescriptor = libc.func("int close(int)");
   return {
-    spawn: posixSpawn(library),
+    spawn: posixSpawn(libc),
     memoryFile: () => create("argosy", closeOnExec),
     reap(pid) {
       const status = Buffer.alloc(4);
@@ -35,7 +34,7 @@ export async function openChildCalls(): Promise<ChildCalls> {
     onEnd(pid, ended) {
       const descriptor = systemCall(pidfdOpen, pid, 0);
       if (descriptor < 0) return null;
-      const watched = watchReadable(koffi, descriptor, ended);
+      const watched = onReadable(descriptor, ended);
       return {
         close() {
           watched.close();

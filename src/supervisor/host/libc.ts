@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { errnoOf } from "../../base/errors.ts";
 import { errnoName } from "../../host/errno.ts";
 import { posixSpawn } from "../../host/posix-spawn.ts";
-import { type Watched, watchReadable } from "../../host/readable-watch.ts";
+import type { Watched } from "../../host/readable-watch.ts";
 import { type Datagram, DatagramReader } from "./datagram.ts";
 
 /** Level, name and value. */
@@ -86,29 +86,26 @@ const passCredentials = 16;
 
 /** Throws if koffi does not load. */
 export async function openLibc(): Promise<Libc> {
-  const { default: koffi } = await import("koffi");
-  const library = koffi.load(null);
+  const { libc, errno, addressOf, onReadable } = await import("../../host/libc.ts");
   const must = (call: string, result: number): number => {
-    if (result < 0) throw new SystemCallError(call, koffi.errno());
+    if (result < 0) throw new SystemCallError(call, errno());
     return result;
   };
-  const spawn = posixSpawn(library);
-  const waitpid = library.func("int waitpid(int, void *, int)");
-  const waitid = library.func("int waitid(int, int, void *, int)");
-  const mkfifo = library.func("int mkfifo(const char *, uint32_t)");
-  const memfdCreate = library.func("int memfd_create(const char *, unsigned int)");
-  const closeDescriptor = library.func("int close(int)");
-  const systemCall = library.func("long syscall(long, long, long)");
-  const socket = library.func("int socket(int, int, int)");
-  const bind = library.func("int bind(int, const void *, uint32_t)");
-  const setsockopt = library.func("int setsockopt(int, int, int, const void *, uint32_t)");
-  const listen = library.func("int listen(int, int)");
-  const control = library.func("int fcntl(int, int, long)");
-  const gettime = library.func("int clock_gettime(int, void *)");
-  const recvmsg = library.func("long recvmsg(int, void *, int)");
-  const reader = new DatagramReader((descriptor, header) => recvmsg(descriptor, header, 0), koffi.address);
-  const onReadable = (descriptor: number, ready: () => void): Watched =>
-    watchReadable(koffi, descriptor, ready);
+  const spawn = posixSpawn(libc);
+  const waitpid = libc.func("int waitpid(int, void *, int)");
+  const waitid = libc.func("int waitid(int, int, void *, int)");
+  const mkfifo = libc.func("int mkfifo(const char *, uint32_t)");
+  const memfdCreate = libc.func("int memfd_create(const char *, unsigned int)");
+  const closeDescriptor = libc.func("int close(int)");
+  const systemCall = libc.func("long syscall(long, long, long)");
+  const socket = libc.func("int socket(int, int, int)");
+  const bind = libc.func("int bind(int, const void *, uint32_t)");
+  const setsockopt = libc.func("int setsockopt(int, int, int, const void *, uint32_t)");
+  const listen = libc.func("int listen(int, int)");
+  const control = libc.func("int fcntl(int, int, long)");
+  const gettime = libc.func("int clock_gettime(int, void *)");
+  const recvmsg = libc.func("long recvmsg(int, void *, int)");
+  const reader = new DatagramReader((descriptor, header) => recvmsg(descriptor, header, 0), addressOf);
   return {
     // What it starts is the launcher, which sees to signals itself.
     spawn: async (path, argv, descriptors) => {

@@ -18,16 +18,15 @@ export async function notifyReady(
 ): Promise<void> {
   if (!path) return;
   try {
-    const { default: koffi } = await import("koffi");
-    const library = koffi.load(null);
-    const socket = library.func("int socket(int, int, int)");
-    const sendto = library.func("long sendto(int, const void *, size_t, int, const void *, uint32_t)");
-    const close = library.func("int close(int)");
+    const { libc, errno: lastErrno } = await import("../../host/libc.ts");
+    const socket = libc.func("int socket(int, int, int)");
+    const sendto = libc.func("long sendto(int, const void *, size_t, int, const void *, uint32_t)");
+    const close = libc.func("int close(int)");
     const address = addressOf(path);
     const message = Buffer.from("READY=1");
     const fd = socket(unixFamily, datagramType, 0);
     const sent = sendto(fd, message, message.length, noSignal, address, address.length);
-    const errno = koffi.errno();
+    const errno = lastErrno();
     close(fd);
     if (sent !== message.length) throw new Error(`errno ${errno}`);
   } catch (error) {

@@ -4,7 +4,7 @@
  * worker (a worker_threads worker would cost about 8 MB, a blocked pool thread a quarter of the default pool).
  */
 import { messageOf } from "../../../base/errors.ts";
-import { type Watched, watchReadable } from "../../../host/readable-watch.ts";
+import type { Watched } from "../../../host/readable-watch.ts";
 import { NetlinkError } from "./errors.ts";
 
 /** System calls return -1 on failure; `errno` then says why, until the next call. */
@@ -25,19 +25,18 @@ export interface Libc {
 /** Loads koffi and binds the calls. Throws netlink.unavailable if the addon cannot be loaded. */
 export async function openLibc(): Promise<Libc> {
   try {
-    const { default: koffi } = await import("koffi");
-    const library = koffi.load(null);
+    const { libc, errno, onReadable } = await import("../../../host/libc.ts");
     return {
-      socket: library.func("int socket(int, int, int)"),
-      bind: library.func("int bind(int, const void *, uint32_t)"),
-      setsockopt: library.func("int setsockopt(int, int, int, const void *, uint32_t)"),
-      send: library.func("long send(int, const void *, size_t, int)"),
-      recv: library.func("long recv(int, void *, size_t, int)"),
-      close: library.func("int close(int)"),
-      ioctl: library.func("int ioctl(int, unsigned long, void *)"),
-      eventfd: library.func("int eventfd(unsigned int, int)"),
-      errno: () => koffi.errno(),
-      onReadable: (fd, ready) => watchReadable(koffi, fd, ready),
+      socket: libc.func("int socket(int, int, int)"),
+      bind: libc.func("int bind(int, const void *, uint32_t)"),
+      setsockopt: libc.func("int setsockopt(int, int, int, const void *, uint32_t)"),
+      send: libc.func("long send(int, const void *, size_t, int)"),
+      recv: libc.func("long recv(int, void *, size_t, int)"),
+      close: libc.func("int close(int)"),
+      ioctl: libc.func("int ioctl(int, unsigned long, void *)"),
+      eventfd: libc.func("int eventfd(unsigned int, int)"),
+      errno,
+      onReadable,
     };
   } catch (error) {
     throw new NetlinkError(

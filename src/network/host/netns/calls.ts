@@ -13,8 +13,7 @@ export interface NamespaceCalls extends Libc {
 export async function openNamespaceCalls(): Promise<NamespaceCalls> {
   const libc = await openLibc();
   try {
-    const { default: koffi } = await import("koffi");
-    const library = koffi.load(null);
+    const { libc: library } = await import("../../../host/libc.ts");
     return {
       ...libc,
       setns: library.func("int setns(int, int)"),

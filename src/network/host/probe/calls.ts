@@ -14,14 +14,13 @@ export interface ProbeCalls extends Libc {
 /** Throws netlink.unavailable if the addon cannot be loaded. */
 export async function openProbeCalls(): Promise<ProbeCalls> {
   const libc = await openLibc();
-  const { default: koffi } = await import("koffi");
-  const library = koffi.load(null);
+  const { libc: library, addressOf } = await import("../../../host/libc.ts");
   return {
     ...libc,
     connect: library.func("int connect(int, const void *, uint32_t)"),
     sendto: library.func("long sendto(int, const void *, size_t, int, const void *, uint32_t)"),
     recvfrom: library.func("long recvfrom(int, void *, size_t, int, void *, void *)"),
     getsockname: library.func("int getsockname(int, void *, void *)"),
-    addressOf: (bytes) => koffi.address(bytes),
+    addressOf,
   };
 }

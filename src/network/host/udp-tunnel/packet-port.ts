@@ -2,7 +2,7 @@
  * The pump's device and socket through koffi. Every call is one system call with memory that was there before; addresses and
  * lengths are small numbers, so nothing is allocated for a packet.
  */
-import koffi from "koffi";
+import { errno, libc } from "../../../host/libc.ts";
 import { Ipv4 } from "../../core/ipv4.ts";
 import type { PacketPort } from "../../core/udp-tunnel/pump.ts";
 import type { TunnelTask } from "./protocol.ts";
@@ -42,15 +42,14 @@ export class KernelPacketPort implements PacketPort {
   readonly #poll: (descriptors: Buffer, count: number, timeoutMs: number) => number;
 
   constructor({ device, socket, bell, port }: Omit<TunnelTask, "counters">) {
-    const library = koffi.load(null);
     this.#device = device;
     this.#socket = socket;
     this.#host = socketAddress({ address: Ipv4(0), port });
-    this.#read = library.func("int read(int, void *, size_t)");
-    this.#write = library.func("int write(int, const void *, size_t)");
-    this.#recv = library.func("int recv(int, void *, size_t, int)");
-    this.#sendto = library.func("int sendto(int, const void *, size_t, int, const void *, uint32_t)");
-    this.#poll = library.func("int poll(void *, unsigned long, int)");
+    this.#read = libc.func("int read(int, void *, size_t)");
+    this.#write = libc.func("int write(int, const void *, size_t)");
+    this.#recv = libc.func("int recv(int, void *, size_t, int)");
+    this.#sendto = libc.func("int sendto(int, const void *, size_t, int, const void *, uint32_t)");
+    this.#poll = libc.func("int poll(void *, unsigned long, int)");
     this.#bell = bell;
     [device, socket, bell].forEach((descriptor, at) => {
       this.#news.writeInt32LE(descriptor, 8 * at);
@@ -75,7 +74,7 @@ export class KernelPacketPort implements PacketPort {
   toHost(packet: Uint8Array, length: number, host: number): boolean {
     this.#host.writeInt32BE(host, 4);
     if (this.#send(packet, length)) return true;
-    if (koffi.errno() !== eagain) return false;
+    if (errno() !== eagain) return false;
     this.#poll(this.#room, 1, roomMsMax);
     return this.#send(packet, length);
   }
@@ -90,7 +89,7 @@ export class KernelPacketPort implements PacketPort {
 
   /** Whether somebody deleted the device. */
   isDeviceGone(): boolean {
-    return this.#read(this.#device, this.#host, 0) < 0 && koffi.errno() === ebadfd;
+    return this.#read(this.#device, this.#host, 0) < 0 && errno() === ebadfd;
   }
 
   #send(packet: Uint8Array, length: number): boolean {
