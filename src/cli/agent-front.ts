@@ -34,13 +34,16 @@ const commands: readonly Command[] = [
 /** The whole command line. */
 export const agentCommands: Group = {
   name: "agent",
-  summary: "A cluster in one file: key-value store, unit scheduler and overlay network.",
+  summary: "Run and manage a cluster: key-value store, unit scheduler and overlay network.",
   examples: [
-    ["run", "start one agent here, alone, on loopback"],
-    ["status", "see members, machines, units and subnets"],
-    ["get greeting", "any command of etcdctl: get, put, watch, lease, user, endpoint ..."],
-    ["unit start hello.service", "run a unit somewhere in the cluster"],
-    ["help unit start", "how to use one command"],
+    ["run", "Run a one-member cluster on loopback"],
+    ["status", "Show members, machines, units and subnets"],
+    [
+      "get greeting",
+      "Read a key. All etcdctl commands are available: get, put, watch, lease, user, endpoint ...",
+    ],
+    ["unit start hello.service", "Start a unit on a machine in the cluster"],
+    ["help unit start", "Show the help of a command"],
   ],
   commands,
 };

@@ -143,15 +143,15 @@ export class ApiClient {
     }
     const message = typeof error === "string" ? undefined : error?.message;
     const said = typeof message === "string" && message !== "" ? message : `HTTP status ${answer.status}`;
-    const more = said === storeAway ? "; agent status says what is missing" : "";
+    const more = said === storeAway ? "; run agent status to find the cause" : "";
     const isCertificate = typeof error !== "string" && error?.reason === "certificate";
     const identity = isCertificate ? null : identityProblem(answer.status, this.#credentials?.name);
-    const text = identity ?? `answers: ${said}${more}`;
+    const text = identity ?? `returned an error: ${said}${more}`;
     return new CliError(`${this.endpoint} ${text}`, { code: "cli.refused", status: answer.status });
   }
 
   #notAnAgent(): CliError {
-    const message = `${this.endpoint} is not an Argosy agent, or a different version of it; name another with --endpoint`;
+    const message = `${this.endpoint} is not an Argosy agent, or runs an incompatible version; check --endpoint`;
     return new CliError(message, { code: "cli.not-an-agent", endpoint: this.endpoint });
   }
 }
@@ -162,7 +162,9 @@ function placeOf(endpoint: string): Place {
   if (url?.protocol === "unix:" || url?.protocol === "file:") {
     const socketPath = decodeURIComponent(url.pathname);
     if (url.hostname === "" && socketPath.length > 1) return { url: new URL("http://localhost"), socketPath };
-    throw usageError(`--endpoint: "${endpoint}" names no socket; write ${url.protocol}///var/run/fleet.sock`);
+    throw usageError(
+      `--endpoint: "${endpoint}" is not a socket URL; use the form ${url.protocol}///var/run/fleet.sock`,
+    );
   }
   throw usageError(`--endpoint: "${endpoint}" is not a URL such as http://127.0.0.1:2379`);
 }
@@ -171,16 +173,16 @@ function placeOf(endpoint: string): Place {
 export function identityProblem(status: number, user: string | undefined): string | null {
   if (status === 401) {
     return user === undefined
-      ? "has auth on; say who you are with --user NAME"
-      : `does not accept user ${user} with this password; check --user`;
+      ? "requires authentication; pass --user NAME"
+      : `rejected the credentials of user ${user}; check --user and the password`;
   }
   if (status !== 403) return null;
-  return `does not let ${user === undefined ? "the user of the client certificate" : `user ${user}`} do this; a user with role root may do everything`;
+  return `denied permission to ${user === undefined ? "the user of the client certificate" : `user ${user}`}; grant the permission, or use a user with the root role`;
 }
 
 /** The error to throw when the peer port answers at `endpoint`. */
 function notAClientPort(endpoint: string): CliError {
-  const message = `${endpoint} is a peer port, where only servers talk to each other; give a client URL with --endpoint`;
+  const message = `${endpoint} is a peer port; pass a client URL with --endpoint`;
   return new CliError(message, { code: "cli.not-an-agent", endpoint });
 }
 
@@ -189,7 +191,7 @@ export function endpointsOf(text: string): string[] {
   const named = text.split(",").map((each) => each.trim());
   const endpoints = named.filter((each) => each !== "");
   if (endpoints.length > 0) return endpoints;
-  throw usageError("--endpoint is empty; give a URL such as http://127.0.0.1:2379");
+  throw usageError("--endpoint is empty; pass a URL such as http://127.0.0.1:2379");
 }
 
 /** The error to throw when nobody answers at `endpoint`. */
@@ -198,13 +200,13 @@ export function unreachable(endpoint: string, cause: unknown): CliError {
   const late = cause instanceof Error && (cause.name === "AbortError" || cause.name === "TimeoutError");
   const [reason, remedy] = problemsThere[errno ?? ""] ?? [reasons[errno ?? ""], undefined];
   const why = late
-    ? `no answer within ${answerMs / 1000} s`
-    : (reason ?? certificateProblem(cause) ?? errno ?? "no HTTP answer");
+    ? `no response within ${answerMs / 1000} s`
+    : (reason ?? certificateProblem(cause) ?? errno ?? "no HTTP response");
   const reset = endpoint.startsWith("https:")
-    ? "it may ask for a client certificate: give --cert and --key"
-    : "if it serves TLS, write https:// in --endpoint";
-  const start = 'start the agent there with "agent run", or name another with --endpoint';
-  const message = `cannot reach ${endpoint} (${why}); ${remedy ?? (certificateProblem(cause) ? "check the certificates of both sides" : errno === "ECONNRESET" ? reset : start)}`;
+    ? "the server may require a client certificate; pass --cert and --key"
+    : "if the server uses TLS, use https:// in --endpoint";
+  const start = 'start the agent with "agent run", or check --endpoint';
+  const message = `cannot reach ${endpoint} (${why}); ${remedy ?? (certificateProblem(cause) ? "check the client and server certificates" : errno === "ECONNRESET" ? reset : start)}`;
   return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });
 }
 
@@ -226,13 +228,13 @@ function authorizationOf(credentials: Credentials | null): { authorization?: str
 const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ECONNRESET: "connection reset",
-  EHOSTUNREACH: "no route to the host",
-  ENETUNREACH: "no route to the network",
+  EHOSTUNREACH: "no route to host",
+  ENETUNREACH: "network is unreachable",
   ENOTFOUND: "unknown host name",
-  EAI_AGAIN: "the host name cannot be resolved now",
+  EAI_AGAIN: "temporary failure in name resolution",
   ETIMEDOUT: "connection timed out",
-  ENOENT: "there is no such socket",
-  EACCES: "this user may not open it",
+  ENOENT: "no such socket",
+  EACCES: "permission denied",
 };
 
 type Problem = readonly [why: string, remedy: string];
@@ -244,17 +246,17 @@ const problemsThere: Readonly<Record<string, Problem>> = {
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: untrusted,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrusted,
   SELF_SIGNED_CERT_IN_CHAIN: untrusted,
-  DEPTH_ZERO_SELF_SIGNED_CERT: ["its certificate is self-signed", "to trust it, give it with --cacert"],
-  ERR_HTTP2_ERROR: ["it does not speak gRPC", "if this is a peer port, give a client URL with --endpoint"],
+  DEPTH_ZERO_SELF_SIGNED_CERT: ["certificate is self-signed", "to trust it, pass it with --cacert"],
+  ERR_HTTP2_ERROR: ["not a gRPC server", "if this is a peer port, pass a client URL with --endpoint"],
   UNABLE_TO_GET_ISSUER_CERT: untrusted,
-  CERT_NOT_YET_VALID: ["its certificate is not valid yet", "check the clocks of both hosts"],
+  CERT_NOT_YET_VALID: ["certificate is not valid yet", "check the clocks of both hosts"],
   INVALID_PURPOSE: [
-    "its certificate is not for TLS servers",
+    "certificate is not valid for server authentication",
     "reissue it with the usages digitalSignature and serverAuth",
   ],
-  CERT_HAS_EXPIRED: ["its certificate has expired", "renew it there"],
+  CERT_HAS_EXPIRED: ["certificate has expired", "renew the server's certificate"],
   ERR_TLS_CERT_ALTNAME_INVALID: [
-    "its certificate is not for this name",
-    "write a name or address in --endpoint that it is for",
+    "certificate does not match the host name",
+    "in --endpoint, use a name or address that the certificate lists",
   ],
 };

@@ -15,17 +15,17 @@ export const connectionOptions: Readonly<Record<string, Options>> = {
   endpoint: {
     alias: "endpoints",
     type: "string",
-    defaultDescription: `${defaultEndpoint}, with --cacert or --cert https`,
-    describe: "client URL of any agent of the cluster; of several, with commas, the first that is there",
+    defaultDescription: `${defaultEndpoint}; https if --cacert or --cert is set`,
+    describe: "Comma-separated client URLs of agents; the first reachable one is used",
   },
   user: {
     type: "string",
     describe:
-      "where auth is on: NAME, whose password is in $AGENT_PASSWORD or is asked for, or NAME:PASSWORD",
+      "User to authenticate as, NAME or NAME:PASSWORD. A missing password is read from $AGENT_PASSWORD or prompted for",
   },
-  cacert: { type: "string", describe: "with https: authorities that sign the agents' certificates" },
-  cert: { type: "string", describe: "with https: certificate to show, where agents ask for one" },
-  key: { type: "string", describe: "its private key" },
+  cacert: { type: "string", describe: "Path to the CA bundle that verifies the agents' certificates" },
+  cert: { type: "string", describe: "Path to the client certificate" },
+  key: { type: "string", describe: "Path to the private key of --cert" },
 };
 
 /** The same for commands that also read etcdctl's variables, which come before the default (store-connection.ts). */
@@ -33,7 +33,7 @@ export const storeConnectionOptions: Readonly<Record<string, Options>> = {
   ...connectionOptions,
   endpoint: {
     ...connectionOptions.endpoint,
-    defaultDescription: `$ETCDCTL_ENDPOINTS, else ${defaultEndpoint}`,
+    defaultDescription: `$ETCDCTL_ENDPOINTS, or ${defaultEndpoint}`,
   },
 };
 
@@ -44,6 +44,6 @@ export const outputOption: Readonly<Record<string, Options>> = {
     type: "string",
     choices: ["table", "json"],
     default: "table",
-    describe: "form of the output",
+    describe: "Output format",
   },
 };

@@ -33,11 +33,13 @@ export async function credentialsOf(given: Arguments, terminal: Terminal): Promi
   if (user === undefined) return null;
   const colon = user.indexOf(":");
   const name = colon < 0 ? user : user.slice(0, colon);
-  if (name === "") throw usageError("--user: the name is missing; give NAME or NAME:PASSWORD");
+  if (name === "") throw usageError("--user: the name is missing; use NAME or NAME:PASSWORD");
   if (colon >= 0) return { name, password: user.slice(colon + 1) };
   const password = terminal.environment[passwordVariable] || (await terminal.secret(`Password of ${name}: `));
   if (password === null) {
-    throw usageError(`--user ${name}: there is no terminal to ask for the password; set ${passwordVariable}`);
+    throw usageError(
+      `--user ${name}: cannot prompt for the password without a terminal; set ${passwordVariable}`,
+    );
   }
   return { name, password };
 }

@@ -12,7 +12,9 @@ export async function connectFleet(given: Arguments, terminal: Terminal): Promis
   if (!tunnel) return new FleetApi(await connect(given, terminal));
   const endpoint = endpointOf(given).split(",")[0]!;
   if (/^https:/.test(endpoint))
-    throw usageError("--tunnel: give an --endpoint without TLS; ssh protects the way there");
+    throw usageError(
+      "--tunnel does not support TLS endpoints; use an --endpoint without TLS, since SSH encrypts the tunnel",
+    );
   const { openTunnel } = await import("./ssh/tunnel.ts");
   const path = await openTunnel(given, tunnel, endpoint);
   return new FleetApi(await connect(given.with({ endpoint: `unix://${path}` }), terminal));

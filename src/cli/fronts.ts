@@ -13,7 +13,7 @@ const later =
   (name: string): FrontLoader =>
   async () =>
   async (_words, terminal) => {
-    terminal.complain(`${name}: this front is not in this version yet; call the executable as agent`);
+    terminal.complain(`${name}: this program name is not supported; run the executable as agent`);
     return 1;
   };
 
@@ -28,7 +28,7 @@ const plugin =
 
 const notByHand: FrontLoader = async () => async (_words, terminal) => {
   terminal.complain(
-    "container runtimes call this plugin, with CNI_COMMAND in the environment; see docs/guide/containers.md",
+    "this is a CNI plugin, run by container runtimes with CNI_COMMAND set; see docs/guide/containers.md",
   );
   return 1;
 };

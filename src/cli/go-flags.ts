@@ -64,7 +64,7 @@ export function readGoFlags(words: readonly string[], flags: GoFlags): GivenFlag
 export function checked(flag: GoFlag, value: string, where: string): string {
   const { kind } = flag;
   const refuse = (wanted: string): CliError =>
-    usageError(`invalid value "${value}" for ${where}: it takes ${wanted}`);
+    usageError(`invalid value "${value}" for ${where}: expected ${wanted}`);
   if (kind === "switch") {
     const on = truthOf(value);
     if (on === null) throw refuse("true or false");
@@ -72,12 +72,7 @@ export function checked(flag: GoFlag, value: string, where: string): string {
   }
   if (kind === "number" || kind === "count") {
     const integer = wholeOf(value, kind === "number" ? "ParseInt" : "ParseUint");
-    if (integer.problem)
-      throw refuse(
-        kind === "number"
-          ? "a number without a fraction, of at most 64 bits"
-          : "a number without a sign or a fraction, of at most 64 bits",
-      );
+    if (integer.problem) throw refuse(kind === "number" ? "a 64-bit integer" : "an unsigned 64-bit integer");
     return String(integer.value);
   }
   if (kind === "duration" && durationOf(value).problem) throw refuse("a duration such as 30s or 1m30s");

@@ -9,7 +9,7 @@ export const handleConfig: Handler = async (given, terminal) => {
   const name = given.maybe("name") ?? "argosy";
   const subnetFile = given.maybe("subnet-file");
   if (!/^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/.test(name))
-    throw usageError(`--name ${name}: letters, digits and _ . - only`);
+    throw usageError(`--name ${name}: a network name may contain only letters, digits and _ . -`);
   const plugin = {
     type: "argosy",
     ...(subnetFile === undefined ? {} : { subnetFile }),

@@ -3,32 +3,34 @@ import type { Group } from "../command.ts";
 
 export const cni: Group = {
   name: "cni",
-  summary: "The plugin by which container runtimes attach containers to the overlay",
+  summary: "Manage the CNI plugin that attaches containers to the overlay",
   examples: [
-    ["net cni install", "put the plugin where runtimes look for it"],
-    ["net cni config > /etc/cni/net.d/10-argosy.conflist", "and tell them to use it"],
+    ["net cni install", "Install the plugin in /opt/cni/bin"],
+    ["net cni config > /etc/cni/net.d/10-argosy.conflist", "Configure container runtimes to use the plugin"],
   ],
   commands: [
     {
       name: "install",
       positionals: "[directory]",
-      summary: "Write the plugin into a directory of plugins; default: /opt/cni/bin",
+      summary: "Install the CNI plugin in a directory, by default /opt/cni/bin",
       options: {
         name: {
           type: "string",
-          describe: "name of the plugin: argosy, flannel or loopback; default: argosy",
+          describe: "Name to install the plugin under: argosy, flannel or loopback",
+          defaultDescription: "argosy",
         },
         "cni-socket": {
           type: "string",
-          describe: "socket of the agent, if it has another; default: /run/argosy/cni.sock",
+          describe: "Path to the agent's CNI socket",
+          defaultDescription: "/run/argosy/cni.sock",
         },
       },
       examples: [
-        ["net cni install", "for containerd, CRI-O and Kubernetes"],
-        ["net cni install /usr/lib/cni", "for a runtime that looks there only"],
+        ["net cni install", "Install the plugin for containerd, CRI-O and Kubernetes"],
+        ["net cni install /usr/lib/cni", "Install the plugin in another directory"],
         [
           "net cni install --name flannel",
-          "in the place of flannel's plugin, for configurations that name it",
+          "Replace flannel's plugin, so that existing CNI configurations keep working",
         ],
       ],
       load: async () => (await import("./install.ts")).handleInstall,
@@ -36,15 +38,16 @@ export const cni: Group = {
     {
       name: "config",
       positionals: "",
-      summary: "Print a configuration for container runtimes",
+      summary: "Print a CNI network configuration for container runtimes",
       options: {
-        name: { type: "string", describe: "name of the network; default: argosy" },
+        name: { type: "string", describe: "Name of the CNI network", defaultDescription: "argosy" },
         "subnet-file": {
           type: "string",
-          describe: "file of another network's subnet; default: that of the agent",
+          describe: "Path to the subnet file of the overlay network to use",
+          defaultDescription: "the agent's subnet file",
         },
       },
-      examples: [["net cni config", "to be kept as /etc/cni/net.d/10-argosy.conflist"]],
+      examples: [["net cni config", "Print the configuration, to save as /etc/cni/net.d/10-argosy.conflist"]],
       load: async () => (await import("./config.ts")).handleConfig,
     },
   ],

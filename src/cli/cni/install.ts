@@ -14,7 +14,8 @@ const names = ["argosy", "flannel", "loopback"];
 export const handleInstall: Handler = async (given, terminal) => {
   const directory = resolve(given.maybe("directory") ?? "/opt/cni/bin");
   const name = given.maybe("name") ?? "argosy";
-  if (!names.includes(name)) throw usageError(`--name ${name}: the plugin can be called ${names.join(", ")}`);
+  if (!names.includes(name))
+    throw usageError(`--name ${name}: the plugin name must be one of ${names.join(", ")}`);
   const socket = resolve(given.maybe("cni-socket") ?? defaultSocket);
   // Run from source, the program is Node with the source's main file.
   const script = isSea() ? [] : [process.argv[1]!];
@@ -24,7 +25,7 @@ export const handleInstall: Handler = async (given, terminal) => {
   });
   if (!file)
     throw failure(
-      `there is no plugin for ${process.arch}; make a link ${name} to ${process.execPath} in ${directory} instead`,
+      `no plugin binary is available for ${process.arch}; create a link named ${name} to ${process.execPath} in ${directory} instead`,
     );
   const path = join(directory, name);
   try {
@@ -33,7 +34,7 @@ export const handleInstall: Handler = async (given, terminal) => {
     await writeFile(`${path}.new`, file, { mode: 0o755 });
     await rename(`${path}.new`, path);
   } catch (error) {
-    throw failure(`the plugin was not installed: ${messageOf(error)}`);
+    throw failure(`failed to install the plugin: ${messageOf(error)}`);
   }
   terminal.out(`${path}\n`);
   return 0;

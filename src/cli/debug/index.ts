@@ -3,24 +3,27 @@ import type { Group } from "../command.ts";
 
 export const debug: Group = {
   name: "debug",
-  summary: "Look into what a member keeps on its disk",
-  examples: [["debug wal /var/lib/argosy", "what is in the write-ahead log"]],
+  summary: "Inspect a member's files on disk",
+  examples: [["debug wal /var/lib/argosy", "Print the write-ahead log"]],
   commands: [
     {
       name: "wal",
       positionals: "<dir>",
-      summary: "Print the write-ahead log of a member, running or not; changes nothing, shows no values",
+      summary: "Print the write-ahead log of a running or stopped member; read-only, and omits values",
       options: {
-        json: { type: "boolean", describe: "a JSON object a line" },
-        from: { type: "string", describe: "leave out records of entries before this index" },
+        json: { type: "boolean", describe: "Print one JSON object per line" },
+        from: { type: "string", describe: "Skip entries before this index" },
       },
       examples: [
         [
           "debug wal /var/lib/argosy",
-          "segments, records (* begins a write), state at the end; exit code 1 if damaged",
+          "Print segments, records (* starts a write) and the final state; exits with 1 if the log is damaged",
         ],
-        ["debug wal /var/lib/argosy --from 120000", "only entries from 120000"],
-        ["debug wal /var/lib/argosy --json | jq -c 'select(.kind==\"put\")'", "for programs"],
+        ["debug wal /var/lib/argosy --from 120000", "Print entries from index 120000"],
+        [
+          "debug wal /var/lib/argosy --json | jq -c 'select(.kind==\"put\")'",
+          "Select the put records with jq",
+        ],
       ],
       load: async () => (await import("./wal.ts")).handleWal,
     },

@@ -41,9 +41,9 @@ export function lineOf(found: LogFinding): string {
       return `${mark}${String(offset).padStart(10)} ${String(type).padEnd(10)} bytes=${bytes}${pairs(rest)}`;
     }
     case "torn":
-      return `torn at ${found.file} byte ${found.offset}: ${found.problem}; a start cuts it here (or it is being written now)`;
+      return `torn at ${found.file} byte ${found.offset}: ${found.problem}; unless a write is in progress, the next start truncates the log here`;
     case "damage":
-      return `DAMAGE at ${found.file} byte ${found.offset}: ${found.problem}; a start refuses this`;
+      return `DAMAGE at ${found.file} byte ${found.offset}: ${found.problem}; the agent will not start with this log`;
     case "state": {
       const { type: _, snapshot, ...rest } = fieldsOf(found) as Fields & { snapshot: Fields };
       return `state${pairs(rest)} snapshot=${snapshot.index}@${snapshot.term}`;

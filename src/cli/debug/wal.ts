@@ -33,16 +33,19 @@ export const handleWal: Handler = async (given, terminal) => {
   } catch (error) {
     const errno = errnoOf(error);
     if (errno === undefined) throw error;
-    throw new CliError(`${given.text("dir")} cannot be read (${errno})`, {
+    throw new CliError(`cannot read ${given.text("dir")} (${errno})`, {
       code: "cli.file",
       path: given.text("dir"),
     });
   }
   if (count === 0)
-    throw new CliError(`${given.text("dir")} holds no log: give the directory wal of a data directory`, {
-      code: "cli.file",
-      path: given.text("dir"),
-    });
+    throw new CliError(
+      `${given.text("dir")} contains no write-ahead log; pass a data directory or its wal directory`,
+      {
+        code: "cli.file",
+        path: given.text("dir"),
+      },
+    );
   terminal.out(piece);
   return damages === 0 ? 0 : 1;
 };
@@ -56,6 +59,6 @@ function logOf(directory: string): string {
 function indexOf(text: string | undefined): number {
   if (text === undefined) return 0;
   const index = Number(text);
-  if (!Number.isSafeInteger(index) || index < 0) throw usageError(`--from: ${text} is no index`);
+  if (!Number.isSafeInteger(index) || index < 0) throw usageError(`--from: ${text} is not a log index`);
   return index;
 }

@@ -8,7 +8,7 @@ import { CliError, usageError } from "../errors.ts";
 export const handleLeave: Handler = async (given, terminal) => {
   // Once the first has gone the next would be asked, and would leave as well.
   if (endpointsOf(endpointOf(given)).length > 1)
-    throw usageError("leave: --endpoint names several agents; name the one that is to leave");
+    throw usageError("leave: --endpoint lists several agents; pass only the one that should leave");
   const client = await connect(given, terminal);
   for (let asked = false; ; asked = true) {
     try {
@@ -21,6 +21,6 @@ export const handleLeave: Handler = async (given, terminal) => {
       break;
     }
   }
-  terminal.out(`The agent at ${client.endpoint} has handed its units over, and stops\n`);
+  terminal.out(`The agent at ${client.endpoint} has handed over its units and is stopping\n`);
   return 0;
 };

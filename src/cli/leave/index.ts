@@ -5,14 +5,14 @@ import { connectionOptions } from "../common-options.ts";
 export const leave: Action = {
   name: "leave",
   positionals: "",
-  summary: "Hand this host's units over to other machines, then stop its agent",
+  summary: "Move a host's units to other machines, then stop its agent",
   options: {
     ...connectionOptions,
-    endpoint: { ...connectionOptions.endpoint, describe: "client URL of the agent that is to leave" },
+    endpoint: { ...connectionOptions.endpoint, describe: "Client URL of the agent that should leave" },
   },
   examples: [
-    ["leave", "the agent on this host"],
-    ["leave --endpoint http://10.0.0.2:2379", "the agent on another one"],
+    ["leave", "Move the units off this host and stop its agent"],
+    ["leave --endpoint http://10.0.0.2:2379", "Move the units off 10.0.0.2 and stop its agent"],
   ],
   load: async () => (await import("./handler.ts")).handleLeave,
 };

@@ -18,5 +18,8 @@ const handler =
     });
   };
 
-export const handleDrain = handler("true", "gets no new units, and gives up those that fit elsewhere");
-export const handleUndrain = handler("", "takes units again");
+export const handleDrain = handler(
+  "true",
+  "is draining: it accepts no new units, and its units move if they fit elsewhere",
+);
+export const handleUndrain = handler("", "accepts units again");

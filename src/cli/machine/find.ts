@@ -19,9 +19,9 @@ export async function findMachine(word: string, client: ApiClient): Promise<stri
   const [first] = fitting;
   // An empty word is a script's variable without a value, not the beginning of all.
   if (first === undefined || word === "")
-    throw failure(`machine "${word}": the cluster does not know it; see agent machine list`);
+    throw failure(`machine "${word}" not found; see agent machine list`);
   if (fitting.size > 1)
-    throw failure(`machine ${word}: that fits ${fitting.size} machines; give the whole id`);
+    throw failure(`machine ${word} is ambiguous: it matches ${fitting.size} machines; use the full ID`);
   return first;
 }
 

@@ -11,6 +11,6 @@ export const handleForget: Handler = async (given, terminal) => {
     const answer = await client.send("DELETE", `/argosy/v1/machines/${encodeURIComponent(id)}`);
     if (answer.status !== 200) throw client.refusal(answer);
     const { units } = client.json<{ units: number }>(answer);
-    return `Forgot machine ${id}; ${units} of its units may start elsewhere`;
+    return `Forgot machine ${id}; ${units} of its units can be rescheduled`;
   });
 };

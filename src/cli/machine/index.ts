@@ -6,19 +6,19 @@ import { ofAgent } from "../unit/index.ts";
 
 function forMachines(name: string, summary: string, load: Action["load"]): Action {
   const examples: Action["examples"] = [
-    [`machine ${name} 3f2a`, "by the beginning of its id"],
-    [`machine ${name} h3`, "by its name, or its IP address"],
+    [`machine ${name} 3f2a`, "Select the machine by ID prefix"],
+    [`machine ${name} h3`, "Select the machine by name or IP address"],
   ];
   return { name, positionals: "<machine..>", summary, options: connectionOptions, examples, load };
 }
 
 export const machine: Group = {
   name: "machine",
-  summary: "The hosts that can run units",
+  summary: "Manage the machines that run units",
   examples: [
-    ["machine list", "the live machines and their metadata"],
-    ["machine ssh hello.service", "a shell where that unit is"],
-    ["machine drain 3f2a", "move the units of one elsewhere"],
+    ["machine list", "List the live machines and their metadata"],
+    ["machine ssh hello.service", "Open a shell on the machine that runs a unit"],
+    ["machine drain 3f2a", "Move a machine's units to other machines"],
   ],
   commands: [
     {
@@ -27,8 +27,8 @@ export const machine: Group = {
       summary: "List the live machines",
       options: { ...connectionOptions, ...outputOption },
       examples: [
-        ["machine list", "as a table"],
-        ["machine list -o json", "for programs"],
+        ["machine list", "Print the machines as a table"],
+        ["machine list -o json", "Print the machines as JSON"],
       ],
       load: async () => (await import("./list.ts")).handleMachineList,
     },
@@ -36,23 +36,23 @@ export const machine: Group = {
     {
       name: "metadata",
       positionals: "<machine> [pair..]",
-      summary: "Set a machine's metadata while it runs; it stays through restarts",
+      summary: "Set metadata on a running machine; it persists across restarts",
       options: connectionOptions,
       examples: [
-        ["machine metadata 3f2a disk=ssd", "units that ask for disk=ssd may go there at once"],
-        ["machine metadata 3f2a disk=", "hide what the machine itself says of disk"],
+        ["machine metadata 3f2a disk=ssd", "Make the machine eligible for units that require disk=ssd"],
+        ["machine metadata 3f2a disk=", "Unset disk, even if the machine's --metadata sets it"],
       ],
       load: async () => (await import("./metadata.ts")).handleMetadata,
     },
-    forMachines("drain", "Move a machine's units elsewhere, and give it no new ones", async () => {
+    forMachines("drain", "Move a machine's units elsewhere and stop scheduling units on it", async () => {
       return (await import("./drain.ts")).handleDrain;
     }),
-    forMachines("undrain", "Let a drained machine take units again", async () => {
+    forMachines("undrain", "Resume scheduling units on a drained machine", async () => {
       return (await import("./drain.ts")).handleUndrain;
     }),
     forMachines(
       "forget",
-      "A machine is dead for good: start its units elsewhere, also those with Lost=wait",
+      "Declare a machine permanently lost and reschedule its units, including those with Lost=wait",
       async () => {
         return (await import("./forget.ts")).handleForget;
       },

@@ -10,7 +10,10 @@ import { metadataText } from "./list.ts";
 export const handleMetadata: Handler = async (given, terminal) => {
   const pairs = given.list("pair").map((pair) => {
     const [, key, value] = /^([A-Za-z0-9_.-]+)=(.*)$/s.exec(pair) ?? [];
-    if (key === undefined) throw usageError(`"${pair}" is not key=value; key= alone hides the key`);
+    if (key === undefined)
+      throw usageError(
+        `invalid metadata "${pair}": use KEY=VALUE, or KEY= to unset a key; a key may contain only letters, digits and _ . -`,
+      );
     return [key, value!] as const;
   });
   const client = await connect(given, terminal);

@@ -9,10 +9,10 @@ import { runBySsh } from "../ssh/run.ts";
 export const handleSsh: Handler = async (given, terminal) => {
   const id = given.maybe("machine");
   const unit = given.maybe("unit");
-  if (id && unit) throw usageError("--machine and --unit: give one of them");
+  if (id && unit) throw usageError("--machine and --unit cannot be used together");
   const words = given.list("word");
   const target = id || unit ? undefined : words.shift();
-  if (!id && !unit && target === undefined) throw usageError("ssh: which machine or unit?");
+  if (!id && !unit && target === undefined) throw usageError("ssh: specify a machine or a unit");
   const fleet = await connectFleet(given, terminal);
   const machine = await find(fleet, { id, unit, target });
   return runBySsh(given, terminal, machine, words.join(" "), given.flag("forward-agent") ? ["-A"] : []);

@@ -4,16 +4,16 @@ import { failure } from "../errors.ts";
 import { withRemote } from "../remote.ts";
 import { withEtcdctlVariables } from "../store-connection.ts";
 
-const majority = "is a majority of the servers running? see agent status";
+const majority = "check with agent status that a majority of the servers is running";
 
 /** What to look at, by the code of the refusal. */
 const advice: Readonly<Record<string, string>> = {
   "kv.timeout": majority,
   "kv.no-leader": majority,
   "kv.unhealthy-cluster":
-    "a member is missing, or has been back for less than 5 s: agent status shows who; one that is gone for good has to be removed first",
+    "a member is unreachable, or reconnected less than 5 s ago; find it with agent status, and remove it first if it is permanently lost",
   "kv.not-enough-started-members":
-    "start those that agent member list calls unstarted, or remove them, before anything else changes",
+    "first start or remove the members that agent member list shows as unstarted",
 };
 
 /** As `withRemote`; says what to look at when the servers cannot do it now. */

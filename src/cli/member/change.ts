@@ -20,8 +20,8 @@ export const handleAdd: Handler = async (given, terminal) => {
     const namesake = members.find((member) => member.name === name);
     if (namesake !== undefined) {
       throw failure(
-        `the cluster has a member called ${name} already (${hex(namesake.ID)}); give the new one another name, or, if it takes ` +
-          `the place of that one, remove that first: agent member remove ${hex(namesake.ID)}`,
+        `a member named ${name} already exists (${hex(namesake.ID)}); choose another name, or, to replace ` +
+          `that member, remove it first: agent member remove ${hex(namesake.ID)}`,
       );
     }
     assertReachable(members, peerURLs, name);
@@ -45,8 +45,8 @@ function assertReachable(members: readonly Member[], newcomer: readonly string[]
   if (hidden === undefined) return;
   const known = hidden.name || hex(hidden.ID);
   throw failure(
-    `nothing was changed: ${name} could not reach ${known}, whose peer URL is ${hidden.peerURLs.join(",")}. First: agent member update ${known} ` +
-      "--peer-urls http://ADDRESS:2380, and restart it with --initial-advertise-peer-urls and the same URL",
+    `member not added: ${name} would be unable to reach ${known} at ${hidden.peerURLs.join(",")}. First run agent member update ${known} ` +
+      "--peer-urls http://ADDRESS:2380, and restart that member with the same URL in --initial-advertise-peer-urls",
   );
 }
 
@@ -65,14 +65,14 @@ export const handleUpdate: Handler = async (given, terminal) => {
   const peerURLs = peerUrlsOf(given);
   return withMember(given, terminal, async (remote, member, options) => {
     await remote.call("MemberUpdate", { ID: member.ID, peerURLs }, options);
-    return `has the peer URLs ${peerURLs.join(",")} now`;
+    return `updated with peer URLs ${peerURLs.join(",")}`;
   });
 };
 
 export const handlePromote: Handler = async (given, terminal) =>
   withMember(given, terminal, async (remote, member, options) => {
     await remote.call("MemberPromote", { ID: member.ID }, options);
-    return "votes now";
+    return "promoted to voter";
   });
 
 async function withMember(
@@ -85,12 +85,12 @@ async function withMember(
     const { members } = await remote.memberList({ linearizable: true }, options);
     const found = members.filter((member) => hex(member.ID) === word || member.name === word);
     if (found.length > 1)
-      throw failure(`${found.length} members are called ${word}; give the id: ${listed(found)}`);
+      throw failure(`${found.length} members are named ${word}; use the ID: ${listed(found)}`);
     const [member] = found;
     if (member === undefined) {
       const nameless = members.some((member) => member.name === "");
-      const why = nameless ? ", but one that has not started has no name yet" : "";
-      throw failure(`no member has the name or id ${word}${why}; give the id: ${listed(members)}`);
+      const why = nameless ? " (unstarted members have no name yet)" : "";
+      throw failure(`no member has the name or ID ${word}${why}; use one of these IDs: ${listed(members)}`);
     }
     return escaping`member ${hex(member.ID)}${member.name ? ` (${member.name})` : ""} ${await work(remote, member, options)}\n`;
   });
@@ -109,7 +109,7 @@ async function assertMeant(
   const { members } = await remote.memberList({ linearizable: true }, options);
   if (members.every(({ name }) => name !== "")) return;
   throw failure(
-    `${word} may not be the one you mean: a member that has not started has no name yet; give the id: ${listed(members)}`,
+    `the name ${word} may be ambiguous, because an unstarted member has no name yet; use the ID: ${listed(members)}`,
   );
 }
 
@@ -122,12 +122,12 @@ function listed(members: readonly Member[]): string {
 function peerUrlsOf(given: Arguments): string[] {
   const text = given.maybe("peer-urls");
   if (!text)
-    throw usageError("--peer-urls is missing: give the URLs at which the other servers reach this one");
+    throw usageError("--peer-urls is required; pass the URLs that other servers use to reach the member");
   const urls = text.split(",").map((url) => url.trim());
   const wrong = urls.find((url) => !isPeerUrl(url));
   if (wrong !== undefined) {
     const better = isPeerUrl(`http://${wrong}`) ? `http://${wrong}` : "http://HOST:PORT";
-    throw usageError(`--peer-urls: "${wrong}" is not a URL of scheme, host and port; write ${better}`);
+    throw usageError(`--peer-urls: "${wrong}" is not a URL with a scheme, host and port; use ${better}`);
   }
   return urls;
 }

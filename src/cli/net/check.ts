@@ -23,7 +23,7 @@ export const handleCheck: Handler = async (given, terminal) => {
   if (given.flag("fix") && spoilt.length > 0) {
     const again = await check(client, spoilt, given, { offloadOff: true });
     terminal.complain(
-      "checksum offload of the overlay's device is off now; that lasts until the device is made anew, as at a reboot",
+      "disabled checksum offload on the overlay device until it is recreated, for example at reboot",
     );
     checks = checks.map((before) => again.find(({ subnet }) => subnet === before.subnet) ?? before);
   }
@@ -35,7 +35,7 @@ export const handleCheck: Handler = async (given, terminal) => {
 /** A host that has no way to the others finds none of them; that is not the same as being alone. */
 async function assertWell(client: ApiClient): Promise<void> {
   const { problem } = await client.get<HostReport>("/argosy/v1/network");
-  if (problem !== null) throw failure(`nobody can be reached: ${problem}`);
+  if (problem !== null) throw failure(`cannot reach other hosts: ${problem}`);
 }
 
 /** Subnets of the others: of all, or of those that hold one of the addresses, or have it outside of the overlay. */
@@ -50,8 +50,8 @@ async function peersOf(client: ApiClient, wanted: readonly string[]): Promise<st
     const found = others.filter(isOf);
     if (found.length > 0) return found.flatMap(subnetsOf);
     if (addressBytes(text) === null)
-      throw usageError(`"${text}" is not an address; agent net leases lists those of all hosts`);
-    throw failure(`no other host has ${text}; agent net leases lists them all`);
+      throw usageError(`"${text}" is not an IP address; run agent net leases to list the hosts' addresses`);
+    throw failure(`no other host has the address ${text}; run agent net leases to list the hosts' addresses`);
   });
 }
 
@@ -75,7 +75,7 @@ async function check(
 }
 
 function screen(checks: readonly PeerCheck[]): string {
-  if (checks.length === 0) return "there is no other host in the overlay yet\n";
+  if (checks.length === 0) return "no other hosts have joined the overlay yet\n";
   const shown = checks.length > rowsMax ? checks.filter(({ state }) => state !== "ok") : checks;
   const rows = shown.map(({ subnet, publicIp, state, roundTripMs, pathMtu }) => [
     subnet,

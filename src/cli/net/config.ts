@@ -43,15 +43,15 @@ export const handleConfigSet: Handler = async (given, terminal) => {
   const parted = next.ok ? await partedHosts(client, next.config, name) : [];
   if (parted.length > 0 && !given.flag("yes")) {
     throw failure(
-      `nothing was changed: ${hostsOf(parted)} subnets outside of what this allows. They would keep them until their agents restart, and ` +
-        "not reach hosts that have others; if that is what you want, add --yes",
+      `configuration not changed: ${hostsOf(parted)} subnets outside the new configuration. Until restarted, those agents would keep their subnets and ` +
+        "be unable to reach hosts with new ones; pass --yes to proceed",
     );
   }
   const answer = await client.send("PUT", pathOf(name), text);
   if (answer.status !== 204) throw client.refusal(answer);
   if (parted.length > 0) {
     terminal.complain(
-      `stored; ${hostsOf(parted)} subnets of the old network: restart their agents, then the containers (${parted.join(", ")})`,
+      `configuration stored; ${hostsOf(parted)} subnets from the old network: restart their agents, then their containers (${parted.join(", ")})`,
     );
   }
   return 0;
@@ -66,7 +66,7 @@ export const handleConfigCheck: Handler = async (given, terminal) => {
   const hosts = (subnetMax - subnetMin) / addressCount(subnetLength) + 1;
   const range = `${formatIpv4(subnetMin)}/${subnetLength} to ${formatIpv4(subnetMax)}/${subnetLength}`;
   terminal.out(
-    `${formatPrefix(network)}, ${backend.type}: room for ${hosts} hosts, with subnets from ${range}\n`,
+    `${formatPrefix(network)}, ${backend.type}: up to ${hosts} hosts, with subnets from ${range}\n`,
   );
   return 0;
 };

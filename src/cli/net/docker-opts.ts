@@ -8,7 +8,7 @@ import { isRoutedElsewhere } from "./kernel-routes.ts";
 
 export const handleDockerOpts: Handler = async (given, terminal) => {
   const key = given.text("key");
-  if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(key)) throw usageError(`--key: "${key}" is no name for a variable`);
+  if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(key)) throw usageError(`--key: "${key}" is not a valid variable name`);
   const path = given.text("subnet-file");
   const subnetEnv = await readSubnetEnv(path);
   const verdict = dockerOptions(subnetEnv, {
@@ -20,7 +20,7 @@ export const handleDockerOpts: Handler = async (given, terminal) => {
   if (!verdict.ok) throw failure(`${path}: ${verdict.problem}`);
   if (await isRoutedElsewhere(subnetEnv)) {
     throw failure(
-      `${path} is out of date: the kernel sends its subnet to another host; start the agent, which writes it anew`,
+      `${path} is out of date: its subnet is routed to another host; start the agent to rewrite the file`,
     );
   }
   const output = given.maybe("output-file");
@@ -34,7 +34,7 @@ async function readSubnetEnv(path: string): Promise<string> {
     return await readFile(path, "utf8");
   } catch (error) {
     const missing = errnoOf(error) === "ENOENT";
-    const advice = 'is not there yet; "agent net status" says what the network waits for';
+    const advice = 'does not exist yet; run "agent net status" to see why the network is not ready';
     throw new CliError(
       missing ? `${path} ${advice}` : `cannot read ${path}: ${messageOf(error)}`,
       { code: "cli.file", path },

@@ -19,10 +19,10 @@ function screen({ destination, lease, steps, mtu, advice }: Explanation): string
   const lines = [
     lease && `${destination} is in ${lease.subnet}, leased by ${lease.publicIp} (${lease.backend})`,
     ...steps.map(({ wanted, state, found }) => {
-      const instead = found === null ? "" : `; instead: ${found}`;
+      const instead = found === null ? "" : `; found: ${found}`;
       return `  ${marks[state]} ${wanted}${instead}`;
     }),
-    mtu && `  packets of up to ${mtu} bytes`,
+    mtu && `  maximum packet size: ${mtu} bytes`,
     advice,
   ];
   return `${lines

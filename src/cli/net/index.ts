@@ -8,38 +8,42 @@ import { askingOptions } from "./output.ts";
 const networkOption: Readonly<Record<string, Options>> = {
   network: {
     type: "string",
-    describe: "name of the network, where the agent has several; default: the first",
+    describe: "Name of the network, if the agent has several",
+    defaultDescription: "the first network",
   },
 };
 
 const config: Group = {
   name: "config",
-  summary: "The network's configuration, which all hosts share",
-  examples: [["net config get", "print it"]],
+  summary: "Manage the network configuration that all hosts share",
+  examples: [["net config get", "Print the configuration"]],
   commands: [
     {
       name: "get",
       positionals: "",
       summary: "Print the network configuration",
       options: { ...connectionOptions, ...networkOption },
-      examples: [["net config get", "the stored JSON"]],
+      examples: [["net config get", "Print the stored JSON"]],
       load: async () => (await import("./config.ts")).handleConfigGet,
     },
     {
       name: "set",
       positionals: "<json>",
-      summary: "Check and store the network configuration; - reads it from standard input",
+      summary: "Validate and store the network configuration; - reads it from standard input",
       options: {
         ...connectionOptions,
         ...networkOption,
-        yes: { type: "boolean", describe: "also if it moves the hosts to another network" },
+        yes: {
+          type: "boolean",
+          describe: "Store the configuration even if it excludes subnets that are in use",
+        },
       },
       examples: [
-        [`net config set '{"Network":"10.5.0.0/16"}'`, "VXLAN, a /24 for each host"],
-        ["net config set - < network.json", "from a file"],
+        [`net config set '{"Network":"10.5.0.0/16"}'`, "Create a VXLAN overlay with a /24 for each host"],
+        ["net config set - < network.json", "Read the configuration from a file"],
         [
           `net config set '{"Network":"10.6.0.0/16"}' --yes`,
-          "in place of 10.5.0.0/16; then restart all agents, and the containers",
+          "Replace an existing network; then restart all agents and containers",
         ],
       ],
       load: async () => (await import("./config.ts")).handleConfigSet,
@@ -47,9 +51,9 @@ const config: Group = {
     {
       name: "check",
       positionals: "<json>",
-      summary: "Say what a configuration means, or what is wrong with it, and change nothing",
+      summary: "Validate and summarize a network configuration without storing it",
       options: {},
-      examples: [["net config check - < network.json", "asks no agent"]],
+      examples: [["net config check - < network.json", "Validate a file; needs no running agent"]],
       load: async () => (await import("./config.ts")).handleConfigCheck,
     },
   ],
@@ -61,68 +65,80 @@ const dockerOptions: Readonly<Record<string, Options>> = {
     alias: "f",
     type: "string",
     default: "/run/flannel/subnet.env",
-    describe: "file in which the agent tells this host's subnet",
+    describe: "Path to the subnet file that the agent writes",
   },
-  "output-file": { alias: "d", type: "string", describe: "write to this file instead" },
-  individual: { alias: "i", type: "boolean", describe: "a variable for each option; default: both forms" },
-  combined: { alias: "c", type: "boolean", describe: "one variable with all options; default: both forms" },
-  key: { alias: "k", type: "string", default: "DOCKER_OPTS", describe: "name of that one variable" },
-  "omit-ip-masq": { alias: "m", type: "boolean", describe: "leave --ip-masq out" },
+  "output-file": { alias: "d", type: "string", describe: "File to write to instead of standard output" },
+  individual: {
+    alias: "i",
+    type: "boolean",
+    describe: "Write one variable per option. Without -i or -c, both forms are written",
+  },
+  combined: {
+    alias: "c",
+    type: "boolean",
+    describe: "Write one variable with all options. Without -i or -c, both forms are written",
+  },
+  key: { alias: "k", type: "string", default: "DOCKER_OPTS", describe: "Name of the combined variable" },
+  "omit-ip-masq": { alias: "m", type: "boolean", describe: "Omit Docker's --ip-masq option" },
 };
 
 export const net: Group = {
   name: "net",
-  summary: "The overlay network",
+  summary: "Configure and troubleshoot the overlay network",
   examples: [
-    ["net status", "how far this host is"],
-    ["net check", "whether the others answer"],
+    ["net status", "Show the overlay status of this host"],
+    ["net check", "Test connectivity to the other hosts"],
   ],
   commands: [
     {
       name: "status",
       positionals: "",
-      summary: "Show how far this host's overlay is: its subnet, device and problem",
+      summary: "Show this host's overlay status: subnet, device and any problem",
       options: askingOptions,
       examples: [
-        ["net status", "exit code 1 while something is missing"],
-        ["net status --json", "for programs"],
+        ["net status", "Show the status; exits with 1 until the overlay is ready"],
+        ["net status --json", "Print the status as JSON"],
       ],
       load: async () => (await import("./status.ts")).handleNetStatus,
     },
     {
       name: "leases",
       positionals: "",
-      summary: "Show which host holds which subnet",
+      summary: "List the subnet leases and their hosts",
       options: askingOptions,
-      examples: [["net leases", "of the whole cluster"]],
+      examples: [["net leases", "List the leases of all hosts"]],
       load: async () => (await import("./status.ts")).handleLeases,
     },
     {
       name: "explain",
       positionals: "<destination>",
-      summary: "Show where a packet from this host to an address goes, and what is missing on its way",
+      summary: "Show the path from this host to an address, and any missing routes or entries",
       options: askingOptions,
       examples: [
-        ["net explain 10.5.34.7", "a container on another host"],
-        ["net explain 1.1.1.1", "an address outside of the overlay"],
+        ["net explain 10.5.34.7", "Explain the path to a container on another host"],
+        ["net explain 1.1.1.1", "Explain the path to an address outside the overlay"],
       ],
       load: async () => (await import("./explain.ts")).handleExplain,
     },
     {
       name: "check",
       positionals: "[peer..]",
-      summary: "Probe other hosts through the overlay: reachability, round trip, largest packet, checksums",
+      summary: "Probe other hosts through the overlay for reachability, latency, MTU and checksum errors",
       options: {
         ...askingOptions,
-        port: { type: "string", default: "1", describe: "TCP port to try there; closed is as good as open" },
+        port: {
+          type: "string",
+          default: "1",
+          describe: "TCP port to probe on each host; it does not need to be open",
+        },
         fix: {
           type: "boolean",
-          describe: "switch checksum offload of the overlay's device off if it is to blame",
+          describe: "Disable checksum offload on the overlay device if it causes packet loss",
         },
       },
       examples: [
-        ["net check", "all hosts, with what to do where one does not answer"],
-        ["net check 10.5.34.7 192.168.1.12", "the hosts of these addresses"],
+        ["net check", "Probe all hosts, and suggest a fix for each failure"],
+        ["net check 10.5.34.7 192.168.1.12", "Probe only the hosts with these overlay or public addresses"],
       ],
       load: async () => (await import("./check.ts")).handleCheck,
     },
@@ -131,11 +147,11 @@ export const net: Group = {
     {
       name: "docker-opts",
       positionals: "",
-      summary: "Print options for Docker's daemon, as flannel's mk-docker-opts.sh does",
+      summary: "Print Docker daemon options, like flannel's mk-docker-opts.sh",
       options: dockerOptions,
       examples: [
-        ["net docker-opts -c", "one variable, DOCKER_OPTS, with all of them"],
-        ["net docker-opts -d /run/docker_opts.env", "into a file for EnvironmentFile="],
+        ["net docker-opts -c", "Print all options in one variable, DOCKER_OPTS"],
+        ["net docker-opts -d /run/docker_opts.env", "Write the options to a file for EnvironmentFile="],
       ],
       load: async () => (await import("./docker-opts.ts")).handleDockerOpts,
     },

@@ -8,7 +8,7 @@ import type { Terminal } from "../terminal.ts";
 export const askingOptions: Readonly<Record<string, Options>> = {
   ...connectionOptions,
   ...outputOption,
-  json: { type: "boolean", describe: "the same as -o json" },
+  json: { type: "boolean", describe: "Print JSON; equivalent to -o json" },
 };
 
 /** Prints the value as JSON if that is wanted, else the text that `screen` makes of it. */

@@ -27,7 +27,7 @@ function hostScreen(report: HostReport): string {
 function statusScreen(report: NetworkReport): string {
   const { network, backend, subnet, subnet6, publicIp, device, mtu, peers, problem } = report;
   const on = device === null ? "" : ` on ${device}`;
-  const waiting = network !== null && problem === null ? "none yet; it is being leased" : null;
+  const waiting = network !== null && problem === null ? "none yet; acquiring a lease" : null;
   const rows: [name: string, value: string | null][] = [
     ["problem", problem],
     ["network", network && `${network}, ${backend}`],
@@ -40,7 +40,7 @@ function statusScreen(report: NetworkReport): string {
   const lines = rows
     .filter(([, value]) => value !== null)
     .map(([name, value]) => escaping`${name.padEnd(9)}  ${value!}\n`);
-  return lines.length > 0 ? lines.join("") : "the overlay is switched off on this host\n";
+  return lines.length > 0 ? lines.join("") : "the overlay is disabled on this host\n";
 }
 
 export const handleLeases: Handler = async (given, terminal) => {

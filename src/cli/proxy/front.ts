@@ -7,7 +7,7 @@ import { gateway, grpcProxy } from "./index.ts";
 
 const root: Group = {
   name: "etcd",
-  summary: "Ways to a cluster for its clients.",
+  summary: "Run a proxy in front of a cluster.",
   examples: [],
   commands: [gateway, grpcProxy],
 };

@@ -2,32 +2,46 @@
 import type { Options } from "yargs";
 import type { Group } from "../command.ts";
 
-const text = (describe: string): Options => ({ type: "string", describe });
+const text = (describe: string, defaultDescription?: string): Options => ({
+  type: "string",
+  describe,
+  ...(defaultDescription === undefined ? {} : { defaultDescription }),
+});
 const yes = (describe: string): Options => ({ type: "boolean", describe });
 
 const common: Readonly<Record<string, Options>> = {
-  endpoints: text("servers, with commas; default: 127.0.0.1:2379"),
-  "listen-addr": text("where to listen; default: 127.0.0.1:23790"),
-  "discovery-srv": text("domain whose SRV records name the servers"),
-  "discovery-srv-name": text("ending of the service's name in them"),
-  "insecure-discovery": yes("use records of servers without TLS, too"),
+  endpoints: text("Comma-separated server endpoints", "127.0.0.1:2379"),
+  "listen-addr": text("Address to listen on", "127.0.0.1:23790"),
+  "discovery-srv": text("DNS domain whose SRV records list the servers"),
+  "discovery-srv-name": text("Suffix of the service name in the SRV lookup"),
+  "insecure-discovery": yes("Accept SRV records of servers without TLS"),
 };
 
 export const gateway: Group = {
   name: "gateway",
-  summary: "Forward TCP connections to the servers of a cluster",
-  examples: [["gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379", "clients use 127.0.0.1:23790"]],
+  summary: "Forward TCP connections to a cluster's servers",
+  examples: [
+    [
+      "gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379",
+      "Forward connections from 127.0.0.1:23790 to two servers",
+    ],
+  ],
   commands: [
     {
       name: "start",
       positionals: "",
-      summary: "Forward connections, each to the next server; TLS passes through",
+      summary: "Forward TCP connections to the servers in round-robin order; TLS passes through",
       options: {
         ...common,
-        "retry-delay": text("how long a server that cannot be reached is left out; default: 1m"),
-        "trusted-ca-file": text("has no effect: what goes through is not looked at"),
+        "retry-delay": text("Time before an unreachable server is tried again", "1m"),
+        "trusted-ca-file": text("No effect: the gateway does not terminate TLS"),
       },
-      examples: [["gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379", "until a signal ends it"]],
+      examples: [
+        [
+          "gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379",
+          "Forward connections from 127.0.0.1:23790 to two servers",
+        ],
+      ],
       load: async () => (await import("./gateway.ts")).handleGateway,
     },
   ],
@@ -36,52 +50,68 @@ export const gateway: Group = {
 /** Names of etcd's; `cert-file` and what is like it are for the clients' side, `cert` and its like for the servers'. */
 const proxyOptions: Readonly<Record<string, Options>> = {
   ...common,
-  namespace: text("prefix that clients' keys get: they see only keys below it"),
-  "resolver-prefix": text("where in the store proxies tell of each other; the same for all of them"),
-  "resolver-ttl": text("seconds after which a silent proxy is forgotten; default: 60"),
-  "advertise-client-url": text("where clients find this proxy; default: 127.0.0.1:23790"),
-  "metrics-addr": text("URL of a further address for /metrics and /health"),
-  "max-concurrent-streams": text("calls that one connection may have open; default, and at most: 65536"),
-  "cert-file": text("certificate that clients are shown"),
-  "key-file": text("its private key"),
-  "trusted-ca-file": text("clients must show a certificate of these authorities"),
-  "client-crl-file": text("clients' certificates that were revoked"),
-  "auto-tls": yes("make a certificate for clients, in --data-dir"),
-  "self-signed-cert-validity": text("years that it is good for; default: 1"),
-  "data-dir": text("directory for that; default: default.proxy"),
-  cacert: text("authorities that signed the servers' certificates"),
-  cert: text("certificate that servers are shown"),
-  key: text("its private key"),
-  "insecure-skip-tls-verify": yes("do not check the servers' certificates (tests only)"),
-  debug: yes("log more"),
-  "listen-cipher-suites": text("suites of TLS 1.2 to offer to clients, by their names in Go, with commas"),
-  "tls-min-version": text("TLS1.2 or TLS1.3, of clients; default: TLS1.2"),
-  "tls-max-version": text("TLS1.2 or TLS1.3; default: TLS1.3"),
-  "grpc-keepalive-min-time": text("how often clients may ping at most; default: 5s"),
-  "grpc-keepalive-interval": text("silence after which a client is asked whether it is there; default: 2h"),
-  "grpc-keepalive-timeout": text("how long it has to answer; default: 20s"),
-  "endpoints-auto-sync-interval": text("has no effect: name all servers with --endpoints"),
-  "dial-keepalive-time": text("has no effect: a server that is silent is noticed anyway"),
-  "dial-keepalive-timeout": text("has no effect"),
-  "permit-without-stream": yes("has no effect"),
-  "max-send-bytes": text("has no effect: the servers' limit counts"),
-  "max-recv-bytes": text("has no effect: answers may be of any size"),
-  "enable-pprof": yes("has no effect: there are no Go profiles of this program"),
+  namespace: text("Prefix to add to all client keys; clients see only the keys under it"),
+  "resolver-prefix": text("Key prefix under which proxies register; use the same value on every proxy"),
+  "resolver-ttl": text("TTL of this proxy's registration, in seconds", "60"),
+  "advertise-client-url": text("Address of this proxy to advertise to clients", "127.0.0.1:23790"),
+  "metrics-addr": text("Additional URL for /metrics and /health"),
+  "max-concurrent-streams": text(
+    "Maximum number of concurrent streams on one connection, up to 65536",
+    "65536",
+  ),
+  "cert-file": text("Path to the TLS certificate to present to clients"),
+  "key-file": text("Path to the private key of --cert-file"),
+  "trusted-ca-file": text(
+    "Path to the CA bundle that verifies client certificates; setting it makes them required",
+  ),
+  "client-crl-file": text("Path to the revocation list for client certificates"),
+  "auto-tls": yes("Generate a self-signed certificate in --data-dir (encrypts, does not authenticate)"),
+  "self-signed-cert-validity": text("Validity of the --auto-tls certificate, in years", "1"),
+  "data-dir": text("Directory for the --auto-tls certificate", "default.proxy"),
+  cacert: text("Path to the CA bundle that verifies the servers' certificates"),
+  cert: text("Path to the certificate to present to the servers"),
+  key: text("Path to the private key of --cert"),
+  "insecure-skip-tls-verify": yes("Skip verification of the servers' certificates (for testing only)"),
+  debug: yes("Enable debug logging"),
+  "listen-cipher-suites": text("Comma-separated TLS 1.2 cipher suites for clients, named as in Go"),
+  "tls-min-version": text("Minimum TLS version for clients: TLS1.2 or TLS1.3", "TLS1.2"),
+  "tls-max-version": text("Maximum TLS version for clients: TLS1.2 or TLS1.3", "TLS1.3"),
+  "grpc-keepalive-min-time": text("Minimum time that a client must wait between pings", "5s"),
+  "grpc-keepalive-interval": text("Idle time after which the proxy pings a client", "2h"),
+  "grpc-keepalive-timeout": text("Time to wait for a ping response before closing the connection", "20s"),
+  "endpoints-auto-sync-interval": text("No effect: list all servers in --endpoints"),
+  "dial-keepalive-time": text("No effect: unresponsive servers are always detected"),
+  "dial-keepalive-timeout": text("No effect"),
+  "permit-without-stream": yes("No effect"),
+  "max-send-bytes": text("No effect: only the servers limit request size"),
+  "max-recv-bytes": text("No effect: response size is not limited"),
+  "enable-pprof": yes("No effect: Go profiling is not available"),
 };
 
 export const grpcProxy: Group = {
   name: "grpc-proxy",
-  summary: "Serve many clients with little work for the servers",
-  examples: [["grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/", "a part of the keys"]],
+  summary: "Run a gRPC proxy that reduces the load on the servers",
+  examples: [
+    [
+      "grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/",
+      "Restrict clients to the keys under app/",
+    ],
+  ],
   commands: [
     {
       name: "start",
       positionals: "",
-      summary: "Serve clients; those that watch the same keys are one watcher to the servers",
+      summary: "Start the proxy; watches on the same keys share one watch on the servers",
       options: proxyOptions,
       examples: [
-        ["grpc-proxy start --endpoints 10.0.0.1:2379,10.0.0.2:2379", "clients use 127.0.0.1:23790"],
-        ["grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/", "clients see only keys below app/"],
+        [
+          "grpc-proxy start --endpoints 10.0.0.1:2379,10.0.0.2:2379",
+          "Serve clients on 127.0.0.1:23790 from two servers",
+        ],
+        [
+          "grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/",
+          "Restrict clients to the keys under app/",
+        ],
       ],
       load: async () => (await import("./grpc-proxy.ts")).grpcProxyHandler(Object.keys(proxyOptions)),
     },

@@ -9,76 +9,86 @@ const writeOut: Readonly<Record<string, Options>> = {
     type: "string",
     choices: ["simple", "table", "json", "fields"],
     default: "simple",
-    describe: "form of the output",
+    describe: "Output format",
   },
 };
 
 /** Those of `agent run` mean the same there. */
 const restoreOptions: Readonly<Record<string, Options>> = {
-  name: { type: "string", describe: "name of this member; default: the host name" },
-  "data-dir": { type: "string", describe: "directory to make; default: ./data" },
+  name: { type: "string", describe: "Name of this member", defaultDescription: "the host name" },
+  "data-dir": {
+    type: "string",
+    describe: "Path to the data directory to create",
+    defaultDescription: "./data",
+  },
   "wal-dir": {
     type: "string",
-    describe: "directory to make for the log, on another disk perhaps; default: in the data directory",
+    describe: "Path to a dedicated write-ahead log directory to create",
+    defaultDescription: "inside --data-dir",
   },
   "initial-cluster": {
     type: "string",
-    describe: "all members of the new cluster as name=peer-URL,name=peer-URL",
+    describe: "Members of the new cluster, as NAME=PEER_URL,NAME=PEER_URL",
   },
   "initial-cluster-token": {
     type: "string",
-    describe: "another one than before keeps members of the old cluster out; default: etcd-cluster",
+    describe: "Token of the new cluster; a new token keeps members of the old cluster out",
+    defaultDescription: "etcd-cluster",
   },
-  "initial-advertise-peer-urls": { type: "string", describe: "peer URLs of this member for the others" },
+  "initial-advertise-peer-urls": {
+    type: "string",
+    describe: "Comma-separated peer URLs that other members use to reach this one",
+  },
   "skip-hash-check": {
     type: "boolean",
-    describe: "take a file without checksum, copied from a data directory",
+    describe: "Accept a file without a checksum, such as one copied from a data directory",
   },
   "bump-revision": {
     type: "string",
-    describe: "go on at so many revisions after the newest, so that no watcher mixes the two pasts up",
+    describe:
+      "Amount to add to the latest revision, so that clients never see a revision reused; requires --mark-compacted",
   },
   "mark-compacted": {
     type: "boolean",
-    describe: "with --bump-revision: all older revisions count as compacted",
+    describe: "Mark all earlier revisions as compacted; requires --bump-revision",
   },
 };
 
 export const snapshot: Group = {
   name: "snapshot",
-  summary: "Save the store to a file, look at such a file, restore it",
-  examples: [["snapshot save backup.db", "everything at one moment, in etcd's format"]],
+  summary: "Save, inspect and restore snapshots",
+  examples: [["snapshot save backup.db", "Save a snapshot in etcd's format"]],
   commands: [
     {
       name: "save",
       positionals: "<file>",
-      summary: "Save the store at one moment to a file, in etcd's format",
+      summary: "Save a point-in-time snapshot of the store, in etcd's format",
       options: {
         ...storeConnectionOptions,
-        format: { type: "string", choices: ["etcd"], default: "etcd", describe: "the only form there is" },
+        format: { type: "string", choices: ["etcd"], default: "etcd", describe: "Snapshot file format" },
       },
-      examples: [["snapshot save backup.db", "from this host's agent"]],
+      examples: [["snapshot save backup.db", "Save a snapshot from the local agent"]],
       load: async () => (await import("./save.ts")).handleSave,
     },
     {
       name: "status",
       positionals: "<file>",
-      summary: "Show hash, revision, keys and size of a saved snapshot",
+      summary: "Show the hash, revision, key count and size of a snapshot file",
       options: writeOut,
-      examples: [["snapshot status backup.db -w table", "as a table"]],
+      examples: [["snapshot status backup.db -w table", "Print the status as a table"]],
       load: async () => (await import("./status.ts")).handleStatus,
     },
     {
       name: "restore",
       positionals: "<file>",
-      summary: "Make the data directory of a member of a new cluster from a saved snapshot",
+      summary: "Restore a snapshot into a data directory for a member of a new cluster",
       options: restoreOptions,
       examples: [
-        ["snapshot restore backup.db --data-dir data", "a cluster of one"],
+        ["snapshot restore backup.db --data-dir data", "Restore a one-member cluster"],
         [
           "snapshot restore backup.db --name h1 --data-dir data --initial-cluster-token again --initial-cluster " +
             "h1=http://10.0.0.1:2380,h2=http://10.0.0.2:2380,h3=http://10.0.0.3:2380",
-          "one of three; the same file on each",
+          "Restore one of three members; use the same snapshot on each",
         ],
       ],
       load: async () => (await import("./restore.ts")).handleRestore,

@@ -79,7 +79,7 @@ function bumpOf(flags: RestoreFlags): number {
   const revisions = Number(text);
   if (!/^\d{1,15}$/.test(text)) throw usageError(`--bump-revision: "${text}" is not a number of revisions`);
   if (revisions > 0 !== (flags["mark-compacted"] ?? false)) {
-    throw usageError("--bump-revision and --mark-compacted belong together; give both or none");
+    throw usageError("--bump-revision and --mark-compacted must be used together");
   }
   return revisions;
 }

@@ -46,7 +46,7 @@ export async function saveSnapshot(path: string, pieces: AsyncIterable<SnapshotR
     const errno = errnoOf(error);
     if (errno === undefined || errno.includes(".")) throw error;
     throw new CliError(
-      `${file} cannot be written (${errno}): look at its directory, the room there, owner and mode`,
+      `cannot write ${file} (${errno}); check the directory, its permissions and the free disk space`,
       { code: "cli.file", path: file },
       { cause: error },
     );
@@ -79,7 +79,7 @@ async function write(path: string, pieces: AsyncIterable<SnapshotResponse>): Pro
       }
     }
     if (last?.length !== sumBytes || !sum.digest().equals(last)) {
-      throw failure("the snapshot came with a wrong checksum, or was cut; try again");
+      throw failure("the received snapshot is truncated or has a wrong checksum; try again");
     }
     await handle.writeFile(gathered.subarray(0, used));
     await early.done();

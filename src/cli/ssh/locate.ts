@@ -9,7 +9,7 @@ export async function locate(fleet: FleetApi, word: string): Promise<FleetMachin
   const named = machines.filter(({ id }) => id.startsWith(word));
   const unit = await fleet.unit(unitWord(word).name);
   if (named.length > 0 && unit?.machineID)
-    throw failure(`"${word}" is a machine and a unit; say which with --machine or --unit`);
+    throw failure(`"${word}" matches both a machine and a unit; use --machine or --unit`);
   if (unit) return machineOfUnit(fleet, word, machines);
   return oneMachine(named, word);
 }
@@ -23,7 +23,7 @@ export async function machineOfUnit(
   const { name } = unitWord(word);
   const unit = await fleet.unit(name);
   if (!unit) throw failure(`Unit ${name} does not exist.`);
-  if (isGlobal(unit)) throw failure(`unit ${name} is global; name one of its machines`);
+  if (isGlobal(unit)) throw failure(`unit ${name} is global; specify one of its machines`);
   if (!unit.machineID) throw failure(`Unit ${name} does not appear to be loaded.`);
   return machineById(known ?? (await fleet.machines()), unit.machineID);
 }
@@ -32,13 +32,12 @@ export async function machineOfUnit(
 export function machineById(machines: readonly FleetMachine[], id: string): FleetMachine {
   const machine = machines.find((each) => each.id === id);
   if (machine) return machine;
-  throw failure(`machine ${id} does not report; its address is not known`);
+  throw failure(`machine ${id} is not reporting, so its address is unknown`);
 }
 
 /** The only one of those that a prefix names. Throws `cli.failed`. */
 export function oneMachine(named: readonly FleetMachine[], word: string): FleetMachine {
-  if (named.length === 0) throw failure(`there is no machine or unit "${word}"`);
-  if (named.length > 1)
-    throw failure(`"${word}" is the beginning of ${named.length} machines' ids; write more of it`);
+  if (named.length === 0) throw failure(`no machine or unit matches "${word}"`);
+  if (named.length > 1) throw failure(`"${word}" matches ${named.length} machine IDs; use a longer prefix`);
   return named[0]!;
 }

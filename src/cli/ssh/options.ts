@@ -4,19 +4,27 @@ import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
 
 export const sshOptions: Readonly<Record<string, Options>> = {
-  tunnel: { type: "string", describe: "reach the cluster by ssh through this host, as HOST or HOST:PORT" },
-  "ssh-username": { type: "string", describe: "user on the other hosts; default: what ssh takes" },
-  "ssh-timeout": { type: "string", default: "10", describe: "seconds for a connection to be made" },
+  tunnel: { type: "string", describe: "SSH host to reach the cluster through, as HOST or HOST:PORT" },
+  "ssh-username": {
+    type: "string",
+    describe: "User name for SSH connections",
+    defaultDescription: "from the ssh configuration",
+  },
+  "ssh-timeout": { type: "string", default: "10", describe: "Timeout for SSH connections, in seconds" },
   "strict-host-key-checking": {
     type: "boolean",
     default: true,
-    describe: "refuse hosts whose key is not known, or ask",
+    describe: "Verify SSH host keys; ssh prompts for or rejects unknown ones",
   },
-  "known-hosts-file": { type: "string", describe: "file of known keys; default: that of ssh" },
+  "known-hosts-file": {
+    type: "string",
+    describe: "Path to the SSH known hosts file",
+    defaultDescription: "from the ssh configuration",
+  },
 };
 
 export const sshPortOption: Readonly<Record<string, Options>> = {
-  "ssh-port": { type: "string", default: "22", describe: "TCP port of ssh on the other hosts" },
+  "ssh-port": { type: "string", default: "22", describe: "SSH port of the machines" },
 };
 
 /** Words for `ssh` that hold for every host on the way. Throws `cli.usage`. */

@@ -52,10 +52,10 @@ export async function runBySsh(
   command: string,
   more: readonly string[] = [],
 ): Promise<number> {
-  if (!primaryIP) throw failure(`machine ${id}: its address is not known`);
+  if (!primaryIP) throw failure(`machine ${id} has no known address`);
   if (!addressPattern.test(primaryIP))
     throw failure(
-      `machine ${id} reports ${JSON.stringify(primaryIP)} as its address, which is none; see who reports it`,
+      `machine ${id} reports the invalid address ${JSON.stringify(primaryIP)}; check which client registered this machine`,
     );
   const flags = sshFlags(given);
   const tunnel = given.maybe("tunnel");
@@ -69,7 +69,7 @@ export async function runBySsh(
   const code = await run(["ssh", ...flags, ...target]);
   if (code === sshFailed)
     terminal.complain(
-      `agent: machine ${id.slice(0, 8)} is asked by ssh, as ssh ${primaryIP}; or run this command there`,
+      `agent: ssh to machine ${id.slice(0, 8)} failed; check that ssh ${primaryIP} works, or run this command on that machine`,
     );
   return code;
 }
@@ -88,7 +88,7 @@ async function run([program, ...words]: readonly [string, ...string[]]): Promise
       child.once("exit", (code, signal) => resolve(signal === null ? (code ?? 1) : 1));
     });
   } catch (cause) {
-    const why = errnoOf(cause) === "ENOENT" ? "this host has no such program" : messageOf(cause);
+    const why = errnoOf(cause) === "ENOENT" ? "command not found" : messageOf(cause);
     throw new CliError(`${program}: ${why}`, { code: "cli.failed" }, { cause });
   } finally {
     for (const signal of passedOn) process.off(signal, passOn);

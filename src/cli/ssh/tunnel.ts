@@ -31,8 +31,8 @@ export async function openTunnel(given: Arguments, host: string, endpoint: strin
   const child = spawn("ssh", words, { stdio: ["pipe", "pipe", "inherit"], env: originalEnvironment() });
   child.stdin.on("error", () => {});
   await new Promise<void>((resolve, reject) => {
-    child.once("error", () => reject(failure("--tunnel: there is no ssh program on this host")));
-    child.once("exit", (code) => reject(failure(`--tunnel: ssh to ${host} ended with ${code}`)));
+    child.once("error", () => reject(failure("--tunnel: ssh is not installed on this host")));
+    child.once("exit", (code) => reject(failure(`--tunnel: ssh to ${host} exited with ${code}`)));
     child.stdout.once("data", () => resolve());
   });
   return path;

@@ -5,12 +5,12 @@ import { connectionOptions, outputOption } from "../common-options.ts";
 export const status: Action = {
   name: "status",
   positionals: "",
-  summary: "Show members, machines, units and subnets on one screen",
+  summary: "Show members, machines, units and subnets",
   options: { ...connectionOptions, ...outputOption },
   examples: [
-    ["status", "as tables"],
-    ["status -o json", "for programs"],
-    ["status --endpoint http://10.0.0.2:2379", "as another agent sees it"],
+    ["status", "Print the status as tables"],
+    ["status -o json", "Print the status as JSON"],
+    ["status --endpoint http://10.0.0.2:2379", "Show the status as seen by another agent"],
   ],
   load: async () => (await import("./handler.ts")).handleStatus,
 };

@@ -65,7 +65,7 @@ function units({ units: list, machines: hosts }: AgentStatus): string {
 
 /** The subnet leases; this host's own is marked. */
 export function subnetTable(subnets: readonly SubnetStatus[]): string {
-  if (subnets.length === 0) return "no subnets (agent net config set makes an overlay network)\n";
+  if (subnets.length === 0) return "no subnets leased (run agent net status to see why)\n";
   const rows = subnets.map((subnet) => [
     subnet.subnet,
     subnet.publicIp,

@@ -7,20 +7,25 @@ import type { Action } from "../command.ts";
 import { sshPortOption } from "../ssh/options.ts";
 
 const waiting: Readonly<Record<string, Options>> = {
-  "no-block": { type: "boolean", default: false, describe: "do not wait until the state is reached" },
+  "no-block": {
+    type: "boolean",
+    default: false,
+    describe: "Do not wait for the units to reach the desired state",
+  },
   "block-attempts": {
     type: "string",
     default: "0",
-    describe: "how long to wait, in attempts of two seconds; 0 is no limit of its own",
+    describe: "Maximum number of two-second attempts to wait for; 0 leaves the limit to --timeout",
   },
   timeout: {
     type: "string",
-    describe: "how long to wait, such as 30s; 0 waits without end, as fleetctl does; default of agent: 60s",
+    describe: "Time to wait, such as 30s; 0 waits indefinitely",
+    defaultDescription: "60s for agent, 0 for fleetctl",
   },
 };
 
 const replacing: Readonly<Record<string, Options>> = {
-  replace: { type: "boolean", default: false, describe: "replace a unit of that name whose file differs" },
+  replace: { type: "boolean", default: false, describe: "Replace an existing unit whose file differs" },
 };
 
 /** A verb that makes units from files if needed. Names without a suffix are services. */
@@ -38,8 +43,8 @@ function raising(
     options: { ...options, ...replacing },
     examples: [
       [`${name} hello.service`, effect],
-      [`${name} web@1 web@2`, "instances of the template web@.service"],
-      [`${name} --replace ./hello.service`, "also when the cluster has an older file"],
+      [`${name} web@1 web@2`, "Use two instances of the template web@.service"],
+      [`${name} --replace ./hello.service`, "Replace the unit file stored in the cluster"],
     ],
     load,
   };
@@ -53,53 +58,53 @@ function known(
   options: Action["options"],
   load: Action["load"],
 ): Action {
-  const examples: Action["examples"] = [[`${name} hello.service`, summary.toLowerCase()]];
+  const examples: Action["examples"] = [[`${name} hello.service`, summary]];
   return { name, positionals, summary, options, examples, load };
 }
 
 const journalOptions: Readonly<Record<string, Options>> = {
   ...sshPortOption,
-  lines: { alias: "n", type: "string", default: "10", describe: "how many of the last lines" },
-  follow: { alias: "f", type: "boolean", default: false, describe: "go on with new lines as they come" },
-  sudo: { type: "boolean", default: false, describe: "read it as root, by sudo" },
-  output: { alias: "o", type: "string", default: "short", describe: "a format of journalctl" },
+  lines: { alias: "n", type: "string", default: "10", describe: "Number of recent log lines to print" },
+  follow: { alias: "f", type: "boolean", default: false, describe: "Keep printing new log lines" },
+  sudo: { type: "boolean", default: false, describe: "Read the log with sudo" },
+  output: { alias: "o", type: "string", default: "short", describe: "Output format, as in journalctl" },
 };
 
 export const unitActions: readonly Action[] = [
-  raising("submit", "Hand unit files in, without running them", "hand the file in", {}, async () => {
+  raising("submit", "Submit unit files without starting them", "Submit a unit file", {}, async () => {
     return (await import("./raise.ts")).handleSubmit;
   }),
   raising(
     "load",
-    "Place units on machines, without starting them",
-    "hand in and place",
+    "Schedule units on machines without starting them",
+    "Submit and schedule a unit",
     waiting,
     async () => {
       return (await import("./raise.ts")).handleLoad;
     },
   ),
-  raising("start", "Run units somewhere in the cluster", "hand in, place and start", waiting, async () => {
+  raising("start", "Start units in the cluster", "Submit, schedule and start a unit", waiting, async () => {
     return (await import("./raise.ts")).handleStart;
   }),
-  known("stop", "<unit..>", "Stop units; they stay where they are", waiting, async () => {
+  known("stop", "<unit..>", "Stop units, leaving them loaded on their machines", waiting, async () => {
     return (await import("./lower.ts")).handleStop;
   }),
-  known("restart", "<unit..>", "Stop and start units, one after the other", waiting, async () => {
+  known("restart", "<unit..>", "Restart units one at a time", waiting, async () => {
     return (await import("./restart.ts")).handleRestart;
   }),
-  known("unload", "<unit..>", "Stop units and take them off their machines", waiting, async () => {
+  known("unload", "<unit..>", "Stop units and unload them from their machines", waiting, async () => {
     return (await import("./lower.ts")).handleUnload;
   }),
-  known("destroy", "<unit..>", "Stop units and forget them", waiting, async () => {
+  known("destroy", "<unit..>", "Stop units and remove them from the cluster", waiting, async () => {
     return (await import("./destroy.ts")).handleDestroy;
   }),
-  known("status", "<unit..>", "Show what systemctl says on the units' machines", sshPortOption, async () => {
+  known("status", "<unit..>", "Show the systemctl status of units", sshPortOption, async () => {
     return (await import("./status.ts")).handleStatus;
   }),
   known("journal", "<unit>", "Print a unit's log from its machine", journalOptions, async () => {
     return (await import("./status.ts")).handleJournal;
   }),
-  known("cat", "<unit>", "Print a unit's file as the cluster has it", {}, async () => {
+  known("cat", "<unit>", "Print a unit file as stored in the cluster", {}, async () => {
     return (await import("./cat.ts")).handleCat;
   }),
 ];
@@ -108,16 +113,16 @@ export const unitActions: readonly Action[] = [
 export const sshAction: Action = {
   name: "ssh",
   positionals: "[word..]",
-  summary: "Open a shell on a machine, or run one command there",
+  summary: "Open a shell or run a command on a machine",
   options: {
     ...sshPortOption,
-    machine: { type: "string", describe: "the machine, by the beginning of its id" },
-    unit: { type: "string", describe: "the machine that has this unit" },
-    "forward-agent": { alias: "A", type: "boolean", default: false, describe: "take the ssh agent along" },
+    machine: { type: "string", describe: "ID or ID prefix of the machine to connect to" },
+    unit: { type: "string", describe: "Connect to the machine that runs this unit" },
+    "forward-agent": { alias: "A", type: "boolean", default: false, describe: "Forward the SSH agent" },
   },
   examples: [
-    ["ssh 2444264c", "a shell on the machine whose id begins so"],
-    ["ssh hello.service -- uptime -p", "one command where that unit is"],
+    ["ssh 2444264c", "Open a shell on a machine, selected by ID prefix"],
+    ["ssh hello.service -- uptime -p", "Run a command on the machine that runs a unit"],
   ],
   load: async () => (await import("../machine/ssh.ts")).handleSsh,
 };

@@ -8,7 +8,7 @@ import { unitText } from "./unit-source.ts";
 export const handleCat: Handler = async (given, terminal) => {
   const { name } = unitWord(given.text("unit"));
   const unit = await (await connectFleet(given, terminal)).unit(name);
-  if (!unit) throw failure(`unit ${name}: the cluster does not know it`);
+  if (!unit) throw failure(`unit ${name} not found`);
   terminal.document(unitText(unit.options ?? []));
   return 0;
 };

@@ -12,7 +12,7 @@ export const handleDestroy: Handler = async (given, terminal) => {
   return each(given.list("unit"), terminal, async (word) => {
     const { name } = unitWord(word);
     if (!(await fleet.remove(name)))
-      return given.program === "fleetctl" ? undefined : `There was no unit ${name}`;
+      return given.program === "fleetctl" ? undefined : `Unit ${name} does not exist`;
     if (patience.block) await absent(fleet, name, patience);
     return `Destroyed ${name}`;
   });

@@ -11,7 +11,7 @@ export const handleExplain: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const { name } = unitWord(given.text("unit"));
   const answer = await client.send("GET", `/argosy/v1/units/${encodeURIComponent(name)}/explain`);
-  if (answer.status === 404) throw failure(`unit ${name}: the cluster does not know it`);
+  if (answer.status === 404) throw failure(`unit ${name} not found`);
   if (answer.status !== 200) throw client.refusal(answer);
   const explanation = client.json<UnitExplanation>(answer);
   terminal.out(
@@ -21,14 +21,14 @@ export const handleExplain: Handler = async (given, terminal) => {
 };
 
 function sentences({ unit, desiredState, machineId, reason, machines }: UnitExplanation): string {
-  const where = machineId === null ? "" : `, on ${machineId}`;
-  const head = escaping`${unit} is to be ${desiredState}${where}: ${reason}\n`;
+  const where = machineId === null ? "" : ` on ${machineId}`;
+  const head = escaping`${unit} should be ${desiredState}${where}: ${reason}\n`;
   if (machines.length === 0) return head;
   const rows = machines.map(({ id, name, units, obstacle }) => [
     id.slice(0, 8),
     name,
     String(units),
-    obstacle ?? (id === machineId ? "has it" : "could have it"),
+    obstacle ?? (id === machineId ? "assigned" : "eligible"),
   ]);
   return `${head}\n${table(["MACHINE", "NAME", "UNITS", "VERDICT"], rows)}`;
 }

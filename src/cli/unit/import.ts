@@ -18,8 +18,11 @@ export const handleImport: Handler = async (given, terminal) => {
     const take = async (): Promise<string> => {
       const { name, options = [] } = unit;
       const own = known.get(name);
-      if (own && sameUnit(own.options ?? [], options)) return `${name} is here already`;
-      if (own) throw failure(`${name} is here with another content; destroy one of them first`);
+      if (own && sameUnit(own.options ?? [], options)) return `${name} already exists`;
+      if (own)
+        throw failure(
+          `${name} already exists with different content; destroy it in one of the clusters first`,
+        );
       const desiredState = given.flag("inactive") ? "inactive" : unit.desiredState;
       await here.put(name, { options, desiredState });
       return `${name} ${desiredState}`;

@@ -13,11 +13,11 @@ export function ofAgent(group: string, action: Action): Action {
 const list: Action = {
   name: "list",
   positionals: "[unit..]",
-  summary: "List units, where they are and how they are",
+  summary: "List units with their machines and states",
   options: { ...connectionOptions, ...outputOption },
   examples: [
-    ["unit list", "all units"],
-    ["unit list hello -o json", "one, for programs"],
+    ["unit list", "List all units"],
+    ["unit list hello -o json", "Print one unit as JSON"],
   ],
   load: async () => (await import("./list.ts")).handleList,
 };
@@ -25,20 +25,20 @@ const list: Action = {
 const explain: Action = {
   name: "explain",
   positionals: "<unit>",
-  summary: "Say why a unit is where it is, or nowhere, machine by machine",
+  summary: "Explain the scheduling decision for a unit, machine by machine",
   options: { ...connectionOptions, ...outputOption },
-  examples: [["unit explain hello.service", "what speaks against each machine"]],
+  examples: [["unit explain hello.service", "Show why each machine can or cannot run the unit"]],
   load: async () => (await import("./explain.ts")).handleExplain,
 };
 
 const defaultLost: Action = {
   name: "default-lost",
   positionals: "[mode]",
-  summary: "Say what becomes of units whose machine is silent, where they do not say it themselves",
+  summary: "Show or set the default Lost= policy, which applies when a unit's machine stops reporting",
   options: connectionOptions,
   examples: [
-    ["unit default-lost", "print what holds: run, stop or wait"],
-    ["unit default-lost stop", "a silent machine stops its units before they start elsewhere"],
+    ["unit default-lost", "Print the current default: run, stop or wait"],
+    ["unit default-lost stop", "Make a disconnected machine stop its units before they start elsewhere"],
   ],
   load: async () => (await import("./default-lost.ts")).handleDefaultLost,
 };
@@ -46,26 +46,32 @@ const defaultLost: Action = {
 const importUnits: Action = {
   name: "import",
   positionals: "<from>",
-  summary: "Take over the units of another cluster, one of fleet's or of ours",
+  summary: "Import the units of another fleet or Argosy cluster",
   options: {
     ...connectionOptions,
-    inactive: { type: "boolean", default: false, describe: "hand them in only, start none" },
-    "from-user": { type: "string", describe: "where auth is on there, too: as --user, which is for here" },
+    inactive: { type: "boolean", default: false, describe: "Submit the units without starting them" },
+    "from-user": {
+      type: "string",
+      describe: "User to authenticate as in the source cluster, in the same form as --user",
+    },
   },
   examples: [
-    ["unit import unix:///var/run/fleet.sock", "from the fleetd of this host"],
-    ["unit import --inactive http://10.0.0.9:49153", "from another, to start them later"],
+    ["unit import unix:///var/run/fleet.sock", "Import units from the local fleetd"],
+    [
+      "unit import --inactive http://10.0.0.9:49153",
+      "Import units from a remote cluster without starting them",
+    ],
   ],
   load: async () => (await import("./import.ts")).handleImport,
 };
 
 export const unit: Group = {
   name: "unit",
-  summary: "Units: what runs where",
+  summary: "Submit, run and inspect units",
   examples: [
-    ["unit start hello.service", "hand in the file hello.service and run it on some machine"],
-    ["unit list", "all units, where they run and how they are"],
-    ["unit destroy hello.service", "stop it and forget it"],
+    ["unit start hello.service", "Submit a unit file and start the unit"],
+    ["unit list", "List all units with their machines and states"],
+    ["unit destroy hello.service", "Stop a unit and remove it from the cluster"],
   ],
   commands: [
     list,

@@ -53,7 +53,7 @@ export const handleList: Handler = async (given, terminal) => {
   const names = given.list("unit").map((word) => unitWord(word).name);
   const [all, states] = await Promise.all([fleet.units(), fleet.states()]);
   const missing = names.find((name) => !all.some((unit) => unit.name === name));
-  if (missing !== undefined) throw failure(`unit ${missing}: the cluster does not know it`);
+  if (missing !== undefined) throw failure(`unit ${missing} not found`);
   const units = names.length === 0 ? all : all.filter(({ name }) => names.includes(name));
   terminal.out(print(lines(units, states), given.text("output")));
   return 0;

@@ -18,7 +18,7 @@ function lower(verb: string, done: string, goal: Goal): Handler {
     const code = await each(given.list("unit"), terminal, async (word) => {
       const { name } = unitWord(word);
       const unit = await fleet.unit(name);
-      if (!unit) throw failure(`unit ${name}: the cluster does not know it`);
+      if (!unit) throw failure(`unit ${name} not found`);
       if (verb === "stop" && unit.desiredState === "inactive")
         throw failure(`Unable to stop unit ${name} in state inactive`);
       if (unit.desiredState !== goal) await fleet.put(name, { desiredState: goal });

@@ -35,7 +35,7 @@ export class Patience {
   /** Sleeps until the next look; throws `cli.failed` with what is still missing when the time is up. */
   async next(missing: () => string): Promise<void> {
     if (performance.now() >= this.#end)
-      throw failure(`${missing()} after ${this.#text}; the cluster keeps trying`);
+      throw failure(`${missing()} after ${this.#text}; the cluster will keep trying`);
     await sleep(this.#pauseMs);
     if (++this.#looks > quickLooks) this.#pauseMs = Math.min(everyMs, this.#pauseMs * growth);
   }

@@ -14,7 +14,7 @@ export async function launchedText(
   machines: Machines,
 ): Promise<string> {
   const place = machineID ? ` on ${placeText(machineID, await machines.list())}` : "";
-  return `Unit ${name} launched${place}${systemdActiveState === "inactive" ? ", and has ended" : ""}`;
+  return `Unit ${name} launched${place}${systemdActiveState === "inactive" ? ", and has exited" : ""}`;
 }
 
 /** The machines, asked for once. None when they are not known right now: what is shown beside them is still true. */

@@ -46,7 +46,7 @@ export async function plan(fleet: FleetApi, word: UnitWord, goal: Goal, replace:
       warning: undefined,
       global: isGlobal({ name: word.name, options }),
     };
-  throw failure(`unit ${word.name}: the cluster does not know it, and there is no file ${word.path}`);
+  throw failure(`unit ${word.name} not found in the cluster, and there is no file ${word.path}`);
 }
 
 function planKnown(

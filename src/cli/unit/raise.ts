@@ -35,7 +35,7 @@ function raise(verb: string, goal: Goal): Handler {
     return each(plans, terminal, async ({ name, options, global }) => {
       if (goal === "inactive" && options) return `Unit ${name} inactive`;
       if (goal === "inactive")
-        return given.program === "fleetctl" ? undefined : `Unit ${name} is known already`;
+        return given.program === "fleetctl" ? undefined : `Unit ${name} already exists`;
       if (global) return `Triggered global unit ${name} ${verb}`;
       if (!patience.block) return `Triggered unit ${name} ${verb}`;
       // Asked for meanwhile, so that the end waits for nothing.

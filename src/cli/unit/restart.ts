@@ -16,13 +16,13 @@ export const handleRestart: Handler = async (given, terminal) => {
   const restart = async (word: string, patience: Patience): Promise<string> => {
     const { name, template } = unitWord(word);
     const unit = await fleet.unit(name);
-    if (!unit) throw failure(`unit ${name}: the cluster does not know it`);
+    if (!unit) throw failure(`unit ${name} not found`);
     if (unit.desiredState === "inactive") throw failure(`Unable to restart unit ${name} in state inactive`);
     const model = template && given.program !== "fleetctl" ? await fleet.unit(template.name) : undefined;
     if (model && !sameUnit(model.options ?? [], unit.options ?? [])) {
       terminal.complain(
         `agent: unit ${name} keeps its own file, which differs from ${model.name}; ` +
-          `to change that, run "agent unit start --replace ${name}" in the template's directory`,
+          `to update it, run "agent unit start --replace ${name}" in the template's directory`,
       );
     }
     const global = isGlobal(unit);

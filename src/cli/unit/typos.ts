@@ -112,7 +112,7 @@ function valueTypo({ name, value }: UnitOption): string | undefined {
 
 function directiveTypo({ name, value }: UnitOption): string | undefined {
   if (lowerCaseValued.has(name) && /[^a-z-]/.test(value))
-    return `${name}=${value} is ignored; the value is one lower-case word, without quotes`;
+    return `${name}=${value} is ignored; the value must be one lower-case word, without quotes`;
   if (directives.includes(name)) return undefined;
   const meant = directives.find((known) => known.toLowerCase() === name.toLowerCase());
   if (meant) return `${name}= is ignored; did you mean ${meant}=?`;
@@ -127,16 +127,16 @@ function fleetTypo(unit: string, option: UnitOption): string | undefined {
   if (!fleetOptions.has(name)) {
     const known = [...fleetOptions];
     const meant = known.find((each) => each.toLowerCase() === name.toLowerCase()) ?? nearest(name, known);
-    return `[X-Fleet] has no option ${name}, it is ignored${meant ? `; did you mean ${meant}?` : ""}`;
+    return `unknown [X-Fleet] option ${name} is ignored${meant ? `; did you mean ${meant}?` : ""}`;
   }
   const { peers, global, machineId } = requirementsOf(unit, [option]);
   const peer = peers.find(lacksSuffix);
-  if (peer) return `MachineOf=${peer} needs a unit's whole name; did you mean ${peer}.service?`;
+  if (peer) return `MachineOf=${peer} needs a full unit name; did you mean ${peer}.service?`;
   if (peers.some((each) => /\s/.test(each))) return `${name}= takes one unit; repeat the option for each`;
   if (name === "Global" && !global && !/^"?(false|no|0|off|f|n|)"?$/i.test(value))
-    return `Global=${value} counts as false; write true or false`;
+    return `Global=${value} is treated as false; use true or false`;
   if (machineId && /^[0-9a-f]*[A-F][0-9a-fA-F]*$/.test(machineId))
-    return `${name}= is compared exactly; machine ids are lower case`;
+    return `${name}= is case-sensitive, and machine IDs are lower case`;
   if (name.endsWith("MachineMetadata") && splitValue(value).some(isBadMetadata))
     return `${name}=${value} is not of the form KEY=VALUE; write several pairs as "a=b" "c=d"`;
   return undefined;

@@ -27,7 +27,7 @@ export function readUnitFile(path: string): LocalUnitFile | undefined {
   const options = parse(path, text);
   const problem =
     options.length === 0
-      ? "has no section such as [Service] with an option in it; nothing was handed in"
+      ? "not submitted: the file has no section, such as [Service], that contains an option"
       : requirementsProblem(options);
   if (problem)
     throw new CliError(`${place(path, lineOfRequirement(text, problem))}: ${problem}`, {

@@ -26,12 +26,12 @@ export async function reached(
   let judgeAt = performance.now() + placedMs;
   for (;;) {
     const unit = await patience.answer(() => fleet.unit(name));
-    if (!unit) throw failure(`unit ${name} was destroyed meanwhile`);
+    if (!unit) throw failure(`unit ${name} was destroyed while this command was waiting`);
     const global = isGlobal(unit);
     const state = global ? unit.desiredState : (unit.currentState ?? "inactive");
     if (state === goal) return unit;
     if (unit.desiredState !== goal)
-      throw failure(`unit ${name}: somebody else wants it ${unit.desiredState} meanwhile`);
+      throw failure(`unit ${name}: another client changed the desired state to ${unit.desiredState}`);
     if (goal === "launched" && unit.machineID && performance.now() > judgeAt) {
       judgeAt = performance.now() + placedMs;
       await patience.answer(() => refuseUnusable(fleet, unit));
@@ -39,9 +39,9 @@ export async function reached(
     if (performance.now() > noticeAt) {
       noticeAt = Number.POSITIVE_INFINITY;
       const reason = await patience.answer(() => waitsFor(fleet, unit, state));
-      if (reason) notice(`unit ${name} waits: ${reason}`);
+      if (reason) notice(`unit ${name} is waiting: ${reason}`);
     }
-    await patience.next(() => `unit ${name} is still ${state}${unit.machineID ? "" : ", on no machine"}`);
+    await patience.next(() => `unit ${name} is still ${state}${unit.machineID ? "" : " and unscheduled"}`);
   }
 }
 
@@ -53,7 +53,7 @@ async function waitsFor(
 ): Promise<string | undefined> {
   if (machineID) {
     const step = state === "launched" ? "stopped" : state === "inactive" ? "loaded" : "started";
-    return `machine ${machineID} has not ${step} it yet; if that does not change, the log of its agent says why`;
+    return `machine ${machineID} has not ${step} it yet; if this persists, check that agent's log`;
   }
   const reason = await fleet.reason(name);
   return reason && `${reason}; see agent unit explain ${name}`;
@@ -69,8 +69,8 @@ async function refuseUnusable(fleet: FleetApi, { name, machineID, options }: Fle
   const load = state?.systemdLoadState ?? "";
   if (["bad-setting", "error", "masked"].includes(load))
     throw failure(
-      `unit ${name} cannot start on ${state?.machineID}: its file is not usable there (${load}); ` +
-        `agent unit status ${name} says why, agent unit start --replace FILE hands in another`,
+      `unit ${name} cannot start on ${state?.machineID}: its unit file failed to load (${load}); ` +
+        `see agent unit status ${name}, then submit a corrected file with agent unit start --replace FILE`,
     );
 }
 
@@ -90,7 +90,7 @@ export async function active(
     // A machine that was lost, and is back, may not have stopped its copy yet.
     const state = states.find((each) => each.machineID === machineID) ?? states[0];
     const now = state?.systemdActiveState ?? "";
-    const shown = `${now || "without a report"}${state?.systemdSubState ? ` (${state.systemdSubState})` : ""}`;
+    const shown = `${now || "not reported"}${state?.systemdSubState ? ` (${state.systemdSubState})` : ""}`;
     if (state && (now === "active" || now === "reloading")) return state;
     if (now === "failed")
       throw failure(
@@ -101,7 +101,7 @@ export async function active(
       return state;
     if (now === "inactive" && performance.now() > graceEnd)
       throw failure(
-        `unit ${name} was launched but is ${shown}; agent unit restart ${name} starts it once more`,
+        `unit ${name} was launched but is ${shown}; run agent unit restart ${name} to start it again`,
       );
     // Its machine has fallen silent: the unit may be on its way to another one, or not be wanted any more.
     if (now === "" && performance.now() > graceEnd) await reached(fleet, name, "launched", patience);
@@ -116,6 +116,8 @@ export async function absent(fleet: FleetApi, name: string, patience: Patience):
     if (states.length === 0) return;
     const unit = await patience.answer(() => fleet.unit(name));
     if (unit && unit.desiredState !== "inactive") return;
-    await patience.next(() => `unit ${name} is still ${states[0]!.systemdActiveState} somewhere`);
+    await patience.next(
+      () => `unit ${name} is still ${states[0]!.systemdActiveState} on at least one machine`,
+    );
   }
 }

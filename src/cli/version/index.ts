@@ -6,6 +6,6 @@ export const version: Action = {
   positionals: "",
   summary: "Print the version",
   options: {},
-  examples: [["version", "which agent is this?"]],
+  examples: [["version", "Print the agent's version"]],
   load: async () => (await import("./handler.ts")).handleVersion,
 };

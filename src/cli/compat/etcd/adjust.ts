@@ -119,7 +119,7 @@ export function adjust(given: EtcdValues): Adjusted {
 function checkTimeouts(heartbeatMs: number, electionMs: number): void {
   if (heartbeatMs === 0) throw failure("--heartbeat-interval: must be greater than 0");
   if (electionMs > 50_000)
-    throw failure(`--election-timeout: ${electionMs} ms is too long; give 50000 at most`);
+    throw failure(`--election-timeout: ${electionMs} ms is too long; the maximum is 50000`);
   if (electionMs < 5 * heartbeatMs)
     throw failure(
       `--election-timeout: ${electionMs} ms is less than 5 heartbeat intervals (${heartbeatMs} ms each)`,

@@ -41,7 +41,7 @@ const notInFiles = ["help", "version", "config-file"];
 /** Throws CliError: `cli.file` for a file that cannot be read, else `cli.failed`. */
 export async function readConfigFile(path: string): Promise<FileFlags> {
   const bytes = await readFile(path).catch((error) => {
-    const problem = `--config-file: cannot read ${path} (${errnoOf(error)}): look at its name, owner and mode`;
+    const problem = `--config-file: cannot read ${path} (${errnoOf(error)}); check the path and its permissions`;
     throw new CliError(problem, { code: "cli.file", path });
   });
   // Not loaded by the many starts without a file.
@@ -74,12 +74,12 @@ function flagsOf({ mapping, repeated, ignoredFrom }: YamlFile): FileFlags {
   const remarks: Remark[] = [];
   if (unknown.length > 0)
     remarks.push({
-      message: "unknown keys of the configuration file are ignored",
+      message: "ignoring unknown keys in the configuration file",
       fields: { keys: unknown },
     });
   if (twice.length > 0)
     remarks.push({
-      message: "keys are repeated in the configuration file; only one value of each is used",
+      message: "duplicate keys in the configuration file; only one value of each is used",
       fields: { keys: twice },
     });
   if (ignoredFrom !== null)
@@ -122,7 +122,7 @@ function nameInGroup(before: string, key: string): string {
 function flagText(value: YamlValue, flag: EtcdFlag, where: string): string {
   const texts = [value].flat().map((item) => {
     if (item === null) return "";
-    if (!("text" in item)) throw failure(`${where} is not a single value`);
+    if (!("text" in item)) throw failure(`${where} must be a single value`);
     return scalarText(item, flag);
   });
   const text = texts.join(",");

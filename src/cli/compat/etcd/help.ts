@@ -16,11 +16,11 @@ export function versionText(arch: string): string {
 
 const usage = `Usage:
 
-  etcd [flags]                start a member of a cluster
-  etcd --config-file FILE     the same with the flags in a YAML file
-  etcd --version
-  etcd gateway start          forward TCP connections to a cluster
-  etcd grpc-proxy start       serve clients on behalf of a cluster
+  etcd [flags]                Start a cluster member
+  etcd --config-file FILE     Start a member with the flags in a YAML file
+  etcd --version              Print the version
+  etcd gateway start          Forward TCP connections to a cluster
+  etcd grpc-proxy start       Run a gRPC proxy in front of a cluster
 
 Example:
 
@@ -29,8 +29,8 @@ Example:
     --listen-peer-urls http://10.0.0.1:2380 --initial-advertise-peer-urls http://10.0.0.1:2380 \\
     --initial-cluster h1=http://10.0.0.1:2380,h2=http://10.0.0.2:2380,h3=http://10.0.0.3:2380
 
-Each flag can also be given as a variable: --data-dir is $ETCD_DATA_DIR. This is Argosy's agent under the name of etcd: units and
-overlay network are off; "agent run" has them.
+Each flag can also be set with an environment variable, such as $ETCD_DATA_DIR for --data-dir.
+This is Argosy's etcd-compatible command line. It disables units and the overlay network; use "agent run" for those.
 `;
 
 export function helpText(): string {

@@ -31,7 +31,7 @@ export async function readSettings(words: readonly string[], environment: Enviro
 }
 
 function strayWord(word: string): string {
-  const advice = /^(true|false)$/.test(word) ? ` a switch takes its value as --flag=${word};` : "";
+  const advice = /^(true|false)$/.test(word) ? ` write a boolean flag as --flag=${word};` : "";
   return `'${word}' is not a valid flag:${advice} see etcd --help`;
 }
 
@@ -42,7 +42,7 @@ async function fromFile(path: string): Promise<Settings> {
   if (usesDiscovery(values) && values.get("initial-cluster") === flagNamed("initial-cluster")!.initial)
     values.delete("initial-cluster");
   const remarks: Remark[] = [
-    { message: "settings come from a file; other flags and ETCD_* variables are ignored", fields: { path } },
+    { message: "using a configuration file; other flags and ETCD_* variables are ignored", fields: { path } },
     ...own,
   ];
   return { type: "start", values, remarks };
@@ -73,7 +73,10 @@ function withEnvironment(given: ReadonlyMap<string, string>, environment: Enviro
     throw failure("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   const remarks: Remark[] = [];
   if (shadowed.length > 0)
-    remarks.push({ message: "flags win over environment variables", fields: { ignored: shadowed } });
+    remarks.push({
+      message: "ignoring environment variables that are overridden by flags",
+      fields: { ignored: shadowed },
+    });
   if (unknown.length > 0)
     remarks.push({ message: "unrecognized environment variables", fields: { ignored: unknown } });
   return { type: "start", values, remarks };

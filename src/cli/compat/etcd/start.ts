@@ -14,7 +14,7 @@ export async function startEtcd(flags: RunFlags, remarks: readonly Remark[]): Pr
   const isFirstForced = flags["force-new-cluster"] === "true" && (await inspect(flags["data-dir"]!)) === null;
   const given = isFirstForced ? { ...flags, "force-new-cluster": undefined } : flags;
   const message =
-    "--force-new-cluster has no effect: the data directory holds no member, so this member starts empty";
+    "--force-new-cluster has no effect: the data directory contains no member data, so this member starts empty";
   const forced = isFirstForced ? [{ message, fields: { path: flags["data-dir"] } }] : [];
   const config = parseConfig(await heedNames(await heedDirectory(given)), { anyName: true });
   const { code, signal } = await runAgent(config, [
@@ -44,6 +44,6 @@ async function openDoors(path: string): Promise<Remark[]> {
   const found = await stat(path).catch(() => null);
   if (found === null || (found.mode & 0o077) === 0) return [];
   const mode = (found.mode & 0o777).toString(8);
-  const message = "others than the owner may read the data directory; chmod 700 is recommended";
+  const message = "data directory is accessible to other users; chmod 700 is recommended";
   return [{ message, fields: { path, mode } }];
 }

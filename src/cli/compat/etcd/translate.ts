@@ -28,12 +28,12 @@ export function translate(values: ReadonlyMap<string, string>): Translation {
     throw failure(`multiple discovery or bootstrap flags are set: ${list}; choose one`);
   }
   if (given.proxy !== undefined && given.proxy !== "off")
-    throw failure(`--proxy: there is no proxy of the v2 API; use "agent run --role worker --servers URLS"`);
+    throw failure('--proxy: the v2 proxy is not supported; use "agent run --role worker --servers URLS"');
   const idle = idleFlags(given);
   const used = Object.entries(given).filter(([flag]) => etcdFlags.get(flag)!.idle === undefined);
   const flags = { ...defaults(given), ...Object.fromEntries(used), ...renamed(given) };
   const remarks = [
-    { message: "flags that make no difference here", fields: { flags: idle } },
+    { message: "ignoring flags that have no effect", fields: { flags: idle } },
     { message: "flag values were replaced by the nearest supported ones", fields: { flags: replaced } },
   ];
   return { flags, remarks: remarks.filter(({ fields }) => Object.keys(fields.flags).length > 0) };

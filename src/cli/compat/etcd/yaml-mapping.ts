@@ -36,13 +36,13 @@ export function readYamlMapping(text: string): YamlFile {
     if (ignoredFrom === null) return { mapping: new Map(), repeated: [], ignoredFrom };
     throw atLine(
       ignoredFrom,
-      "only the first YAML document is read, and that is empty; remove the extra ---",
+      "the first YAML document is empty, and later ones are not read; remove the extra ---",
     );
   }
   const reader = new Reader(first, lineAt);
   const mapping = reader.value(first.contents, 0);
   if (mapping instanceof Map) return { mapping, repeated: reader.repeated, ignoredFrom };
-  throw atLine(lineAt(first.contents?.range?.[0] ?? 0), "it is not a list of `flag: value`");
+  throw atLine(lineAt(first.contents?.range?.[0] ?? 0), "expected a mapping of `flag: value` lines");
 }
 
 /** go-yaml lets a quoted text or a [list] continue without indentation. YAML does not, so such lines are indented and the text is parsed again. */
@@ -102,7 +102,7 @@ class Reader {
 
   value(node: unknown, depth: number): YamlValue {
     if (++this.#nodes > nodesMax || depth > depthMax)
-      throw atLine(this.#line, "aliases expand too far; write the values out");
+      throw atLine(this.#line, "too many alias expansions; replace the aliases with their values");
     if (isAlias(node)) {
       const target = node.resolve(this.#document);
       if (!target)

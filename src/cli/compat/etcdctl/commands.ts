@@ -15,16 +15,16 @@ import { snapshot } from "./snapshot/index.ts";
 
 export const rootCommand: Group = {
   name: "etcdctl",
-  summary: "Command line of the key-value store, for etcd's users and scripts.",
+  summary: "Read and write keys and manage the cluster, with etcd's v3 command line.",
   flags: [],
   examples: [
-    ["put greeting hello", "store a key"],
-    ["get --prefix '' --keys-only", "see what is there"],
+    ["put greeting hello", "Write a key"],
+    ["get --prefix '' --keys-only", "List all keys"],
     [
       "--endpoints http://10.0.0.1:2379,http://10.0.0.2:2379 endpoint status -w table",
-      "ask servers about themselves",
+      "Show the status of two servers",
     ],
-    ["help lease grant", "how to use one command"],
+    ["help lease grant", "Show the help of a command"],
   ],
   commands: [
     get,

@@ -30,6 +30,6 @@ export function badArguments(message: string): CtlError {
 export class Told extends AgentError<{ readonly code: "etcdctl.told"; readonly exit: ExitCode }> {
   override readonly name = "Told";
   constructor(exit: ExitCode = exitCode.failed) {
-    super("already said", { code: "etcdctl.told", exit });
+    super("error already reported", { code: "etcdctl.told", exit });
   }
 }

@@ -42,7 +42,7 @@ export const helpFlag: Flag = {
   short: "h",
   kind: "yes",
   initial: "false",
-  describe: "show this help",
+  describe: "Show this help",
 };
 
 /** Throws FlagError. */

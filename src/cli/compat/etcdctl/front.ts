@@ -45,7 +45,7 @@ export const etcdctlFront: Front = async (given, terminal) => {
   const api = terminal.environment.ETCDCTL_API || "3";
   if (api === "3") return runLine(words, terminal, etcdctl);
   if (api === "2") return (await import("./v2/front.ts")).runV2Line(words, terminal);
-  terminal.complain(`Error: unsupported API version ETCDCTL_API=${api}; use 2 or 3, or leave it out`);
+  terminal.complain(`Error: unsupported API version ETCDCTL_API=${api}; set it to 2 or 3, or unset it`);
   return exitCode.failed;
 };
 

@@ -8,7 +8,9 @@ export function helpOf(
   root: Group,
   path: readonly Command[],
   common: readonly Flag[] = globalFlags,
-  remark = common === globalFlags ? " (each is also a variable, --write-out is ETCDCTL_WRITE_OUT)" : "",
+  remark = common === globalFlags
+    ? " (also read from the environment, such as ETCDCTL_WRITE_OUT for --write-out)"
+    : "",
 ): string {
   const command = path.at(-1) ?? root;
   const line = [root.name, ...path.map(({ name }) => name)].join(" ");
@@ -18,7 +20,7 @@ export function helpOf(
   const examples = command.examples.map(([words, effect]) => [`${root.name} ${words}`, effect]);
   if (examples.length > 0) sections.push(`Examples:\n${columns(examples)}`);
   sections.push(`Options:\n${columns([...path.flatMap(({ flags }) => flags), helpFlag].map(flagRow))}`);
-  sections.push(`Options of every command${remark}:\n${columns(common.map(flagRow))}`);
+  sections.push(`Global options${remark}:\n${columns(common.map(flagRow))}`);
   return sections.join("\n\n");
 }
 

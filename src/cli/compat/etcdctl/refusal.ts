@@ -43,7 +43,7 @@ function causeOf(error: Error): string {
   }
   // Node speaks to who wrote the program.
   const text = messageOf(at)
-    .replace(/; if the root CA is installed.*/, ": name who signed it with --cacert")
-    .replace(/ask for a client certificate$/, "$&: give --cert and --key");
+    .replace(/; if the root CA is installed.*/, "; pass its CA with --cacert")
+    .replace(/ask for a client certificate$/, "$&; pass --cert and --key");
   return text.startsWith("kv.") ? error.message : text;
 }

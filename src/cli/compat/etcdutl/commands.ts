@@ -8,38 +8,38 @@ export const formFlag: Flag = {
   short: "w",
   kind: "text",
   initial: "simple",
-  describe: "form of the answer: simple, json, fields, table",
+  describe: "Output format: simple, json, fields, table",
 };
 
 export const rootCommand: Group = {
   name: "etcdutl",
-  summary: "Works on the files of a member that does not run, and on snapshots.",
+  summary: "Work offline on snapshots and on the data directory of a stopped member.",
   flags: [formFlag],
-  examples: [["snapshot status backup.db -w table", "what a snapshot holds"]],
+  examples: [["snapshot status backup.db -w table", "Show the status of a snapshot"]],
   commands: [
     {
       name: "snapshot",
-      summary: "Look at a saved snapshot, restore it",
+      summary: "Inspect and restore snapshots",
       flags: [],
-      examples: [["snapshot restore backup.db --data-dir data", "a cluster of one"]],
+      examples: [["snapshot restore backup.db --data-dir data", "Restore a one-member cluster"]],
       commands: [
         {
           name: "status",
           takes: "FILE",
-          summary: "Hash, revision, number of keys and size of a saved snapshot",
+          summary: "Show the hash, revision, key count and size of a snapshot file",
           flags: [],
-          examples: [["snapshot status backup.db -w json", "for programs"]],
+          examples: [["snapshot status backup.db -w json", "Print the status as JSON"]],
           load: async () => (await import("./snapshot.ts")).handleStatus,
         },
         {
           name: "restore",
           takes: "FILE",
-          summary: "Make the data directory of a member of a new cluster",
+          summary: "Restore a snapshot into a data directory for a member of a new cluster",
           flags: etcdutlRestoreFlags,
           examples: [
             [
               "snapshot restore backup.db --bump-revision 1000000000 --mark-compacted",
-              "for Kubernetes, whose caches notice",
+              "Restore with a higher revision, so that Kubernetes invalidates its caches",
             ],
           ],
           load: async () => (await import("./snapshot.ts")).handleRestore,
@@ -49,30 +49,30 @@ export const rootCommand: Group = {
     {
       name: "defrag",
       takes: "",
-      summary: "Give the space of deleted rows back to the file system",
-      flags: [text("data-dir", "data directory of a member that does not run")],
-      examples: [["defrag --data-dir default.etcd", "while the member is stopped"]],
+      summary: "Release the disk space of deleted data",
+      flags: [text("data-dir", "Path to the data directory of a stopped member")],
+      examples: [["defrag --data-dir default.etcd", "Defragment a stopped member"]],
       load: async () => (await import("./data-directory.ts")).handleDefrag,
     },
     {
       name: "hashkv",
       takes: "FILE",
-      summary: "Hash of the key history, to be compared with other members'",
-      flags: [whole("rev", "newest revision to count; 0: all")],
+      summary: "Print a hash of the key history, to compare with other members",
+      flags: [whole("rev", "Highest revision to hash; 0 means the latest")],
       examples: [
-        ["hashkv default.etcd", "of a member that does not run"],
-        ["hashkv backup.db --rev 1000", "of a snapshot"],
+        ["hashkv default.etcd", "Hash the data directory of a stopped member"],
+        ["hashkv backup.db --rev 1000", "Hash a snapshot up to revision 1000"],
       ],
       load: async () => (await import("./data-directory.ts")).handleHashKv,
     },
     {
       name: "migrate",
       takes: "",
-      summary: "Not needed: a newer release reads the files of older ones",
+      summary: "Not needed: newer releases read the data directories of older ones",
       flags: [
-        text("data-dir", "data directory"),
-        text("target-version", "release to migrate to"),
-        yes("force", "go on in spite of losses"),
+        text("data-dir", "Path to the data directory"),
+        text("target-version", "Version to migrate to"),
+        yes("force", "Migrate even if data would be lost"),
       ],
       examples: [],
       load: async () => (await import("./data-directory.ts")).handleMigrate,
@@ -80,7 +80,7 @@ export const rootCommand: Group = {
     {
       name: "version",
       takes: "",
-      summary: "Show the version",
+      summary: "Print the version",
       flags: [],
       examples: [],
       load: async () => (await import("./version.ts")).handleVersion,

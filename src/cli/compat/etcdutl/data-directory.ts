@@ -38,13 +38,13 @@ export const handleHashKv: Handler = async (call) => {
 export const handleMigrate: Handler = async () => {
   throw new CtlError(
     exitCode.unsupported,
-    "these files have a format of their own, which no release of etcd reads: save a snapshot and restore it there",
+    "Argosy's data directory cannot be migrated to an etcd version; save a snapshot and restore it with etcd",
   );
 };
 
 /** Of a data directory, of the place in it where etcd has its database, or of a snapshot. */
 async function digestOf(path: string, revision: number): Promise<KvDigest> {
-  if (revision < 0) throw badArguments("--rev: give a revision, or 0 for the newest");
+  if (revision < 0) throw badArguments("--rev: expected a revision, or 0 for the latest");
   const directory = await directoryMeant(path);
   if (directory !== null) return withMemberFiles(directory, (storage) => hashStored(storage, revision));
   const file = SnapshotFile.open(path);

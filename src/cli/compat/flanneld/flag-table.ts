@@ -2,6 +2,7 @@
  * The flags of the program `flanneld` (flannel.md 5). One that has the same name among the flags of `agent run` is handed on as it is;
  * `idle` says of another why it changes nothing here.
  */
+import { type FlagName, flagTable } from "../../../config/flags.ts";
 import type { FlagKind, GoFlag, GoFlags } from "../../go-flags.ts";
 
 export interface FlanneldFlag extends GoFlag {
@@ -11,90 +12,74 @@ export interface FlanneldFlag extends GoFlag {
   readonly idle?: string;
 }
 
-type Row = readonly [name: string, kind: FlagKind, initial: string, help: string, idle?: string];
+/** A row without help uses that of the `agent run` flag of the same name. */
+type Row = readonly [name: string, kind: FlagKind, initial: string, help?: string, idle?: string];
 
 const stderrOnly = "the log always goes to stderr";
-const kubernetes = "subnets come from etcd";
+const kubernetes = "subnets are always leased from etcd";
 
+// biome-ignore format: one row per flag
 const store: readonly Row[] = [
-  [
-    "etcd-endpoints",
-    "text",
-    "http://127.0.0.1:4001,http://127.0.0.1:2379",
-    "client URLs of the etcd cluster, or of our servers",
-  ],
-  ["etcd-prefix", "text", "/coreos.com/network", "path of the network's keys"],
-  ["networks", "text", "", "names of several networks, whose keys are below that path, with commas"],
-  ["etcd-cafile", "text", "", "with https: authorities that sign etcd's certificates"],
-  ["etcd-certfile", "text", "", "certificate to show there"],
-  ["etcd-keyfile", "text", "", "its private key"],
-  ["etcd-username", "text", "", "where auth is on there: the user"],
-  ["etcd-password", "text", "", "that user's password; better in $FLANNELD_ETCD_PASSWORD"],
+  ["etcd-endpoints", "text", "http://127.0.0.1:4001,http://127.0.0.1:2379", "Comma-separated client URLs of an etcd or Argosy cluster"],
+  ["etcd-prefix", "text", "/coreos.com/network", "Key prefix of the network's configuration and leases"],
+  ["networks", "text", "", "Comma-separated names of the networks to join, each stored under -etcd-prefix"],
+  ["etcd-cafile", "text", "", "Path to the CA bundle that verifies etcd's certificates"],
+  ["etcd-certfile", "text", "", "Path to the client certificate for etcd"],
+  ["etcd-keyfile", "text", "", "Path to the private key of -etcd-certfile"],
+  ["etcd-username", "text", "", "User for etcd authentication"],
+  ["etcd-password", "text", "", "Password of -etcd-username. Prefer $FLANNELD_ETCD_PASSWORD: command lines are visible to all local users"],
 ];
 
+// biome-ignore format: one row per flag
 const addresses: readonly Row[] = [
-  [
-    "iface",
-    "text",
-    "",
-    "interface, by name or address, between the hosts; of several, the first that is there",
-  ],
-  ["iface-regex", "text", "", "the same by an expression that its address or name matches"],
-  ["iface-can-reach", "text", "", "the same by an address that is reached over it"],
-  ["public-ip", "text", "", "address at which other hosts reach this one"],
-  ["public-ipv6", "text", "", "the same for IPv6"],
+  ["iface", "text", ""],
+  ["iface-regex", "text", ""],
+  ["iface-can-reach", "text", ""],
+  ["public-ip", "text", ""],
+  ["public-ipv6", "text", ""],
 ];
 
+// biome-ignore format: one row per flag
 const host: readonly Row[] = [
-  ["subnet-file", "text", "/run/flannel/subnet.env", "file that tells the subnet to others"],
-  ["subnet-lease-renew-margin", "number", "60", "minutes before its end at which the lease is renewed"],
-  ["ip-masq", "switch", "false", "masquerade what leaves the network"],
-  ["ip-masq-fully-random-disable", "switch", "false", "keep source ports where that is possible"],
-  ["iptables-forward-rules", "switch", "true", "accept forwarding from and to the network"],
-  [
-    "iptables-resync",
-    "number",
-    "5",
-    "seconds between looks at the rules",
-    "the kernel tells when they change",
-  ],
-  ["ip-blackhole-route", "switch", "false", "drop packets to addresses of this subnet that nobody has"],
+  ["subnet-file", "text", "/run/flannel/subnet.env"],
+  ["subnet-lease-renew-margin", "number", "60"],
+  ["ip-masq", "switch", "false", "Masquerade traffic that leaves the overlay"],
+  ["ip-masq-fully-random-disable", "switch", "false"],
+  ["iptables-forward-rules", "switch", "true"],
+  ["iptables-resync", "number", "5", "Time between checks of the iptables rules, in seconds", "rule changes are detected automatically"],
+  ["ip-blackhole-route", "switch", "false"],
 ];
 
+// biome-ignore format: one row per flag
 const monitoring: readonly Row[] = [
-  ["healthz-ip", "text", "0.0.0.0", "address of /healthz and /readyz"],
-  ["healthz-port", "number", "0", "their port; 0: none"],
-  ["v", "number", "0", "how much to log: from 1 on, details"],
-  ["vmodule", "text", "", "the same for single files", "there is one level"],
-  ["log_backtrace_at", "text", "", "log the stack at a line", "there are no such lines"],
-  ["logtostderr", "switch", "true", "log to stderr (flannel 0.7 and older)", stderrOnly],
-  [
-    "alsologtostderr",
-    "switch",
-    "false",
-    "log to stderr as well as to files (flannel 0.7 and older)",
-    stderrOnly,
-  ],
-  ["stderrthreshold", "text", "", "lowest severity written to stderr (flannel 0.7 and older)", stderrOnly],
-  ["log_dir", "text", "", "directory of log files (flannel 0.7 and older)", stderrOnly],
-  ["version", "switch", "false", "show the version"],
-  ["help", "switch", "false", "show this"],
+  ["healthz-ip", "text", "0.0.0.0", "Address to serve /healthz and /readyz on"],
+  ["healthz-port", "number", "0", "Port to serve /healthz and /readyz on; 0 disables them"],
+  ["v", "number", "0", "Log verbosity; 1 or higher enables debug messages"],
+  ["vmodule", "text", "", "Log verbosity of individual source files", "-v applies to all messages"],
+  ["log_backtrace_at", "text", "", "Source line at which to log a stack trace", "stack traces are not supported"],
+  ["logtostderr", "switch", "true", "Log to stderr (flannel 0.7 and older)", stderrOnly],
+  ["alsologtostderr", "switch", "false", "Log to stderr as well as to files (flannel 0.7 and older)", stderrOnly],
+  ["stderrthreshold", "text", "", "Minimum severity written to stderr (flannel 0.7 and older)", stderrOnly],
+  ["log_dir", "text", "", "Directory for log files (flannel 0.7 and older)", stderrOnly],
+  ["version", "switch", "false", "Print the version"],
+  ["help", "switch", "false", "Show this help"],
 ];
 
+// biome-ignore format: one row per flag
 const kube: readonly Row[] = [
-  ["kube-subnet-mgr", "switch", "false", "take subnets from Kubernetes: not possible here"],
-  ["kube-api-url", "text", "", "URL of its API", kubernetes],
-  ["kubeconfig-file", "text", "", "how to reach it", kubernetes],
-  ["kube-annotation-prefix", "text", "flannel.alpha.coreos.com", "prefix of annotations", kubernetes],
-  ["net-config-path", "text", "/etc/kube-flannel/net-conf.json", "file with the config", kubernetes],
-  ["set-node-network-unavailable", "switch", "true", "tell it that the network is up", kubernetes],
+  ["kube-subnet-mgr", "switch", "false", "Get subnets from the Kubernetes API (not supported)"],
+  ["kube-api-url", "text", "", "URL of the Kubernetes API server", kubernetes],
+  ["kubeconfig-file", "text", "", "Path to the kubeconfig file", kubernetes],
+  ["kube-annotation-prefix", "text", "flannel.alpha.coreos.com", "Prefix of node annotations", kubernetes],
+  ["net-config-path", "text", "/etc/kube-flannel/net-conf.json", "Path to the network configuration file", kubernetes],
+  ["set-node-network-unavailable", "switch", "true", "Update the node's NetworkUnavailable condition", kubernetes],
 ];
 
 const rowsOfGroups: Readonly<Record<string, readonly Row[]>> = {
-  "The store": store,
-  "Addresses of this host": addresses,
-  "What is set up here": host,
-  "Log and health": monitoring,
+  Store: store,
+  "Interface and addresses": addresses,
+  "Host networking": host,
+  "Logging and health": monitoring,
   Kubernetes: kube,
 };
 
@@ -102,7 +87,7 @@ export const flagGroups: ReadonlyMap<string, readonly FlanneldFlag[]> = new Map(
   Object.entries(rowsOfGroups).map(([title, rows]) => [title, rows.map(flagOf)]),
 );
 
-function flagOf([name, kind, initial, help, idle]: Row): FlanneldFlag {
+function flagOf([name, kind, initial, help = flagTable[name as FlagName][1], idle]: Row): FlanneldFlag {
   return { name, kind, initial, help, ...(idle === undefined ? {} : { idle }) };
 }
 

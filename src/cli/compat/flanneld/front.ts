@@ -30,7 +30,7 @@ async function obey(words: readonly string[], terminal: Terminal): Promise<numbe
     remarks.push({ message: "unrecognized environment variables", fields });
   }
   for (const error of settings.invalid)
-    remarks.push({ message: "an environment variable is ignored", fields: { error } });
+    remarks.push({ message: "ignoring an invalid environment variable", fields: { error } });
   const [{ parseConfig }, { networkAlone }, { runAgent }] = await Promise.all([
     import("../../../config/config.ts"),
     import("../../../agent/standalone-network.ts"),

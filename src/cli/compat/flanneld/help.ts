@@ -11,14 +11,15 @@ export function versionText(): string {
 
 const usage = `Usage:
 
-  flanneld [flags]     lease a subnet for this host and keep the way to those of all others
+  flanneld [flags]     Lease a subnet for this host and maintain routes to the other hosts' subnets
 
 Example:
 
   flanneld -etcd-endpoints http://10.0.0.1:2379 -ip-masq
 
-Each flag can also be given as a variable: -subnet-file is $FLANNELD_SUBNET_FILE. This is Argosy's agent under the name of flanneld: the
-overlay network alone. While it runs, see more with: agent net status --endpoint unix:///run/flannel/argosy.sock
+Each flag can also be set with an environment variable, such as $FLANNELD_SUBNET_FILE for -subnet-file.
+This is Argosy's flanneld-compatible command line. It runs only the overlay network.
+To inspect a running instance, use: agent net status --endpoint unix:///run/flannel/argosy.sock
 `;
 
 export function helpText(): string {

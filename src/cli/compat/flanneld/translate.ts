@@ -38,7 +38,7 @@ export function translate(values: ReadonlyMap<string, readonly string[]>): Trans
   const given = (name: string): string => values.get(name)?.at(-1) || flanneldFlags.get(name)!.initial;
   if (given("kube-subnet-mgr") === "true") {
     throw failure(
-      "-kube-subnet-mgr: subnets are leased in etcd here, not taken from Kubernetes; give -etcd-endpoints, or run flannel's own flanneld",
+      "-kube-subnet-mgr: the Kubernetes subnet manager is not supported; use -etcd-endpoints, or run flannel's own flanneld",
     );
   }
   const flags: Record<string, string> = {
@@ -62,8 +62,8 @@ export function translate(values: ReadonlyMap<string, readonly string[]>): Trans
   }
   if (flags["subnet-file"]) flags["subnet-file"] = resolve(flags["subnet-file"]);
   if (given("etcd-password") !== "" && given("etcd-username") === "")
-    idle["etcd-password"] = "-etcd-username is not given";
-  const message = "flags that make no difference here";
+    idle["etcd-password"] = "-etcd-username is not set";
+  const message = "ignoring flags that have no effect";
   const remarks = Object.keys(idle).length > 0 ? [{ message, fields: { flags: idle } }] : [];
   return { flags, alone: { health: healthOf(given), login: loginOf(given) }, remarks };
 }

@@ -10,29 +10,46 @@ const usualEndpoint = "unix:///var/run/fleet.sock";
 const usualStore = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 
 export const globalOptions: Readonly<Record<string, Options>> = {
-  endpoint: { type: "string", describe: `where fleet's API is; default: ${usualEndpoint}` },
+  endpoint: { type: "string", describe: "URL of the fleet API", defaultDescription: usualEndpoint },
   driver: {
     type: "string",
     default: "API",
-    describe: "API; with etcd --endpoint is the client port of an agent",
+    describe: "API or etcd. With etcd, --endpoint is an agent's client URL",
   },
-  "etcd-key-prefix": { type: "string", default: registryPrefix, describe: "only this one" },
+  "etcd-key-prefix": {
+    type: "string",
+    default: registryPrefix,
+    describe: "Key prefix of fleet's data; only the default is supported",
+  },
   user: {
     type: "string",
-    describe: "where auth is on: NAME, whose password is in $AGENT_PASSWORD, or NAME:PASSWORD",
+    describe:
+      "User to authenticate as, NAME or NAME:PASSWORD. A missing password is read from $AGENT_PASSWORD",
   },
   "ca-file": {
     alias: ["cacert", "etcd-cafile"],
     type: "string",
-    describe: "authorities that sign the agents' certificates",
+    describe: "Path to the CA bundle that verifies the agents' certificates",
   },
-  "cert-file": { alias: ["cert", "etcd-certfile"], type: "string", describe: "certificate to show" },
-  "key-file": { alias: ["key", "etcd-keyfile"], type: "string", describe: "its private key" },
+  "cert-file": {
+    alias: ["cert", "etcd-certfile"],
+    type: "string",
+    describe: "Path to the client certificate",
+  },
+  "key-file": {
+    alias: ["key", "etcd-keyfile"],
+    type: "string",
+    describe: "Path to the private key of --cert-file",
+  },
   ...sshOptions,
-  "ssh-username": { type: "string", default: "core", describe: "user on the other hosts" },
-  "request-timeout": { type: "string", default: "3", describe: "no effect: requests end by themselves" },
-  debug: { type: "boolean", default: false, describe: "no effect" },
-  "experimental-api": { type: "boolean", default: true, describe: "false is --driver=etcd" },
+  "ssh-username": { type: "string", default: "core", describe: "User name for SSH connections" },
+  "request-timeout": { type: "string", default: "3", describe: "No effect" },
+  debug: { type: "boolean", default: false, describe: "No effect" },
+  "experimental-api": {
+    type: "boolean",
+    default: true,
+    describe: "Setting this to false is equivalent to --driver=etcd",
+  },
 };
 
 /** The variable of a flag. */
@@ -47,7 +64,7 @@ export function withEndpoint(given: Arguments): Arguments {
     throw usageError(`unrecognized driver "${driver}"; use API or etcd`);
   const prefix = given.maybe("etcd-key-prefix") ?? registryPrefix;
   if (`${prefix}/`.replace(/\/+$/, "/") !== registryPrefix)
-    throw usageError(`--etcd-key-prefix: units are below ${registryPrefix} only`);
+    throw usageError(`--etcd-key-prefix: only ${registryPrefix} is supported`);
   // An agent serves fleet's API where its store is, so the two drivers are one.
   const isStore = driver === "etcd" || given.maybe("experimental-api") === "false";
   return given.with({ endpoint: given.maybe("endpoint") ?? (isStore ? usualStore : usualEndpoint) });

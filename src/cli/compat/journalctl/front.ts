@@ -34,11 +34,14 @@ const options = {
 
 const helpText = `journalctl [OPTIONS...]
 
-For the units that the agent runs on this host itself, without systemd.
+Show the logs of units that the agent's embedded supervisor runs on this host.
 
-  -u --unit=UNIT      of this unit or pattern   -o --output=FORM   ${[...formats.keys()].join(", ")}
-  -n --lines=N        the last N lines          -S --since=TIME    not before: 2026-01-31 12:00, "5min ago", today
-  -f --follow         and what comes            -U --until=TIME    not after
+  -u --unit=UNIT      Show the logs of this unit or pattern
+  -n --lines=N        Show the last N lines
+  -f --follow         Keep printing new lines
+  -o --output=FORMAT  Output format: ${[...formats.keys()].join(", ")}
+  -S --since=TIME     Show lines from this time on, such as "2026-01-31 12:00", "5min ago" or today
+  -U --until=TIME     Show lines up to this time
 `;
 
 /** Between two looks for more. */

@@ -97,7 +97,7 @@ async function logsIn(directory: string): Promise<string[]> {
     return await readdir(directory);
   } catch (cause) {
     if (errnoOf(cause) === "ENOENT") return [];
-    throw failure(`the logs in ${directory} cannot be read: ${messageOf(cause)}; try it as root`);
+    throw failure(`cannot read the logs in ${directory}: ${messageOf(cause)}; try again as root`);
   }
 }
 

@@ -25,7 +25,7 @@ const exit = { failed: 1, inactive: 3, unknown: 4, notLoaded: 5 } as const;
 
 const helpText = `systemctl [OPTIONS...] COMMAND ...
 
-For the units that the agent runs on this host itself, without systemd.
+Inspect and control the units that the agent's embedded supervisor runs on this host.
 
   status|show|cat [UNIT...]         is-active|is-failed|is-enabled UNIT...
   list-units|list-timers [PATTERN]  start|stop|restart|try-restart|reload|reset-failed UNIT...
@@ -52,9 +52,12 @@ function say(terminal: Terminal, text: string): number {
   return 0;
 }
 
-const notThere = new CliError("Failed to connect to the agent of this host: no supervisor of units answers", {
-  code: "cli.failed",
-});
+const notThere = new CliError(
+  "Failed to connect to the agent on this host: its embedded supervisor is not responding",
+  {
+    code: "cli.failed",
+  },
+);
 
 /** The unit, or null if there is none of that name. */
 async function unitNamed(name: string, { terminal }: Call): Promise<UnitFacts | null> {

@@ -3,32 +3,36 @@ import type { Group } from "../command.ts";
 
 export const auth: Group = {
   name: "auth",
-  summary: "Ask clients who they are, or stop asking",
+  summary: "Enable or disable authentication",
   flags: [],
-  examples: [["auth enable", "after user add root, and user grant-role root root"]],
+  examples: [["auth enable", "Enable authentication; first create the user root and grant it the root role"]],
   commands: [
     {
       name: "enable",
       takes: "",
-      summary: "From now on every client needs a user",
+      summary: "Enable authentication",
       flags: [],
-      examples: [["auth enable", "needs a user root that has the role root"]],
+      examples: [
+        ["auth enable", "Enable authentication; first create the user root and grant it the root role"],
+      ],
       load: async () => (await import("./auth.ts")).handleEnable,
     },
     {
       name: "disable",
       takes: "",
-      summary: "Everybody may do everything",
+      summary: "Disable authentication, which gives every client full access",
       flags: [],
-      examples: [["--user root auth disable", "asks for root's password"]],
+      examples: [["--user root auth disable", "Disable authentication, prompting for root's password"]],
       load: async () => (await import("./auth.ts")).handleDisable,
     },
     {
       name: "status",
       takes: "",
-      summary: "Whether clients need a user",
+      summary: "Show whether authentication is enabled",
       flags: [],
-      examples: [["auth status", "the revision counts changes of users and roles"]],
+      examples: [
+        ["auth status", "Show the status and the auth revision, which counts changes to users and roles"],
+      ],
       load: async () => (await import("./auth.ts")).handleStatus,
     },
   ],

@@ -1,61 +1,65 @@
 /** `etcdctl role`. */
 import { type Group, yes } from "../command.ts";
 
-const prefix = yes("prefix", "all keys that begin with KEY");
-const fromKey = yes("from-key", "all keys from KEY on");
+const prefix = yes("prefix", "Apply to all keys with the prefix KEY");
+const fromKey = yes("from-key", "Apply to all keys greater than or equal to KEY");
 
 export const role: Group = {
   name: "role",
-  summary: "Roles, and which keys they open",
+  summary: "Manage roles and their permissions",
   flags: [],
-  examples: [["role grant-permission reader read --prefix /config/", "who has reader may read there"]],
+  examples: [
+    ["role grant-permission reader read --prefix /config/", "Let the role reader read keys under /config/"],
+  ],
   commands: [
     {
       name: "add",
       takes: "ROLE",
-      summary: "Make a role that may do nothing yet",
+      summary: "Create a role with no permissions",
       flags: [],
-      examples: [["role add reader", "then grant-permission"]],
+      examples: [["role add reader", "Create the role reader"]],
       load: async () => (await import("./role.ts")).handleRoleAdd,
     },
     {
       name: "delete",
       takes: "ROLE",
-      summary: "Delete a role, also from its users",
+      summary: "Delete a role and revoke it from all users",
       flags: [],
-      examples: [["role delete reader", "for good"]],
+      examples: [["role delete reader", "Delete the role reader"]],
       load: async () => (await import("./role.ts")).handleRoleDelete,
     },
     {
       name: "get",
       takes: "ROLE",
-      summary: "Show what a role may do",
+      summary: "Show a role's permissions",
       flags: [],
-      examples: [["role get reader", "keys to read, keys to write"]],
+      examples: [["role get reader", "Show the keys that reader can read and write"]],
       load: async () => (await import("./role.ts")).handleRoleGet,
     },
     {
       name: "list",
       takes: "",
-      summary: "Show all roles",
+      summary: "List all roles",
       flags: [],
-      examples: [["role list", "a line for each"]],
+      examples: [["role list", "Print one role per line"]],
       load: async () => (await import("./role.ts")).handleRoleList,
     },
     {
       name: "grant-permission",
       takes: "ROLE read|write|readwrite KEY [RANGE_END]",
-      summary: "Let a role read or write a key, or the keys from KEY up to RANGE_END",
+      summary: "Grant a role access to a key, or to the range from KEY to RANGE_END",
       flags: [prefix, fromKey],
-      examples: [["role grant-permission writer readwrite --prefix /jobs/", "everything below a prefix"]],
+      examples: [
+        ["role grant-permission writer readwrite --prefix /jobs/", "Grant read and write access to a prefix"],
+      ],
       load: async () => (await import("./permission.ts")).handleGrant,
     },
     {
       name: "revoke-permission",
       takes: "ROLE KEY [RANGE_END]",
-      summary: "Take a permission back, by the keys that it was granted for",
+      summary: "Revoke a role's permission; specify the same key or range as in the grant",
       flags: [prefix, fromKey],
-      examples: [["role revoke-permission writer --prefix /jobs/", "the whole prefix again"]],
+      examples: [["role revoke-permission writer --prefix /jobs/", "Revoke access to a prefix"]],
       load: async () => (await import("./permission.ts")).handleRevoke,
     },
   ],

@@ -1,24 +1,33 @@
 /** `etcdctl user`. */
 import { type Group, text, yes } from "../command.ts";
 
-const fromInput = yes("interactive", "ask for the password twice; =false: a line of standard input", "true");
+const fromInput = yes(
+  "interactive",
+  "Prompt for the password; if false, read it from standard input",
+  "true",
+);
 
 export const user: Group = {
   name: "user",
-  summary: "Users, and which roles they have",
+  summary: "Manage users and their roles",
   flags: [],
-  examples: [["user add anna", "asks for a password"]],
+  examples: [["user add anna", "Create a user, prompting for the password"]],
   commands: [
     {
       name: "add",
       takes: "NAME[:PASSWORD]",
-      summary: "Make a user",
+      summary: "Create a user",
       flags: [
-        text("new-user-password", "the password, for who does not mind the shell's history"),
-        yes("no-password", "known by a client certificate only"),
+        text("new-user-password", "Password of the new user (visible in the shell history)"),
+        yes("no-password", "Create a user without a password, for client certificate authentication"),
         fromInput,
       ],
-      examples: [["user add anna --interactive=false < password.txt", "from a script"]],
+      examples: [
+        [
+          "user add anna --interactive=false < password.txt",
+          "Create a user, reading the password from a file",
+        ],
+      ],
       load: async () => (await import("./user.ts")).handleUserAdd,
     },
     {
@@ -26,47 +35,47 @@ export const user: Group = {
       takes: "NAME",
       summary: "Delete a user",
       flags: [],
-      examples: [["user delete anna", "for good"]],
+      examples: [["user delete anna", "Delete the user anna"]],
       load: async () => (await import("./user.ts")).handleUserDelete,
     },
     {
       name: "get",
       takes: "NAME",
       summary: "Show a user's roles",
-      flags: [yes("detail", "and what each allows")],
-      examples: [["user get anna --detail", "what she may do"]],
+      flags: [yes("detail", "Also show the permissions of each role")],
+      examples: [["user get anna --detail", "Show anna's roles and permissions"]],
       load: async () => (await import("./user-show.ts")).handleUserGet,
     },
     {
       name: "list",
       takes: "",
-      summary: "Show all users",
+      summary: "List all users",
       flags: [],
-      examples: [["user list", "a line for each"]],
+      examples: [["user list", "Print one user per line"]],
       load: async () => (await import("./user-show.ts")).handleUserList,
     },
     {
       name: "passwd",
       takes: "NAME",
-      summary: "Give a user another password",
+      summary: "Change a user's password",
       flags: [fromInput],
-      examples: [["user passwd anna", "asks for it"]],
+      examples: [["user passwd anna", "Prompt for anna's new password"]],
       load: async () => (await import("./user.ts")).handleUserPassword,
     },
     {
       name: "grant-role",
       takes: "NAME ROLE",
-      summary: "Give a user a role",
+      summary: "Grant a role to a user",
       flags: [],
-      examples: [["user grant-role anna reader", "she may do what reader may"]],
+      examples: [["user grant-role anna reader", "Grant the role reader to anna"]],
       load: async () => (await import("./user.ts")).handleUserGrant,
     },
     {
       name: "revoke-role",
       takes: "NAME ROLE",
-      summary: "Take a role from a user",
+      summary: "Revoke a role from a user",
       flags: [],
-      examples: [["user revoke-role anna reader", "at once"]],
+      examples: [["user revoke-role anna reader", "Revoke the role reader from anna"]],
       load: async () => (await import("./user.ts")).handleUserRevoke,
     },
   ],

@@ -2,32 +2,32 @@
 import { type Group, text, yes } from "../command.ts";
 
 const common = (name: string) => [
-  text("load", "s, m, l or xl: how much", "s"),
-  text("prefix", "where its keys go; there must be none", `/etcdctl-check-${name}/`),
-  yes("auto-compact", "forget the revisions that it made"),
-  yes("auto-defrag", "give the room back afterwards"),
+  text("load", "Workload size: s, m, l or xl", "s"),
+  text("prefix", "Prefix for the test keys; it must contain no keys", `/etcdctl-check-${name}/`),
+  yes("auto-compact", "Compact the key history after the test"),
+  yes("auto-defrag", "Defragment the servers after the test"),
 ];
 
 export const check: Group = {
   name: "check",
-  summary: "Whether the cluster can carry a load",
+  summary: "Run load tests against the cluster",
   flags: [],
-  examples: [["check perf --load m", "1,000 writes a second for a minute"]],
+  examples: [["check perf --load m", "Test 1,000 writes per second for one minute"]],
   commands: [
     {
       name: "perf",
       takes: "",
-      summary: "Write for a minute at a fixed rate, and judge rate and delays",
+      summary: "Write at a fixed rate for one minute, and check throughput and latency",
       flags: common("perf"),
-      examples: [["check perf", "150 writes a second; do not run it beside real work"]],
+      examples: [["check perf", "Test 150 writes per second; avoid running this beside production traffic"]],
       load: async () => (await import("./perf.ts")).handlePerf,
     },
     {
       name: "datascale",
       takes: "",
-      summary: "Write many keys to the first endpoint, and show how much memory that takes",
+      summary: "Write many keys to the first endpoint, and report the memory used",
       flags: common("datascale"),
-      examples: [["check datascale --load m", "100,000 keys"]],
+      examples: [["check datascale --load m", "Measure the memory used by 100,000 keys"]],
       load: async () => (await import("./data-scale.ts")).handleDataScale,
     },
   ],

@@ -7,7 +7,7 @@ export const handleDefrag: Handler = async (call) => {
   const { given, terminal } = call;
   if (given.text("data-dir") !== "")
     throw badArguments(
-      `--data-dir: a stopped member's files are for: etcdutl defrag --data-dir ${given.text("data-dir")}`,
+      `--data-dir is not supported; to defragment a stopped member, run: etcdutl defrag --data-dir ${given.text("data-dir")}`,
     );
   let refused = false;
   for (const target of await everyEndpoint(call)) {

@@ -1,88 +1,97 @@
 /** Servers: endpoint, member, move-leader, alarm, defrag. */
 import { type Action, type Group, text, whole, yes } from "../command.ts";
 
-const everyMember = yes("cluster", "all members of the cluster instead of --endpoints");
+const everyMember = yes("cluster", "Use the endpoints of all cluster members instead of --endpoints");
 
 export const endpoint: Group = {
   name: "endpoint",
-  summary: "Ask each server about itself",
+  summary: "Query the health, status or hash of each endpoint",
   flags: [everyMember],
-  examples: [["endpoint health --cluster", "whether every member serves"]],
+  examples: [["endpoint health --cluster", "Check the health of every member"]],
   commands: [
     {
       name: "health",
       takes: "",
-      summary: "Whether each server can serve a read",
+      summary: "Check that each endpoint can serve a read",
       flags: [],
-      examples: [["endpoint health -w json", "for programs; exit code 1 if one cannot"]],
+      examples: [
+        ["endpoint health -w json", "Print the result as JSON; exits with 1 if an endpoint is unhealthy"],
+      ],
       load: async () => (await import("./health.ts")).handleHealth,
     },
     {
       name: "status",
       takes: "",
-      summary: `Version, size, leader, term and index of each server. The simple form has, between commas: endpoint, id, version, size, is
+      summary: `Show the status of each endpoint. The simple format has these comma-separated fields: endpoint, ID, version, size, is
 leader, is learner, raft term, raft index, applied index, errors.`,
       flags: [],
-      examples: [["endpoint status --cluster -w table", "who leads, and who lags"]],
+      examples: [["endpoint status --cluster -w table", "Show the leader and each member's raft index"]],
       load: async () => (await import("./status.ts")).handleStatus,
     },
     {
       name: "hashkv",
       takes: "",
-      summary: "A hash over the keys of each server: equal where the data is equal",
-      flags: [whole("rev", "up to this revision; 0 is the newest")],
-      examples: [["endpoint hashkv --cluster --rev 1234", "at one revision, so that they can be compared"]],
+      summary: "Print a hash of each endpoint's key history, to compare their data",
+      flags: [whole("rev", "Highest revision to hash; 0 means the latest")],
+      examples: [["endpoint hashkv --cluster --rev 1234", "Compare all members at revision 1234"]],
       load: async () => (await import("./hash.ts")).handleHash,
     },
   ],
 };
 
-const peerUrls = text("peer-urls", "where the others reach it, with commas");
+const peerUrls = text("peer-urls", "Comma-separated peer URLs of the member");
 
 export const member: Group = {
   name: "member",
-  summary: "Who is in the cluster",
+  summary: "Manage cluster membership",
   flags: [],
-  examples: [["member list -w table", "ids, names and addresses"]],
+  examples: [["member list -w table", "List the members as a table"]],
   commands: [
     {
       name: "list",
       takes: "",
-      summary: "Show the members",
+      summary: "List the members",
       flags: [],
-      examples: [["member list", "between commas: id, status, name, peer URLs, client URLs, is learner"]],
+      examples: [
+        ["member list", "Print ID, status, name, peer URLs, client URLs and is learner, separated by commas"],
+      ],
       load: async () => (await import("./member-list.ts")).handleMemberList,
     },
     {
       name: "add",
       takes: "NAME",
-      summary: "Let a server in, and show the settings to start it with",
-      flags: [peerUrls, yes("learner", "without a vote until it is promoted")],
-      examples: [["member add m4 --peer-urls http://10.0.0.4:2380", "before m4 is started"]],
+      summary: "Add a member, and print the settings to start it with",
+      flags: [peerUrls, yes("learner", "Add the member as a non-voting learner")],
+      examples: [["member add m4 --peer-urls http://10.0.0.4:2380", "Add m4; do this before starting it"]],
       load: async () => (await import("./member-add.ts")).handleMemberAdd,
     },
     {
       name: "remove",
       takes: "ID",
-      summary: "Remove a member for good",
+      summary: "Permanently remove a member",
       flags: [],
-      examples: [["member remove 8211f1d0f64f3269", "ids are hexadecimal"]],
+      examples: [["member remove 8211f1d0f64f3269", "Remove a member by its hexadecimal ID"]],
       load: async () => (await import("./member-change.ts")).handleMemberRemove,
     },
     {
       name: "update",
       takes: "ID",
-      summary: "Give a member other peer URLs",
+      summary: "Change a member's peer URLs",
       flags: [peerUrls],
-      examples: [["member update 8211f1d0f64f3269 --peer-urls http://10.0.1.2:2380", "before it moves"]],
+      examples: [
+        [
+          "member update 8211f1d0f64f3269 --peer-urls http://10.0.1.2:2380",
+          "Set the new peer URL before moving the member",
+        ],
+      ],
       load: async () => (await import("./member-change.ts")).handleMemberUpdate,
     },
     {
       name: "promote",
       takes: "ID",
-      summary: "Give a learner its vote",
+      summary: "Promote a learner to a voting member",
       flags: [],
-      examples: [["member promote 8211f1d0f64f3269", "once it has the data"]],
+      examples: [["member promote 8211f1d0f64f3269", "Promote a learner that has caught up with the leader"]],
       load: async () => (await import("./member-change.ts")).handleMemberPromote,
     },
   ],
@@ -91,40 +100,44 @@ export const member: Group = {
 export const moveLeader: Action = {
   name: "move-leader",
   takes: "ID",
-  summary: "Make another member the leader; --endpoints must name the present one",
+  summary: "Transfer leadership to another member; --endpoints must include the current leader",
   flags: [],
-  examples: [["move-leader 8211f1d0f64f3269", "before the leader is stopped"]],
+  examples: [["move-leader 8211f1d0f64f3269", "Transfer leadership, for example before stopping the leader"]],
   load: async () => (await import("./move-leader.ts")).handleMoveLeader,
 };
 
 export const downgrade: Group = {
   name: "downgrade",
-  summary: "Go back to the release before this one",
+  summary: "Downgrade an etcd cluster to the previous release",
   flags: [],
-  examples: [["downgrade validate 3.4", "whether the cluster could"]],
+  examples: [
+    ["downgrade validate 3.4", "Check whether the cluster can downgrade to 3.4, without changing it"],
+  ],
   commands: [
     {
       name: "validate",
       takes: "TARGET_VERSION",
-      summary: "Whether the cluster can go back to that release",
+      summary: "Check whether the cluster can downgrade to a version",
       flags: [],
-      examples: [["downgrade validate 3.4", "changes nothing"]],
+      examples: [
+        ["downgrade validate 3.4", "Check whether the cluster can downgrade to 3.4, without changing it"],
+      ],
       load: async () => (await import("./downgrade.ts")).handleValidate,
     },
     {
       name: "enable",
       takes: "TARGET_VERSION",
-      summary: "Begin to go back; servers of Argosy refuse, as there is nothing to go back to",
+      summary: "Start a downgrade. Argosy servers reject this request",
       flags: [],
-      examples: [["downgrade enable 3.4", "after downgrade validate"]],
+      examples: [["downgrade enable 3.4", "Start a downgrade to 3.4, after downgrade validate"]],
       load: async () => (await import("./downgrade.ts")).handleEnable,
     },
     {
       name: "cancel",
       takes: "",
-      summary: "Stay, after all",
+      summary: "Cancel a downgrade",
       flags: [],
-      examples: [["downgrade cancel", "while it is under way"]],
+      examples: [["downgrade cancel", "Cancel the downgrade in progress"]],
       load: async () => (await import("./downgrade.ts")).handleCancel,
     },
   ],
@@ -132,24 +145,24 @@ export const downgrade: Group = {
 
 export const alarm: Group = {
   name: "alarm",
-  summary: "Alarms: no space, or damaged data",
+  summary: "Manage the NOSPACE and CORRUPT alarms",
   flags: [],
-  examples: [["alarm list", "nothing is good"]],
+  examples: [["alarm list", "Print one active alarm per line; no output means no alarms"]],
   commands: [
     {
       name: "list",
       takes: "",
-      summary: "Show all alarms",
+      summary: "List all alarms",
       flags: [],
-      examples: [["alarm list", "a line for each"]],
+      examples: [["alarm list", "Print one active alarm per line; no output means no alarms"]],
       load: async () => (await import("./alarm.ts")).handleAlarmList,
     },
     {
       name: "disarm",
       takes: "",
-      summary: "Take all alarms down, once their cause is gone",
+      summary: "Clear all alarms; fix their cause first",
       flags: [],
-      examples: [["alarm disarm", "after compaction and defrag"]],
+      examples: [["alarm disarm", "Clear the alarms, for example after compaction and defrag"]],
       load: async () => (await import("./alarm.ts")).handleAlarmDisarm,
     },
   ],
@@ -158,8 +171,8 @@ export const alarm: Group = {
 export const defrag: Action = {
   name: "defrag",
   takes: "",
-  summary: "Give room that a compaction freed back to the file system, one server after the other",
-  flags: [everyMember, text("data-dir", "of a stopped member, instead of asking servers")],
-  examples: [["defrag --cluster", "every member"]],
+  summary: "Release disk space freed by compaction, one endpoint at a time",
+  flags: [everyMember, text("data-dir", "Not supported; use etcdutl defrag for a stopped member")],
+  examples: [["defrag --cluster", "Defragment every member"]],
   load: async () => (await import("./defrag.ts")).handleDefrag,
 };

@@ -4,21 +4,21 @@ import { type Action, whole, yes } from "../command.ts";
 export const lock: Action = {
   name: "lock",
   takes: "NAME [PROGRAM ARGUMENTS]",
-  summary: `Hold a lock until this is stopped, or while a program runs. The program finds the lock's key and revision in ETCD_LOCK_KEY and
-ETCD_LOCK_REV. Flags of the program stand behind \`--\`.`,
-  flags: [whole("ttl", "seconds after which the lock is free if this host dies", "10")],
-  examples: [["lock backup -- tar -cf /backup/home.tar /home", "never twice at the same time"]],
+  summary: `Hold a lock until interrupted, or while a program runs. The program gets the lock's key and revision in ETCD_LOCK_KEY and
+ETCD_LOCK_REV. Put \`--\` before a program that takes flags.`,
+  flags: [whole("ttl", "Session TTL in seconds; the lock is released this long after its holder dies", "10")],
+  examples: [["lock backup -- tar -cf /backup/home.tar /home", "Run a backup while holding the lock"]],
   load: async () => (await import("./lock.ts")).handleLock,
 };
 
 export const elect: Action = {
   name: "elect",
   takes: "NAME [PROPOSAL]",
-  summary: "Take part in an election until this is stopped, or follow who leads",
-  flags: [{ ...yes("listen", "only follow"), short: "l" }],
+  summary: "Campaign in a leader election until interrupted, or observe its leader",
+  flags: [{ ...yes("listen", "Observe the election without campaigning"), short: "l" }],
   examples: [
-    ["elect master $(hostname)", "prints once this host leads"],
-    ["elect -l master", "prints whoever leads"],
+    ["elect master $(hostname)", "Campaign, and print the proposal once elected"],
+    ["elect -l master", "Print each new leader"],
   ],
   load: async () => (await import("./elect.ts")).handleElect,
 };

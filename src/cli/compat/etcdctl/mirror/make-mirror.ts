@@ -91,7 +91,7 @@ async function mirror(from: Servers, to: Servers, plan: Plan, count: (keys: numb
       count(changes.length);
     }
   }
-  throw new Error("a watch ends by an error only");
+  throw new Error("watch ended without an error");
 }
 
 const zero = Buffer.of(0);

@@ -4,18 +4,18 @@ import { type Action, type Group, text, yes } from "../command.ts";
 const shell = (name: string, example: string, root: () => Group): Action => ({
   name,
   takes: "",
-  summary: `Completion for ${name}`,
+  summary: `Print the completion script for ${name}`,
   flags: [],
-  examples: [[example, "in this shell, now"]],
+  examples: [[example, "Install the completion script"]],
   load: async () => (await import("./completion.ts")).completionFor(name, root()),
 });
 
 /** `root` gives the command tree to complete, which includes this command. */
 export const completion = (root: () => Group): Group => ({
   name: "completion",
-  summary: "Let the shell complete commands and flags",
+  summary: "Generate shell completion scripts",
   flags: [],
-  examples: [["completion bash > /etc/bash_completion.d/etcdctl", "for everybody"]],
+  examples: [["completion bash > /etc/bash_completion.d/etcdctl", "Install bash completion for all users"]],
   commands: [
     shell("bash", "completion bash | source /dev/stdin", root),
     shell("fish", "completion fish | source", root),
@@ -26,9 +26,9 @@ export const completion = (root: () => Group): Group => ({
 export const version: Action = {
   name: "version",
   takes: "",
-  summary: "Show the version",
+  summary: "Print the version",
   flags: [],
-  examples: [["version", "of this program, and of the API"]],
+  examples: [["version", "Print the program and API versions"]],
   load: async () => (await import("./version.ts")).handleVersion,
 };
 
@@ -36,24 +36,24 @@ export const version: Action = {
 export const help: Action = {
   name: "help",
   takes: "[COMMAND]",
-  summary: "How to use a command",
+  summary: "Show the help of a command",
   flags: [],
-  examples: [["help lease grant", "the same as lease grant --help"]],
+  examples: [["help lease grant", "Show the help of lease grant"]],
   load: async () => {
-    throw new Error("the front answers help");
+    throw new Error("help must be handled by the entry point");
   },
 };
 
 export const migrate: Action = {
   name: "migrate",
   takes: "",
-  summary: "From a v2 store to a v3 one, which is the same here: nothing to do",
+  summary: "Do nothing: the v2 and v3 APIs share one store, so no migration is needed",
   flags: [
-    text("data-dir", "data directory of the member"),
-    text("wal-dir", "not needed"),
-    yes("no-ttl", "not needed"),
-    text("transformer", "refused: no value is touched"),
+    text("data-dir", "Path to the member's data directory"),
+    text("wal-dir", "No effect"),
+    yes("no-ttl", "No effect"),
+    text("transformer", "Not supported: no keys are migrated"),
   ],
-  examples: [["migrate --data-dir /var/lib/etcd", "says so, and that is all"]],
+  examples: [["migrate --data-dir /var/lib/etcd", "Confirm that no migration is needed"]],
   load: async () => (await import("./migrate.ts")).handleMigrate,
 };

@@ -8,13 +8,13 @@ import { badArguments, CtlError, exitCode } from "../exit.ts";
 export const handleMigrate: Handler = async ({ given, terminal }) => {
   const directory = given.text("data-dir") || ".";
   if (given.text("transformer") !== "")
-    throw badArguments("--transformer: no key is migrated, so none can be transformed");
+    throw badArguments("--transformer is not supported: no keys are migrated");
   if ((await memberIn(directory)) === null)
     throw new CtlError(
       exitCode.failed,
-      `${directory} holds no member: name its data directory with --data-dir`,
+      `${directory} contains no member data; pass the data directory with --data-dir`,
     );
-  terminal.out("nothing to migrate: the v2 and the v3 API serve the same keys\n");
+  terminal.out("nothing to migrate: the v2 and v3 APIs serve the same keys\n");
   return undefined;
 };
 
@@ -26,7 +26,7 @@ async function memberIn(directory: string): ReturnType<typeof inspect> {
     if (!(error instanceof DataDirError && error.detail.code === "data-dir.foreign")) throw error;
     throw new CtlError(
       exitCode.unsupported,
-      `${directory} holds data in etcd's own form: convert them with etcd 3.4's etcdctl, then move in with etcdctl snapshot save and restore`,
+      `${directory} is an etcd data directory; migrate it with etcd 3.4's etcdctl, then import it with etcdctl snapshot save and restore`,
       { cause: error },
     );
   }

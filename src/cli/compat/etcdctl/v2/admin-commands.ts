@@ -3,40 +3,40 @@ import { type Action, type Group, text, yes } from "../command.ts";
 
 export const member: Group = {
   name: "member",
-  summary: "Who is in the cluster",
+  summary: "Manage cluster membership",
   flags: [],
-  examples: [["member list", ""]],
+  examples: [["member list", "List the members"]],
   commands: [
     {
       name: "list",
       takes: "",
-      summary: "Show all members, and who leads",
+      summary: "List the members and show the leader",
       flags: [],
-      examples: [["member list", ""]],
+      examples: [["member list", "List the members"]],
       load: async () => (await import("./member.ts")).handleList,
     },
     {
       name: "add",
       takes: "NAME PEER-URL",
-      summary: "Add a member; shows the variables that it has to start with",
+      summary: "Add a member, and print the environment variables to start it with",
       flags: [],
-      examples: [["member add m4 http://10.0.0.4:2380", ""]],
+      examples: [["member add m4 http://10.0.0.4:2380", "Add m4; do this before starting it"]],
       load: async () => (await import("./member.ts")).handleAdd,
     },
     {
       name: "remove",
       takes: "ID",
-      summary: "Remove a member for good",
+      summary: "Permanently remove a member",
       flags: [],
-      examples: [["member remove 8e9e05c52164694d", ""]],
+      examples: [["member remove 8e9e05c52164694d", "Remove a member by its hexadecimal ID"]],
       load: async () => (await import("./member.ts")).handleRemove,
     },
     {
       name: "update",
       takes: "ID PEER-URLS",
-      summary: "Change where the others reach a member",
+      summary: "Change a member's peer URLs",
       flags: [],
-      examples: [["member update 8e9e05c52164694d http://10.0.0.5:2380", ""]],
+      examples: [["member update 8e9e05c52164694d http://10.0.0.5:2380", "Set a new peer URL"]],
       load: async () => (await import("./member.ts")).handleUpdate,
     },
   ],
@@ -48,15 +48,15 @@ const action = (line: string, summary: string, load: Action["load"], flags: Acti
   return { name: name!, takes: takes.join(" "), summary, flags, examples: [], load };
 };
 
-const roles = text("roles", "their names, with commas");
+const roles = text("roles", "Comma-separated role names");
 
 export const user: Group = {
   name: "user",
-  summary: "Who may use the store",
+  summary: "Manage users and their roles",
   flags: [],
-  examples: [["user grant ann --roles writers", ""]],
+  examples: [["user grant ann --roles writers", "Grant the role writers to ann"]],
   commands: [
-    action("list", "Show all users", async () => (await import("./user.ts")).handleList),
+    action("list", "List all users", async () => (await import("./user.ts")).handleList),
     action(
       "add USER",
       "Add a user, as NAME or NAME:PASSWORD",
@@ -64,37 +64,42 @@ export const user: Group = {
     ),
     action("get USER", "Show a user's roles", async () => (await import("./user.ts")).handleGet),
     action("remove USER", "Remove a user", async () => (await import("./user.ts")).handleRemove),
-    action("passwd USER", "Change a password", async () => (await import("./user.ts")).handlePasswd),
-    action("grant USER", "Give roles to a user", async () => (await import("./user.ts")).handleGrant, [
+    action("passwd USER", "Change a user's password", async () => (await import("./user.ts")).handlePasswd),
+    action("grant USER", "Grant roles to a user", async () => (await import("./user.ts")).handleGrant, [
       roles,
     ]),
-    action("revoke USER", "Take roles from a user", async () => (await import("./user.ts")).handleRevoke, [
+    action("revoke USER", "Revoke roles from a user", async () => (await import("./user.ts")).handleRevoke, [
       roles,
     ]),
   ],
 };
 
 const permission = [
-  text("path", "a key, or with * at its end all that begin so"),
-  yes("read", "for reading"),
-  yes("write", "for writing"),
-  { ...yes("readwrite", "for both"), alias: "rw" },
+  text("path", "Key to apply the permission to; a trailing * matches a prefix"),
+  yes("read", "Read permission"),
+  yes("write", "Write permission"),
+  { ...yes("readwrite", "Read and write permission"), alias: "rw" },
 ];
 
 export const role: Group = {
   name: "role",
-  summary: "What users may do",
+  summary: "Manage roles and their permissions",
   flags: [],
-  examples: [["role grant writers --path '/jobs/*' --readwrite", ""]],
+  examples: [["role grant writers --path '/jobs/*' --readwrite", "Grant read and write access to a prefix"]],
   commands: [
-    action("list", "Show all roles", async () => (await import("./role.ts")).handleList),
+    action("list", "List all roles", async () => (await import("./role.ts")).handleList),
     action("add ROLE", "Add a role", async () => (await import("./role.ts")).handleAdd),
-    action("get ROLE", "Show what a role allows", async () => (await import("./role.ts")).handleGet),
+    action("get ROLE", "Show a role's permissions", async () => (await import("./role.ts")).handleGet),
     action("remove ROLE", "Remove a role", async () => (await import("./role.ts")).handleRemove),
-    action("grant ROLE", "Allow something", async () => (await import("./role.ts")).handleGrant, permission),
+    action(
+      "grant ROLE",
+      "Grant a permission to a role",
+      async () => (await import("./role.ts")).handleGrant,
+      permission,
+    ),
     action(
       "revoke ROLE",
-      "Allow it no more",
+      "Revoke a permission from a role",
       async () => (await import("./role.ts")).handleRevoke,
       permission,
     ),
@@ -103,14 +108,14 @@ export const role: Group = {
 
 export const auth: Group = {
   name: "auth",
-  summary: "Whether users and roles count",
+  summary: "Enable or disable authentication",
   flags: [],
-  examples: [["auth enable", "needs a user root"]],
+  examples: [["auth enable", "Enable authentication; first create the user root"]],
   commands: [
-    action("enable", "From now on they do", async () => (await import("./auth.ts")).handleEnable),
+    action("enable", "Enable authentication", async () => (await import("./auth.ts")).handleEnable),
     action(
       "disable",
-      "From now on everybody may do everything",
+      "Disable authentication, which gives every client full access",
       async () => (await import("./auth.ts")).handleDisable,
     ),
   ],

@@ -4,18 +4,18 @@ import { type Action, text, yes } from "../command.ts";
 export const backup: Action = {
   name: "backup",
   takes: "",
-  summary: "Make a data directory with all that a running member has: keys of v2 and v3, users, roles",
+  summary: "Back up a running member's v2 and v3 keys, users and roles to a new data directory",
   flags: [
-    text("data-dir", "the member's data directory; another member's is refused"),
-    text("backup-dir", "directory to make"),
-    text("backup-wal-dir", "directory for its log; in --backup-dir unless given"),
-    text("wal-dir", "not needed"),
-    yes("with-v3", "not needed: they are one store"),
+    text("data-dir", "Path to the member's data directory; it must belong to the cluster at --endpoints"),
+    text("backup-dir", "Path to the backup directory to create"),
+    text("backup-wal-dir", "Path to the backup's write-ahead log directory (default: inside --backup-dir)"),
+    text("wal-dir", "No effect"),
+    yes("with-v3", "No effect: v3 keys are always included"),
   ],
   examples: [
     [
       "backup --data-dir /var/lib/etcd --backup-dir /backup/etcd",
-      "etcd --data-dir /backup/etcd --force-new-cluster begins there",
+      "Create a backup; start from it with etcd --data-dir /backup/etcd --force-new-cluster",
     ],
   ],
   load: async () => (await import("./backup.ts")).handleBackup,
@@ -24,8 +24,8 @@ export const backup: Action = {
 export const importCommand: Action = {
   name: "import",
   takes: "",
-  summary: "Not there any more: snapshots of etcd 0.4 go through etcd 2",
-  flags: [text("snap", "snapshot of etcd 0.4")],
+  summary: "Not supported; use etcdctl 2.3 to import etcd 0.4 snapshots",
+  flags: [text("snap", "Path to an etcd 0.4 snapshot")],
   examples: [],
   load: async () => (await import("./import.ts")).handleImport,
 };

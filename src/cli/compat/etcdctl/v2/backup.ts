@@ -21,10 +21,10 @@ import { plain } from "./plain-command.ts";
 export const handleBackup: Handler = async (call) => {
   const { given, terminal } = call;
   const directory = given.text("backup-dir");
-  if (directory === "") throw plain("Provide the directory to make with --backup-dir");
+  if (directory === "") throw plain("Provide the backup directory with --backup-dir");
   const parent = dirname(resolve(directory));
   const aside = await mkdtemp(join(parent, ".backup-")).catch((error: unknown) => {
-    throw plain(`${parent} cannot be written: ${messageOf(error)}`);
+    throw plain(`cannot write to ${parent}: ${messageOf(error)}`);
   });
   try {
     const file = join(aside, "snapshot.db");
@@ -59,7 +59,7 @@ async function takeSnapshot(call: Call, file: string): Promise<Member> {
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
     const advice = isSilence(error)
-      ? ": the member has to run, at --endpoints; of one that is stopped copy the data directory"
+      ? "; the member must be running at --endpoints. To back up a stopped member, copy its data directory"
       : "";
     throw plain(`${refusalOf(error)}${advice}`);
   }
@@ -69,12 +69,12 @@ async function takeSnapshot(call: Call, file: string): Promise<Member> {
 async function memberMeant({ kv, options }: Servers, dataDir: string): Promise<Member> {
   const { header, members } = await kv.memberList({}, options);
   const found = dataDir === "" ? null : await inspect(dataDir);
-  if (dataDir !== "" && found === null) throw plain(`${dataDir} holds no member`);
+  if (dataDir !== "" && found === null) throw plain(`${dataDir} contains no member data`);
   const id = found?.memberId ?? header?.member_id;
   const member = members.find(({ ID }) => ID === id);
   if (member === undefined || (found !== null && found.clusterId !== header?.cluster_id))
     throw plain(
-      `${dataDir} is not of the cluster that answers at --endpoints: name one of its members there`,
+      `${dataDir} does not belong to the cluster at --endpoints; set --endpoints to a member of its cluster`,
     );
   return member;
 }

@@ -5,58 +5,61 @@ import { auth, member, role, user } from "./admin-commands.ts";
 import { backup, importCommand } from "./backup-commands.ts";
 
 const short = (letter: string, flag: Flag): Flag => ({ ...flag, short: letter });
-const ttl = whole("ttl", "seconds until it goes by itself");
-const sort = yes("sort", "in the order of names");
-const quorum = short("q", yes("quorum", "what a majority of the members knows, not this one alone"));
-const recursive = short("r", yes("recursive", "with all that is below it"));
-const afterIndex = whole("after-index", "begin with the first change after this index; 0: now");
+const ttl = whole("ttl", "Time to live, in seconds");
+const sort = yes("sort", "Sort the results by name");
+const quorum = short("q", yes("quorum", "Read through a quorum instead of from the local member"));
+const recursive = short("r", yes("recursive", "Include everything under the directory"));
+const afterIndex = whole(
+  "after-index",
+  "Start with the first change after this index; 0 means new changes only",
+);
 
 const keys: readonly Action[] = [
   {
     name: "get",
     takes: "KEY",
-    summary: "Show the value of a key",
+    summary: "Print the value of a key",
     flags: [sort, quorum],
-    examples: [["get /message", "the value alone"]],
+    examples: [["get /message", "Print the value of /message"]],
     load: async () => (await import("./get.ts")).handleGet,
   },
   {
     name: "ls",
     takes: "[KEY]",
     summary: "List a directory",
-    flags: [recursive, yes("p", "a slash behind the names of directories"), sort, quorum],
-    examples: [["ls --recursive /", "all keys that are not hidden"]],
+    flags: [recursive, yes("p", "Append a slash to directory names"), sort, quorum],
+    examples: [["ls --recursive /", "List all keys except hidden ones"]],
     load: async () => (await import("./ls.ts")).handleLs,
   },
   {
     name: "set",
     takes: "KEY [VALUE]",
-    summary: "Set the value of a key; without VALUE from standard input",
+    summary: "Set the value of a key; if VALUE is omitted, it is read from standard input",
     flags: [
       ttl,
-      text("swap-with-value", "only if this is the value"),
-      whole("swap-with-index", "only if the last change was this one"),
+      text("swap-with-value", "Set the key only if it has this value"),
+      whole("swap-with-index", "Set the key only if it has this modified index"),
     ],
     examples: [
-      ["set /message Hello --ttl 60", "for a minute"],
-      ["set -- /temperature -5", "a value that begins with a dash"],
+      ["set /message Hello --ttl 60", "Set a key that expires in one minute"],
+      ["set -- /temperature -5", "Set a value that begins with a dash"],
     ],
     load: async () => (await import("./set.ts")).handleSet,
   },
   {
     name: "mk",
     takes: "KEY [VALUE]",
-    summary: "Make a key that is not there yet",
-    flags: [yes("in-order", "KEY is a directory; make the next key in it"), ttl],
-    examples: [["mk --in-order /queue job", "put something at the end of a queue"]],
+    summary: "Create a key; fails if it exists",
+    flags: [yes("in-order", "Create an in-order key in the directory KEY"), ttl],
+    examples: [["mk --in-order /queue job", "Append a value to a queue"]],
     load: async () => (await import("./mk.ts")).handleMk,
   },
   {
     name: "update",
     takes: "KEY [VALUE]",
-    summary: "Change the value of a key that is there",
+    summary: "Update the value of an existing key",
     flags: [ttl],
-    examples: [["update /message Hi", "and not make it by mistake"]],
+    examples: [["update /message Hi", "Update /message; fails if it does not exist"]],
     load: async () => (await import("./update.ts")).handleUpdate,
   },
   {
@@ -64,12 +67,12 @@ const keys: readonly Action[] = [
     takes: "KEY",
     summary: "Remove a key or a directory",
     flags: [
-      yes("dir", "also if it is an empty directory"),
+      yes("dir", "Also remove KEY if it is an empty directory"),
       recursive,
-      text("with-value", "only if this is the value"),
-      whole("with-index", "only if the last change was this one"),
+      text("with-value", "Remove the key only if it has this value"),
+      whole("with-index", "Remove the key only if it has this modified index"),
     ],
-    examples: [["rm --recursive /old", "a directory with all that is in it"]],
+    examples: [["rm --recursive /old", "Remove a directory and its contents"]],
     load: async () => (await import("./rm.ts")).handleRm,
   },
 ];
@@ -78,33 +81,33 @@ const directories: readonly Action[] = [
   {
     name: "mkdir",
     takes: "KEY",
-    summary: "Make a directory that is not there yet",
+    summary: "Create a directory; fails if it exists",
     flags: [ttl],
-    examples: [["mkdir /jobs", ""]],
+    examples: [["mkdir /jobs", "Create the directory /jobs"]],
     load: async () => (await import("./directory.ts")).handleMkdir,
   },
   {
     name: "setdir",
     takes: "KEY",
-    summary: "Make a directory, in place of a key if there is one",
+    summary: "Create a directory, replacing a key of the same name",
     flags: [ttl],
-    examples: [["setdir /jobs --ttl 3600", "for an hour, with all that comes into it"]],
+    examples: [["setdir /jobs --ttl 3600", "Create a directory that expires with its contents in one hour"]],
     load: async () => (await import("./directory.ts")).handleSetdir,
   },
   {
     name: "updatedir",
     takes: "KEY",
-    summary: "Give a directory another time to live",
+    summary: "Update the TTL of a directory",
     flags: [ttl],
-    examples: [["updatedir /jobs --ttl 3600", "an hour from now"]],
+    examples: [["updatedir /jobs --ttl 3600", "Make the directory expire in one hour"]],
     load: async () => (await import("./directory.ts")).handleUpdatedir,
   },
   {
     name: "rmdir",
     takes: "KEY",
-    summary: "Remove an empty directory, or a key",
+    summary: "Remove an empty directory or a key",
     flags: [],
-    examples: [["rmdir /jobs", ""]],
+    examples: [["rmdir /jobs", "Remove the directory /jobs"]],
     load: async () => (await import("./rm.ts")).handleRmdir,
   },
 ];
@@ -113,17 +116,22 @@ const watching: readonly Action[] = [
   {
     name: "watch",
     takes: "KEY",
-    summary: "Show the next change of a key",
-    flags: [short("f", yes("forever", "go on until control-C")), afterIndex, recursive],
-    examples: [["watch --recursive --forever /", "all that happens"]],
+    summary: "Wait for the next change to a key and print it",
+    flags: [short("f", yes("forever", "Keep watching until interrupted")), afterIndex, recursive],
+    examples: [["watch --recursive --forever /", "Print every change in the store"]],
     load: async () => (await import("./watch.ts")).handleWatch,
   },
   {
     name: "exec-watch",
     takes: "KEY -- PROGRAM [WORD...]",
-    summary: "Run a program for each change, which is in its variables ETCD_WATCH_*",
+    summary: "Run a program for each change, passing the event in ETCD_WATCH_* variables",
     flags: [afterIndex, recursive],
-    examples: [["exec-watch --recursive /conf -- sh -c 'echo $ETCD_WATCH_KEY'", "until control-C"]],
+    examples: [
+      [
+        "exec-watch --recursive /conf -- sh -c 'echo $ETCD_WATCH_KEY'",
+        "Print each changed key under /conf until interrupted",
+      ],
+    ],
     load: async () => (await import("./exec-watch.ts")).handleExecWatch,
   },
 ];
@@ -131,20 +139,23 @@ const watching: readonly Action[] = [
 const clusterHealth: Action = {
   name: "cluster-health",
   takes: "",
-  summary: "Ask each member whether it is well",
-  flags: [short("f", yes("forever", "again every 10 seconds, until control-C"))],
-  examples: [["cluster-health", "exit code 5 unless all are"]],
+  summary: "Check the health of each member",
+  flags: [short("f", yes("forever", "Repeat the check every 10 seconds until interrupted"))],
+  examples: [["cluster-health", "Check the cluster; exits with 5 unless all members are healthy"]],
   load: async () => (await import("./health.ts")).handleClusterHealth,
 };
 
 export const v2Root: Group = {
   name: "etcdctl",
   summary:
-    "The v2 commands (ETCDCTL_API=2) of the key-value store. Without ETCDCTL_API there are the v3 ones, on the same keys.",
+    "Read and write keys with etcd's v2 command line (ETCDCTL_API=2). Unset ETCDCTL_API for the v3 commands, which use the same keys.",
   flags: [],
   examples: [
-    ["set /message Hello", "store a key"],
-    ["--endpoints http://10.0.0.1:2379 cluster-health", "flags of the program stand before the command"],
+    ["set /message Hello", "Write a key"],
+    [
+      "--endpoints http://10.0.0.1:2379 cluster-health",
+      "Check a remote cluster; global options go before the command",
+    ],
   ],
   commands: [
     ...keys,

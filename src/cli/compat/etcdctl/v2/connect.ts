@@ -66,7 +66,7 @@ function endpointOf(text: string): string {
   if (!/^(https?:\/\/[^/]|unixs?:\/\/.)/.test(endpoint) || !URL.canParse(endpoint))
     throw new V2Failure(
       v2Exit.badArguments,
-      `${JSON.stringify(text)} is no endpoint such as http://127.0.0.1:2379`,
+      `${JSON.stringify(text)} is not a valid endpoint; use a URL such as http://127.0.0.1:2379`,
     );
   return endpoint.replace(/\/+$/, "");
 }

@@ -18,7 +18,7 @@ const versionFlag: Flag = {
   short: "v",
   kind: "yes",
   initial: "false",
-  describe: "show the version",
+  describe: "Print the version",
 };
 
 /** Runs one command line; its words are as `withoutLoss` gives them. */
@@ -108,7 +108,7 @@ async function refuseFlag(error: unknown, path: readonly Command[], terminal: Te
     const command = path.map(({ name }) => name).join(" ");
     const dashes = error.flag.length === 1 ? "-" : "--";
     terminal.complain(
-      `warning: ${dashes}${error.flag} stands before the command: etcdctl ${dashes}${error.flag} ... ${command}`,
+      `warning: ${dashes}${error.flag} must come before the command: etcdctl ${dashes}${error.flag} ... ${command}`,
     );
   }
   terminal.complain(error.message);
@@ -117,6 +117,6 @@ async function refuseFlag(error: unknown, path: readonly Command[], terminal: Te
 
 async function showHelp(path: readonly Command[], terminal: Terminal): Promise<number> {
   const { helpOf } = await import("../help.ts");
-  terminal.out(`${helpOf(v2Root, path, v2GlobalFlags, " (they stand before it)")}\n`);
+  terminal.out(`${helpOf(v2Root, path, v2GlobalFlags, " (must come before the command)")}\n`);
   return 0;
 }

@@ -5,23 +5,26 @@ import type { Flag, Parsed } from "../flags.ts";
 export const defaultEndpoints = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 
 export const v2GlobalFlags: readonly Flag[] = [
-  text("endpoints", "servers to ask, with commas", defaultEndpoints),
-  text("endpoint", "the same, as it was called before"),
-  { ...text("peers", "the same, as it was called before that"), short: "C" },
-  yes("no-sync", "ask these servers only, not all members that they name"),
-  { ...text("output", "form of the answer: simple, extended, json", "simple"), short: "o" },
-  { ...text("username", "name, or name:password; a missing password is asked for"), short: "u" },
-  text("ca-file", "file of the authorities that signed the servers' certificates"),
-  text("cert-file", "file of the client's certificate"),
-  text("key-file", "file of the certificate's key"),
-  { ...text("discovery-srv", "domain whose SRV records name the servers"), short: "D" },
-  yes("insecure-discovery", "use records of servers without TLS, too"),
-  { ...text("timeout", "how long one server may take to answer", "2s"), kind: "duration" },
+  text("endpoints", "Comma-separated server endpoints", defaultEndpoints),
+  text("endpoint", "Deprecated name of --endpoints"),
+  { ...text("peers", "Deprecated name of --endpoints"), short: "C" },
+  yes("no-sync", "Use only the given endpoints, without fetching the member list"),
+  { ...text("output", "Output format: simple, extended, json", "simple"), short: "o" },
   {
-    ...text("total-timeout", "how long the command may take, unless it watches", "5s"),
+    ...text("username", "User to authenticate as, NAME or NAME:PASSWORD; prompts for a missing password"),
+    short: "u",
+  },
+  text("ca-file", "Path to the CA bundle that verifies the servers' certificates"),
+  text("cert-file", "Path to the client certificate"),
+  text("key-file", "Path to the private key of --cert-file"),
+  { ...text("discovery-srv", "DNS domain whose SRV records list the servers"), short: "D" },
+  yes("insecure-discovery", "Accept SRV records of servers without TLS"),
+  { ...text("timeout", "Timeout for a response from one server", "2s"), kind: "duration" },
+  {
+    ...text("total-timeout", "Timeout for the whole command, except for watches", "5s"),
     kind: "duration",
   },
-  yes("debug", "say on standard error which requests are made"),
+  yes("debug", "Print each request to standard error"),
 ];
 
 /** In the order in which they count; the first that says anything does. */

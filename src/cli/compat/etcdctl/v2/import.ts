@@ -4,6 +4,6 @@ import { plain } from "./plain-command.ts";
 
 export const handleImport: Handler = async () => {
   throw plain(
-    "import: this version does not read snapshots of etcd 0.4; etcdctl 2.3 does, and copies their keys to any server with the v2 API",
+    "import: etcd 0.4 snapshots are not supported; use etcdctl 2.3, which can import them into any server with the v2 API",
   );
 };

@@ -33,7 +33,7 @@ export function ttlOf({ given }: Call): number | undefined {
 /** One request that does not wait for a change. Throws V2Failure. */
 export async function ask(call: Call, request: KeyRequest): Promise<KeyAnswer> {
   const answer = await askAt(await connect(call), request);
-  assert(answer.action !== null, "only a wait ends without an answer");
+  assert(answer.action !== null, "only a wait request can end without a response");
   return answer;
 }
 
