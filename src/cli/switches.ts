@@ -9,7 +9,7 @@ import { usageError } from "./errors.ts";
 /** `source` is what the user wrote, and names the flag. Throws `cli.usage`. */
 export function readSwitch(source: string, text: string): boolean {
   const value = truthOf(text);
-  if (value === null) throw usageError(`${source}: "${text}" must be true or false`);
+  if (value === null) throw usageError(`${source}: "${text}" is neither true nor false`);
   return value;
 }
 

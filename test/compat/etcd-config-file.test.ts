@@ -100,11 +100,11 @@ test("nothing in a file is dropped silently", async (t) => {
   const errors: [text: string | Buffer, message: RegExp][] = [
     ["---\n---\ndata-dir: a\n", /line 3: only the first YAML document/],
     ["name: a\ndata-dir: 'a\ncors: b\n", /line 2: Missing closing/],
-    ["data-dir:a\n", /line 1: it is not a list/],
+    ["data-dir:a\n", /line 1: expected a mapping/],
     ["name: a\ndata-dir\u200b: a\n", /line 2: the key contains the invisible character U\+200B/],
     [Buffer.from("data-dir: caf\u00e9\n", "latin1"), /line 1: data-dir is not valid UTF-8/],
     ["client-transport-security: [a]\n", /line 1: client-transport-security must hold/],
-    ["a: &a [*a]\n", /line 1: aliases expand too far/],
+    ["a: &a [*a]\n", /line 1: too many alias expansions/],
     ["cors: *any\n", /line 1: the alias/],
     ["\nsnapshot-count: 1.5\n", /snapshot-count in line 2/],
   ];

@@ -17,7 +17,7 @@ test("a backup is a directory to begin with", async (t) => {
   const copy = join(room, "copy");
 
   const wrong = await etcdctl("2", "backup", "--data-dir", room, "--backup-dir", copy);
-  t.match(wrong, { code: 1, err: `${room} holds no member` });
+  t.match(wrong, { code: 1, err: `${room} contains no member data` });
   t.notOk(existsSync(copy));
   const made = await etcdctl("2", "backup", "--data-dir", member.dataDir, "--backup-dir", copy);
   t.match(made, { code: 0, err: /^restored \d+ rows into .* 1 member$/m });
@@ -31,7 +31,7 @@ test("a backup is a directory to begin with", async (t) => {
 
   const migrated = await etcdctl("3", "migrate", "--data-dir", member.dataDir);
   t.match(migrated, { code: 0, out: /nothing to migrate/ });
-  t.match(await etcdctl("3", "migrate", "--data-dir", room), { code: 1, err: /holds no member/ });
+  t.match(await etcdctl("3", "migrate", "--data-dir", room), { code: 1, err: /contains no member data/ });
 
   await member.stop();
   await member.start({ "data-dir": copy, "force-new-cluster": "true" });

@@ -15,7 +15,7 @@ function common(step: string): string {
     step
       // The help is our own; that it comes is what counts.
       .replace(/^NAME:\n.*?\(fields, json, protobuf, simple, table\)\n+/ms, "HELP\n")
-      .replace(/^etcdctl.*?^Options of every command.*?--debug[^\n]*\n+/ms, "HELP\n")
+      .replace(/^etcdctl.*?^Global options.*?--debug[^\n]*\n+/ms, "HELP\n")
       // A line of the log of etcd's client library, before each refusal; ours says why nobody answered, and only then.
       .replace(/^(warn|warning): .*\n/gm, "")
       // Fields that etcd 3.4 does not know yet, and an agent answers.

@@ -223,7 +223,7 @@ test("what cannot be restored is refused and leaves nothing behind", { skip }, a
     [write("raw", bytes.subarray(0, -32)), "say --skip-hash-check"],
     [write("cut2", bytes.subarray(0, 8192)), "is no snapshot", "--skip-hash-check"],
     [write("text", Buffer.from("hello")), "is no snapshot"],
-    [file, "belong together", "--bump-revision", "5"],
+    [file, "must be used together", "--bump-revision", "5"],
   ] as const) {
     const seen = await restore(path, ...more);
     t.match(seen.err, message);

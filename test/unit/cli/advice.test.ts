@@ -13,10 +13,10 @@ import { call } from "./fake-terminal.ts";
 test("members cannot be changed or shown now", async (t) => {
   const given = new Arguments({ endpoint: "http://127.0.0.1:1" });
   const table: ReadonlyArray<readonly [code: KvErrorCode, line: RegExp]> = [
-    ["kv.unhealthy-cluster", /; a member is missing, or .* 5 s/],
-    ["kv.not-enough-started-members", /; start those that agent member list calls unstarted/],
-    ["kv.no-leader", /; is a majority of the servers running\?/],
-    ["auth.user-empty", /^http:\S+ has auth on; say who you are with --user NAME$/],
+    ["kv.unhealthy-cluster", /; a member is unreachable, or .* 5 s/],
+    ["kv.not-enough-started-members", /; first start or remove the members that agent member list shows as unstarted/],
+    ["kv.no-leader", /; check with agent status that a majority of the servers is running/],
+    ["auth.user-empty", /^http:\S+ requires authentication; pass --user NAME$/],
   ];
   for (const [code, line] of table) {
     const refuse = () => Promise.reject(new KvError(code));
@@ -27,8 +27,8 @@ test("members cannot be changed or shown now", async (t) => {
 test("a certificate that is not trusted is no reason to start an agent", (t) => {
   for (const [code, advice] of [
     ["SELF_SIGNED_CERT_IN_CHAIN", /; pass its CA with --cacert$/],
-    ["ERR_TLS_CERT_ALTNAME_INVALID", /not for this name\); write a name or address in --endpoint/],
-    ["ECONNREFUSED", /; start the agent there/],
+    ["ERR_TLS_CERT_ALTNAME_INVALID", /does not match the host name\); in --endpoint, use a name or address/],
+    ["ECONNREFUSED", /; start the agent with/],
   ] as const) {
     const cause = Object.assign(new Error("no"), { code });
     t.match(unreachable("https://127.0.0.1:2379", cause).message, advice, code);
@@ -43,7 +43,7 @@ test("a peer port, an alarm, and auth", async (t) => {
   for (const command of ["status", "member list"]) {
     const { code, err } = await call(`${command} --endpoint ${agent!.peerUrl}`);
     t.equal(code, 1);
-    t.match(err, /is a peer port, .*give a client URL with --endpoint\n$/, command);
+    t.match(err, /is a peer port[,;] pass a client URL with --endpoint\n$/, command);
   }
 
   const etcdctl = (line: string) =>
@@ -62,7 +62,7 @@ test("a peer port, an alarm, and auth", async (t) => {
   for (const line of ["user add root:pw", "user grant-role root root", "auth enable"]) {
     t.equal((await etcdctl(line)).code, 0, line);
   }
-  const hint = /has auth on; say who you are with --user NAME$/m;
+  const hint = /requires authentication; pass --user NAME$/m;
   for (const command of [
     "status -w json",
     "member list -w json",

@@ -22,9 +22,9 @@ test("nothing useful answers", async (t) => {
   t.teardown(() => rude.close());
 
   const table: ReadonlyArray<readonly [endpoint: string, line: RegExp]> = [
-    [nobody, /cannot reach http:\/\/127.* \(connection refused\); start the agent there with "agent run"/],
-    [await listen(rude), /\(connection reset\); if it serves TLS, write https:/],
-    ["http://no-such-host.invalid:1", /\(unknown host name\)|cannot be resolved|is not an Argosy agent/],
+    [nobody, /cannot reach http:\/\/127.* \(connection refused\); start the agent with "agent run"/],
+    [await listen(rude), /\(connection reset\); if the server uses TLS, use https:/],
+    ["http://no-such-host.invalid:1", /\(unknown host name\)|failure in name resolution|is not an Argosy agent/],
     [
       await serve((_request, response) => response.writeHead(404).end("404 page not found\n")),
       /not an Argosy agent/,
@@ -34,7 +34,7 @@ test("nothing useful answers", async (t) => {
       await serve((_request, response) =>
         response.writeHead(503).end('{"error":{"code":"kv.no-leader","message":"there is no leader"}}'),
       ),
-      /answers: there is no leader$/m,
+      /returned an error: there is no leader$/m,
     ],
     [
       await serve((_request, response) =>
@@ -42,7 +42,7 @@ test("nothing useful answers", async (t) => {
           .writeHead(503)
           .end('{"error":{"code":503,"message":"fleet server unable to communicate with etcd"}}'),
       ),
-      /unable to communicate with etcd; agent status says what is missing$/m,
+      /unable to communicate with etcd; run agent status to find the cause$/m,
     ],
     [
       await serve((_request, response) => response.writeHead(500).end('{"error":{"message":""}}')),

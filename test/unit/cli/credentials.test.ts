@@ -42,16 +42,16 @@ test("every command says who asks, and why it was refused", async (t) => {
     const { heard, endpoint } = await agentThatAnswers(t, 401);
     const plain = await call(`${command} --endpoint ${endpoint}`);
     t.equal(plain.code, 1, command);
-    t.match(plain.err, /has auth on; say who you are with --user NAME$/m, command);
+    t.match(plain.err, /requires authentication; pass --user NAME$/m, command);
     const wrong = await call(`${command} --endpoint ${endpoint} --user ann:p:w`);
     t.equal(wrong.code, 1, command);
-    t.match(wrong.err, /does not accept user ann with this password; check --user$/m, command);
+    t.match(wrong.err, /rejected the credentials of user ann; check --user and the password$/m, command);
     t.notMatch(wrong.err + wrong.out, "p:w", "the password is not shown");
     t.same([...new Set(heard)], [undefined, basic("ann:p:w")], command);
   }
   const { endpoint } = await agentThatAnswers(t, 403);
   const denied = await call(`status --endpoint ${endpoint} --user ann:pw`);
-  t.match(denied.err, /does not let user ann do this; a user with role root may do everything$/m);
+  t.match(denied.err, /denied permission to user ann; grant the permission, or use a user with the root role$/m);
 });
 
 test("the password: on the line, in the environment, or asked for", async (t) => {
@@ -66,7 +66,7 @@ test("the password: on the line, in the environment, or asked for", async (t) =>
   t.same(heard, [basic("ann:from env"), basic("ann:"), basic("bob:ü"), basic("ann:typed")]);
   const nobody = await call(`${line} ann`);
   t.equal(nobody.code, 2);
-  t.match(nobody.err, /there is no terminal to ask for the password; set AGENT_PASSWORD$/m);
+  t.match(nobody.err, /cannot prompt for the password without a terminal; set AGENT_PASSWORD$/m);
   t.equal((await call(`${line} :pw`)).code, 2, "no name");
   t.equal(heard.length, 4, "nothing was sent");
   for (const command of ["status", "unit start", "machine list", "net config set"]) {

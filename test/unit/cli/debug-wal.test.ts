@@ -88,7 +88,7 @@ test("damage: where and what, exit code 1; a torn end is none", async (t) => {
   fs.writeFileSync(first, Buffer.from(whole).fill(1, 200, 204));
   const damaged = await call(["debug", "wal", directory]);
   t.equal(damaged.code, 1);
-  t.match(damaged.out, /^DAMAGE at \S+ byte \d+: .*; a start refuses this$/m);
+  t.match(damaged.out, /^DAMAGE at \S+ byte \d+: .*; the agent will not start with this log$/m);
   t.match(damaged.out, /^state /m, "the rest is shown all the same");
   fs.writeFileSync(first, whole);
   const last = segmentPaths(directory).at(-1)!;
@@ -104,10 +104,10 @@ test("damage: where and what, exit code 1; a torn end is none", async (t) => {
 test("what is no log", async (t) => {
   const missing = await call(["debug", "wal", "/nowhere/at/all"]);
   t.equal(missing.code, 1);
-  t.match(missing.err, /cannot be read \(ENOENT\)/);
+  t.match(missing.err, /cannot read \S+ \(ENOENT\)/);
   const empty = await call(["debug", "wal", t.testdir()]);
   t.equal(empty.code, 1);
-  t.match(empty.err, /holds no log/);
+  t.match(empty.err, /contains no write-ahead log/);
 });
 
 test("a torn head is damage, as for a start: the file got its name only when the head was durable", async (t) => {

@@ -32,11 +32,11 @@ test("what Go refuses", async (t) => {
     [["--nmae=x"], /flag provided but not defined: -nmae; did you mean --name\?/],
     [["--=x"], /bad flag syntax: --=x/],
     [["--name"], /flag needs an argument: -name/],
-    [["--pre-vote=maybe"], /"maybe" for flag -pre-vote: it takes true or false/],
-    [["--snapshot-count=x"], /it takes a number/],
-    [["--corrupt-check-time", "soon"], /it takes a duration such as/],
-    [["--initial-cluster-state=old"], /it takes new or existing/],
-    [["--listen-peer-urls=localhost:1"], /it takes URLs with http/],
+    [["--pre-vote=maybe"], /"maybe" for flag -pre-vote: expected true or false/],
+    [["--snapshot-count=x"], /expected an unsigned 64-bit integer/],
+    [["--corrupt-check-time", "soon"], /expected a duration such as/],
+    [["--initial-cluster-state=old"], /expected new or existing/],
+    [["--listen-peer-urls=localhost:1"], /expected URLs with http/],
   ];
   for (const [words, message] of table)
     t.throws(() => readGoFlags(words, etcdGoFlags), { code: "cli.usage", message }, words.join(" "));

@@ -12,12 +12,12 @@ test("metadata and draining are changes of one kind", async (t) => {
 
   t.same(await machine("drain 01"), {
     code: 0,
-    out: `Machine ${id} gets no new units, and gives up those that fit elsewhere\n`,
+    out: `Machine ${id} is draining: it accepts no new units, and its units move if they fit elsewhere\n`,
     err: "",
   });
   const path = `/${id}/metadata/argosy.draining`;
   t.same(last(), [{ op: "add", path, value: { value: "true" } }]);
-  t.match(await machine("undrain 01"), { code: 0, out: "takes units again" });
+  t.match(await machine("undrain 01"), { code: 0, out: "accepts units again" });
   t.match(last(), [{ op: "remove", path }]);
 
   t.same(await machine("metadata 01 disk=hdd zone="), { code: 0, out: `${id} disk=hdd\n`, err: "" });
@@ -26,8 +26,8 @@ test("metadata and draining are changes of one kind", async (t) => {
     { op: "remove", path: `/${id}/metadata/zone` },
   ]);
   const changes = fleet.changes.length;
-  t.match(await machine("metadata 01 disk"), { code: 2, err: /"disk" is not key=value/ });
-  t.match(await machine("drain ff"), { code: 1, err: /machine "ff": the cluster does not know it/ });
+  t.match(await machine("metadata 01 disk"), { code: 2, err: /invalid metadata "disk": use KEY=VALUE/ });
+  t.match(await machine("drain ff"), { code: 1, err: /machine "ff" not found/ });
   t.equal(fleet.changes.length, changes, "what was wrong has changed nothing");
 });
 
@@ -35,8 +35,8 @@ test("a machine goes by its name and its address, unless another fits, too", asy
   await using fleet = await FakeFleet.start();
   const machine = (line: string) => call(`machine ${line}`, { AGENT_ENDPOINT: fleet.endpoint });
   fleet.named.push({ id: "ffff", name: "01", ip: "10.0.0.2" });
-  t.match(await machine("drain 01"), { code: 1, err: /that fits 2 machines/ });
-  t.match(await machine("drain h"), { code: 1, err: /does not know it/ });
+  t.match(await machine("drain 01"), { code: 1, err: /it matches 2 machines/ });
+  t.match(await machine("drain h"), { code: 1, err: /machine "h" not found/ });
   t.same(fleet.changes, []);
   t.match(await machine("drain h1"), { code: 0, out: id });
   t.match(await machine("metadata 10.0.0.1 disk=hdd"), { code: 0, out: id });

@@ -11,7 +11,7 @@ test("a name is refused where it does not say who is meant", async (t) => {
 
   const twice = await member(`add ${name} --peer-urls http://127.0.0.1:1`);
   t.equal(twice.code, 1);
-  t.match(twice.err, /has a member called \S+ already \([0-9a-f]+\).*agent member remove [0-9a-f]+\n$/);
+  t.match(twice.err, /a member named \S+ already exists \([0-9a-f]+\).*agent member remove [0-9a-f]+\n$/);
 
   const far = await member("add h4 --peer-urls http://10.77.0.2:2380");
   t.match(far, { code: 1, err: `agent member update ${name} --peer-urls http://` }, "it could not reach us");
@@ -28,10 +28,10 @@ test("a name is refused where it does not say who is meant", async (t) => {
   }
   for (const nobody of ["c", "zz"]) {
     const seen = await member(`remove ${nobody}`);
-    t.match(seen, { code: 1, err: `no member has the name or id ${nobody}` });
+    t.match(seen, { code: 1, err: `no member has the name or ID ${nobody}` });
     t.match(seen.err, `${id} (unstarted, http://127.0.0.1:1)`, "a name may look like an id");
   }
-  t.match((await member("remove h4")).err, "one that has not started has no name yet");
+  t.match((await member("remove h4")).err, "unstarted members have no name yet");
   t.match(await member(`remove ${id}`), { code: 0, out: `member ${id} removed\n` });
 });
 
@@ -44,7 +44,7 @@ test("peer URLs that are none", async (t) => {
     const seen = await call(`member add h4 --peer-urls ${urls}`);
     t.equal(seen.code, 2, urls);
     t.match(seen.err, /^agent: --peer-urls: "/);
-    t.ok(seen.err.endsWith(`write ${better}\n`), seen.err);
+    t.ok(seen.err.endsWith(`use ${better}\n`), seen.err);
   }
 });
 

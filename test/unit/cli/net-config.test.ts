@@ -37,14 +37,14 @@ test("what running hosts cannot follow wants --yes, and says who has to restart"
   t.equal(refused.code, 1);
   t.match(
     refused.err,
-    /nothing was changed: 3 hosts have subnets outside of what this allows.* add --yes\n$/,
+    /configuration not changed: 3 hosts have subnets outside the new configuration.* pass --yes to proceed\n$/,
   );
   t.match((await config("get")).out, "10.4.0.0/15");
 
   const moved = await config("set", other, "--yes");
   t.match(moved, {
     code: 0,
-    err: /^stored; 3 hosts have subnets of the old network: restart .* \(192\.168\.0\.1, 192\.168\.0\.2, 192\.168\.0\.3\)/,
+    err: /^configuration stored; 3 hosts have subnets from the old network: restart .* \(192\.168\.0\.1, 192\.168\.0\.2, 192\.168\.0\.3\)/,
   });
   t.match((await config("get")).out, "10.6.0.0/16");
   t.match(await config("set", "{}"), { code: 1, err: /Network/ }, "a bad one is refused as before");

@@ -22,12 +22,12 @@ test("a client certificate is missing", async (t) => {
   const cluster = await startCluster(1, flags, { client: "https" });
   t.teardown(() => cluster.close());
   const [agent] = cluster.agents;
-  t.match(agent!.said.join("\n"), "name your own authority with --trusted-ca-file", "said at the start");
+  t.match(agent!.said.join("\n"), "set --trusted-ca-file to use your own CA", "said at the start");
 
   const endpoint = `https://${agent!.endpoint}`;
   const authority = join(agent!.dataDir, "fixtures", "client", "cert.pem");
   const status = await call(`status --endpoint ${endpoint} --cacert ${authority}`);
-  t.match(status, { code: 1, err: /it may ask for a client certificate: give --cert and --key\n$/ });
+  t.match(status, { code: 1, err: /the server may require a client certificate; pass --cert and --key\n$/ });
 
   for (const command of ["status", "member list"]) {
     const { err } = await call(`${command} --endpoint ${endpoint}`);
@@ -42,7 +42,7 @@ test("a client certificate is missing", async (t) => {
     () => new KvError("kv.unknown", "was let in"),
     (refusal: KvError) => refusal,
   );
-  t.match(explained(error)[0], /^warning: .*it may ask for a client certificate: give --cert and --key$/);
+  t.match(explained(error)[0], /^warning: .*it may ask for a client certificate; pass --cert and --key$/);
 });
 
 test("a call that was given up says why, not that it was", async (t) => {

@@ -30,7 +30,7 @@ test("empty parts say so", async (t) => {
   const cluster = { ...sampleStatus.cluster, leader: null };
   const empty = { ...sampleStatus, cluster, members: [], machines: [], units: [], subnets: [], problems: [] };
   t.match(screen(empty), /leader none/);
-  t.match(screen(empty), /\nno members\n\nno machines\n\nno units\n\nno subnets \(.*\)\n$/);
+  t.match(screen(empty), /\nno members\n\nno machines\n\nno units\n\nno subnets leased \(.*\)\n$/);
 });
 
 test("table", async (t) => {

@@ -110,6 +110,6 @@ test("states, actions and logs", async (t) => {
   t.strictSame(more, ["reloaded"], "what journalctl -f waits for");
   await check("systemctl stop web", 0, "");
   await driver.close();
-  await check("systemctl is-active web", 1, "", /no supervisor/);
+  await check("systemctl is-active web", 1, "", /embedded supervisor is not responding/);
   await check("journalctl -u web -n 1 -o cat", 0, "reloaded\n", "");
 });

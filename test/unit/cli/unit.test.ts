@@ -68,7 +68,7 @@ test("start hands the file in and waits until it runs", async (t) => {
 test("submit, load, no-block, several at once", async (t) => {
   const { fleet, file, unit } = await world(t);
   t.match(await unit("submit", file("a.service")), { code: 0, out: "Unit a.service inactive\n" });
-  t.match(await unit("submit", file("a.service")), { code: 0, out: "Unit a.service is known already\n" });
+  t.match(await unit("submit", file("a.service")), { code: 0, out: "Unit a.service already exists\n" });
   t.match(await unit("load", file("b.service"), file("c.service")), {
     code: 0,
     out: "Unit b.service loaded on 01234567.../10.0.0.1\nUnit c.service loaded on 01234567.../10.0.0.1\n",
@@ -81,7 +81,7 @@ test("submit, load, no-block, several at once", async (t) => {
   const late = await unit("start", "--timeout", "300ms", "d.service");
   t.match(late, {
     code: 1,
-    err: /d\.service is still inactive, on no machine after 300ms; the cluster keeps trying/,
+    err: /d\.service is still inactive and unscheduled after 300ms; the cluster will keep trying/,
   });
 });
 
@@ -120,11 +120,11 @@ test("why a unit is nowhere", async (t) => {
   fleet.homeless.clear();
   t.match(await start, {
     code: 0,
-    err: /waits: no machine can have it; see agent unit explain d\.service\n/,
+    err: /is waiting: no machine can have it; see agent unit explain d\.service\n/,
   });
   t.equal(
     (await unit("explain", "d")).out,
-    `d.service is to be launched: no machine can have it
+    `d.service should be launched: no machine can have it
 
 MACHINE   NAME  UNITS  VERDICT
 01234567  h1    3      it lacks disk=ssd
@@ -137,7 +137,7 @@ test("a unit whose file its machine cannot use", async (t) => {
   fleet.stuck.set("wrong.service", "bad-setting");
   t.match(await unit("start", "--timeout", "20s", file("wrong.service")), {
     code: 1,
-    err: /wrong\.service cannot start on .*not usable there \(bad-setting\); agent unit status wrong\.service says why/,
+    err: /wrong\.service cannot start on .*failed to load \(bad-setting\); see agent unit status wrong\.service, then submit/,
   });
 });
 
@@ -149,7 +149,7 @@ test("a unit that its machine cannot start", async (t) => {
   fleet.stuck.clear();
   t.match(await start, {
     code: 0,
-    err: /machine 01234567\w+ has not started it yet; if that does not change, the log of its agent says why/,
+    err: /machine 01234567\w+ has not started it yet; if this persists, check that agent's log/,
   });
 });
 
@@ -163,13 +163,13 @@ test("a unit that does not stay up", async (t) => {
   fleet.reports.set("once.service", ["inactive", "dead"]);
   t.same(await unit("start", file("once.service")), {
     code: 0,
-    out: "Unit once.service launched on 01234567.../10.0.0.1, and has ended\n",
+    out: "Unit once.service launched on 01234567.../10.0.0.1, and has exited\n",
     err: "",
   });
   const misspelt = file("typo.service", `${text}[X-Fleet]\nMachineMetadta=a=b\n`);
   t.match(
     (await unit("start", misspelt)).err,
-    "has no option MachineMetadta, it is ignored; did you mean MachineMetadata?",
+    "unknown [X-Fleet] option MachineMetadta is ignored; did you mean MachineMetadata?",
   );
 });
 
@@ -189,7 +189,7 @@ test("a bad file, or none, and nothing is written", async (t) => {
   }
   t.match(await unit("start", good, "a b.service"), { code: 1, err: /invalid character ' ' in unit name/ });
   const missing = await unit("start", good, "nowhere.service");
-  t.match(missing, { code: 1, err: /nowhere\.service: the cluster does not know it, and there is no file/ });
+  t.match(missing, { code: 1, err: /nowhere\.service not found in the cluster, and there is no file/ });
   t.same(fleet.changes, []);
 });
 
@@ -225,7 +225,7 @@ test("a misspelt option of [X-Fleet] is told of, and taken", async (t) => {
   const { file, unit } = await world(t);
   t.match(await unit("submit", file("a.service", `${text}\n[X-Fleet]\nConflict=b\n`)), {
     code: 0,
-    err: /a\.service, line \d+: \[X-Fleet\] has no option Conflict, it is ignored; did you mean Conflicts\?\n$/,
+    err: /a\.service, line \d+: unknown \[X-Fleet\] option Conflict is ignored; did you mean Conflicts\?\n$/,
   });
 });
 
@@ -249,9 +249,9 @@ test("stop, unload, destroy", async (t) => {
   });
   t.match(await unit("destroy", "a", "b"), {
     code: 0,
-    out: "Destroyed a.service\nThere was no unit b.service\n",
+    out: "Destroyed a.service\nUnit b.service does not exist\n",
   });
-  t.match(await unit("stop", "a"), { code: 1, err: /the cluster does not know it/ });
+  t.match(await unit("stop", "a"), { code: 1, err: /unit \S+ not found/ });
 });
 
 test("list, cat", async (t) => {
@@ -266,7 +266,7 @@ test("list, cat", async (t) => {
   const json = JSON.parse((await unit("list", "-o", "json")).out);
   t.match(json[0], { name: "a.service", desired: "launched", active: "active", load: "loaded" });
   t.equal((await unit("list", "b")).out.split("\n").length, 3);
-  t.match(await unit("list", "nope"), { code: 1, err: /the cluster does not know it/ });
+  t.match(await unit("list", "nope"), { code: 1, err: /unit \S+ not found/ });
   t.equal((await unit("cat", "a")).out, text);
   const machines = await call("machine list", { AGENT_ENDPOINT: fleet.endpoint });
   t.match(machines.out, /0123456789abcdef0123456789abcdef +10\.0\.0\.1 +disk=ssd,zone=b/);
@@ -283,8 +283,8 @@ test("import takes over what another cluster has, and replaces nothing", async (
   fleet.add("c.service", "launched", other);
   t.same(await unit("import", there.endpoint), {
     code: 1,
-    out: "a.service launched\nb.service is here already\n",
-    err: "agent: c.service is here with another content; destroy one of them first\n",
+    out: "a.service launched\nb.service already exists\n",
+    err: "agent: c.service already exists with different content; destroy it in one of the clusters first\n",
   });
   t.equal(fleet.changes.length, 1);
   t.same(fleet.units.get("a.service")?.desired, "launched");
@@ -307,7 +307,7 @@ test("a mistyped section or peer is handed in with a warning", async (t) => {
     [
       "b.service",
       "[X-Fleet]\nMachineOf=hello",
-      "line 4: MachineOf=hello needs a unit's whole name; did you mean hello.service?",
+      "line 4: MachineOf=hello needs a full unit name; did you mean hello.service?",
     ],
     [
       "c@.service",

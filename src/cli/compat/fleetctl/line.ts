@@ -32,7 +32,7 @@ function commandNamed(word: string): string {
   const names = actions.map((action) => action.name);
   if (names.includes(word)) return word;
   const meant = names.filter((each) => each.startsWith(word));
-  if (meant.length > 1) throw usageError(`"${word}" is ambiguous; did you mean ${meant.join(" or ")}?`);
+  if (meant.length > 1) throw usageError(`"${word}" could be ${meant.join(" or ")}`);
   return meant[0] ?? word;
 }
 

@@ -33,7 +33,7 @@ test("the plugin is installed under each of its names", async (t) => {
     err: /argosy, flannel, loopback/,
   });
   writeFileSync(join(directory, "file"), "");
-  t.match(await call(`net cni install ${directory}/file`), { code: 1, err: /was not installed/ });
+  t.match(await call(`net cni install ${directory}/file`), { code: 1, err: /failed to install the plugin/ });
 });
 
 test("called by hand the plugin says who calls it", async (t) => {

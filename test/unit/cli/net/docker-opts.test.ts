@@ -54,10 +54,10 @@ test("what cannot be used is refused in one line", async (t) => {
     t.equal(out, "", words);
     return `${code} ${err}`;
   };
-  t.match(await refused(`-f ${directory}/none`), /^1 .*none is not there yet; "agent net status"/);
+  t.match(await refused(`-f ${directory}/none`), /^1 .*none does not exist yet; run "agent net status"/);
   t.match(await refused(`-f ${directory}/six`), /^1 .*no FLANNEL_SUBNET/);
   t.match(await refused(`-f ${directory}/odd`), /^1 .*"perhaps", not true or false/);
-  t.match(await refused("-k 1;reboot"), /^2 .*no name for a variable/);
+  t.match(await refused("-k 1;reboot"), /^2 .*not a valid variable name/);
 });
 
 test("routes through a gateway, as /proc/net/route has them", async (t) => {

@@ -35,7 +35,7 @@ peers      2
   t.same(JSON.parse((await net("status --json")).out), network.report());
   network.away = "no default route";
   network.leasing = true;
-  t.match(await net("status"), { code: 1, out: /^subnet +none yet; it is being leased$/m });
+  t.match(await net("status"), { code: 1, out: /^subnet +none yet; acquiring a lease$/m });
   network.leasing = false;
   t.match(await net("status"), {
     code: 1,
@@ -57,7 +57,7 @@ test("explain", async (t) => {
     out: `10.5.2.7 is in 10.5.2.0/24, leased by 192.168.0.2 (vxlan)
   ok       route 10.5.2.0/24 via 10.5.2.0 dev flannel.1 onlink
   ok       neighbour 10.5.2.0
-  packets of up to 1450 bytes
+  maximum packet size: 1450 bytes
 do this
 `,
   });
@@ -75,8 +75,8 @@ test("check", async (t) => {
     await net(`check ${who} --port 22`);
     t.match(network.asked.at(-1), { subnets: ["10.5.3.0/24"], port: 22 }, who);
   }
-  t.match(await net("check 10.5.9.9"), { code: 1, err: /no other host has 10.5.9.9/ });
-  t.match(await net("check host2"), { code: 2, err: /"host2" is not an address; agent net leases/ });
+  t.match(await net("check 10.5.9.9"), { code: 1, err: /no other host has the address 10.5.9.9/ });
+  t.match(await net("check host2"), { code: 2, err: /"host2" is not an IP address; run agent net leases/ });
   t.match(await net("check --port http"), { code: 2, err: /"http" is not a port/ });
 
   network.third = { state: "tcp-silent", advice: "name a port" };
@@ -84,12 +84,12 @@ test("check", async (t) => {
   network.third = { state: "checksum", advice: "run --fix" };
   t.match(await net("check"), { code: 1, out: /checksum(.|\n)*run --fix/ });
   t.equal(network.asked.at(-1)?.offloadOff, false, "nothing is changed unasked");
-  t.match(await net("check --fix"), { code: 0, err: /offload .* is off now/, out: /192.168.0.3 +ok/ });
+  t.match(await net("check --fix"), { code: 0, err: /disabled checksum offload/, out: /192.168.0.3 +ok/ });
   t.same(network.asked.at(-1), { subnets: ["10.5.3.0/24"], port: 1, offloadOff: true });
   network.third = {};
   t.match(await net("check --fix"), { code: 0, err: "" }, "offload is not to blame");
   network.away = "no such devices";
-  t.match(await net("check"), { code: 1, out: "", err: /nobody can be reached: no such devices/ });
+  t.match(await net("check"), { code: 1, out: "", err: /cannot reach other hosts: no such devices/ });
 });
 
 test("config check asks nobody", async (t) => {
@@ -97,7 +97,7 @@ test("config check asks nobody", async (t) => {
   t.same(await check('{"Network":"10.5.0.0/16"}'), {
     code: 0,
     err: "",
-    out: "10.5.0.0/16, vxlan: room for 255 hosts, with subnets from 10.5.1.0/24 to 10.5.255.0/24\n",
+    out: "10.5.0.0/16, vxlan: up to 255 hosts, with subnets from 10.5.1.0/24 to 10.5.255.0/24\n",
   });
   t.match(await check('{"Network":"10.5.0.0/33"}'), { code: 1, out: "", err: /Network/ });
 });

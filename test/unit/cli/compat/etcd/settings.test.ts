@@ -100,9 +100,9 @@ peer-transport-security: { trusted-ca-file: p }
 
   const table: ReadonlyArray<readonly [text: string, message: RegExp]> = [
     ["name: [", /config-file .*etcd.yaml: /],
-    ["- name", /it is not a list of `flag: value`/],
+    ["- name", /expected a mapping of `flag: value` lines/],
     ["snapshot-count: many", /"many" for snapshot-count/],
-    ["name: { a: 1 }", /name is not a single value/],
+    ["name: { a: 1 }", /name must be a single value/],
   ];
   for (const [content, message] of table) {
     await writeFile(path, content);
@@ -136,7 +136,7 @@ peer-transport-security: { allowed-hostname: [h], skip-client-san-verification: 
 
 test("flags that do nothing here are named with the reason, unless they ask for the default", async (t) => {
   const { flags, remarks } = await read(["--max-wals=5", "--backend-batch-limit=7", "--unsafe-no-fsync"]);
-  t.match(remarks, [{ fields: { flags: { "backend-batch-limit": /bbolt/, "unsafe-no-fsync": /waits/ } } }]);
+  t.match(remarks, [{ fields: { flags: { "backend-batch-limit": /bbolt/, "unsafe-no-fsync": /always synced/ } } }]);
   t.notMatch(remarks, [{ fields: { flags: { "max-wals": /./ } } }]);
   t.equal(flags["backend-batch-limit"], undefined);
 });
@@ -173,7 +173,7 @@ test("flags that contradict each other", async (t) => {
     ["--discovery-srv a.b --discovery http://d/x", /--discovery and --discovery-srv; choose one/],
     ["--listen-client-urls http://127.0.0.1:1", /--advertise-client-urls is required/],
     ["--proxy on", /agent run --role worker/],
-    ["--pre-vote false", /'false' is not a valid flag: a switch takes its value as --flag=false/],
+    ["--pre-vote false", /'false' is not a valid flag: write a boolean flag as --flag=false/],
     ["stray", /'stray' is not a valid flag/],
     ["--feature-gates X", /not of the form Name=true/],
   ];

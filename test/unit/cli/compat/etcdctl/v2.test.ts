@@ -74,10 +74,10 @@ test("flags stand anywhere among the words, and keep their order", async (t) => 
 
 test("a flag of every command behind the command", async (t) => {
   const seen = await v2("backup --data-dir one --backup-dir two --endpoints http://h:1");
-  t.match(seen, { code: 1, out: /^Incorrect Usage: flag provided .* \(they stand before it\):/s });
+  t.match(seen, { code: 1, out: /^Incorrect Usage: flag provided .* \(must come before the command\):/s });
   t.match(
     seen.err,
-    /--endpoints stands before the command: etcdctl --endpoints \.\.\. backup\nflag provided .*\n$/,
+    /--endpoints must come before the command: etcdctl --endpoints \.\.\. backup\nflag provided .*\n$/,
   );
   t.equal((await v2("backup --bogus")).err, "flag provided but not defined: -bogus\n");
 });
