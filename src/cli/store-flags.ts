@@ -17,7 +17,7 @@ function ownName({ name }: Flag): string | undefined {
 export const agentFlags: readonly Flag[] = globalFlags.flatMap((flag) => {
   // As the agent's other commands have it: -o, --output.
   if (flag.name === "write-out")
-    return [flag, { ...flag, short: "o", alias: "output", describe: "Alias of --write-out" }];
+    return [flag, { ...flag, short: "o", alias: "output", describe: "Output format; equivalent to -w" }];
   const own = ownName(flag);
   if (own === undefined) return flag;
   const describe = `${flag.describe} [$${variableOf(own)}]`;

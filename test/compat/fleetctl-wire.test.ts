@@ -145,7 +145,10 @@ test("a machine's metadata, set while it runs, counts for units", async (t) => {
   });
   await wire.poll("units/a.service", is("launched"));
   t.ok(world.machines[1]!.host.running("a.service"));
-  t.match(await agent("machine", "metadata", "2222", "disk"), { code: 2, err: /invalid metadata "disk": use KEY=VALUE/ });
+  t.match(await agent("machine", "metadata", "2222", "disk"), {
+    code: 2,
+    err: /invalid metadata "disk": use KEY=VALUE/,
+  });
   t.match(await agent("unit", "explain", "a"), { code: 0, out: /assigned$/m });
   t.match(await agent("unit", "default-lost"), { code: 0, out: "run\n" });
   t.match(await agent("unit", "default-lost", "stop"), { code: 0, out: "stop\n" });

@@ -15,7 +15,7 @@ const waiting: Readonly<Record<string, Options>> = {
   "block-attempts": {
     type: "string",
     default: "0",
-    describe: "Maximum number of two-second attempts to wait for; 0 leaves the limit to --timeout",
+    describe: "Time to wait, in attempts of two seconds each; 0 uses --timeout",
   },
   timeout: {
     type: "string",

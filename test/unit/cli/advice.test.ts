@@ -14,7 +14,10 @@ test("members cannot be changed or shown now", async (t) => {
   const given = new Arguments({ endpoint: "http://127.0.0.1:1" });
   const table: ReadonlyArray<readonly [code: KvErrorCode, line: RegExp]> = [
     ["kv.unhealthy-cluster", /; a member is unreachable, or .* 5 s/],
-    ["kv.not-enough-started-members", /; first start or remove the members that agent member list shows as unstarted/],
+    [
+      "kv.not-enough-started-members",
+      /; first start or remove the members that agent member list shows as unstarted/,
+    ],
     ["kv.no-leader", /; check with agent status that a majority of the servers is running/],
     ["auth.user-empty", /^http:\S+ requires authentication; pass --user NAME$/],
   ];

@@ -24,7 +24,10 @@ test("nothing useful answers", async (t) => {
   const table: ReadonlyArray<readonly [endpoint: string, line: RegExp]> = [
     [nobody, /cannot reach http:\/\/127.* \(connection refused\); start the agent with "agent run"/],
     [await listen(rude), /\(connection reset\); if the server uses TLS, use https:/],
-    ["http://no-such-host.invalid:1", /\(unknown host name\)|failure in name resolution|is not an Argosy agent/],
+    [
+      "http://no-such-host.invalid:1",
+      /\(unknown host name\)|failure in name resolution|is not an Argosy agent/,
+    ],
     [
       await serve((_request, response) => response.writeHead(404).end("404 page not found\n")),
       /not an Argosy agent/,

@@ -51,7 +51,10 @@ test("every command says who asks, and why it was refused", async (t) => {
   }
   const { endpoint } = await agentThatAnswers(t, 403);
   const denied = await call(`status --endpoint ${endpoint} --user ann:pw`);
-  t.match(denied.err, /denied permission to user ann; grant the permission, or use a user with the root role$/m);
+  t.match(
+    denied.err,
+    /denied permission to user ann; grant the permission, or use a user with the root role$/m,
+  );
 });
 
 test("the password: on the line, in the environment, or asked for", async (t) => {

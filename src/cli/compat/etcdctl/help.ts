@@ -24,11 +24,13 @@ export function helpOf(
   return sections.join("\n\n");
 }
 
-/** Every command that does something, with the way to it. */
+/** One row per leaf command: its path and the first line of its summary. */
 function commandRows(group: Group, before = ""): string[][] {
   return group.commands.flatMap((command) => {
     const name = `${before}${command.name}`;
-    return "commands" in command ? commandRows(command, `${name} `) : [[name, command.summary]];
+    return "commands" in command
+      ? commandRows(command, `${name} `)
+      : [[name, command.summary.split("\n")[0]!]];
   });
 }
 

@@ -22,8 +22,10 @@ export const endpoint: Group = {
     {
       name: "status",
       takes: "",
-      summary: `Show the status of each endpoint. The simple format has these comma-separated fields: endpoint, ID, version, size, is
-leader, is learner, raft term, raft index, applied index, errors.`,
+      summary: `Show the status of each endpoint
+
+The simple format has these comma-separated fields: endpoint, ID, version, size, is leader, is learner,
+raft term, raft index, applied index, errors.`,
       flags: [],
       examples: [["endpoint status --cluster -w table", "Show the leader and each member's raft index"]],
       load: async () => (await import("./status.ts")).handleStatus,

@@ -3,8 +3,10 @@ import { type Action, whole, yes } from "../command.ts";
 export const txn: Action = {
   name: "txn",
   takes: "",
-  summary: `Run a transaction from standard input: the conditions, the requests to run if all hold, and the requests to run
-otherwise. End each section with an empty line. A condition compares version, create, mod, value or lease:
+  summary: `Run a transaction from standard input
+
+The input has three sections: the conditions, the requests to run if all hold, and the requests to run otherwise.
+End each section with an empty line. A condition compares version, create, mod, value or lease:
   mod("greeting") > "0"`,
   flags: [{ ...yes("interactive", "Prompt for each section"), short: "i" }],
   examples: [["txn -i", "Enter a transaction interactively"]],
@@ -23,8 +25,10 @@ export const compaction: Action = {
 export const watch: Action = {
   name: "watch",
   takes: "[KEY [RANGE_END]] [-- PROGRAM ARGUMENTS]",
-  summary: `Print changes to keys as they happen, and optionally run a program for each. KEY and RANGE_END default to ETCDCTL_WATCH_KEY and
-ETCDCTL_WATCH_RANGE_END. The program gets ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE.`,
+  summary: `Print changes to keys as they happen, and optionally run a program for each
+
+KEY and RANGE_END default to ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.
+The program gets ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE.`,
   flags: [
     { ...yes("interactive", "Read `watch ...` and `progress` commands from standard input"), short: "i" },
     yes("prefix", "Watch all keys with the prefix KEY"),

@@ -136,7 +136,9 @@ peer-transport-security: { allowed-hostname: [h], skip-client-san-verification: 
 
 test("flags that do nothing here are named with the reason, unless they ask for the default", async (t) => {
   const { flags, remarks } = await read(["--max-wals=5", "--backend-batch-limit=7", "--unsafe-no-fsync"]);
-  t.match(remarks, [{ fields: { flags: { "backend-batch-limit": /bbolt/, "unsafe-no-fsync": /always synced/ } } }]);
+  t.match(remarks, [
+    { fields: { flags: { "backend-batch-limit": /bbolt/, "unsafe-no-fsync": /always synced/ } } },
+  ]);
   t.notMatch(remarks, [{ fields: { flags: { "max-wals": /./ } } }]);
   t.equal(flags["backend-batch-limit"], undefined);
 });
