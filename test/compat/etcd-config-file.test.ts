@@ -98,7 +98,7 @@ test("nothing in a file is dropped silently", async (t) => {
   ];
   for (const [text, fields] of warnings) t.match((await read(text)).remarks[1], { fields }, text);
   const errors: [text: string | Buffer, message: RegExp][] = [
-    ["---\n---\ndata-dir: a\n", /line 3: only the first YAML document/],
+    ["---\n---\ndata-dir: a\n", /line 3: the first YAML document is empty/],
     ["name: a\ndata-dir: 'a\ncors: b\n", /line 2: Missing closing/],
     ["data-dir:a\n", /line 1: expected a mapping/],
     ["name: a\ndata-dir\u200b: a\n", /line 2: the key contains the invisible character U\+200B/],
