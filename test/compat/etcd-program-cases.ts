@@ -181,13 +181,13 @@ export const programCases: readonly ProgramCase[] = [
     title: "not in its own cluster",
     line: `${clients} ${peers} --initial-cluster a=PEER`,
     expected: "exit 1",
-    complaint: /does not name this member "default"/,
+    complaint: /does not include this member "default"/,
   },
   {
     title: "at another URL in its cluster",
     line: `${clients} ${peers} --initial-cluster default=http://127.0.0.1:1`,
     expected: "exit 1",
-    complaint: /differs from what --initial-cluster says/,
+    complaint: /differs from the URLs of "default" in --initial-cluster/,
   },
   {
     title: "no place for the data",

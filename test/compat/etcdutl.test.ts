@@ -60,7 +60,7 @@ test("a snapshot, and what is none", { skip: etcdMissing || etcdctlMissing }, as
   });
   t.match(await etcdutl("snapshot", "restore", file, "--name", "x"), {
     code: 1,
-    err: /does not name this member "x"/,
+    err: /does not include this member "x"/,
   });
   t.strictSame(readdirSync(directory), before, "nothing was changed");
   t.match(await etcdutl("snapshot", "restore"), { code: 128, err: /requires exactly one argument/ });
