@@ -71,7 +71,7 @@ export class HttpRelay {
         this.#try(request, response, left - 1);
         return;
       }
-      this.#logger.debug({ endpoint, error: messageOf(error) }, "request was not passed on");
+      this.#logger.debug({ endpoint, error: messageOf(error) }, "failed to forward request");
       if (response.headersSent) response.destroy();
       else response.writeHead(503, { "content-type": "application/json" }).end(unreachable);
     };
@@ -117,7 +117,7 @@ export class HttpRelay {
   }
 }
 
-const unreachable = '{"message":"no server can be reached"}';
+const unreachable = '{"message":"no server is reachable"}';
 
 function answerWith(answer: IncomingMessage, response: ServerResponse): void {
   // By the names that were sent: scripts look for `X-Etcd-Index` with grep.

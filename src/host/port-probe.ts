@@ -18,18 +18,18 @@ export class PortError extends AgentError<{
 }
 
 const problems: Readonly<Record<string, string>> = {
-  EADDRINUSE: "is in use; stop the program that has it, or choose another port",
+  EADDRINUSE: "is in use; stop the process that is using it or choose another port",
   EADDRNOTAVAIL: "is not an address of this host",
   ENOTFOUND: "cannot be resolved to an address",
-  EACCES: "may not be used without root; choose a port from 1024 on",
+  EACCES: "requires root privileges; choose port 1024 or higher",
 };
 
 /** Of a unix socket's file. */
 const socketProblems: Readonly<Record<string, string>> = {
-  EADDRINUSE: "is in use, or a file that is no socket; choose another path",
-  ENOENT: "is in a directory that does not exist; make it, or choose another path",
+  EADDRINUSE: "is in use or is not a socket; choose another path",
+  ENOENT: "is in a directory that does not exist; create the directory or choose another path",
   EINVAL: "is too long for a socket (107 bytes at most)",
-  EACCES: "may not be made by this user; look at the directory's owner and mode",
+  EACCES: "cannot be created: permission denied; check the directory's owner and mode",
 };
 
 /**

@@ -106,7 +106,7 @@ test("who may not come in", { skip: needsEtcdctl }, async (t) => {
   ];
   for (const [what, who] of strangers) t.match(await greet(agent, as(who)), /^(closed|ECONNRESET)$/, what);
   t.equal(await greet(agent, { ...as(good), maxVersion: "TLSv1.2" }), "server");
-  t.ok(agent.said.includes("TLS connection refused"), "the log says so");
+  t.ok(agent.said.includes("rejected TLS connection"), "the log says so");
 });
 
 test("who signed a client may be revoked, too", async (t) => {
@@ -177,7 +177,7 @@ test("keys are renewed while clients write", { skip: needsEtcdctl }, async (t) =
   const second = own.issue("next", { hosts: loopback, commonName: "second" });
   renameSync(second.key, first.key);
   t.equal(await greet(agent, { ca }), "first", "a key without its certificate changes nothing");
-  t.ok(agent.said.some((line) => /cannot be used: the former stay/.test(line)));
+  t.ok(agent.said.some((line) => /failed to reload certificate files; keeping the previous ones/.test(line)));
   renameSync(second.cert, first.cert);
   t.equal(await greet(agent, { ca }), "second");
   const before = writes;
@@ -239,8 +239,8 @@ test("files that cannot be used leave no trace", async (t) => {
   const base = { "listen-client-urls": `https://127.0.0.1:${port}`, ...clientPort(server) };
   const wrong: [RunFlags, RegExp][] = [
     [{ "cert-file": "/nothing" }, /^--cert-file: \/nothing does not exist/],
-    [{ "key-file": other.key }, /^--key-file: .*other.key is not the key of .*server.pem/],
-    [{ "trusted-ca-file": server.key }, /^--trusted-ca-file: .* holds no certificate/],
+    [{ "key-file": other.key }, /^--key-file: .*other.key does not match the certificate in .*server.pem/],
+    [{ "trusted-ca-file": server.key }, /^--trusted-ca-file: .* contains no PEM certificate/],
     [{ "client-crl-file": server.cert }, /^--client-crl-file: .* is not a certificate revocation list/],
   ];
   for (const [flags, says] of wrong) {

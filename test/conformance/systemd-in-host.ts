@@ -39,7 +39,7 @@ test("systemd: one process drives a host", async (t) => {
   const probe = () => probeSystemd(systemd, { clock: systemClock });
   const first = await probe();
   t.ok(first.driver);
-  t.strictSame(await probe(), { driver: null, reason: "another agent drives this host's units" });
+  t.strictSame(await probe(), { driver: null, reason: "another agent already manages units on this host" });
   await first.driver?.close();
   const next = await probe();
   t.ok(next.driver, "after the first has let go");
@@ -80,7 +80,9 @@ test("systemd: a unit of the host's own is neither taken for one of ours nor sto
     const process = await show(unit, "MainPID");
     // As after a load that failed before systemd had said whose the name is.
     await driver!.unload(unit);
-    await t.rejects(driver!.load(unit, text, false), { message: /of its own, .*give yours another name/ });
+    await t.rejects(driver!.load(unit, text, false), {
+      message: /local unit with the same name .*rename your unit/,
+    });
     await driver!.unload(unit);
     t.equal(await show(unit, "MainPID"), process, "it runs on");
     await run("systemctl", ["stop", unit]);
@@ -102,7 +104,7 @@ test("systemd: an alias or a linked unit of the host is not started in place of 
     ["/etc/systemd/system", own, /alias of conformance-real.service/],
     ["/run/systemd/system", own, /alias of conformance-real.service/],
     ["/usr/local/lib/systemd/system", own, /alias of conformance-real.service/],
-    ["/run/systemd/system", `/root/${unit}`, /of its own/],
+    ["/run/systemd/system", `/root/${unit}`, /local unit with the same name/],
   ] as const) {
     await symlink(target, `${directory}/${unit}`);
     await run("systemctl", ["daemon-reload"]);

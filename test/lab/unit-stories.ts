@@ -273,7 +273,7 @@ export async function unitStories(t: Test, init: Init): Promise<void> {
     await units.runs("db");
     await units.runs("everywhere", 3);
     await allLive();
-    t.notMatch(named(home!).read("/var/log/argosy.log"), "two hosts have the same machine id");
+    t.notMatch(named(home!).read("/var/log/argosy.log"), "two hosts have the same machine ID");
     t.strictSame(overlaps(units.lives("db")), []);
   });
 
@@ -306,8 +306,8 @@ export async function unitStories(t: Test, init: Init): Promise<void> {
     t.comment(`db runs elsewhere after ${Math.round(performance.now() - started)} ms`);
     await named(home!).powerOff();
     const log = named(home!).read("/var/log/argosy.log");
-    t.match(log, /leaving: units go to other machines/);
-    t.notMatch(log, /after the TTL|until the TTL is over/, "nobody waited for the TTL");
+    t.match(log, /draining machine/);
+    t.notMatch(log, /after the agent TTL|until the agent TTL expires/, "nobody waited for the TTL");
     t.strictSame(overlaps(units.lives("db")), []);
   });
 }

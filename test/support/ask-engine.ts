@@ -5,7 +5,7 @@ import type { UnitsService } from "../../src/units/core/service.ts";
 export async function askEngine(units: UnitsService, url: string): Promise<unknown> {
   const { pathname, searchParams } = new URL(url);
   const answer = await answerOf(units, pathname.replace("/argosy/v1/engine/", ""), searchParams);
-  if (answer === null) throw new Error("the unit engine does not run on this agent");
+  if (answer === null) throw new Error("the unit engine is not running on this agent");
   return answer;
 }
 

@@ -42,11 +42,11 @@ export class Commands {
   async run(program: string, args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
     const path = this.find(program);
     if (path === null)
-      throw new CommandError(`the program ${program} is not installed`, { code: "command.missing", program });
+      throw new CommandError(`${program} is not installed`, { code: "command.missing", program });
     const calls = await this.#open(program);
     const files = [calls.memoryFile(), calls.memoryFile(), calls.memoryFile()];
     try {
-      if (files.some((file) => file < 0)) throw notStarted(program, "no memory files");
+      if (files.some((file) => file < 0)) throw notStarted(program, "memfd_create failed");
       // With a position: the program begins to read where the file begins.
       if (options.input) writeSync(files[0]!, Buffer.from(options.input), 0, null, 0);
       const environment = options.environment ?? { PATH: systemPath.join(":") };
@@ -70,7 +70,7 @@ export class Commands {
       this.#calls ??= openChildCalls();
       return await this.#calls;
     } catch (error) {
-      throw notStarted(program, "the addon for system calls does not load", error);
+      throw notStarted(program, "cannot load the native system call addon", error);
     }
   }
 }
@@ -115,14 +115,14 @@ function isExecutable(path: string): boolean {
 
 function notStarted(program: string, why: string, cause?: unknown): CommandError {
   return new CommandError(
-    `${program} could not be started: ${why}`,
+    `failed to start ${program}: ${why}`,
     { code: "command.not-started", program },
     { cause },
   );
 }
 
 function timedOut(program: string, timeoutMs: number): CommandError {
-  return new CommandError(`${program} did not end within ${timeoutMs / 1000} s and was killed`, {
+  return new CommandError(`${program} timed out after ${timeoutMs / 1000} s and was killed`, {
     code: "command.timeout",
     program,
     timeoutMs,

@@ -56,7 +56,7 @@ export class TcpGateway {
   async listen(): Promise<HostPort> {
     await listenOn(this.#server, this.#options.listen);
     this.#server.on("error", (error) => {
-      this.#logger.warn({ error: messageOf(error) }, "gateway failed to accept");
+      this.#logger.warn({ error: messageOf(error) }, "gateway failed to accept connection");
     });
     const { address, port } = this.#server.address() as AddressInfo;
     return { host: address, port };
@@ -82,7 +82,7 @@ export class TcpGateway {
       client.pipe(server).pipe(client);
       return;
     }
-    this.#logger.warn({}, "no server can be reached: a connection was closed");
+    this.#logger.warn({}, "no server is reachable; closing client connection");
     client.destroy();
   }
 
@@ -113,13 +113,16 @@ export class TcpGateway {
         const now = this.#clock.now();
         if (remote.retryAt <= now) {
           const fields = { server: `${host}:${port}`, error: errnoOf(error) ?? messageOf(error) };
-          this.#logger.warn(fields, "server left out for a while");
+          this.#logger.warn(
+            fields,
+            "failed to connect to server; marking it inactive until the retry delay expires",
+          );
         }
         remote.retryAt = now + this.#options.retryDelayMs;
         resolve(null);
       };
       const timer = this.#clock.at(Instant(this.#clock.now() + connectTimeoutMs), () =>
-        fail("no answer in time"),
+        fail("connection timed out"),
       );
       socket.once("error", fail);
       socket.once("connect", () => {

@@ -142,7 +142,7 @@ class Encoder {
     // Placing data may place more data, which the map then also visits.
     for (const data of this.#dataAddress.keys()) for (const { to } of data.pointers) this.#place(to);
     const bytes = this.#end - programAddress;
-    if (bytes > programBytesMax) throw new ProgramTooLarge(`a program of ${bytes} bytes`);
+    if (bytes > programBytesMax) throw new ProgramTooLarge(`launch program is too large (${bytes} bytes)`);
     const program = Buffer.alloc(bytes);
     for (const [i, row] of rows.entries())
       for (const [k, word] of row.entries()) writeWord(program, word, i * instructionBytes + k * 8);
@@ -186,7 +186,7 @@ class Encoder {
 
   #step(step: Step): number {
     const address = this.#stepAddress.get(step);
-    assert(address !== undefined, "every step that is led to is part of the program");
+    assert(address !== undefined, "every jump target is part of the program");
     return address;
   }
 

@@ -57,7 +57,7 @@ export class JobThread<Job, Answer extends { readonly id: number }> {
 
   /** Rejects with `busy` or `lost`; what failed within the job is in the answer. */
   async run(job: Job): Promise<Answer> {
-    if (this.#closed) throw this.#modules.lost("the agent stops");
+    if (this.#closed) throw this.#modules.lost("the agent is shutting down");
     if (this.#pending.size >= this.#options.jobsPendingMax) throw this.#modules.busy();
     this.#idle?.cancel();
     this.#idle = null;
@@ -82,7 +82,7 @@ export class JobThread<Job, Answer extends { readonly id: number }> {
     worker.unref();
     worker.on("message", (answer: Answer) => this.#answered(answer));
     worker.on("error", (error) => this.#lost(worker, messageOf(error)));
-    worker.on("exit", () => this.#lost(worker, "it ended"));
+    worker.on("exit", () => this.#lost(worker, "worker thread exited"));
     return worker;
   }
 

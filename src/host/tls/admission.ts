@@ -18,7 +18,7 @@ export function refusalOf(certificate: X509Certificate, allowed: Admission): str
   const name = commonName(certificate);
   if (allowedNames.length > 0 && !allowedNames.includes(name)) return `common name "${name}" is not allowed`;
   if (allowedHosts.length > 0 && !allowedHosts.some((host) => isFor(certificate, host)))
-    return `the certificate is not for ${allowedHosts.join(" or ")}`;
+    return `the certificate is not valid for ${allowedHosts.join(" or ")}`;
   return null;
 }
 
@@ -55,7 +55,7 @@ export function revocationOf(
     each = signer;
   }
   const issuer = each.issuer.replaceAll("\n", ", ");
-  return `cannot tell whether ${issuer} was revoked: add its certificate to the file of trusted authorities`;
+  return `cannot check the revocation status of ${issuer}; add its certificate to the trusted CA file`;
 }
 
 /** Empty if it has none. */

@@ -43,7 +43,7 @@ export function clientChainProblem(
       return `certificate ${name} is signed with ${algorithm}; reissue it with SHA-256`;
     each = signer;
   }
-  return `the certificate chain is longer than ${chainMax}`;
+  return `the certificate chain is longer than ${chainMax} certificates`;
 }
 
 function nameOf(distinguished: string | undefined): string {

@@ -50,9 +50,9 @@ export class TlsFileError extends AgentError<{
 export function clientTlsOptions(tls: ClientTls, flags: ClientTlsFlags = etcdctlFlags): ConnectionOptions {
   const { caFile, certFile, keyFile } = tls;
   if (certFile !== undefined && keyFile === undefined)
-    throw new TlsFileError(flags.certFile, certFile, `needs its private key: give --${flags.keyFile} too`);
+    throw new TlsFileError(flags.certFile, certFile, `requires a private key; also set --${flags.keyFile}`);
   if (keyFile !== undefined && certFile === undefined)
-    throw new TlsFileError(flags.keyFile, keyFile, `needs its certificate: give --${flags.certFile} too`);
+    throw new TlsFileError(flags.keyFile, keyFile, `requires a certificate; also set --${flags.certFile}`);
   const options: ConnectionOptions = {
     minVersion: "TLSv1.2",
     ciphers: likeGo(null),
@@ -100,11 +100,7 @@ export function checkServerName(host: string, certificate: PeerCertificate): Err
 export function readAuthorities(flag: string, path: string): { pem: string; certificate: X509Certificate }[] {
   const blocks = certificateBlocks(readTlsFile(flag, path));
   if (blocks.length === 0)
-    throw new TlsFileError(
-      flag,
-      path,
-      "holds no certificate (a block that begins -----BEGIN CERTIFICATE-----)",
-    );
+    throw new TlsFileError(flag, path, "contains no PEM certificate (expected -----BEGIN CERTIFICATE-----)");
   return blocks.map((pem, at) => {
     try {
       return { pem, certificate: new X509Certificate(pem) };
@@ -112,7 +108,7 @@ export function readAuthorities(flag: string, path: string): { pem: string; cert
       throw new TlsFileError(
         flag,
         path,
-        `holds a damaged certificate (number ${at + 1}: ${messageOf(cause)})`,
+        `contains a malformed certificate (number ${at + 1}: ${messageOf(cause)})`,
         cause,
       );
     }
@@ -130,7 +126,7 @@ export function readCertificates(flag: string, path: string): Buffer {
     const problem = /md too weak/.test(messageOf(cause))
       ? "is signed with SHA-1 or MD5, which is insecure; reissue it with SHA-256"
       : (short ?? `cannot be used (${messageOf(cause)})`);
-    throw new TlsFileError(flag, path, `holds a certificate that ${problem}`, cause);
+    throw new TlsFileError(flag, path, `contains a certificate that ${problem}`, cause);
   }
   return cert;
 }
@@ -139,11 +135,7 @@ export function readCertificates(flag: string, path: string): Buffer {
 export function readPrivateKey(flag: string, path: string): Buffer {
   const bytes = readTlsFile(flag, path);
   if (!/-----BEGIN (\w+ )*PRIVATE KEY-----/.test(bytes.toString("latin1")))
-    throw new TlsFileError(
-      flag,
-      path,
-      "holds no private key (a block that begins -----BEGIN PRIVATE KEY-----)",
-    );
+    throw new TlsFileError(flag, path, "contains no PEM private key (expected -----BEGIN PRIVATE KEY-----)");
   if (/BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED/.test(bytes.toString("latin1")))
     throw new TlsFileError(
       flag,
@@ -167,7 +159,7 @@ export function assertPair(
   } catch (cause) {
     const problem =
       errnoOf(cause) === "ERR_OSSL_X509_KEY_VALUES_MISMATCH" || /mismatch/.test(messageOf(cause))
-        ? `is not the key of the certificate in ${certFile}`
+        ? `does not match the certificate in ${certFile}`
         : `cannot be used (${messageOf(cause)})`;
     throw new TlsFileError(file.flag, file.path, problem, cause);
   }
@@ -175,7 +167,7 @@ export function assertPair(
 
 const problems: Readonly<Record<string, string>> = {
   ENOENT: "does not exist",
-  EACCES: "may not be read by this user",
+  EACCES: "is not readable by this user",
   EISDIR: "is a directory",
 };
 

@@ -33,11 +33,11 @@ export class FreshFiles<Value> {
     const former = this.#value;
     try {
       this.#value = { of: read() };
-      if (former !== null) this.#logger.info({ paths }, "changed certificate files are in use");
+      if (former !== null) this.#logger.info({ paths }, "reloaded certificate files");
     } catch (error) {
       if (former === null) throw error;
       const fields = { paths, error: messageOf(error) };
-      this.#logger.warn(fields, "changed certificate files cannot be used: the former stay");
+      this.#logger.warn(fields, "failed to reload certificate files; keeping the previous ones");
     }
     this.#state = state;
     return this.#value!.of;

@@ -88,7 +88,7 @@ function judge({ flag, path }: NamedFile, certificate: X509Certificate, logger: 
   const { validFrom, validTo } = certificate;
   const fields = { flag, path, from: validFrom, until: validTo };
   const now = Date.now();
-  if (Date.parse(validTo) < now) logger.warn(fields, "the certificate has expired: clients will refuse it");
+  if (Date.parse(validTo) < now) logger.warn(fields, "certificate has expired; clients will reject it");
   else if (Date.parse(validFrom) > now)
-    logger.warn(fields, "the certificate is not valid yet: clients will refuse it");
+    logger.warn(fields, "certificate is not valid yet; clients will reject it");
 }

@@ -32,7 +32,7 @@ function serialsOf(der: Buffer): string[] {
   if (offset < 0 || lastTime < 0) throw new RangeError("not a revocation list");
   return fieldsOf(fields[lastTime + 1]).map((entry) => {
     const [serial] = fieldsOf(entry);
-    if (!(serial instanceof asn1.Integer)) throw new RangeError("an entry has no serial number");
+    if (!(serial instanceof asn1.Integer)) throw new RangeError("revocation list entry has no serial number");
     return plainSerial(Buffer.from(serial.valueBlock.valueHexView).toString("hex"));
   });
 }

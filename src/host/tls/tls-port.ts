@@ -37,7 +37,7 @@ export class TlsPort {
     const files = identity.type === "files" ? identity : selfSignedFiles(identity);
     this.#options = options;
     this.#clock = modules.clock;
-    this.#refusals = new LimitedLog({ message: "TLS connection refused", counter: "refusals" }, modules);
+    this.#refusals = new LimitedLog({ message: "rejected TLS connection", counter: "refusals" }, modules);
     this.#files = portFiles(options, { files, logger: modules.logger });
     this.#files.current();
   }
@@ -90,7 +90,7 @@ export class TlsPort {
     const presented = socket.authorized ? null : socket.getPeerCertificate(true);
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) {
-      this.#refuse(socket, "no certificate");
+      this.#refuse(socket, "client did not present a certificate");
       return;
     }
     const secrets = this.#files.current();
@@ -104,7 +104,10 @@ export class TlsPort {
     }
     const { remoteAddress } = socket;
     if (checkAddress && remoteAddress !== undefined && !(await comesFrom(certificate, remoteAddress))) {
-      this.#refuse(socket, `the certificate (${certificate.subjectAltName}) is not for this address`);
+      this.#refuse(
+        socket,
+        `the certificate (${certificate.subjectAltName}) is not valid for the remote address`,
+      );
       return;
     }
     if (!socket.destroyed) secured(socket, namesUser ? commonName(certificate) : null);

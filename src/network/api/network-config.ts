@@ -30,7 +30,7 @@ export function networkConfigRoutes(
     const prefix = name === undefined ? networkPrefix : networks.get(name);
     if (prefix !== undefined) return prefix;
     const names = [...networks.keys()].join(", ");
-    throw new AgentApiError(`this agent has no network "${name}"; there is ${names}`, {
+    throw new AgentApiError(`unknown network "${name}"; available networks: ${names}`, {
       code: "agent-api.invalid-request",
     });
   };

@@ -20,21 +20,22 @@ export interface CheckRequest {
 export function readAddress(text: unknown): AddressText {
   const bytes = typeof text === "string" ? addressBytes(text) : null;
   if (bytes) return addressText(bytes);
-  throw invalid(`"${text ?? ""}" is not an address; give one such as 10.5.34.7`);
+  throw invalid(`"${text ?? ""}" is not a valid IP address (example: 10.5.34.7)`);
 }
 
 /** `{"subnets": ["10.5.34.0/24"], "port": 1, "offloadOff": false}`; only the first is required. */
 export function readCheck(body: unknown): CheckRequest {
   const parsed = parseJson(typeof body === "string" ? body : "");
-  if (!parsed.ok || !isObject(parsed.value)) throw invalid("the body is not a JSON object");
+  if (!parsed.ok || !isObject(parsed.value)) throw invalid("request body must be a JSON object");
   const json = parsed.value;
   const subnets = fieldOf(json, "subnets");
   if (!Array.isArray(subnets) || !subnets.every((each): each is string => typeof each === "string"))
-    throw invalid("subnets: give a list of subnets");
-  if (subnets.length > peersPerCheckMax) throw invalid(`subnets: at most ${peersPerCheckMax} at once`);
+    throw invalid("subnets: must be a list of subnets");
+  if (subnets.length > peersPerCheckMax)
+    throw invalid(`subnets: at most ${peersPerCheckMax} are allowed per request`);
   const port = fieldOf(json, "port") ?? 1;
   if (typeof port !== "number" || !Number.isInteger(port) || port < 1 || port > 65535)
-    throw invalid("port: give a number from 1 to 65535");
+    throw invalid("port: must be a number from 1 to 65535");
   return { subnets, port, offloadOff: fieldOf(json, "offloadOff") === true };
 }
 

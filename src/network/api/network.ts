@@ -90,6 +90,6 @@ export function networkRoutes(api: FastifyInstance, source: NetworkSource): void
 
 /** The error to throw where a subnet is needed and this host has none. */
 export function noSubnet(problem: string | null): AgentApiError {
-  const why = problem ?? "the overlay is switched off (--network off), or has not begun yet";
+  const why = problem ?? "the overlay is disabled (--network off) or has not started yet";
   return new AgentApiError(`this host has no subnet: ${why}`, { code: "agent-api.no-subnet" });
 }

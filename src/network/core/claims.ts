@@ -18,10 +18,10 @@ export class Claims {
       if (other === name) continue;
       const device = claim.devices.find((candidate) => devices.includes(candidate));
       if (device !== undefined)
-        return `device ${device} is that of the network ${other}; give one of the two another backend, or another VNI`;
+        return `device ${device} is already used by network ${other}; use a different backend or VNI for one of the networks`;
       const network = claim.networks.find((left) => networks.some((right) => doOverlap(left, right)));
       if (network !== undefined)
-        return `${network} overlaps the network ${other}; give one of the two another range`;
+        return `${network} overlaps network ${other}; use a different range for one of the networks`;
     }
     this.#claims.set(name, claim);
     return null;

@@ -41,7 +41,7 @@ export type ConfigVerdict =
 /** Reads and judges the text under `<prefix>/config`. */
 export function parseNetworkConfig(text: string): ConfigVerdict {
   const parsed = parseJson(text);
-  if (!parsed.ok) return { ok: false, problem: `config: is not JSON (${parsed.problem})` };
+  if (!parsed.ok) return { ok: false, problem: `config: invalid JSON (${parsed.problem})` };
   if (!isObject(parsed.value)) return { ok: false, problem: "config: must be a JSON object" };
   try {
     const options = new Options(parsed.value);
@@ -57,7 +57,7 @@ function readConfig(options: Options): NetworkConfig {
   if (!options.boolean("EnableIPv4", true))
     refuse(
       "EnableIPv4",
-      "cannot be false, since leases are named after their IPv4 subnets; give the network an IPv4 range that nothing else uses",
+      "cannot be false because leases are keyed by IPv4 subnet; set Network to an unused IPv4 range",
     );
   const hasIpv6 = options.boolean("EnableIPv6", false);
   // Rules are nftables' anyway.
@@ -74,7 +74,7 @@ function readConfig(options: Options): NetworkConfig {
     Ipv4(lastAddress(network) - step + 1),
   );
   if (subnetMin > subnetMax)
-    refuse("SubnetMin", `${formatIpv4(subnetMin)} is after SubnetMax ${formatIpv4(subnetMax)}`);
+    refuse("SubnetMin", `${formatIpv4(subnetMin)} is greater than SubnetMax ${formatIpv4(subnetMax)}`);
   return {
     network,
     subnetLength,
@@ -89,7 +89,7 @@ function readNetwork(options: Options): Prefix {
   const text = options.value("Network");
   if (text === undefined) refuse("Network", "is required, for example 10.5.0.0/16");
   const prefix = typeof text === "string" ? parsePrefix(text) : null;
-  if (!prefix) refuse("Network", `${JSON.stringify(text)} is not a prefix such as 10.5.0.0/16`);
+  if (!prefix) refuse("Network", `${JSON.stringify(text)} is not a valid IPv4 CIDR (example: 10.5.0.0/16)`);
   return networkOf(prefix);
 }
 
@@ -98,12 +98,15 @@ function readSubnetLength(options: Options, network: Prefix): number {
   const given = options.integer("SubnetLen", 0, 32);
   if (!given) {
     if (network.length > 28)
-      refuse("Network", `${formatPrefix(network)} is too small; /28 is the longest without SubnetLen`);
+      refuse("Network", `${formatPrefix(network)} is too small; use /28 or a larger network`);
     return network.length <= 22 ? 24 : network.length + 2;
   }
-  if (given > 30) refuse("SubnetLen", `${given} is more than 30`);
+  if (given > 30) refuse("SubnetLen", `must be at most 30, got ${given}`);
   if (given < network.length + 2)
-    refuse("SubnetLen", `${given} is less than ${network.length + 2}, two more than Network has`);
+    refuse(
+      "SubnetLen",
+      `must be at least ${network.length + 2} (the Network prefix length plus 2), got ${given}`,
+    );
   return given;
 }
 
@@ -111,7 +114,8 @@ function readBound(options: Options, field: string, network: Prefix, length: num
   const text = options.value(field);
   if (text === undefined || text === "") return fallback;
   const address = typeof text === "string" ? parseIpv4(text) : null;
-  if (address === null) refuse(field, `${JSON.stringify(text)} is not an address such as 10.5.1.0`);
+  if (address === null)
+    refuse(field, `${JSON.stringify(text)} is not a valid IPv4 address (example: 10.5.1.0)`);
   if (address === 0) return fallback;
   if (!contains(network, address))
     refuse(field, `${formatIpv4(address)} is outside of Network ${formatPrefix(network)}`);
@@ -125,6 +129,6 @@ function readBackend(options: Options): BackendConfig {
   if (typeof name !== "string") options.refuse("Type", "is required, for example vxlan");
   const backend = backendNamed(name.toLowerCase());
   if (!backend)
-    options.refuse("Type", `${JSON.stringify(name)} is not supported; there is ${backendTypes.join(", ")}`);
+    options.refuse("Type", `${JSON.stringify(name)} is not supported; use one of ${backendTypes.join(", ")}`);
   return backend.parse(options);
 }

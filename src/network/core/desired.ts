@@ -67,7 +67,7 @@ export class Desired {
     const before = new Map([...former, ...next].map((item) => [keyOf(item), this.#holder(keyOf(item))]));
     this.#disown(name, former);
     this.#own(name, next);
-    const reason = lease ? `lease ${name}` : `lease ${name} is gone`;
+    const reason = lease ? `lease ${name}` : `lease ${name} removed`;
     const changes = [...before].map(([key, old]) => replacement(old, this.#holder(key), reason));
     return [
       ...changes.toReversed().flatMap(({ deletion }) => deletion),
@@ -79,7 +79,7 @@ export class Desired {
   answer({ present, ours, ...found }: EntryNews): Change[] {
     const wanted = this.#holder(keyOf(found));
     if (present && wanted && isSameEntry(wanted, found)) return [];
-    const { deletion, addition } = replacement(present && ours ? found : null, wanted, "somebody changed it");
+    const { deletion, addition } = replacement(present && ours ? found : null, wanted, "changed externally");
     return [...deletion, ...addition];
   }
 

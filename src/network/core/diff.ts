@@ -36,7 +36,7 @@ export function* diffSteps(actual: ActualState, desired: KernelState): Steps<Cha
   const gone = new Set<string>();
   for (const device of desired.devices) {
     const found = actual.devices.find((candidate) => candidate.name === device.name);
-    const wrong = found ? whyUnusable(found, device) : "it is missing";
+    const wrong = found ? whyUnusable(found, device) : "missing";
     if (found && wrong === null) corrections.push(...correctionsOf(found, device));
     if (wrong === null) continue;
     const reason = `${device.name}: ${wrong}`;
@@ -70,9 +70,9 @@ function withoutOthers(desired: KernelState, others: readonly Route[]): KernelSt
 /** Why a device cannot be kept: traits that are fixed for life. Null when it can (flannel.md 4.1, EEXIST). */
 function whyUnusable(found: ActualDevice, device: Device): string | null {
   const { kind, name, mac, mtu, ...traits } = device;
-  if (found.kind !== kind) return `it is a ${found.kind || "foreign"} device`;
+  if (found.kind !== kind) return `device type is ${found.kind || "unknown"}`;
   for (const [trait, value] of Object.entries(traits)) {
-    if (value !== null && found.traits[trait] !== value) return `its ${trait} is ${found.traits[trait]}`;
+    if (value !== null && found.traits[trait] !== value) return `${trait} is ${found.traits[trait]}`;
   }
   return null;
 }
@@ -82,9 +82,9 @@ function correctionsOf(found: ActualDevice, device: Device): Change[] {
   const mac = found.mac === device.mac ? null : device.mac;
   const mtu = found.mtu === device.mtu ? null : device.mtu;
   const flaws = [
-    mac && `its MAC is ${found.mac}`,
-    mtu && `its MTU is ${found.mtu}`,
-    !found.up && "it is down",
+    mac && `MAC is ${found.mac}`,
+    mtu && `MTU is ${found.mtu}`,
+    !found.up && "link is down",
   ].filter(Boolean);
   if (flaws.length === 0) return [];
   return [
@@ -122,8 +122,8 @@ function* compare(
   const extra = [...have].filter(([said, entry]) => !want.has(said) && !kept.has(key(entry)));
   const missing = [...want].filter(([said]) => !have.has(said));
   return {
-    deletions: extra.map(([, entry]) => entry).map(change("delete-entry", "no lease asks for it")),
-    additions: missing.map(([, entry]) => entry).map(change("set-entry", "it is missing")),
+    deletions: extra.map(([, entry]) => entry).map(change("delete-entry", "no matching lease")),
+    additions: missing.map(([, entry]) => entry).map(change("set-entry", "missing")),
   };
 }
 

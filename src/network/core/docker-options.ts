@@ -20,9 +20,9 @@ export type DockerOptionsVerdict =
 export function dockerOptions(subnetEnv: string, form: DockerOptionsForm): DockerOptionsVerdict {
   const value = (name: string): string | undefined => variable(subnetEnv, `FLANNEL_${name}`);
   const [subnet, mtu, masquerades] = [value("SUBNET"), value("MTU"), value("IPMASQ")];
-  if (!subnet) return { ok: false, problem: "it has no FLANNEL_SUBNET, so this host has no IPv4 subnet" };
+  if (!subnet) return { ok: false, problem: "FLANNEL_SUBNET is not set, so this host has no IPv4 subnet" };
   if (masquerades && !["true", "false"].includes(masquerades))
-    return { ok: false, problem: `FLANNEL_IPMASQ is "${masquerades}", not true or false` };
+    return { ok: false, problem: `FLANNEL_IPMASQ must be true or false, got "${masquerades}"` };
   // In the order of their names, as the shell lists variables. Docker masquerades exactly if nobody else does.
   const options: [name: string, option: string][] = [["BIP", `--bip=${subnet}`]];
   if (form.ipMasq && masquerades) options.push(["IPMASQ", `--ip-masq=${masquerades === "false"}`]);

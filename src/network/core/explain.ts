@@ -121,16 +121,18 @@ function adviceFor(target: Target, { route, self }: Surroundings): string {
   const way = route === null ? null : describeTaken(route);
   switch (target) {
     case "this-host":
-      return "this host answers it itself";
+      return "the address is local to this host";
     case "own-subnet":
-      if (route !== null && isBridge(route, self)) return `a container on this host: it is reached by ${way}`;
-      return "it is in this host's subnet, but no bridge here has that subnet: the next container brings it, and those that ran before need a restart";
+      if (route !== null && isBridge(route, self))
+        return `the address is in this host's container subnet; packets use ${way}`;
+      return "the address is in this host's subnet, but no bridge has that subnet; starting a container configures the bridge, and existing containers must be restarted";
     case "unleased":
-      return "no host has leased the subnet that it is in, so nobody can have it: is the host that should have it running? see agent net leases";
+      return "the address is not in any leased subnet; check that the destination host is running (see agent net leases)";
     default: {
       const network = self.networks.ipv4 ?? self.networks.ipv6;
-      if (way === null) return `it is not in the overlay (${network}), and this host has no route to it`;
-      return `it is not in the overlay (${network}): packets leave this host by ${way}`;
+      if (way === null)
+        return `the address is outside the overlay (${network}), and this host has no route to it`;
+      return `the address is outside the overlay (${network}); packets use ${way}`;
     }
   }
 }
@@ -141,17 +143,18 @@ function adviceForPeer(
   { backend, route }: Surroundings,
 ): string {
   if (backend.type === "alloc") {
-    const way = route === null ? "this host has no route there" : `packets take ${describeTaken(route)}`;
-    return `with the backend alloc the way is yours to make: ${way}`;
+    const way =
+      route === null ? "this host has no route to the address" : `packets use ${describeTaken(route)}`;
+    return `the alloc backend does not configure routes; ${way}`;
   }
   if (backendOf(backend).type !== lease.backend && steps.length === 0)
-    return `the host ${lease.publicIp} has the backend ${lease.backend} and this one ${backend.type}: they cannot talk; one of them still has to take over the config`;
+    return `backend mismatch: host ${lease.publicIp} uses ${lease.backend} and this host uses ${backend.type}; one of them has not applied the current configuration`;
   if (steps.length === 0)
-    return `the lease of ${lease.publicIp} does not say how to reach it; restart the network of that host`;
+    return `the lease of ${lease.publicIp} lacks the backend data needed to reach it; restart the network daemon on that host`;
   const foreign = steps.find((step) => step.state === "foreign");
   if (foreign)
-    return `something else stands in the way: ${foreign.found}; if the agent does not correct it within a second, take it away by hand`;
+    return `conflicting kernel state: ${foreign.found}; if the agent does not repair it within a second, remove it manually`;
   if (steps.some((step) => step.state === "missing"))
-    return "what is missing is set within a second while the agent runs; if it stays so, agent net status says why";
-  return "all is in place on this host; agent net check finds out whether the other one answers";
+    return "the agent normally restores missing entries within a second; if they stay missing, run agent net status";
+  return "this host is configured correctly; run agent net check to test connectivity to the peer";
 }

@@ -30,7 +30,10 @@ export function readIpv6Range(options: Options): Ipv6Range {
   const subnetMin = readBound(options, "IPv6SubnetMin", network, subnetLength) ?? second;
   const subnetMax = readBound(options, "IPv6SubnetMax", network, subnetLength) ?? last;
   if (subnetMin > subnetMax)
-    refuse("IPv6SubnetMin", `${formatIpv6(subnetMin)} is after IPv6SubnetMax ${formatIpv6(subnetMax)}`);
+    refuse(
+      "IPv6SubnetMin",
+      `${formatIpv6(subnetMin)} is greater than IPv6SubnetMax ${formatIpv6(subnetMax)}`,
+    );
   return { network, subnetLength, subnetMin, subnetMax };
 }
 
@@ -38,7 +41,8 @@ function readNetwork(options: Options): Prefix6 {
   const text = options.value("IPv6Network");
   if (text === undefined) refuse("IPv6Network", "is required with EnableIPv6, for example fc00:5::/48");
   const prefix = typeof text === "string" ? parsePrefix6(text) : null;
-  if (!prefix) refuse("IPv6Network", `${JSON.stringify(text)} is not a prefix such as fc00:5::/48`);
+  if (!prefix)
+    refuse("IPv6Network", `${JSON.stringify(text)} is not a valid IPv6 CIDR (example: fc00:5::/48)`);
   return networkOf6(prefix);
 }
 
@@ -46,15 +50,15 @@ function readSubnetLength(options: Options, network: Prefix6): number {
   const given = options.integer("IPv6SubnetLen", 0, 128);
   if (!given) {
     if (network.length > 124)
-      refuse(
-        "IPv6Network",
-        `${formatPrefix6(network)} is too small; /124 is the longest without IPv6SubnetLen`,
-      );
+      refuse("IPv6Network", `${formatPrefix6(network)} is too small; use /124 or a larger network`);
     return network.length <= 62 ? 64 : network.length + 2;
   }
-  if (given > 126) refuse("IPv6SubnetLen", `${given} is more than 126`);
+  if (given > 126) refuse("IPv6SubnetLen", `must be at most 126, got ${given}`);
   if (given < network.length + 2)
-    refuse("IPv6SubnetLen", `${given} is less than ${network.length + 2}, two more than IPv6Network has`);
+    refuse(
+      "IPv6SubnetLen",
+      `must be at least ${network.length + 2} (the IPv6Network prefix length plus 2), got ${given}`,
+    );
   return given;
 }
 
@@ -63,7 +67,8 @@ function readBound(options: Options, field: string, network: Prefix6, length: nu
   const text = options.value(field);
   if (text === undefined || text === "") return null;
   const address = typeof text === "string" ? parseIpv6(text) : null;
-  if (address === null) refuse(field, `${JSON.stringify(text)} is not an address such as fc00:5:0:1::`);
+  if (address === null)
+    refuse(field, `${JSON.stringify(text)} is not a valid IPv6 address (example: fc00:5:0:1::)`);
   if (address === 0n) return null;
   if (!contains6(network, address))
     refuse(field, `${formatIpv6(address)} is outside of IPv6Network ${formatPrefix6(network)}`);

@@ -18,8 +18,9 @@ export function parseJson(text: string): JsonVerdict {
 
 /** The parser's own message would quote a character that the reader cannot see. */
 function encodingProblem(text: string): string | null {
-  if (text.slice(0, 8).includes("\0")) return "it looks like UTF-16; save it as UTF-8";
-  if (text.startsWith("\ufeff")) return "it starts with a byte order mark; save it as UTF-8 without one";
+  if (text.slice(0, 8).includes("\0")) return "the text appears to be UTF-16; save it as UTF-8";
+  if (text.startsWith("\ufeff"))
+    return "the text starts with a byte order mark; save it as UTF-8 without one";
   return null;
 }
 

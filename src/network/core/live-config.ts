@@ -12,7 +12,7 @@ import type { Subnets } from "./lease.ts";
 /** Why a host with these subnets cannot follow until it restarts, or null if it can. */
 export function needsRestart(next: NetworkConfig, { subnet, subnet6 }: Subnets): string | null {
   const stay = (held: string, range: string): string =>
-    `this host keeps ${held}, which its containers use, although the configuration now says ${range}; restart the agent, then the containers`;
+    `this host still uses ${held} for its containers, but the configuration now specifies ${range}; restart the agent, then the containers`;
   if (!isAllowed(next, subnet)) {
     const { network, subnetLength, subnetMin, subnetMax } = next;
     const range = `a /${subnetLength} of ${formatPrefix(network)}`;

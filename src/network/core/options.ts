@@ -61,7 +61,7 @@ export class Options {
   boolean(field: string, fallback: boolean): boolean {
     const value = this.value(field);
     if (value === undefined) return fallback;
-    if (typeof value !== "boolean") this.refuse(field, `${JSON.stringify(value)} is not true or false`);
+    if (typeof value !== "boolean") this.refuse(field, `${JSON.stringify(value)} is not a boolean`);
     return value;
   }
 
@@ -69,7 +69,7 @@ export class Options {
     const value = this.value(field);
     if (value === undefined) return undefined;
     if (typeof value !== "number" || !Number.isInteger(value) || value < min || value > max) {
-      this.refuse(field, `${JSON.stringify(value)} is not a whole number from ${min} to ${max}`);
+      this.refuse(field, `${JSON.stringify(value)} is not an integer from ${min} to ${max}`);
     }
     return value;
   }
@@ -77,7 +77,7 @@ export class Options {
   text(field: string): string | undefined {
     const value = this.value(field);
     if (value === undefined) return undefined;
-    if (typeof value !== "string") this.refuse(field, `${JSON.stringify(value)} is not text`);
+    if (typeof value !== "string") this.refuse(field, `${JSON.stringify(value)} is not a string`);
     return value;
   }
 }

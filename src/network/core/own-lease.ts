@@ -73,16 +73,16 @@ export function isRivals(lease: SubnetLease, attributes: LeaseAttributes, grante
 /** The alarm of two hosts with one public address. `won`: the lease is ours for now. */
 export function duplicateAlarm({ attributes, subnet }: SubnetLease, won: boolean): string {
   const mark = markOf(attributes);
-  const other = `another host, or a flanneld on this one, has the public address ${formatIpv4(attributes.publicIp)}${mark ? ` (it is ${mark})` : ""}`;
+  const other = `another host or a local flanneld uses the same public IP ${formatIpv4(attributes.publicIp)}${mark ? ` (identity ${mark})` : ""}`;
   const place = formatPrefix(subnet);
   return won
-    ? `${other} and wants our lease of ${place}; give one of the two another address with --public-ip`
-    : `${other} and holds the lease of ${place}, so this host has none; give one of the two another address with --public-ip, or restart this agent if the other host is gone`;
+    ? `${other} and is competing for this host's lease on ${place}; set a unique --public-ip on each host`
+    : `${other} and holds the lease on ${place}, so this host has no subnet; set a unique --public-ip on each host, or restart this agent if the other host is gone`;
 }
 
 /** The alarm of a host that was copied, whose copy wanted its lease. */
 export function cloneAlarm({ attributes, subnet }: SubnetLease): string {
-  return `${copied(attributes)} and wants our lease of ${formatPrefix(subnet)}; ${copyAdvice}`;
+  return `${copied(attributes)} and is competing for this host's lease on ${formatPrefix(subnet)}; ${copyAdvice}`;
 }
 
 /** What is wrong where another host tells what only this one should have, as from one image; null if none does. */
@@ -92,12 +92,12 @@ export function copyProblem(leases: readonly SubnetLease[], attributes: LeaseAtt
   const copy = leases.find(
     (lease) => markOf(lease.attributes) === mark && lease.attributes.publicIp !== attributes.publicIp,
   );
-  return copy ? `${copied(copy.attributes)}, and gets packets that are for us; ${copyAdvice}` : null;
+  return copy ? `${copied(copy.attributes)} and receives traffic meant for this host; ${copyAdvice}` : null;
 }
 
 const copyAdvice =
-  "give it an identity of its own: remove /etc/machine-id and keys there, run systemd-machine-id-setup, restart its agent";
+  "on the clone, remove /etc/machine-id and any copied keys, run systemd-machine-id-setup, and restart the agent";
 
 function copied(attributes: LeaseAttributes): string {
-  return `the host ${formatIpv4(attributes.publicIp)} is a copy of this one (both are ${markOf(attributes)})`;
+  return `host ${formatIpv4(attributes.publicIp)} is a clone of this host (both have identity ${markOf(attributes)})`;
 }

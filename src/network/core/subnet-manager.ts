@@ -118,8 +118,7 @@ function mustMove({ misplaced }: SubnetManager, own: SubnetLease, leases: readon
   return own.name === misplaced && leases.some((other) => other.name !== own.name && doOverlap(other, own));
 }
 
-const roomAdvice =
-  "set a larger Network around it, or delete the leases of hosts that are gone (agent net leases)";
+const roomAdvice = "enlarge Network or delete the leases of removed hosts (see agent net leases)";
 
 /** A new lease, in place of `own` if there is one. */
 function create(
@@ -132,7 +131,7 @@ function create(
   const subnets = allocate(config, others, { random, wish: own ?? previous, races });
   if (subnets) return put(manager, subnets, { removes: own, since: revision });
   const ranges = [formatPrefix(config.network), ...(config.ipv6 ? [formatPrefix6(config.ipv6.network)] : [])];
-  const problem = `out of subnets: all of ${ranges.join(" or of ")} are leased; ${roomAdvice}`;
+  const problem = `out of subnets: no free subnet in ${ranges.join(" or ")}; ${roomAdvice}`;
   return [{ type: "report", problem }, ...rest(manager, Instant(now + retryMs), "list")];
 }
 
@@ -170,7 +169,7 @@ function written(manager: SubnetManager, event: SubnetEvent & { type: "written" 
   if (activity.type === "creating") return created(manager, lease, event);
   if (activity.renewal) endAlarm(manager);
   if (held?.name !== name) manager.tookOverAt = now;
-  return settle(manager, lease, "kept the lease with our public IP", now);
+  return settle(manager, lease, "reused the lease for this public IP", now);
 }
 
 /**
@@ -216,7 +215,7 @@ function conflict(manager: SubnetManager, now: Instant): SubnetEffect[] {
   manager.races++;
   if (manager.races < racesMax) return list(manager);
   manager.races = 0;
-  const problem = `lost the race for a subnet ${racesMax} times in a row`;
+  const problem = `failed to acquire a subnet lease after ${racesMax} consecutive conflicts with other hosts`;
   return [{ type: "report", problem }, ...rest(manager, Instant(now + retryMs), "list")];
 }
 

@@ -55,7 +55,7 @@ function missingAddress({ networks, publicIps, external }: BackendHost): string 
   const family = families.find((candidate) => networks[candidate] !== null && publicIps[candidate] === null);
   if (family === undefined) return null;
   const name = family === "ipv4" ? "IPv4" : "IPv6";
-  return `interface ${external.name} has no ${name} address, which the network needs; give it one, or name another interface with --iface`;
+  return `interface ${external.name} has no ${name} address, which the network requires; assign one or select another interface with --iface`;
 }
 
 /**
@@ -76,7 +76,7 @@ function overlappingLan(
     return networkOf6(prefix6).address <= last6 && lastAddress6(prefix6) >= ipv6.subnetMin;
   });
   if (lan === undefined) return null;
-  return `the network's subnets overlap ${lan}, where ${name} reaches this host's neighbours; choose another ${lan.includes(":") ? "IPv6Network" : "Network"}, or keep away from it with SubnetMin and SubnetMax`;
+  return `the overlay subnet range overlaps ${lan}, the local network of ${name}; choose a different ${lan.includes(":") ? "IPv6Network" : "Network"}, or exclude that range with SubnetMin and SubnetMax`;
 }
 
 /** Network and IPv6Network. */

@@ -79,7 +79,7 @@ function deviceStep(wanted: Device, actual: ActualState): Step {
   if (!found) return { wanted: text, state: "missing", found: null };
   const flaw =
     found.kind !== wanted.kind
-      ? `a ${found.kind || "foreign"} device of that name`
+      ? `${found.name} has device type ${found.kind || "unknown"}`
       : !found.up
         ? `${found.name} is down`
         : found.mtu !== wanted.mtu

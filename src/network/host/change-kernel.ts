@@ -165,7 +165,7 @@ export class KernelChanger {
 
 /** What to do where the kernel cannot make devices of a kind. */
 export function missingKind(kind: Device["kind"]): string {
-  return `this kernel has no ${kind} devices; load its module (modprobe ${kind}), or choose another backend`;
+  return `the kernel does not support ${kind} devices; load the module (modprobe ${kind}) or choose another backend`;
 }
 
 /** The kernel only says that something exists. */
@@ -173,7 +173,7 @@ function problemOf(change: Change, error: AgentError): string {
   if (change.type !== "set-entry" || change.list !== "routes" || !isRefusal(error, errno.EEXIST))
     return error.message;
   const { destination } = change.entry;
-  return `somebody else's route to ${destination} is in the way; see \`ip route show ${destination}\`, and delete it if nobody needs it`;
+  return `a conflicting route to ${destination} already exists; inspect it with \`ip route show ${destination}\` and delete it if it is unused`;
 }
 
 /** On our own devices routes look as flannel's do; elsewhere only a number of our own says whose they are. */
@@ -195,7 +195,7 @@ class DeviceIndexes {
     if (device === null) return 0;
     const known = this.#known.get(device) ?? this.#netlink.link(device)?.index;
     if (known === undefined)
-      throw new NetlinkError(`there is no device ${device}`, {
+      throw new NetlinkError(`device ${device} not found`, {
         code: "netlink.refused",
         errno: errno.ENODEV,
         operation: `look up ${device}`,

@@ -50,8 +50,8 @@ function whyNoDefault({ routes }: HostView): string {
     ({ destination, table, kind, device }) =>
       destination === "0.0.0.0/0" && table === tableMain && kind === "unicast" && device === null,
   );
-  const why = isShared ? "the default route has several next hops" : "there is no default route for IPv4";
-  return `${why}; name the interface with --iface`;
+  const why = isShared ? "the default route has several next hops" : "no IPv4 default route found";
+  return `${why}; select an interface with --iface`;
 }
 
 /**
@@ -81,12 +81,11 @@ function byWish(view: HostView, choice: ExternalChoice): ExternalVerdict {
   const link = linkAt(view, view.reaching);
   if (link) return verdict(view, link, choice);
   const wishes = [
-    ifaces.length > 0 && `none is ${ifaces.join(" or ")} (--iface)`,
-    patterns.length > 0 &&
-      `none matches ${patterns.map(({ source }) => source).join(" or ")} (--iface-regex)`,
-    reach !== undefined && `none leads to ${reach} (--iface-can-reach)`,
+    ifaces.length > 0 && `name or address ${ifaces.join(" or ")} (--iface)`,
+    patterns.length > 0 && `pattern ${patterns.map(({ source }) => source).join(" or ")} (--iface-regex)`,
+    reach !== undefined && `route to ${reach} (--iface-can-reach)`,
   ];
-  return refuse(`no interface is as asked for: ${wishes.filter(Boolean).join(", ")}`);
+  return refuse(`no interface matches ${wishes.filter(Boolean).join(", ")}`);
 }
 
 function owner(view: HostView, address: AddressText): Link | undefined {

@@ -44,7 +44,7 @@ export class Hooks {
       timeoutMs,
     });
     if (status !== 0)
-      this.#modules.logger.warn({ command, status, errors }, "a command of the network failed");
+      this.#modules.logger.warn({ command, status, errors }, "extension backend command failed");
     return output + errors;
   }
 
@@ -66,9 +66,9 @@ export class Hooks {
       if (this.#closed && isRepeated) return;
       try {
         const { status, errors } = await commands.run("sh", ["-c", command], options);
-        if (status !== 0) logger.warn({ command, status, errors }, "a command of the network failed");
+        if (status !== 0) logger.warn({ command, status, errors }, "extension backend command failed");
       } catch (error) {
-        logger.warn({ command, problem: messageOf(error) }, "a command of the network failed");
+        logger.warn({ command, problem: messageOf(error) }, "extension backend command failed");
       }
     });
   }

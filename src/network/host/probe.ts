@@ -37,8 +37,7 @@ export async function probeNetwork(modules: { clock: Clock; logger: Logger }): P
   if (!mayAdminister()) {
     return {
       ok: false,
-      problem:
-        "the process lacks CAP_NET_ADMIN; run it as root, or switch the overlay off with --network off",
+      problem: "the process lacks CAP_NET_ADMIN; run it as root, or disable the overlay with --network off",
     };
   }
   try {

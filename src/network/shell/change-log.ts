@@ -25,7 +25,7 @@ export class ChangeLog {
     const again = isTroubled && text === this.#last;
     this.#last = text;
     this.#level = many || again ? "debug" : "info";
-    if (many && !again) this.#logger.info({ changes: changes.length }, "overlay changes");
+    if (many && !again) this.#logger.info({ changes: changes.length }, "applying overlay changes");
   }
 
   /** With each part of them. */

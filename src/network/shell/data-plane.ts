@@ -300,13 +300,15 @@ export class DataPlane {
     // Without the interface most else fails, too.
     const problem = this.#external.problem ?? this.#failure ?? firstOf(this.#desired?.problems ?? []);
     if (problem !== null && problem !== this.#problem)
-      logger.warn({ problem }, "overlay could not be set up as wanted");
-    if (problem === null && this.#problem !== null) logger.info({}, "overlay is as wanted again");
+      logger.warn({ problem }, "failed to configure overlay");
+    if (problem === null && this.#problem !== null) logger.info({}, "overlay recovered");
     this.#problem = problem;
   }
 
   #contested(): string | null {
-    return this.#contest.isOn ? "what is set in the kernel does not stay; is another daemon at work?" : null;
+    return this.#contest.isOn
+      ? "overlay devices or routes keep being changed; check for another network daemon"
+      : null;
   }
 
   /** Containers may be attached once there is a device. */

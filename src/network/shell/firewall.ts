@@ -14,7 +14,7 @@ const repairsMax = 50;
 const contestMs = 60_000;
 const truceMs = 10_000;
 
-const contested = "firewall rules of the overlay do not stay; is another daemon at work?";
+const contested = "overlay firewall rules keep being changed; check for another firewall manager";
 
 export interface FirewallModules {
   readonly firewall: FirewallPort;
@@ -108,7 +108,7 @@ export class Firewall {
 
   #judge({ mended, problem, obstacle, masquerades }: FirewallVerdict): void {
     const { logger, clock } = this.#modules;
-    for (const change of mended) logger.info({ change }, "firewall set for the overlay");
+    for (const change of mended) logger.info({ change }, "updated overlay firewall rules");
     if (mended.length > 0) this.#repairs.push(clock.now());
     if (this.#repairs.length > repairsMax) this.#repairs.shift();
     this.#pauseMs = problem === null ? retryMs : 2 * this.#pauseMs;
@@ -118,7 +118,7 @@ export class Firewall {
 
   #report(problem: string | null): void {
     if (problem !== null && problem !== this.#problem)
-      this.#modules.logger.warn({ problem }, "firewall is not as wanted");
+      this.#modules.logger.warn({ problem }, "firewall problem detected");
     this.#problem = problem;
   }
 

@@ -13,7 +13,7 @@ import {
   type Territory,
 } from "../core/kernel-state.ts";
 
-const reason = "the network does not use it any more";
+const reason = "no longer used by the network";
 
 /** What is still there of a former territory, and of no use in the present one. */
 export function* leftovers(kernel: KernelPort, former: Territory, present: Territory): Steps<Change[]> {

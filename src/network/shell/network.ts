@@ -177,7 +177,7 @@ class Network implements NetworkModule {
 
   #report(kind: "store" | "config" | "lease", problem: string | null): void {
     if (problem !== null && problem !== this.#problems[kind])
-      this.#modules.logger.warn({ problem }, "network waits");
+      this.#modules.logger.warn({ problem }, "network problem detected");
     this.#problems[kind] = problem;
   }
 
@@ -193,13 +193,13 @@ class Network implements NetworkModule {
     this.#isWanted = text !== null || this.#overlay !== null;
     const verdict: ConfigVerdict =
       text === null
-        ? { ok: false, problem: "no network is configured; agent net config set makes one" }
+        ? { ok: false, problem: "no network is configured; set one with: agent net config set" }
         : parseNetworkConfig(text);
     if (verdict.ok) {
       this.#wanted = verdict.config;
       this.#follow();
     } else {
-      const kept = this.#overlay ? "; this host keeps to the last good one" : "";
+      const kept = this.#overlay ? "; using the last valid configuration" : "";
       this.#report("config", `${this.#keys.config}: ${verdict.problem}${kept}`);
     }
   }
@@ -213,7 +213,7 @@ class Network implements NetworkModule {
     if (this.#scope.signal.aborted || !this.#wanted) return;
     const restart = overlay?.subnets ? needsRestart(this.#wanted, overlay.subnets) : null;
     if (restart !== null && restart !== this.#restart)
-      this.#modules.logger.warn({ problem: restart }, "network configuration needs a restart");
+      this.#modules.logger.warn({ problem: restart }, "network configuration change requires a restart");
     this.#restart = restart;
     const config = restart !== null && overlay ? overlay.config : this.#wanted;
     const verdict = this.#findHost(config);
@@ -251,7 +251,7 @@ class Network implements NetworkModule {
     if (this.#overlay)
       this.#modules.logger.info(
         { publicIp: host.publicIps.ipv4, backend: config.backend.type },
-        "network changes over",
+        "reconfiguring network",
       );
     this.#overlay = new Overlay(options, modules, this.#overlay);
   }
@@ -276,7 +276,7 @@ class Network implements NetworkModule {
     const problems = [...deviceKindsOf(config, host)].map((kind) => this.#modules.kernel.lacks(kind));
     const problem = problems.find((found) => found !== null);
     const kept = this.#overlay?.config.backend.type;
-    return problem && kept ? `${problem}; until then this host keeps to ${kept}` : (problem ?? undefined);
+    return problem && kept ? `${problem}; this host continues to use ${kept}` : (problem ?? undefined);
   }
 
   #findExternal(): ExternalVerdict {

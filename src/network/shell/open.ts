@@ -20,7 +20,7 @@ export async function openNetwork(
 ): Promise<OpenNetwork> {
   const verdict = await probeNetwork(modules);
   if (!verdict.ok) {
-    modules.logger.warn({ problem: verdict.problem }, "the overlay network is off");
+    modules.logger.warn({ problem: verdict.problem }, "overlay network disabled");
     return absentNetwork(verdict.problem);
   }
   const { kernel, tunnels, prepare } = verdict;

@@ -132,7 +132,7 @@ export class Overlay {
     this.#cover(self);
     const [before, mtu] = [this.#plane?.mtu ?? 0, backendOf(config.backend).mtu(config.backend, self)];
     if (mtu < before)
-      this.#modules.logger.warn({ before, mtu }, "containers that run have a larger MTU; restart them");
+      this.#modules.logger.warn({ before, mtu }, "overlay MTU decreased; restart running containers");
     const { firewall } = this.#modules;
     const masquerades = (): boolean | null => (firewall ? firewall.masquerades : false);
     const former = this.#plane?.territories ?? this.#modules.territoryFile?.read() ?? [];

@@ -29,7 +29,7 @@ export class Preparation {
     this.#config = config;
     const need = backendOf(config).needs?.(config) ?? null;
     this.#verdict = need
-      ? { ok: false, problem: `the ${config.type} backend is being prepared` }
+      ? { ok: false, problem: `the ${config.type} backend is initializing` }
       : { ok: true, prepared: null };
     if (need) void this.#make(config, need);
     return this.#verdict;

@@ -99,7 +99,7 @@ export class StoreView {
     const record = this.#keys.record(kv);
     if (!record) return null;
     const lease = parseLeaseRecord(record);
-    if (!lease) this.#logger.warn({ lease: record.name }, "subnet lease is not readable and is skipped");
+    if (!lease) this.#logger.warn({ lease: record.name }, "ignoring malformed subnet lease");
     return lease;
   }
 }

@@ -142,7 +142,7 @@ async function environmentFiles(exec: ExecSettings, warn: CommandContext["warn"]
         files.push(await readEnvironmentFile(file, warn));
       } catch (error) {
         if (!optional || errnoOf(error) !== "ENOENT")
-          warn({ file, problem: messageOf(error) }, "cannot read an environment file");
+          warn({ file, problem: messageOf(error) }, "failed to read environment file");
         // systemd has no status of its own for this; the start fails for want of a resource.
         if (!optional) throw new Refusal(exitStatus.exec);
       }
@@ -157,7 +157,7 @@ async function readEnvironmentFile(file: string, warn: CommandContext["warn"]): 
   const text = decodeTextFile(bytes);
   const reported = new Set<string>();
   const assignments = parseEnvironmentFile(text, (line, problem) => {
-    if (!reported.has(problem)) warn({ file, line, problem }, "check a line of an environment file");
+    if (!reported.has(problem)) warn({ file, line, problem }, "possible syntax error in environment file");
     reported.add(problem);
   });
   const invalid = assignments.find(

@@ -32,7 +32,10 @@ export class ControlSocket {
       await new Promise<void>((resolve, reject) => server.once("error", reject).listen(path, resolve));
       await chmod(path, 0o600);
     } catch (error) {
-      logger.warn({ path, problem: messageOf(error) }, "systemctl will not reach this agent");
+      logger.warn(
+        { path, problem: messageOf(error) },
+        "failed to open control socket; systemctl cannot reach this agent",
+      );
     }
     server.unref();
     return new ControlSocket(server);

@@ -123,7 +123,7 @@ export class EmbeddedDriver implements UnitDriver {
 
   async #step(step: DriverStep, unit: string, work: () => Promise<void>): Promise<void> {
     try {
-      if (isReservedUnitName(unit)) throw new Error('names that begin with "argosy-" are the agent\'s own');
+      if (isReservedUnitName(unit)) throw new Error('names that begin with "argosy-" are reserved');
       await this.#modules.pace.turn();
       await work();
     } catch (cause) {

@@ -22,7 +22,7 @@ export class DirectoryProblem extends Error {
   readonly status: number;
 
   constructor(status: number, cause: unknown) {
-    super(`a directory of the unit could not be made`, { cause });
+    super("failed to create a directory for the unit", { cause });
     this.status = status;
   }
 }

@@ -74,7 +74,7 @@ export class JobRunner {
       const outcome = this.#jobs.request(type, unit);
       if (typeof outcome !== "string") return outcome;
       problem = outcome;
-      if (returned) this.#modules.logger.warn({ unit, problem }, "a unit cannot be started");
+      if (returned) this.#modules.logger.warn({ unit, problem }, "failed to start unit");
       return [];
     });
     returned = true;
@@ -109,7 +109,7 @@ export class JobRunner {
     if (effect.type === "stop") stop(effect.unit);
     if (effect.type !== "dependency-failed") return;
     const { unit, other } = effect;
-    logger.warn({ unit, other }, "a unit is not started: another one that it needs is not there");
+    logger.warn({ unit, other }, "unit not started: dependency failed");
     this.#modules.cameToNothing(unit);
   }
 
@@ -134,11 +134,11 @@ export class JobRunner {
   async #mayStart(unit: string, { conditions, asserts }: UnitSettings): Promise<boolean> {
     const { host, logger } = this.#modules;
     if (!(await holdOnHost(conditions, host))) {
-      logger.info({ unit }, "a unit is not started: its conditions do not hold");
+      logger.info({ unit }, "unit skipped: condition not met");
       return false;
     }
     if (await holdOnHost(asserts, host)) return true;
-    logger.warn({ unit }, "a unit is not started: what its file asserts is not so");
+    logger.warn({ unit }, "unit not started: assertion failed");
     return false;
   }
 

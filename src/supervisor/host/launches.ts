@@ -91,7 +91,8 @@ export class Launches {
 
   /** `label` is for people who look at processes. Rejects if there is no process; then the watcher hears nothing. */
   async start(launch: Launch, label: string, watcher: LaunchWatcher): Promise<void> {
-    if (this.#closed) throw new Error("the next agent will start it");
+    if (this.#closed)
+      throw new Error("the agent is shutting down; the command will start after the agent restarts");
     const starting = this.#start(launch, label, watcher);
     this.#starting.add(starting);
     await starting.finally(() => this.#starting.delete(starting));
@@ -178,7 +179,7 @@ export class Launches {
   #remove(name: string): void {
     const path = join(this.#directory, name);
     rm(path, { force: true }).catch((error) => {
-      this.#logger.warn({ path, problem: messageOf(error) }, "the record of a launch stays behind");
+      this.#logger.warn({ path, problem: messageOf(error) }, "failed to remove launch record");
     });
   }
 

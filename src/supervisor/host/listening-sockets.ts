@@ -100,7 +100,7 @@ function addressBytes(address: ListenAddress): Buffer {
     const bytes = Buffer.from(`\0\0${name}`);
     bytes.writeUInt16LE(families.unix);
     // sun_path has 108 bytes.
-    if (bytes.length > 110) throw new Error(`${name.trim()} is too long for a socket`);
+    if (bytes.length > 110) throw new Error(`socket address ${name.trim()} is too long`);
     return bytes;
   }
   const ipv6 = address.host.includes(":");

@@ -47,7 +47,7 @@ export async function probeEmbedded(
     const libc = await openLibc();
     const directory = await openRunDirectory(options.directories, libc);
     lock = await lockHost(directory);
-    if (!lock) return { driver: null, reason: "another agent drives this host's units" };
+    if (!lock) return { driver: null, reason: "another agent already manages units on this host" };
     await mkdir(options.logDirectory, { recursive: true, mode: 0o750 });
     const launchDirectory = join(directory, "launches");
     const pace = new Pace();
@@ -78,7 +78,7 @@ export async function probeEmbedded(
     return { driver };
   } catch (error) {
     await lock?.release();
-    return { driver: null, reason: `units cannot be run here: ${messageOf(error)}` };
+    return { driver: null, reason: `failed to start the built-in supervisor: ${messageOf(error)}` };
   }
 }
 

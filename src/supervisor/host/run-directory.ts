@@ -64,7 +64,7 @@ async function prepare(directory: string, install: InstallLauncher, libc: Libc):
   if (known !== life) await writeFile(join(directory, "boot"), life);
   const launches = join(directory, "launches");
   const file = launcherFile();
-  if (!file) throw new Error(`no launcher for ${process.arch}`);
+  if (!file) throw new Error(`the launcher does not support architecture ${process.arch}`);
   await install(join(launches, launcherName), file, libc);
   try {
     libc.makeFifo(join(launches, "bell"));

@@ -117,7 +117,7 @@ export class ServiceRunner implements UnitRunner {
     if (this.#launches.size > 0)
       await this.#listenForNotifications().catch((error) => {
         const fields = { unit: this.#options.name, problem: messageOf(error) };
-        this.#modules.logger.warn(fields, "a service cannot tell us of itself any more");
+        this.#modules.logger.warn(fields, "sd_notify socket unavailable");
       });
     const watchers = new Map([...this.#launches].map(([run, launch]) => [launch, this.#watcher(run)]));
     const unbegun = await this.#modules.launches.adopt(watchers);
@@ -144,7 +144,8 @@ export class ServiceRunner implements UnitRunner {
     const all = Promise.all([...this.#joining.values()].map(({ promise }) => promise));
     await Promise.race([all, tooLong.promise]);
     timer.cancel();
-    if (this.#closed) throw new Error("the next agent will move it");
+    if (this.#closed)
+      throw new Error("the agent is shutting down; the unit will change cgroup after the agent restarts");
   }
 
   #hasJoined(run: number): void {
@@ -276,7 +277,7 @@ export class ServiceRunner implements UnitRunner {
       this.#hasJoined(run.id);
       // It is noted, and the next agent starts it.
       if (this.#closed) return;
-      logger.warn({ unit: name, problem: messageOf(error) }, "a command could not be started");
+      logger.warn({ unit: name, problem: messageOf(error) }, "failed to start command");
       this.#launches.delete(run.id);
       this.#tell({ type: "started", run: run.id, pid: -run.id, broken: true });
       const end = { type: "code", code: exitStatus.exec } as const;
@@ -384,8 +385,8 @@ export class ServiceRunner implements UnitRunner {
   #withOwnMain(message: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const named = message.get("MAINPID");
     if (named === undefined || this.#owns(Number(named))) return message;
-    const problem = `MAINPID=${Number(named)} is no process of it`;
-    this.#modules.logger.warn({ unit: this.#options.name, problem }, "a message of a service is not heeded");
+    const problem = `MAINPID=${Number(named)} does not belong to the service`;
+    this.#modules.logger.warn({ unit: this.#options.name, problem }, "ignoring MAINPID in sd_notify message");
     return new Map([...message].filter(([key]) => key !== "MAINPID"));
   }
 

@@ -68,7 +68,7 @@ export class SocketRunner implements TriggerRunner {
   start(): void {
     if (this.#phase !== "dead" && this.#phase !== "failed") return;
     if (!this.#modules.runs(this.unit)) void this.#open();
-    else this.#fail(`${this.unit} runs already, without it`);
+    else this.#fail(`${this.unit} is already running without this socket`);
   }
 
   stop(): void {
@@ -120,7 +120,7 @@ export class SocketRunner implements TriggerRunner {
     const now = clock.now();
     this.#startedAt = [...this.#startedAt.filter((at) => now - at < intervalMs), now];
     if (burst > 0 && this.#startedAt.length > burst) {
-      this.#fail(`${this.unit} was started ${burst} times, and nobody was served`);
+      this.#fail(`trigger limit hit: ${this.unit} was activated ${burst} times in quick succession`);
       return;
     }
     this.#unwatch();
@@ -133,7 +133,7 @@ export class SocketRunner implements TriggerRunner {
   }
 
   #fail(problem: string): void {
-    this.#modules.logger.warn({ unit: this.#name, problem }, "a socket cannot be served");
+    this.#modules.logger.warn({ unit: this.#name, problem }, "socket unit failed");
     this.#release();
     this.#become("failed");
   }

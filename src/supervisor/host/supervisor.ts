@@ -111,7 +111,10 @@ export class Supervisor {
     const former = this.#runners.groupOf(name, !record.fenced);
     if (!(runner instanceof ServiceRunner) || (await former.pids()).length === 0) return;
     await runner.moveFrom(former).catch((error: unknown) => {
-      this.#modules.logger.warn({ unit: name, problem: messageOf(error) }, "a unit is not where it belongs");
+      this.#modules.logger.warn(
+        { unit: name, problem: messageOf(error) },
+        "failed to move unit to its cgroup",
+      );
     });
   }
 
@@ -120,7 +123,7 @@ export class Supervisor {
     try {
       this.start(name, order);
     } catch (error) {
-      this.#modules.logger.warn({ unit: name, problem: messageOf(error) }, "a unit cannot be started");
+      this.#modules.logger.warn({ unit: name, problem: messageOf(error) }, "failed to start unit");
     }
   }
 
@@ -161,8 +164,9 @@ export class Supervisor {
   /** Rejects if the unit cannot be started. With the fence shut it is not, and the listener hears so. */
   start(name: string, order: number): void {
     const unit = this.#units.get(name);
-    if (!unit) throw new Error("there is no such unit");
-    if (!unit.runner) throw new Error(unit.loaded.load === "loaded" ? "cannot be run" : unit.loaded.problem);
+    if (!unit) throw new Error("unit not found");
+    if (!unit.runner)
+      throw new Error(unit.loaded.load === "loaded" ? "unit cannot be run" : unit.loaded.problem);
     const { gate } = this.#fence;
     if (unit.record.fenced && gate === null) {
       this.#listener.fenced();
@@ -262,7 +266,7 @@ export class Supervisor {
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#waiting.set(name, [...(this.#waiting.get(name) ?? []), resolve]);
       await promise;
-      if (this.#isStartedAnew(name)) throw new Error("somebody has started it while it stopped");
+      if (this.#isStartedAnew(name)) throw new Error("stop was canceled by a new start request");
     }
   }
 
@@ -278,7 +282,7 @@ export class Supervisor {
       directory.saveRecord(unit.name, record);
     } catch (error) {
       const fields = { unit: unit.name, problem: messageOf(error) };
-      logger.warn(fields, "the next agent will not know what is wanted of a unit");
+      logger.warn(fields, "failed to save desired unit state; it will be lost if the agent restarts");
     }
   }
 
@@ -304,9 +308,8 @@ export class Supervisor {
     const loaded = loadUnit(name, text, this.#modules.host);
     const { logger } = this.#modules;
     for (const { place, problem } of loaded.complaints)
-      logger.warn({ unit: name, place, problem }, "a line of a unit file is passed over");
-    if (loaded.load !== "loaded")
-      logger.warn({ unit: name, problem: loaded.problem }, "a unit cannot be used");
+      logger.warn({ unit: name, place, problem }, "ignoring line in unit file");
+    if (loaded.load !== "loaded") logger.warn({ unit: name, problem: loaded.problem }, "failed to load unit");
     return loaded;
   }
 
@@ -380,7 +383,10 @@ export class Supervisor {
     if (leaders === this.#leaders) return;
     this.#leaders = leaders;
     this.#fence.refresh().catch((error) => {
-      this.#modules.logger.warn({ problem: messageOf(error) }, "the fence could not be told of a unit");
+      this.#modules.logger.warn(
+        { problem: messageOf(error) },
+        "failed to update the list of fenced processes",
+      );
     });
   }
 

@@ -119,10 +119,7 @@ export class TimerRunner implements TriggerRunner {
     try {
       startUnit(unit);
     } catch (error) {
-      logger.warn(
-        { unit: this.#options.name, problem: messageOf(error) },
-        "a timer could not start its unit",
-      );
+      logger.warn({ unit: this.#options.name, problem: messageOf(error) }, "timer failed to start its unit");
     }
     // Perhaps nothing came of it, and then nobody else will say so.
     this.unitChanged();
@@ -152,10 +149,7 @@ export class TimerRunner implements TriggerRunner {
       writeFileSync(stampFile, String(wallMs));
     } catch (error) {
       const fields = { unit: name, problem: messageOf(error) };
-      this.#modules.logger.warn(
-        fields,
-        "the last run of a timer cannot be kept: a missed one would go unnoticed",
-      );
+      this.#modules.logger.warn(fields, "failed to save timer timestamp; missed runs may not be detected");
     }
   }
 }

@@ -94,7 +94,7 @@ export class UnitDirectory {
     } catch (error) {
       this.#logger.error(
         { unit, problem: messageOf(error) },
-        "the state of a unit cannot be kept: another agent would not know it",
+        "failed to save unit state; it will be lost if the agent restarts",
       );
     }
   }

@@ -68,7 +68,7 @@ const resources = {
     methods: {
       List: method({
         id: "fleet.Machine.List",
-        description: "A page of the machines.",
+        description: "List machines, one page at a time.",
         httpMethod: "GET",
         path: "machines",
         query: page,
@@ -80,7 +80,7 @@ const resources = {
     methods: {
       List: method({
         id: "fleet.Unit.List",
-        description: "A page of the units.",
+        description: "List units, one page at a time.",
         httpMethod: "GET",
         path: "units",
         query: page,
@@ -88,20 +88,20 @@ const resources = {
       }),
       Get: method({
         id: "fleet.Unit.Get",
-        description: "One unit.",
+        description: "Get a unit.",
         httpMethod: "GET",
         path: unit,
         response: "Unit",
       }),
       Delete: method({
         id: "fleet.Unit.Delete",
-        description: "Stops a unit and forgets it.",
+        description: "Stop and delete a unit.",
         httpMethod: "DELETE",
         path: unit,
       }),
       Set: method({
         id: "fleet.Unit.Set",
-        description: "Creates a unit, or changes what is wanted of it.",
+        description: "Create a unit or update its desired state.",
         httpMethod: "PUT",
         path: unit,
         request: "Unit",
@@ -112,14 +112,14 @@ const resources = {
     methods: {
       Get: method({
         id: "fleet.UnitState.Get",
-        description: "What one machine reports of a unit.",
+        description: "Get the state of a unit as reported by one machine.",
         httpMethod: "GET",
         path: "state/{unitName}",
         response: "UnitState",
       }),
       List: method({
         id: "fleet.UnitState.List",
-        description: "A page of what machines report of units.",
+        description: "List reported unit states, one page at a time.",
         httpMethod: "GET",
         path: "state",
         query: [...page, "unitName", "machineID"],

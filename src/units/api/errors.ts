@@ -19,10 +19,10 @@ const storeIsAway = new Set<string>([
 
 /** What the caller or an operator can mend; of other failures of the store fleet says nothing. */
 const mendable: Readonly<Record<string, string>> = {
-  "kv.no-space": "the store is full and takes nothing new; agent status says what to do",
+  "kv.no-space": "the store is full and rejects writes; run agent status for recovery steps",
   "auth.permission-denied":
-    "the user of this agent lacks rights on the keys of units; agent status says which",
-  "kv.request-too-large": "this is more than the store takes at once",
+    "this agent's user lacks permission on the unit registry keys; run agent status for details",
+  "kv.request-too-large": "request exceeds the store's maximum request size",
 };
 
 export function replyError(reply: FastifyReply, code: number, message = ""): FastifyReply {

@@ -26,7 +26,7 @@ export function hostsApi(modules: { readonly hosts: HostsService }): FastifyPlug
           const { id } = request.params as { id: string };
           const units = await hosts.forgetMachine(id);
           if (units === null)
-            return replyError(reply, 409, `machine ${id} is not gone; drain it, or stop its agent`);
+            return replyError(reply, 409, `machine ${id} is not gone; drain it or stop its agent first`);
           return { units };
         });
       },

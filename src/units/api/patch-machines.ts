@@ -24,7 +24,7 @@ export async function patchMachines(
 function readPatch(text: string): MetadataChange[] {
   const value = firstJson(text);
   if (value === null) return [];
-  if (!Array.isArray(value)) throw new Error("the body is not a list of operations");
+  if (!Array.isArray(value)) throw new Error("request body must be a list of operations");
   return value.map((operation) => readOperation(lowerCased(operation, "operation")));
 }
 

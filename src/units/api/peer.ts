@@ -8,7 +8,7 @@ import { settleWithin } from "./questions.ts";
 /** Room for a report of some ten thousand units. */
 const reportBytesMax = 16 * 1024 * 1024;
 
-const elsewhere = "the unit engine does not run on this agent";
+const elsewhere = "the unit engine is not running on this agent";
 
 /** Register without a prefix. */
 export function unitsPeerApi(modules: { readonly units: UnitsService }): FastifyPluginAsync {
@@ -21,7 +21,7 @@ export function unitsPeerApi(modules: { readonly units: UnitsService }): Fastify
           const report = readReport(request.body);
           const { id } = request.params as { id: string };
           if (!report || report.machine.id !== id)
-            return replyError(reply, 400, "this is not a report of that machine");
+            return replyError(reply, 400, "report is malformed or does not match the machine ID in the URL");
           return units.report(report);
         });
         api.get("/engine/machines", async (_request, reply) => {

@@ -62,10 +62,10 @@ export class Custody {
 
   /** Why the unit may not go to a machine yet. */
   reasonToWait(unit: string, machine: string): string | undefined {
-    for (const id of this.holdersOf(unit)) if (id !== machine) return `machine ${id} still has it`;
+    for (const id of this.holdersOf(unit)) if (id !== machine) return `unit is still loaded on machine ${id}`;
     const release = this.#modules.registry.releases.get(unit);
     if (!release || release.machine === machine || this.settledBecause(unit) !== undefined) return undefined;
-    return `machine ${release.machine} has not let go of it yet`;
+    return `machine ${release.machine} has not released the unit yet`;
   }
 
   /** Why the unit's release may be forgotten; undefined if it may not, or there is none. */
@@ -77,6 +77,6 @@ export class Custody {
     if (isGone(machine)) return `machine ${machine} is gone`;
     const known = table.machines.get(machine);
     if (!known || known.report.revision < revision || known.units.has(unit)) return undefined;
-    return `machine ${machine} let go of it`;
+    return `machine ${machine} released the unit`;
   }
 }

@@ -159,7 +159,7 @@ export class Engine {
     if (obstacle !== undefined) return this.#unassign(unit, machine, obstacle);
     if (!machine.draining) return undefined;
     if (this.#placement.find(unit, (other) => other !== machine))
-      return this.#unassign(unit, machine, `machine ${machine.id} is leaving`);
+      return this.#unassign(unit, machine, `machine ${machine.id} is draining`);
     this.#seekers.add(unit);
     return undefined;
   }
@@ -177,7 +177,7 @@ export class Engine {
       this.#seekers.add(unit);
       return undefined;
     }
-    const least = `least loaded machine that can run it (${machine.units.size} units)`;
+    const least = `least loaded eligible machine (${machine.units.size} units)`;
     const about = { unit: unit.name, machine: machine.id, settles: this.#registry.releases.has(unit.name) };
     if (from) this.#takeFrom(unit, from);
     this.#giveTo(unit, machine);
@@ -232,7 +232,7 @@ export class Engine {
   #obstacleNow(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
     if (machine.metadata === null && machine.condition !== "gone") return "has not reported yet";
     if (machine.condition !== "live") return `is ${machine.condition}`;
-    if (machine.draining) return "is leaving";
+    if (machine.draining) return "is draining";
     return this.#custody.reasonToWait(unit.name, machine.id) ?? this.#placement.obstacle(unit, machine);
   }
 

@@ -28,15 +28,15 @@ export function reasonOf(
   lost: LostMode,
   machines: readonly MachineVerdict[],
 ): string {
-  if (unit!.desired === "inactive") return "its desired state is inactive";
-  if (unit!.requirements.global) return "it is global: it runs on every machine that can have it";
-  if (pending) return `a decision is being written: ${reason}`;
+  if (unit!.desired === "inactive") return "desired state is inactive";
+  if (unit!.requirements.global) return "global unit; runs on every eligible machine";
+  if (pending) return `scheduling decision is being committed: ${reason}`;
   if (at?.condition === "gone" && lost === "wait")
     return `machine ${at.id} is gone, and Lost=wait keeps the unit there until it returns`;
-  if (at?.condition === "gone") return `machine ${at.id} is gone, and no other can have the unit`;
-  if (at) return reason ?? `an earlier engine put it on machine ${at.id}, and nothing speaks against that`;
-  if (machines.length === 0) return "no machine reports";
+  if (at?.condition === "gone") return `machine ${at.id} is gone, and no other machine is eligible`;
+  if (at) return reason ?? `scheduled to machine ${at.id} by a previous engine; the placement is still valid`;
+  if (machines.length === 0) return "no machines are reporting to the engine";
   return machines.some(({ obstacle }) => obstacle === null)
-    ? "it is about to be placed"
-    : "no machine can have it";
+    ? "waiting to be scheduled"
+    : "no eligible machine";
 }

@@ -382,17 +382,17 @@ function nextTask(
   given: Given,
   wanted: Unit | undefined,
 ): { task: UnitTask; reason: string } | undefined {
-  if (!wanted) return { task: "unload", reason: "not wanted on this machine" };
+  if (!wanted) return { task: "unload", reason: "not scheduled to this machine" };
   const { desired, order } = wanted;
-  if (!sameForDriver(held.given, given)) return { task: "unload", reason: "its content was replaced" };
+  if (!sameForDriver(held.given, given)) return { task: "unload", reason: "unit file changed" };
   if (!held.loaded) return { task: "load", reason: `desired state is ${desired}` };
-  if (held.given.hash !== given.hash) return { task: "load", reason: "its [X-Fleet] section was replaced" };
+  if (held.given.hash !== given.hash) return { task: "load", reason: "[X-Fleet] section changed" };
   if (held.given.fenced !== given.fenced)
-    return { task: "load", reason: given.fenced ? "it goes behind the fence" : "it leaves the fence" };
+    return { task: "load", reason: given.fenced ? "fencing enabled" : "fencing disabled" };
   if (!held.launched)
     return desired === "launched" ? { task: "start", reason: "desired state is launched" } : undefined;
   if (desired === "loaded") return { task: "stop", reason: "desired state is loaded" };
-  if (held.order !== order) return { task: "stop", reason: "it was stopped and launched again since" };
+  if (held.order !== order) return { task: "stop", reason: "unit was stopped and relaunched" };
   return undefined;
 }
 

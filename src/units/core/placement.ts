@@ -90,7 +90,7 @@ export class Placement {
 
   /** Forgets a name that stands for nothing any more. */
   forget(placed: PlacedUnit): void {
-    assert(placed.unit === null && placed.at === null, "a unit that is forgotten is nowhere");
+    assert(placed.unit === null && placed.at === null, "a removed unit has no definition and no machine");
     this.#patterns.removeName(placed.name);
     this.units.delete(placed.name);
   }
@@ -158,7 +158,7 @@ export class Placement {
 
   #unsort(machine: PlacedMachine): void {
     const rank = this.#rank(machine);
-    assert(this.#open[rank] === machine, "an open machine is where its load says");
+    assert(this.#open[rank] === machine, "schedulable machines are sorted by load");
     this.#open.splice(rank, 1);
   }
 
@@ -233,7 +233,7 @@ export class Placement {
     if (this.isAble(unit, machine)) return undefined;
     if (!fits(unit, machine)) return unmet(unit.unit!.requirements, machine);
     const missing = unit.unit!.requirements.peers.find((peer) => !machine.units.has(peer));
-    if (missing !== undefined) return `peer ${missing} is not there`;
+    if (missing !== undefined) return `peer ${missing} is not scheduled on this machine`;
     const replacer = this.replacerOf(unit, machine);
     const other = [...machine.units.values()].find((one) => one !== unit && inConflict(one, unit));
     return other ? `conflicts with ${other.name}` : `replaced by ${replacer?.name}`;

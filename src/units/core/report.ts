@@ -63,13 +63,13 @@ export type ReportRefusal =
 
 /** What both sides log when that happens. */
 export const duplicateIdAdvice =
-  "two hosts have the same machine id: give one of them an id of its own (remove /etc/machine-id and run " +
-  "systemd-machine-id-setup, then restart the agent); a host that has just booted again is let in within seconds";
+  "two hosts have the same machine ID; on one of them, remove /etc/machine-id, run " +
+  "systemd-machine-id-setup and restart the agent (after a reboot, this clears by itself within seconds)";
 
 /** A new engine waits only its own TTL for a machine that it has not heard of, whose fence may fire later. */
 export const otherTtlAdvice =
-  "a machine has another --agent-ttl than this host: give all hosts the same, " +
-  "or a unit with Lost=stop can run twice after a change of leader";
+  "machine uses a different --agent-ttl than this host; set the same value on all hosts, " +
+  "or a unit with Lost=stop can run twice after a leader change";
 
 /** Longest TTL that an engine believes: a day, in milliseconds. */
 export const ttlMsMax = 86_400_000;

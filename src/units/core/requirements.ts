@@ -56,7 +56,7 @@ export function requirementsProblem(options: readonly UnitOption[]): string | un
   if (global && replaces.length > 0) return "Global cannot be used with Replaces";
   if (conflicts.length > 0 && replaces.length > 0) return "Conflicts cannot be used with Replaces";
   const lost = valuesOf(options, "Lost").find((value) => lostModeOf(value) === undefined);
-  if (lost !== undefined) return `invalid value "${lost}" for Lost: it is run, stop or wait`;
+  if (lost !== undefined) return `invalid value "${lost}" for Lost: must be run, stop or wait`;
   return undefined;
 }
 
@@ -104,11 +104,11 @@ export function unmet(
   machine: { readonly id: string; readonly metadata: Readonly<Record<string, string>> | null },
 ): string {
   if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8))
-    return `MachineID=${machineId} is another machine`;
+    return `does not match MachineID=${machineId}`;
   const present = new Map(Object.entries(machine.metadata ?? {}));
   const lacking = [...metadata].filter(([key, values]) => !values.has(present.get(key) ?? ""));
   const wishes = lacking.map(([key, values]) => [...values].map((value) => `${key}=${value}`).join(" or "));
-  return `its metadata lacks ${wishes.join(", ")}`;
+  return `missing metadata ${wishes.join(", ")}`;
 }
 
 function gather(read: (name: string) => string[]): Omit<Requirements, "bonds"> {

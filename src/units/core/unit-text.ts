@@ -32,7 +32,8 @@ export function readUnitText(text: string): UnitText | null {
     }
     const equals = content.indexOf("=");
     if (section === undefined) complaints.push({ line, problem: "assignment outside of a section" });
-    else if (equals <= 0) complaints.push({ line, problem: equals < 0 ? "no = in it" : "no key" });
+    else if (equals <= 0)
+      complaints.push({ line, problem: equals < 0 ? "missing '='" : "missing key name before '='" });
     else {
       const [name, value] = [content.slice(0, equals).trimEnd(), content.slice(equals + 1).trimStart()];
       options.push({ section, name, value, line, lastLine, sectionLine });

@@ -180,7 +180,7 @@ export class EngineAccess {
   async #url(): Promise<string> {
     const leader = await this.#modules.leader.leader();
     if (leader && !leader.self) return leader.url;
-    throw new UnitsError("no unit engine is known", { code: "units.no-leader" });
+    throw new UnitsError("no unit engine leader is available", { code: "units.no-leader" });
   }
 
   async #ask(url: string, method: "GET" | "POST", path: string, body?: unknown): Promise<unknown> {
@@ -189,7 +189,7 @@ export class EngineAccess {
     try {
       return await this.#modules.http.request(`${url.replace(/\/$/, "")}${path}`, request);
     } catch (cause) {
-      const problem = `the unit engine at ${url} does not answer: ${messageOf(cause)}`;
+      const problem = `request to the unit engine at ${url} failed: ${messageOf(cause)}`;
       throw new UnitsError(problem, { code: "units.no-leader" }, { cause });
     }
   }

@@ -167,7 +167,7 @@ export class EngineLoop {
     const { clock, logger } = this.#modules;
     const { id } = report.machine;
     const former = table.machines.get(id)?.report;
-    if (!former) logger.info({ machine: id }, "machine reports");
+    if (!former) logger.info({ machine: id }, "received first report from machine");
     if (report.ttlMs !== this.#options.ttlMs && report.ttlMs !== former?.ttlMs)
       logger.warn({ machine: id }, otherTtlAdvice);
     const change = table.take(report, clock.now());
@@ -210,7 +210,7 @@ export class EngineLoop {
       const table = new MachineTable({ ttlMs: this.#options.ttlMs, since: now });
       // Where there are no units it has nothing to do, and on servers that are called etcd there may never be one.
       const isUsed = this.#claim.revision > 0;
-      if (isUsed) logger.info({ revision: this.#claim.revision }, "unit engine begins");
+      if (isUsed) logger.info({ revision: this.#claim.revision }, "unit engine started");
       const placesFrom = Instant(now + (isUsed ? gatherMs : 0));
       const engine = new Engine({ registry: view.registry, table });
       const { registry } = view;
@@ -229,7 +229,7 @@ export class EngineLoop {
     if (this.#abort.signal.aborted) return;
     const { clock, logger } = this.#modules;
     this.#running = null;
-    logger.warn({ problem: messageOf(error) }, "unit engine could not be claimed, trying again");
+    logger.warn({ problem: messageOf(error) }, "failed to acquire unit engine leadership; retrying");
     this.#timer = clock.at(Instant(clock.now() + retryMs), () => void this.#begin());
   }
 
@@ -243,9 +243,9 @@ export class EngineLoop {
     this.#claiming = true;
     try {
       // If it fails, whether the claim was written is not known: nothing of the former one is left to stand on.
-      if (!(await this.#claim.makeAgain())) throw new Error("another agent has claimed it");
+      if (!(await this.#claim.makeAgain())) throw new Error("another agent is the engine leader");
       table.renew(clock.now());
-      logger.info({ revision: this.#claim.revision }, "unit engine claims the registry");
+      logger.info({ revision: this.#claim.revision }, "unit engine claimed the registry");
     } catch (error) {
       if (isStoreFull(error)) this.#waitForRoom();
       else this.#beginLater(error);
@@ -263,7 +263,7 @@ export class EngineLoop {
     this.#isStoreFull = true;
     // Said once, not after each try.
     if (clock.now() > this.#triedAgainAt + fullRetryMs)
-      logger.warn({}, "the store is full: units are not placed or moved until there is room");
+      logger.warn({}, "store is full; unit scheduling is paused until space is freed");
     this.#timer = clock.at(Instant(clock.now() + fullRetryMs), () => {
       this.#isStoreFull = false;
       this.#triedAgainAt = clock.now();

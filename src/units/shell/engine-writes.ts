@@ -94,7 +94,10 @@ export class EngineWrites {
           full();
           return "full";
         }
-        logger.warn({ decisions: decisions.length, problem: messageOf(error) }, "unit decisions not written");
+        logger.warn(
+          { decisions: decisions.length, problem: messageOf(error) },
+          "failed to write scheduling decisions",
+        );
         if (!(error instanceof KvError && unanswered.has(error.code))) return "refused";
       }
       await new Promise<void>((resolve) => void clock.at(Instant(clock.now() + retryMs), resolve));
@@ -104,7 +107,7 @@ export class EngineWrites {
 
   #written(decision: Decision): void {
     const { type, unit, machine, reason } = decision;
-    this.#modules.logger.info({ decision: type, unit, machine, reason }, "unit decision");
+    this.#modules.logger.info({ decision: type, unit, machine, reason }, "scheduling decision");
     this.#underWay.delete(decision);
     this.#modules.written(decision);
   }

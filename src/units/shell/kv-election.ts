@@ -67,7 +67,10 @@ export class KvElection implements LeaderLocator {
       await this.#renewLease();
       await this.#tryToHold(asked);
     } catch (error) {
-      this.#logger.warn({ error: storeProblem(error, registryPrefix) }, "engine election round failed");
+      this.#logger.warn(
+        { error: storeProblem(error, registryPrefix) },
+        "engine leader election failed; retrying",
+      );
     }
     if (this.#closed) return;
     const next = (this.#clock.now() + (ttlSeconds * 1000) / 3) as Instant;

@@ -35,22 +35,25 @@ const contactMs = 5_000;
 export async function leaveMachine(options: LeavingOptions, modules: LeavingModules): Promise<void> {
   const { machine, clock, logger } = modules;
   const end = Instant(clock.now() + options.withinMs);
-  logger.info({ units: machine.holds }, "leaving: units go to other machines");
+  logger.info({ units: machine.holds }, "draining machine");
   machine.drain();
-  if (options.isAlone) logger.info({}, "leaving: there is no other machine");
+  if (options.isAlone) logger.info({}, "no other machine to move units to; stopping them");
   else await handOver(options.machineId, end, modules);
   machine.letGo();
   const stopped = await isThrough(() => machine.holds === 0, end, clock);
   if (stopped) await sayFarewell(options.machineId, end, modules);
-  else logger.warn({ units: machine.holds }, "leaving: some units are still being stopped");
-  logger.info({}, "left: this machine runs no units any more");
+  else logger.warn({ units: machine.holds }, "drain timed out; some units are still stopping");
+  logger.info({}, "drain finished");
 }
 
 /** Until the engine takes nothing away any more. */
 async function handOver(machineId: string, end: Instant, modules: LeavingModules): Promise<void> {
   const { machine, view, clock, logger } = modules;
   if (!(await isThrough(() => machine.confirmed, earlier(end, contactMs, clock), clock))) {
-    logger.warn({}, "leaving without an engine: units stop here, and start elsewhere after the TTL");
+    logger.warn(
+      {},
+      "unit engine unreachable during drain; stopping units, which will be rescheduled after the agent TTL",
+    );
     return;
   }
   const assigned = (): number => view.registry.assignedTo(machineId).size;
@@ -66,7 +69,10 @@ async function sayFarewell(machineId: string, end: Instant, modules: LeavingModu
   if (!(await isThrough(() => machine.confirmed, earlier(end, engineMs, clock), clock))) return;
   const units = [...view.registry.assignedTo(machineId).keys()];
   await Promise.all(units.map((unit) => kv.txn(giveUpUnit(unit, machineId)))).catch((error: unknown) =>
-    logger.warn({ error }, "leaving: units stay assigned to this machine until the TTL is over"),
+    logger.warn(
+      { error },
+      "failed to unassign units during drain; they stay assigned until the agent TTL expires",
+    ),
   );
   // An engine that begins after we are gone could not know that we have let go.
   const released = (): boolean =>

@@ -148,14 +148,17 @@ export class MachineLoop {
     const { logger } = this.#modules;
     if (event.type === "lost") {
       // What cannot be driven must not be confirmed either: the fence and the engine do the rest.
-      logger.error({ reason: event.reason }, "service manager lost, units are no longer driven");
+      logger.error(
+        { reason: event.reason },
+        "lost connection to the service manager; units are no longer managed",
+      );
       this.close();
       this.#modules.lost();
       return;
     }
     // A lease that nobody needed any more runs out, too.
     const units = event.type === "fenced" ? this.#machine.behindFence : 0;
-    if (units > 0) logger.warn({ units }, "fence fired, units with Lost=stop were stopped");
+    if (units > 0) logger.warn({ units }, "fence triggered; stopped units with Lost=stop");
     this.#step({ now: this.#now(), ...event });
   }
 
@@ -189,10 +192,10 @@ export class MachineLoop {
       if (task === "load") await driver.load(unit, given.text, given.fenced);
       else if (task === "start") await driver.start(unit, order);
       else await driver[task](unit);
-      logger.info({ task, unit, reason }, "unit task done");
+      logger.info({ task, unit, reason }, "unit task completed");
       this.#step({ now: this.#now(), type: "done", unit, task });
     } catch (error) {
-      logger.warn({ task, unit, reason, problem: messageOf(error) }, "unit task failed, will be tried again");
+      logger.warn({ task, unit, reason, problem: messageOf(error) }, "unit task failed; retrying");
       this.#step({ now: this.#now(), type: "failed", unit, task });
     }
   }
@@ -203,7 +206,7 @@ export class MachineLoop {
       await driver.arm(until);
       this.#step({ now: this.#now(), type: "armed", until });
     } catch (error) {
-      logger.warn({ problem: messageOf(error) }, "fence could not be armed");
+      logger.warn({ problem: messageOf(error) }, "failed to arm fence");
       this.#step({ now: this.#now(), type: "arm-failed" });
     }
   }
@@ -298,8 +301,8 @@ export class MachineLoop {
     if (confirmed !== this.#confirmed) {
       const { logger } = this.#modules;
       const reason = answer?.confirmed === false ? answer.reason : problem;
-      if (confirmed) logger.info({}, "engine confirms this machine");
-      else logger.debug({ reason }, "engine does not confirm this machine");
+      if (confirmed) logger.info({}, "machine confirmed by the engine");
+      else logger.debug({ reason }, "machine not confirmed by the engine");
       this.#confirmed = confirmed;
     }
     const duplicate = answer?.confirmed === false && answer.reason === "duplicate-id";

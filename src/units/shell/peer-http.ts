@@ -67,7 +67,7 @@ export class NodePeerHttp implements PeerHttp {
         let size = 0;
         response.on("data", (chunk: Buffer) => {
           size += chunk.length;
-          if (size > answerBytesMax) request.destroy(new Error("the answer is too long"));
+          if (size > answerBytesMax) request.destroy(new Error("response is too large"));
           else chunks.push(chunk);
         });
         response.on("error", (error) => fail(error.message, status, error));
@@ -76,11 +76,11 @@ export class NodePeerHttp implements PeerHttp {
           try {
             resolve(JSON.parse(Buffer.concat(chunks).toString("utf8")));
           } catch (error) {
-            fail("the answer is no JSON", status, error);
+            fail("response is not valid JSON", status, error);
           }
         });
       });
-      request.on("error", (error) => fail(signal.aborted ? "no answer in time" : error.message, null, error));
+      request.on("error", (error) => fail(signal.aborted ? "request timed out" : error.message, null, error));
       request.end(text);
     });
   }

@@ -47,7 +47,7 @@ export class RegistryView {
       failed: (error: unknown): void => {
         if (!lacksRights(error)) return;
         const problem = storeFailure(error, registryPrefix);
-        if (this.#denied === null) modules.logger.warn({ problem }, "units cannot be read from the store");
+        if (this.#denied === null) modules.logger.warn({ problem }, "failed to read units from the store");
         this.#denied = new KvError(error.detail.code, problem, { cause: error });
       },
     };

@@ -84,7 +84,7 @@ export class UnitStore {
         return { change: { type: "stored", created: plan.created }, revision: answer.header!.revision };
       }
     }
-    return refused(409, "the unit is being changed by others");
+    return refused(409, "unit was modified concurrently; try again");
   }
 
   async delete(unit: string): Promise<{ change: UnitChange; revision: number }> {
@@ -95,7 +95,7 @@ export class UnitStore {
       if (answer.succeeded)
         return { change: { type: "stored", created: false }, revision: answer.header!.revision };
     }
-    return refused(409, "the unit is being changed by others");
+    return refused(409, "unit was modified concurrently; try again");
   }
 
   /** Resolves with the revision that shows all of them. Errors: KvError; some may be stored then. */
@@ -146,7 +146,7 @@ function planPut(
     const state = stays ? null : desired;
     return { request: writeUnit(unit, { hash, text }, state, stored?.seen ?? null), created: true };
   }
-  assert(stored, "only a stored unit is changed without content");
+  assert(stored, "an update without content targets an existing unit");
   if (stays) {
     const { objectRevision, desiredRevision } = stored.seen;
     const revision = Math.max(objectRevision, desiredRevision);

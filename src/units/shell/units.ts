@@ -300,7 +300,7 @@ export class UnitsModule implements UnitsService {
 
   /** Takes over a driver that was opened again. Whatever goes wrong, the driver does not stay open. */
   async #takeDriver(driver: UnitDriver | null): Promise<void> {
-    if (!driver) throw new Error("no driver");
+    if (!driver) throw new Error("no unit driver is available");
     if (this.#closed) await driver.close();
     else await this.#startMachine(driver);
   }
@@ -320,7 +320,7 @@ export class UnitsModule implements UnitsService {
       reopenDriver()
         .then((driver) => this.#takeDriver(driver))
         .catch((error: unknown) => {
-          logger.warn({ problem: messageOf(error) }, "service manager is not back yet");
+          logger.warn({ problem: messageOf(error) }, "failed to reconnect to the service manager; retrying");
           this.#lostDriver();
         });
     });

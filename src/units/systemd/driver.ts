@@ -147,7 +147,7 @@ export class SystemdDriver implements UnitDriver {
   async #refuseTaken(unit: string): Promise<void> {
     const alias = await this.#aliasOf(unit);
     if (alias !== null) {
-      const message = `on this host that name is an alias of ${alias}: give your unit another name`;
+      const message = `the unit name is an alias of ${alias} on this host; rename your unit`;
       throw new UnitsError(message, { code: "units.driver-failed", unit, step: "load" });
     }
     if ((await this.#files.text(unit)) !== null) return;
@@ -159,7 +159,7 @@ export class SystemdDriver implements UnitDriver {
     if (load === "masked" && ended.has(active!)) return;
     if (!path || (await this.#files.isOurs(unit, path))) return;
     if (ended.has(active!) && !this.#files.takesPrecedence(unit, path)) return;
-    const message = `this host has a unit of that name of its own, ${path}: give yours another name`;
+    const message = `a local unit with the same name already exists at ${path}; rename your unit`;
     throw new UnitsError(message, { code: "units.driver-failed", unit, step: "load" });
   }
 
@@ -270,11 +270,14 @@ export class SystemdDriver implements UnitDriver {
     });
     const state = await this.#tellState(unit);
     if (state && !ended.has(state.active)) {
-      throw new UnitsError(`stop job ended with "${result}", the unit is ${state.active}`, {
-        code: "units.driver-failed",
-        unit,
-        step: "stop",
-      });
+      throw new UnitsError(
+        `stop job finished with result "${result}", but the unit is still ${state.active}`,
+        {
+          code: "units.driver-failed",
+          unit,
+          step: "stop",
+        },
+      );
     }
   }
 
@@ -332,7 +335,7 @@ export class SystemdDriver implements UnitDriver {
       return await work();
     } catch (cause) {
       if (cause instanceof UnitsError) throw cause;
-      const message = `systemd, ${step} ${unit}: ${messageOf(cause)}`;
+      const message = `systemd: ${step} ${unit}: ${messageOf(cause)}`;
       throw new UnitsError(message, { code: "units.driver-failed", unit, step }, { cause });
     }
   }
@@ -350,7 +353,7 @@ function isInstalled(text: string): boolean {
 
 function refuseReserved(unit: string, step: DriverStep): void {
   if (!isReservedUnitName(unit)) return;
-  const message = `${unit}: names that begin with "argosy-" are the agent's own`;
+  const message = `${unit}: names that begin with "argosy-" are reserved`;
   throw new UnitsError(message, { code: "units.driver-failed", unit, step });
 }
 

@@ -102,7 +102,7 @@ export class Fence {
     const result = await this.#manager.startAndWait(timer);
     if (result !== "done") {
       const detail = { code: "units.driver-failed", unit: "", step: "arm" } as const;
-      throw new UnitsError(`the fence's timer was not started: "${result}"`, detail);
+      throw new UnitsError(`failed to start fence timer: job result "${result}"`, detail);
     }
     const former = [...this.#timers].filter((name) => name !== timer);
     this.#timers.add(timer);

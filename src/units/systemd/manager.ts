@@ -190,7 +190,7 @@ function unitRows(list: DbusValue | undefined): UnitRow[] {
 }
 
 function unexpected(what: string): DbusError {
-  return new DbusError(`systemd's answer has another form than documented: ${what}`, {
+  return new DbusError(`unexpected response from systemd: expected ${what}`, {
     code: "dbus.malformed",
   });
 }

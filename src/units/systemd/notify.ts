@@ -32,7 +32,7 @@ export async function notifyReady(
   } catch (error) {
     logger.warn(
       { path, error: messageOf(error) },
-      "the service manager could not be told that this is ready",
+      "failed to send readiness notification to the service manager",
     );
   }
 }

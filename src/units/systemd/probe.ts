@@ -46,12 +46,12 @@ export async function probeSystemd(
 ): Promise<SystemdProbe> {
   if (!(await isSystemdHost())) return no("systemd is not running on this host");
   const uid = process.getuid?.() ?? -1;
-  if (uid !== 0) return no("driving systemd needs root");
+  if (uid !== 0) return no("managing systemd units requires root");
   let connection: DbusConnection | null = null;
   let lock: HostLock | null = null;
   try {
     lock = await lockHost(join(options.unitsDirectory, ".."));
-    if (!lock) return no("another agent drives this host's units");
+    if (!lock) return no("another agent already manages units on this host");
     connection = await connectEither(uid);
     const directories = {
       unitsDirectory: options.unitsDirectory,
@@ -64,7 +64,7 @@ export async function probeSystemd(
   } catch (error) {
     connection?.close();
     await lock?.release();
-    return { ...no(`systemd cannot be driven: ${messageOf(error)}`), mayCome: true };
+    return { ...no(`cannot use systemd: ${messageOf(error)}`), mayCome: true };
   }
 }
 

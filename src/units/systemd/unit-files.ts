@@ -105,7 +105,8 @@ export class UnitFiles {
     const link = this.#linkOf(unit);
     if ((await readlink(link).catch(() => null)) === this.path(unit)) return;
     const found = await lstat(link).catch(() => null);
-    if (found && !found.isSymbolicLink()) throw new Error(`${link} is somebody else's`);
+    if (found && !found.isSymbolicLink())
+      throw new Error(`${link} already exists and is not managed by the agent`);
     const temporary = temporaryPath(link);
     await rm(temporary, { force: true });
     await symlink(this.path(unit), temporary);

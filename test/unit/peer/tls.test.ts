@@ -69,12 +69,12 @@ test("who is refused, and why", async (t) => {
   t.match(await refusal(own, as(foreign)), /UNABLE_TO_VERIFY|UNABLE_TO_GET|SELF_SIGNED/);
   t.match(await refusal(own, as(own.issue("old", { hosts: loopback, ...expired }))), /CERT_HAS_EXPIRED/);
   const moved = own.issue("moved", { hosts: ["10.9.9.9"] });
-  t.match(await refusal(own, as(moved)), /10\.9\.9\.9.* is not for this address/);
+  t.match(await refusal(own, as(moved)), /10\.9\.9\.9.* is not valid for the remote address/);
   const named = own.issue("stranger", { hosts: loopback });
   const allowed = { "peer-cert-allowed-cn": "server,peer" };
   t.match(await refusal(own, as(named), allowed), /common name "stranger" is not allowed/);
   const host = { "peer-cert-allowed-hostname": "peer.example" };
-  t.match(await refusal(own, as(named), host), /is not for peer.example/);
+  t.match(await refusal(own, as(named), host), /is not valid for peer.example/);
   const revoked = { "peer-crl-file": own.revoke("crl", [named.certificate]) };
   t.match(await refusal(own, as(named), revoked), /was revoked/);
 });

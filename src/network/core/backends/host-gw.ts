@@ -24,7 +24,7 @@ export const hostGw: Backend<HostGwConfig> = {
     for (const family of families) {
       const [shown, own] = [publicIps[family], external.addresses[family]];
       if (shown !== null && shown !== own)
-        return `host-gw needs peers to reach this host by the address of ${external.name}, ${own}, and not by ${shown}; leave --public-ip out, or use vxlan`;
+        return `host-gw requires the public IP (${shown}) to match the address of ${external.name} (${own}); remove --public-ip or use vxlan`;
     }
     return null;
   },
@@ -44,7 +44,7 @@ export const hostGw: Backend<HostGwConfig> = {
       routes: near.map((peer) => directRoute(external, peer)),
       problems: far.map(
         ({ subnet, publicIp }) =>
-          `${subnet} is out of reach: its host ${publicIp} is not on the link of ${external.name}, as host-gw needs it`,
+          `${subnet} is unreachable: host-gw requires host ${publicIp} to be on the same layer 2 network as ${external.name}`,
       ),
     };
   },

@@ -26,7 +26,7 @@ export const ipip: Backend<IpipConfig> = {
   mtu: (_, { external }) => external.mtu - overhead,
 
   refusal: (_, { networks }) =>
-    networks.ipv6 === null ? null : "ipip carries IPv4 only; set EnableIPv6 to false, or use vxlan",
+    networks.ipv6 === null ? null : "ipip supports only IPv4; set EnableIPv6 to false or use vxlan",
 
   attributes: () => ({ type: "ipip", data: { ipv4: undefined, ipv6: undefined } }),
 

@@ -10,7 +10,7 @@ export function missingAddress(
   for (const family of families) {
     if (networks[family] === null || external.addresses[family] !== null) continue;
     const name = family === "ipv4" ? "IPv4" : "IPv6";
-    return `interface ${external.name} has no ${name} address, ${why}; give it one, or leave ${name} out of the network's configuration`;
+    return `interface ${external.name} has no ${name} address, ${why}; assign one or remove ${name} from the network configuration`;
   }
   return null;
 }

@@ -28,8 +28,8 @@ export const udp: Backend<UdpConfig> = {
 
   refusal: (_, { external, networks }) =>
     networks.ipv6 === null
-      ? missingAddress(external, networks, "which carries the tunnel")
-      : "udp carries IPv4 only; leave EnableIPv6 out, or use vxlan",
+      ? missingAddress(external, networks, "which the tunnel requires")
+      : "udp supports only IPv4; set EnableIPv6 to false or use vxlan",
 
   /** Nothing: so flannel has it, and so its leases are told from others. */
   attributes: () => ({ type: "", data: { ipv4: undefined, ipv6: undefined } }),

@@ -62,8 +62,7 @@ export const vxlan: Backend<VxlanConfig> = {
     deviceMtu(config, external, networks.ipv6 === null ? "ipv4" : "ipv6"),
 
   refusal: (config, { external, networks }) =>
-    longName(config, networks) ??
-    missingAddress(external, networks, "which carries the tunnel of that family"),
+    longName(config, networks) ?? missingAddress(external, networks, "which the tunnel requires"),
 
   attributes(config, { machineId, networks }) {
     const data = (family: Family): unknown =>
@@ -108,7 +107,7 @@ function longName(config: VxlanConfig, networks: PerFamily<unknown>): string | n
   const name = names.find(({ length }) => length > nameLengthMax);
   if (name === undefined) return null;
   const max = 10 ** (nameLengthMax - name.length + `${config.vni}`.length) - 1;
-  return `VNI ${config.vni} is too large: no device can have the name ${name}; choose one up to ${max}`;
+  return `VNI ${config.vni} is too large: device name ${name} would be too long; use a VNI of at most ${max}`;
 }
 
 /**

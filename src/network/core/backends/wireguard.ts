@@ -50,11 +50,11 @@ export const wireguard: Backend<WireguardConfig> = {
     if (mtu !== 0 && mtu < 1280 + overhead)
       options.refuse("MTU", `${mtu} leaves less than 1280 bytes after ${overhead} bytes of encapsulation`);
     const mode = options.text("Mode") ?? "separate";
-    if (!isMode(mode)) options.refuse("Mode", `${JSON.stringify(mode)} is none of ${modes.join(", ")}`);
+    if (!isMode(mode)) options.refuse("Mode", `${JSON.stringify(mode)} is not one of ${modes.join(", ")}`);
     const presharedKey = options.text("PSK") || null;
     // The value is a secret, and refusals are logged.
     if (presharedKey !== null && !publicKeyPattern.test(presharedKey))
-      options.refuse("PSK", "is not 32 bytes in base64, as `wg genpsk` makes them");
+      options.refuse("PSK", "must be 32 bytes in base64; generate one with `wg genpsk`");
     return {
       type: "wireguard",
       presharedKey,
@@ -70,8 +70,7 @@ export const wireguard: Backend<WireguardConfig> = {
 
   needs: () => ({ type: "wireguard-key" }),
 
-  refusal: (_, { external, networks }) =>
-    missingAddress(external, networks, "which carries the tunnel of that family"),
+  refusal: (_, { external, networks }) => missingAddress(external, networks, "which the tunnel requires"),
 
   attributes(config, { prepared, networks }) {
     const data = (family: Family): unknown =>

@@ -26,7 +26,7 @@ function carrierOf(backend: BackendConfig): string {
     case "ipip":
       return "IP protocol 4";
     default:
-      return "packets with addresses of the overlay";
+      return "packets with overlay addresses";
   }
 }
 

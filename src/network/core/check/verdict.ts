@@ -55,28 +55,28 @@ export function judgePeer(facts: PeerFacts, terms: CheckTerms): PeerVerdict {
   const { roundTripMs, pathMtu, tcp, tcpByHand } = facts;
   if (roundTripMs === null) {
     if (!tcp) return { state: "unreachable", advice: whyUnreachable(facts, terms) };
-    const advice = "a firewall there drops pings, so that round trip and path MTU cannot be told";
+    const advice = "a firewall on the peer drops pings, so round-trip time and path MTU cannot be measured";
     return { state: "ping-silent", advice };
   }
   if (!tcp && tcpByHand === true) {
-    const advice =
-      "TCP is lost where a device completes the checksums, and arrives where they are complete: run agent net check --fix";
+    const advice = "TCP packets are dropped when checksum offload is used; run agent net check --fix";
     return { state: "checksum", advice };
   }
   if (pathMtu !== null && pathMtu < terms.mtu) return { state: "mtu", advice: whyTooSmall(pathMtu, terms) };
   if (tcp) return { state: "ok", advice: null };
-  const advice = `a firewall there drops TCP port ${terms.port}; to check TCP, too, name a port that it lets pass with --port`;
+  const advice = `a firewall on the peer blocks TCP port ${terms.port}; use --port to test an allowed port`;
   return { state: "tcp-silent", advice };
 }
 
 function whyUnreachable({ refusal, underlay }: PeerFacts, { carrier }: CheckTerms): string {
-  if (refusal !== null) return `${refusal}; agent net explain says where a packet would go`;
-  if (underlay === false) return "the host itself does not answer either: is it on, and on the network?";
-  return `the host answers, the tunnel does not: does a firewall between the hosts let ${carrier} pass, both ways?`;
+  if (refusal !== null) return `${refusal}; run agent net explain to see the route`;
+  if (underlay === false)
+    return "the host does not respond on its public IP either; check that it is up and connected";
+  return `the host responds on its public IP but not over the overlay; check that firewalls allow ${carrier} in both directions`;
 }
 
 function whyTooSmall(pathMtu: number, { mtu, overhead }: CheckTerms): string {
-  const lost = `packets of more than ${pathMtu} bytes are lost, and containers send up to ${mtu}`;
-  if (overhead === null) return `${lost}: lower the MTU of the interface between the hosts`;
-  return `${lost}: set "MTU": ${pathMtu + overhead} in the config's Backend, or raise the MTU of the network between the hosts`;
+  const lost = `packets larger than ${pathMtu} bytes are dropped, but the container MTU is ${mtu}`;
+  if (overhead === null) return `${lost}; lower the MTU of the external interface`;
+  return `${lost}; set "MTU": ${pathMtu + overhead} in the Backend configuration, or raise the MTU of the underlying network`;
 }

@@ -98,7 +98,7 @@ export function addressDirectoryOf({ name, config }: CniCall): string {
 
 function bridgeOf(name: string): string {
   if (isInterfaceName(name)) return name;
-  throw invalid(`the bridge's name ${JSON.stringify(name)}`);
+  throw invalid(`bridge name ${JSON.stringify(name)}`);
 }
 
 function parseIpam(value: unknown): ContainerRoute[] {
@@ -116,16 +116,16 @@ function unsupportedField(field: string): Error {
   return cniError(
     "unsupportedField",
     `${field} is not supported by this plugin`,
-    'addresses are those of subnet.env; for other set-ups use type "flannel" with a delegate',
+    'addresses are allocated from subnet.env; for other setups, use type "flannel" with a delegate',
   );
 }
 
 function parseRoute(route: Fields): ContainerRoute {
-  const destination = textOf(fieldOf(route, "dst"), "dst of ipam.routes", "");
-  const gateway = textOf(fieldOf(route, "gw"), "gw of ipam.routes", null);
-  if (!prefixParts(destination)) throw invalid(`the route's destination ${JSON.stringify(destination)}`);
+  const destination = textOf(fieldOf(route, "dst"), "ipam.routes[].dst", "");
+  const gateway = textOf(fieldOf(route, "gw"), "ipam.routes[].gw", null);
+  if (!prefixParts(destination)) throw invalid(`route destination ${JSON.stringify(destination)}`);
   if (gateway !== null && (!addressBytes(gateway) || familyOf(gateway) !== familyOf(destination)))
-    throw invalid(`the route's gateway ${gateway}`);
+    throw invalid(`route gateway ${gateway}`);
   return { destination, gateway };
 }
 
@@ -143,14 +143,14 @@ function requestedAddresses(
   ];
   return given.map((text) => {
     const address = typeof text === "string" && text.includes("/") ? baseOf(text) : text;
-    if (typeof address !== "string" || !addressBytes(address)) throw invalid(`the requested address ${text}`);
+    if (typeof address !== "string" || !addressBytes(address)) throw invalid(`requested address ${text}`);
     return address;
   });
 }
 
 function macOf(text: string | null): string | null {
   if (text === null || /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i.test(text)) return text?.toLowerCase() ?? null;
-  throw invalid(`the requested MAC ${text}`);
+  throw invalid(`requested MAC address ${text}`);
 }
 
 function invalid(what: string): Error {

@@ -50,13 +50,13 @@ export function parseCall(environment: Environment, input: string): CniCall {
   const command = commandOf(environment.CNI_COMMAND);
   const missing = commands[command].needs.filter((name) => !environment[name]);
   if (missing.length > 0)
-    throw cniError("environment", `${command} needs ${missing.join(", ")} in the environment`);
+    throw cniError("environment", `${command} requires ${missing.join(", ")} in the environment`);
   const config = parseConfig(input);
   const version = versionOf(fieldOf(config, "cniVersion"));
   if (!isSince(version, commands[command].since))
     throw cniError(
       "incompatibleVersion",
-      `${command} needs cniVersion ${commands[command].since} or later; the configuration says ${version}`,
+      `${command} requires cniVersion ${commands[command].since} or later; the configuration specifies ${version}`,
     );
   const type = fieldOf(config, "type");
   return {
@@ -77,7 +77,7 @@ export function parseCall(environment: Environment, input: string): CniCall {
 
 function commandOf(value: string | undefined): CniCommand {
   if (value !== undefined && Object.hasOwn(commands, value)) return value as CniCommand;
-  const problem = value ? `${value} is no command of CNI` : "CNI_COMMAND is missing";
+  const problem = value ? `unknown CNI_COMMAND ${value}` : "CNI_COMMAND is missing";
   throw cniError("environment", problem, "expected ADD, DEL, CHECK, STATUS, GC or VERSION");
 }
 
@@ -86,7 +86,7 @@ export function parseConfig(input: string): Fields {
   const parsed = parseJson(input);
   if (!parsed.ok) {
     const problem =
-      input.trim() === "" ? "there is no configuration on standard input" : "the configuration is not JSON";
+      input.trim() === "" ? "no configuration on standard input" : "the configuration is not valid JSON";
     throw cniError("decoding", problem, parsed.problem);
   }
   if (isFields(parsed.value)) return parsed.value;
@@ -102,8 +102,8 @@ function networkName(value: unknown): string {
     value === undefined || value === "" ? "is missing" : `${JSON.stringify(value)} is not valid`;
   throw cniError(
     "configuration",
-    `the network's name ${problem}`,
-    "letters, digits and _ . - only, a letter or digit first",
+    `network name ${problem}`,
+    "the name must start with a letter or digit and contain only letters, digits and _ . -",
   );
 }
 
@@ -124,7 +124,7 @@ function parseArgs(text: string): ReadonlyMap<string, string> {
     pairs.map((pair): [string, string] => {
       const at = pair.indexOf("=");
       if (at < 1)
-        throw cniError("environment", `CNI_ARGS has ${JSON.stringify(pair)}, which is not KEY=VALUE`);
+        throw cniError("environment", `invalid CNI_ARGS entry ${JSON.stringify(pair)}: expected KEY=VALUE`);
       return [pair.slice(0, at), pair.slice(at + 1)];
     }),
   );

@@ -17,7 +17,7 @@ export function delegateConfig({ config, name }: CniCall, facts: SubnetFacts): F
       throw cniError(
         "configuration",
         `delegate must not have the field ${field}`,
-        "it is made from the outer configuration",
+        "the field is derived from the top-level configuration",
       );
   const type = delegateType(delegate);
   const ipam = fieldsOf(fieldOf(config, "ipam"), "ipam");

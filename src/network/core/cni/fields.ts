@@ -51,9 +51,9 @@ export function numberOf(
   range: readonly [least: number, most: number],
 ): number {
   if (Number.isInteger(value) && Number(value) >= range[0] && Number(value) <= range[1]) return Number(value);
-  throw wrong(path, `a whole number from ${range[0]} to ${range[1]}`);
+  throw wrong(path, `an integer from ${range[0]} to ${range[1]}`);
 }
 
 function wrong(path: string, expected: string): Error {
-  return cniError("configuration", `${path} in the configuration has to be ${expected}`);
+  return cniError("configuration", `${path} in the configuration must be ${expected}`);
 }

@@ -35,8 +35,8 @@ function protocolOf(text: string): Protocol {
   if (protocol) return protocol;
   throw cniError(
     "configuration",
-    `the protocol ${text} of a port mapping is not known`,
-    `known: ${protocols.join(", ")}`,
+    `unknown protocol ${text} in port mapping`,
+    `supported: ${protocols.join(", ")}`,
   );
 }
 
@@ -44,5 +44,5 @@ function protocolOf(text: string): Protocol {
 function hostIpOf(text: string | null): AddressText | null {
   if (text === null || text === "0.0.0.0" || text === "::") return null;
   if (addressBytes(text)) return text;
-  throw cniError("configuration", `hostIP ${text} of a port mapping is no address`);
+  throw cniError("configuration", `invalid hostIP ${text} in port mapping`);
 }

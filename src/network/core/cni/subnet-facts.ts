@@ -19,7 +19,8 @@ export function parseSubnetFacts(text: string, path: string): SubnetFacts {
   );
   const prefixes = (name: string): PrefixText[] => {
     const list = (values.get(name) ?? "").split(",").filter((prefix) => prefix !== "");
-    for (const prefix of list) if (!prefixParts(prefix)) throw unusable(path, `${name} is not a.b.c.d/n`);
+    for (const prefix of list)
+      if (!prefixParts(prefix)) throw unusable(path, `${name} is not in CIDR notation`);
     return list;
   };
   const networks = [...prefixes("FLANNEL_NETWORK"), ...prefixes("FLANNEL_IPV6_NETWORK")];
@@ -27,7 +28,7 @@ export function parseSubnetFacts(text: string, path: string): SubnetFacts {
   const mtu = Number(values.get("FLANNEL_MTU"));
   if (networks.length === 0) throw unusable(path, "FLANNEL_NETWORK is missing");
   if (subnets.length === 0) throw unusable(path, "FLANNEL_SUBNET is missing");
-  if (!Number.isInteger(mtu) || mtu < 68) throw unusable(path, "FLANNEL_MTU is missing or no number");
+  if (!Number.isInteger(mtu) || mtu < 68) throw unusable(path, "FLANNEL_MTU is missing or invalid");
   return { networks, subnets, mtu, masquerades: values.get("FLANNEL_IPMASQ") === "true" };
 }
 
@@ -35,6 +36,6 @@ function unusable(path: string, problem: string): Error {
   return cniError(
     "notAvailable",
     `${path} cannot be used: ${problem}`,
-    "the overlay's agent writes this file when it has its subnet",
+    "the agent writes this file after it acquires a subnet lease",
   );
 }

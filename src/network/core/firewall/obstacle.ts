@@ -43,5 +43,5 @@ export function obstacleIn(chain: ForeignChain, table: string, forward: readonly
   // Who names the overlay's device has thought of it, too.
   if (unknown === undefined || table.includes('"flannel')) return null;
   const place = `table ${chain.family} ${chain.table}, chain ${chain.name}`;
-  return `${place} may drop packets of the overlay; let ${unknown} through there (docs/guide/firewall.md)`;
+  return `${place} may drop overlay traffic; allow ${unknown} in that chain (see docs/guide/firewall.md)`;
 }

@@ -13,7 +13,7 @@ import { isRefusal } from "../netlink/rtnetlink.ts";
 import type { RulePlace } from "./rule-place.ts";
 
 export class DeadEnds implements RulePlace {
-  readonly name = "routes to nowhere for addresses without a container";
+  readonly name = "blackhole routes for unused container addresses";
   readonly #libc: Libc;
   /** What there is of ours; null before the first look, as an earlier run may have left some. */
   #known: Set<string> | null = null;
@@ -48,7 +48,7 @@ function left(socket: RequestSocket): Set<string> {
   const found = [AF_INET, AF_INET6].flatMap((family) => {
     const parts = encodeDeadEndQuery(family);
     try {
-      return socket.dump({ operation: "list dead ends", type: routeType.GET, flags: 0, parts }, read);
+      return socket.dump({ operation: "list blackhole routes", type: routeType.GET, flags: 0, parts }, read);
     } catch (error) {
       // A family that is switched off, or has no route yet, has no table.
       if (error instanceof NetlinkError && error.code === "netlink.refused") return [];
@@ -63,7 +63,7 @@ function change(socket: RequestSocket, verb: "add" | "delete", subnet: string): 
   const [type, flags] = verb === "add" ? [routeType.NEW, flag.CREATE | flag.EXCL] : [routeType.DEL, 0];
   try {
     socket.change({
-      operation: `${verb} a route to nowhere for ${subnet}`,
+      operation: `${verb} blackhole route for ${subnet}`,
       type,
       flags,
       parts: encodeDeadEnd(subnet),

@@ -29,7 +29,7 @@ export function forwardingSwitch(family: Family): RulePlace {
         return true;
       } catch (error) {
         throw new ForwardingError(
-          `IP forwarding is off and cannot be switched on (${messageOf(error)}); write 1 to ${path}`,
+          `failed to enable IP forwarding (${messageOf(error)}); write 1 to ${path}`,
           { code: "forwarding.refused", path },
           { cause: error },
         );

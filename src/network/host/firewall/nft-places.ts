@@ -14,7 +14,7 @@ export function nftMasquerade(nft: Nft): RulePlace {
     name: "masquerade",
     async keep({ masquerade }) {
       if (ownTableFits(await listOwnTable(nft), masquerade)) return false;
-      await nft.apply("set the masquerade rules", replaceOwnTable(masquerade));
+      await nft.apply("set masquerade rules", replaceOwnTable(masquerade));
       return true;
     },
   };
@@ -47,7 +47,7 @@ export function nftGate(nft: Nft, family: Family, gate: Gate): RulePlace {
       const state = readNftGate({ base, docker, called, own: await list(gate.own) });
       const repair = repairGate(gate, state, rulesFor(family, rulesAt(gate, rules)));
       if (repair === null) return false;
-      await nft.apply(`let the overlay through ${name}`, repairNftGate(gate, family, repair));
+      await nft.apply(`allow overlay traffic in ${name}`, repairNftGate(gate, family, repair));
       return true;
     },
   };

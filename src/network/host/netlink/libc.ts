@@ -40,7 +40,7 @@ export async function openLibc(): Promise<Libc> {
     };
   } catch (error) {
     throw new NetlinkError(
-      `the addon for system calls does not load: ${messageOf(error)}`,
+      `failed to load the native system call addon: ${messageOf(error)}`,
       { code: "netlink.unavailable", errno: 0 },
       { cause: error },
     );

@@ -144,7 +144,7 @@ export function be16(type: number, value: number): Buffer {
 /** An address of either family, in network order. */
 export function address(type: number, text: AddressText): Buffer {
   const bytes = addressBytes(text);
-  assert(bytes !== null, "an address for the kernel is canonical text");
+  assert(bytes !== null, "netlink addresses are in canonical form");
   return attribute(type, bytes);
 }
 

@@ -64,7 +64,7 @@ export class NotificationSocket {
       if (setOption(libc, this.#fd, option.ADD_MEMBERSHIP, membership)) continue;
       const code = libc.errno();
       libc.close(this.#fd);
-      throw new NetlinkError(`no netlink notifications: ${errnoName(code)}`, {
+      throw new NetlinkError(`failed to subscribe to netlink notifications: ${errnoName(code)}`, {
         code: "netlink.unavailable",
         errno: code,
       });

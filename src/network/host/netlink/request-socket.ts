@@ -79,7 +79,10 @@ export class RequestSocket {
       if (steady) return entries;
     }
     const { operation } = request;
-    throw new NetlinkError(`${operation}: the table keeps changing`, { code: "netlink.unsteady", operation });
+    throw new NetlinkError(`${operation}: netlink dump was repeatedly interrupted by concurrent changes`, {
+      code: "netlink.unsteady",
+      operation,
+    });
   }
 
   close(): void {

@@ -79,7 +79,7 @@ export class Rtnetlink {
   knowsKind(kind: string): boolean {
     const flags = flag.CREATE | flag.EXCL;
     try {
-      this.#change(`ask for ${kind} devices`, linkType.NEW, flags, encodeKindQuestion(kind));
+      this.#change(`probe ${kind} support`, linkType.NEW, flags, encodeKindQuestion(kind));
     } catch (error) {
       if (!(error instanceof NetlinkError)) throw error;
       return !isRefusal(error, errno.EOPNOTSUPP);
@@ -108,7 +108,7 @@ export class Rtnetlink {
   /** The route that a packet to this address takes, whoever made it. Throws netlink.refused where it takes none. */
   routeTo(destination: AddressText): LinkRoute | null {
     let route: LinkRoute | null = null;
-    const operation = `look up the way to ${destination}`;
+    const operation = `look up route to ${destination}`;
     const request = { operation, type: routeType.GET, flags: 0, parts: encodeRouteLookup(destination) };
     this.#socket.query(request, (body) => {
       route = decodeRoute(body);

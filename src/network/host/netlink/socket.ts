@@ -25,7 +25,7 @@ export function openSocket(libc: Libc, protocol: number): number {
   if (fd >= 0 && libc.bind(fd, address, address.length) === 0) return fd;
   const code = libc.errno();
   if (fd >= 0) libc.close(fd);
-  throw new NetlinkError(`no netlink socket: ${errnoName(code)}`, {
+  throw new NetlinkError(`failed to open netlink socket: ${errnoName(code)}`, {
     code: "netlink.unavailable",
     errno: code,
   });

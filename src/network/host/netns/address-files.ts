@@ -51,14 +51,17 @@ export class AddressFiles {
     mkdirSync(this.#directory, { recursive: true, mode: 0o755 });
     const stray = requested.find((address) => !ranges.some((range) => range.has(address)));
     if (stray !== undefined)
-      throw cniError("configuration", `the requested address ${stray} is not one of this host's subnet`);
+      throw cniError(
+        "configuration",
+        `requested address ${stray} is not an allocatable address in this host's subnet`,
+      );
     return this.#locked(() => {
       this.#forgetFormerBoot();
       const held = this.#heldBy(owner);
       if (held.length > 0)
         throw cniError(
           "generic",
-          `${owner.ifname} of this container has an address already: ${held.join(", ")}`,
+          `container interface ${owner.ifname} already has an address: ${held.join(", ")}`,
         );
       const given: AddressText[] = [];
       try {
@@ -124,8 +127,8 @@ export class AddressFiles {
       return address;
     }
     const problem =
-      requested === null ? `all addresses of ${range.subnet} are in use` : `${requested} is in use`;
-    throw cniError("generic", problem, `each file in ${this.#directory} is an address in use`);
+      requested === null ? `no free addresses in ${range.subnet}` : `${requested} is already in use`;
+    throw cniError("generic", problem, `allocated addresses are recorded as files in ${this.#directory}`);
   }
 
   /** Networks with other names may have the same subnet, such as one for podman and one for Kubernetes. */
@@ -191,7 +194,7 @@ export class AddressFiles {
     try {
       for (let waited = 0; this.#calls.flock(fd, exclusiveNow) !== 0; waited += lockPauseMs) {
         if (waited >= lockTimeoutMs)
-          throw cniError("tryLater", `another process holds the lock of ${this.#directory}`);
+          throw cniError("tryLater", `${this.#directory} is locked by another process`);
         pause(lockPauseMs);
       }
       return work();

@@ -23,8 +23,8 @@ export function ensureBridge(
   if (bridge.kind !== "bridge")
     throw cniError(
       "configuration",
-      `${network.bridge} exists and is no bridge`,
-      "name another one with the field bridge",
+      `${network.bridge} already exists but is not a bridge`,
+      'set a different name in the "bridge" field',
     );
   if (!bridge.up) links.setUp(bridge);
   if (network.isGateway) ensureGateway(links, bridge, network, isInUse);
@@ -39,7 +39,7 @@ function createBridge(links: Links, { bridge: name, mtu }: BridgeNetwork): Conta
     if (!isRefusal(error, errno.EEXIST)) throw error;
   }
   const bridge = links.find(name);
-  if (!bridge) throw cniError("tryLater", `the bridge ${name} was deleted while it was made`);
+  if (!bridge) throw cniError("tryLater", `bridge ${name} was deleted during setup`);
   setNetSysctl(`ipv6/conf/${name}/accept_ra`, "0");
   // Else the first containers' packets wait until it is clear that nobody has the bridge's own new address, which takes a second.
   setNetSysctl(`ipv6/conf/${name}/accept_dad`, "0");
@@ -65,11 +65,7 @@ function ensureGateway(
       if (forceAddress || isLeftOver(prefix)) links.deleteAddress(bridge.index, prefix);
     if (!present.includes(subnet)) addOnce(links, bridge, subnet);
     const forward = familyOf(subnet) === "ipv4" ? forwardIpv4 : forwardIpv6;
-    if (!forward())
-      throw cniError(
-        "generic",
-        `this host does not forward ${familyOf(subnet)}, and that cannot be changed here`,
-      );
+    if (!forward()) throw cniError("generic", `failed to enable ${familyOf(subnet)} forwarding on this host`);
   }
 }
 

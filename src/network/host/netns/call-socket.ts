@@ -42,7 +42,7 @@ export class CallSocket {
 
   /** Throws if another agent listens there, or the path cannot be used. `answer` never rejects. */
   static async open(path: string, answer: (request: CniRequest) => Promise<CniReply>): Promise<CallSocket> {
-    if (await isAnswered(path)) throw new Error("another agent answers there");
+    if (await isAnswered(path)) throw new Error("another agent is listening on this socket");
     const server = createServer({ allowHalfOpen: true }, (socket) => void serve(socket, answer));
     server.maxConnections = connectionsMax;
     // Nobody else may connect in the moment before the socket itself is closed to them.
@@ -149,6 +149,6 @@ export async function askAgent(
   head.writeUInt32LE(pid ?? 0, 8);
   socket.end(Buffer.concat([head, variables, Buffer.from(input)]));
   const answer = await buffer(socket);
-  if (answer.length < 8) throw new Error("the agent ended before it had answered");
+  if (answer.length < 8) throw new Error("the agent closed the connection without responding");
   return { exitCode: answer.readUInt32LE(0), output: answer.toString("utf8", 8) };
 }

@@ -104,7 +104,7 @@ export class ContainerNat {
     for (const bridge of this.#local) if (!local.has(bridge)) routeToLocal(bridge, "0");
     this.#local = local;
     try {
-      await this.#nft.apply("publish containers' ports", transaction);
+      await this.#nft.apply("publish container ports", transaction);
       for (const bridge of local) routeToLocal(bridge, "1");
     } finally {
       this.#rules = countRules(transaction.flatMap((command) => Object.values(command)));

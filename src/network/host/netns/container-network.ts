@@ -55,7 +55,8 @@ export class ContainerNetwork {
   attach(place: Place, network: BridgeNetwork): AddResult {
     return this.#inside(place, (namespace, inside) => {
       const { ifname } = place.attachment;
-      if (inside.find(ifname)) throw cniError("generic", `the container has an interface ${ifname} already`);
+      if (inside.find(ifname))
+        throw cniError("generic", `interface ${ifname} already exists in the container`);
       const ranges = network.subnets.map((subnet) => new AddressRange(subnet));
       const files = this.#files(network);
       const given = files.reserve(place.attachment, ranges, network.requested);
@@ -120,16 +121,16 @@ export class ContainerNetwork {
         ...(link.up ? [] : [`${ifname} is down`]),
         ...(expected.mac === null || expected.mac === link.mac
           ? []
-          : [`${ifname} has another MAC, ${link.mac}`]),
+          : [`${ifname} has unexpected MAC address ${link.mac}`]),
         ...expected.addresses
           .filter((address) => !present.includes(address))
           .map((address) => `${address} is missing on ${ifname}`),
-        ...(bridge ? [] : [`there is no bridge ${network.bridge}`]),
+        ...(bridge ? [] : [`bridge ${network.bridge} not found`]),
         ...(bridge && outer?.master !== bridge.index
           ? [`${ifname} is not connected to ${network.bridge}`]
           : []),
         ...missingGateways(this.#host, network).map(
-          (address) => `the gateway ${address} is missing on ${network.bridge}`,
+          (address) => `gateway ${address} is missing on ${network.bridge}`,
         ),
       ];
     });
@@ -166,7 +167,7 @@ export class ContainerNetwork {
   #inside<Result>(place: Place, work: (namespace: Namespace, inside: Links) => Result): Result {
     const namespace = place.netns === null ? null : this.#namespaces.open(place.netns, place.viaPid);
     if (!namespace)
-      throw cniError("unknownContainer", `there is no network namespace of a container at ${place.netns}`);
+      throw cniError("unknownContainer", `no container network namespace found at ${place.netns}`);
     return this.#linksOf(namespace, (inside) => work(namespace, inside));
   }
 
@@ -201,7 +202,8 @@ export class ContainerNetwork {
   /** A container's first packet must not be lost. */
   #awaitCarrier(outer: ContainerLink): void {
     for (let waited = 0; !this.#host.byIndex(outer.index)?.carries; waited += carrierPauseMs) {
-      if (waited >= carrierTimeoutMs) throw cniError("generic", `${outer.name} does not come up`);
+      if (waited >= carrierTimeoutMs)
+        throw cniError("generic", `timed out waiting for ${outer.name} to come up`);
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, carrierPauseMs);
     }
   }

@@ -27,12 +27,12 @@ interface Flow {
 export function forgetFlows(libc: Libc, ports: readonly number[]): void {
   const socket = new RequestSocket(libc, NETLINK_NETFILTER);
   try {
-    const request = { operation: "list flows", type: message.get, flags: 0, parts: [header(0)] };
+    const request = { operation: "list conntrack entries", type: message.get, flags: 0, parts: [header(0)] };
     const flows = socket.dump(request, (body) => flowTo(body, ports));
     for (const { family, tuple } of flows) {
       const parts = [header(family), attribute(TUPLE_ORIG | nestedFlag, tuple)];
       try {
-        socket.change({ operation: "forget a flow", type: message.delete, flags: 0, parts });
+        socket.change({ operation: "delete conntrack entry", type: message.delete, flags: 0, parts });
       } catch (error) {
         // It ended by itself.
         if (!isRefusal(error, errno.ENOENT)) throw error;

@@ -57,7 +57,7 @@ export function forwarderFile(options: ForwarderOptions, machine: string = proce
 
 function forwarderSteps({ socket, program }: ForwarderOptions): Step[] {
   const alone = becomeProgram(program);
-  const lost = complain("the agent ended before it had answered; try again");
+  const lost = complain("the agent closed the connection without responding; try again");
   const answered = new Step("exit_group", [0]);
 
   const { vector, length, pid } = requestVector();
@@ -135,7 +135,7 @@ function copy({ from, to }: { from: number; to: number }, after: { over: Step; f
 
 /** There is no agent: the full program knows what can be done without. */
 function becomeProgram({ path, argv }: ForwarderOptions["program"]): Step[] {
-  const failed = complain(`the agent is not running, and its program ${path} is not there`);
+  const failed = complain(`the agent is not running, and its executable ${path} was not found`);
   const renumber = new Step("dup3", [0, memory, 0]);
   const keep = new Step("write", [memory, environmentRoom.address, 0]);
   const environment = texts([`${environmentVariable}=/proc/self/fd/${memory}`]);

@@ -48,7 +48,7 @@ export class Links {
   }
 
   createBridge(name: string, mtu: number): void {
-    this.#create(`create the bridge ${name}`, linkType.NEW, encodeBridge(name, mtu));
+    this.#create(`create bridge ${name}`, linkType.NEW, encodeBridge(name, mtu));
   }
 
   /** A pair with one end here and the other in the namespace behind `fd`. */
@@ -62,7 +62,7 @@ export class Links {
   }
 
   setPort(port: ContainerLink, options: { hairpin: boolean; isolated: boolean }): void {
-    this.#change(`set options of the port ${port.name}`, setLink, encodePort(port.index, options));
+    this.#change(`configure bridge port ${port.name}`, setLink, encodePort(port.index, options));
   }
 
   /** Of a pair both ends go. */
@@ -85,16 +85,16 @@ export class Links {
   }
 
   addAddress(index: number, prefix: PrefixText): void {
-    this.#create(`add the address ${prefix}`, addressType.NEW, encodeAddress(index, prefix));
+    this.#create(`add address ${prefix}`, addressType.NEW, encodeAddress(index, prefix));
   }
 
   deleteAddress(index: number, prefix: PrefixText): void {
-    this.#change(`delete the address ${prefix}`, addressType.DEL, encodeAddress(index, prefix));
+    this.#change(`delete address ${prefix}`, addressType.DEL, encodeAddress(index, prefix));
   }
 
   addRoute(index: number, destination: PrefixText, gateway: AddressText | null): void {
     const route = { destination, gateway, onlink: false, kind: "unicast" } as const;
-    this.#create(`add the route ${destination}`, routeType.NEW, encodeRoute(index, route));
+    this.#create(`add route ${destination}`, routeType.NEW, encodeRoute(index, route));
   }
 
   #find(operation: string, parts: Buffer[]): ContainerLink | null {

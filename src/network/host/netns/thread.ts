@@ -24,8 +24,8 @@ export class NetworkThread {
       // It ends by itself behind its last job: half a container would be left behind otherwise.
       end: (worker) => worker.postMessage(null),
       // The runtime is told to try again later.
-      busy: () => cniError("tryLater", "too many containers are waiting for their network"),
-      lost: (problem) => cniError("tryLater", "the thread that attaches containers is not there", problem),
+      busy: () => cniError("tryLater", "too many pending CNI requests"),
+      lost: (problem) => cniError("tryLater", "the CNI worker thread is unavailable", problem),
     });
   }
 
@@ -33,7 +33,9 @@ export class NetworkThread {
   async run<Type extends NetworkJob["type"]>(job: NetworkJob & { type: Type }): Promise<JobResults[Type]> {
     const { value, problem, detail } = await this.#jobs.run(job);
     if (value !== undefined) return value as JobResults[Type];
-    throw detail ? new CniError(problem!, detail) : cniError("generic", problem ?? "no answer");
+    throw detail
+      ? new CniError(problem!, detail)
+      : cniError("generic", problem ?? "no response from the CNI worker thread");
   }
 
   close(): Promise<void> {

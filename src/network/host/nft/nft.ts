@@ -95,7 +95,7 @@ export class Nft {
       return await this.#commands.run("nft", args, { input });
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
-      const hint = error.code === "command.missing" ? "; install the package nftables" : "";
+      const hint = error.code === "command.missing" ? "; install the nftables package" : "";
       throw new NftError(`${messageOf(error)}${hint}`, { code: "nft.unavailable" }, { cause: error });
     }
   }
@@ -124,13 +124,13 @@ function parseListing(operation: string, output: string): readonly NftObject[] {
     return (JSON.parse(output) as { nftables: NftObject[] }).nftables;
   } catch (error) {
     const detail = { code: "nft.malformed", operation } as const;
-    throw new NftError(`${operation}: the answer of nft is no JSON`, detail, { cause: error });
+    throw new NftError(`${operation}: nft output is not valid JSON`, detail, { cause: error });
   }
 }
 
 /** nft says what is wrong in the first line, and shows the place in the others; JSON has no places. */
 function refused(operation: string, errors: string): NftError {
   const [line = ""] = errors.split("\n");
-  const reason = line.replace(/^.*?Error: /, "").trim() || "nft gives no reason";
+  const reason = line.replace(/^.*?Error: /, "").trim() || "nft failed without an error message";
   return new NftError(`${operation}: ${reason}`, { code: "nft.refused", operation });
 }

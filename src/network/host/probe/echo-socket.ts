@@ -30,8 +30,8 @@ interface Waiting {
 const protocol: Readonly<Record<Family, number>> = { ipv4: 1, ipv6: 58 };
 const EMSGSIZE = 90;
 const notSent: Readonly<Record<number, string>> = {
-  1: "a firewall of this host drops it",
-  101: "this host has no route there",
+  1: "ping blocked by this host's firewall",
+  101: "this host has no route to the peer",
 };
 
 /** Level and option of the number of routers that may pass a packet on. */
@@ -93,7 +93,7 @@ export class EchoSocket {
     this.#waiting.set(sequence, { sentAt, router, timer, settle: resolve });
     if (calls.sendto(this.#socket.fd, message, message.length, 0, target, target.length) < 0) {
       const errno = calls.errno();
-      const problem = notSent[errno] ?? `this host does not send it: ${errnoName(errno)}`;
+      const problem = notSent[errno] ?? `failed to send ping: ${errnoName(errno)}`;
       this.#settle(sequence, errno === EMSGSIZE ? { type: "too-big" } : { type: "refused", problem });
     }
     return promise;
@@ -111,7 +111,7 @@ export class EchoSocket {
     const waiting = this.#waiting.get(news.sequence);
     if (!waiting) return;
     const ms = this.#modules.clock.now() - waiting.sentAt;
-    const problem = "a host on the way says that it cannot be reached";
+    const problem = "a router on the path reported the peer as unreachable";
     const isThere = news.type === "expired" && addressText(from) === waiting.router;
     if (news.type === "answer" || isThere) this.#settle(news.sequence, { type: "answered", ms });
     else
@@ -129,7 +129,7 @@ export class EchoSocket {
   }
 
   #nextSequence(): number {
-    assert(this.#waiting.size < 0x8000, "pings under way are bounded by who sends them");
+    assert(this.#waiting.size < 0x8000, "callers limit the number of pings in flight");
     do this.#sequence = (this.#sequence + 1) & 0xffff;
     while (this.#waiting.has(this.#sequence));
     return this.#sequence;

@@ -64,8 +64,8 @@ export class RawSocket {
 }
 
 function unavailable(errno: number): ProbeError {
-  const advice = errno === 1 ? "; the agent needs CAP_NET_RAW for it" : "";
-  return new ProbeError(`no raw socket for probes: ${errnoName(errno)}${advice}`, {
+  const advice = errno === 1 ? "; the agent requires CAP_NET_RAW" : "";
+  return new ProbeError(`failed to open raw socket for probes: ${errnoName(errno)}${advice}`, {
     code: "probe.unavailable",
     errno,
   });

@@ -16,7 +16,7 @@ export function addressIn(family: Family, bytes: Buffer): Buffer {
 
 export function socketAddress(address: AddressText, port = 0): Buffer {
   const parts = addressBytes(address);
-  assert(parts !== null, "probes go to addresses");
+  assert(parts !== null, "the probe target is an IP address");
   const family = familyOf(address);
   const bytes = Buffer.alloc(family === "ipv4" ? 16 : 28);
   bytes.writeUInt16LE(familyNumber(address), 0);

@@ -16,9 +16,9 @@ const nameBytes = 16;
 const requestBytes = 40;
 
 const refusals = new Map([
-  [1, "the process lacks CAP_NET_ADMIN to make it"],
-  [16, "another process has this device; is flanneld still running?"],
-  [22, "there is a device of this name that is no TUN device; remove it"],
+  [1, "creating the device requires CAP_NET_ADMIN"],
+  [16, "device is in use by another process; check whether flanneld is still running"],
+  [22, "device already exists but is not a TUN device; remove it"],
 ]);
 
 /** Makes the device `name` and returns its descriptor, which the caller closes. Throws TunError. */
@@ -30,7 +30,7 @@ export function openTun(name: string, libc: Libc): number {
   if (libc.ioctl(descriptor, setInterface, request) < 0) {
     const errno = libc.errno();
     closeSync(descriptor);
-    const why = refusals.get(errno) ?? `it cannot be made: ${errnoName(errno)}`;
+    const why = refusals.get(errno) ?? `failed to create device: ${errnoName(errno)}`;
     throw new TunError(`${name}: ${why}`, { code: "tun.refused", device: name, errno });
   }
   withoutIpv6(name);
@@ -59,13 +59,13 @@ function openPath(): number {
 function adviceFor(error: unknown): string {
   switch (errnoOf(error)) {
     case "ENOENT":
-      return 'is missing; load the module with "modprobe tun", or give this device to the container';
+      return 'is missing; load the module with "modprobe tun", or pass this device to the container';
     case "ENODEV":
     case "ENXIO":
       return 'has no driver; load the module with "modprobe tun"';
     case "EACCES":
     case "EPERM":
-      return "is not for this process; run it as root, and allow this device to its container or unit";
+      return "is not accessible; run the agent as root and allow the device in its container or unit";
     default:
       return `cannot be opened: ${messageOf(error)}`;
   }

@@ -16,8 +16,8 @@ const forceBuffers = [32, 33] as const;
 const bufferBytes = 7 * 1024 * 1024;
 
 const refusals = new Map([
-  [98, "another process has this port; is flanneld still running?"],
-  [99, "this host does not have this address"],
+  [98, "port is in use by another process; check whether flanneld is still running"],
+  [99, "address is not assigned to this host"],
 ]);
 
 /**

@@ -70,7 +70,7 @@ function startWorker(task: TunnelTask): Worker {
       workerData: task,
     });
   } catch (error) {
-    const text = `the system gives no thread for the tunnel: ${messageOf(error)}`;
+    const text = `failed to start tunnel thread: ${messageOf(error)}`;
     throw new TunnelError(text, { code: "tunnel.thread" }, { cause: error });
   }
 }

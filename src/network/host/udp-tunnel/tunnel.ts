@@ -87,7 +87,7 @@ export class Tunnel {
 function openBell(libc: Libc): number {
   const descriptor = libc.eventfd(0, bellFlags);
   if (descriptor >= 0) return descriptor;
-  const text = `the system gives no descriptor for the tunnel: ${errnoName(libc.errno())}`;
+  const text = `failed to create eventfd for the tunnel: ${errnoName(libc.errno())}`;
   throw new TunnelError(text, { code: "tunnel.thread" });
 }
 

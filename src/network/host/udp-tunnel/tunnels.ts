@@ -25,7 +25,7 @@ export class Tunnels {
     void tunnel.ended().then((failure) => {
       if (this.#open.get(device.name) === tunnel) this.#open.delete(device.name);
       if (failure !== null)
-        this.#modules.logger.warn({ problem: failure }, "the tunnel's thread failed, and its device went");
+        this.#modules.logger.warn({ problem: failure }, "tunnel thread failed; its device was removed");
     });
   }
 
@@ -66,7 +66,7 @@ export class Tunnels {
     for (const { device } of this.#open.values()) {
       if (device.port !== port || device.local !== address) continue;
       throw new TunnelError(
-        `${device.name} has UDP port ${port} already; give each network a port of its own`,
+        `${device.name} already uses UDP port ${port}; use a different port for each network`,
         {
           code: "tunnel.address",
           address,

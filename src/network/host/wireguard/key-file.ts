@@ -23,7 +23,7 @@ export function wireguardKey(path: string): WireguardKey {
   const bytes = Buffer.from(privateKey, "base64");
   if (bytes.length !== 32 || bytes.toString("base64") !== privateKey)
     throw new WireguardError(
-      `${path} does not hold a WireGuard key (32 bytes in base64); correct it, or remove it to get a new one`,
+      `${path} does not contain a valid WireGuard key (32 bytes in base64); fix the file, or remove it to generate a new key`,
       { code: "wireguard.key", path },
     );
   const key = createPrivateKey({ key: Buffer.concat([pkcs8Prefix, bytes]), format: "der", type: "pkcs8" });
@@ -62,7 +62,7 @@ function makeKey(path: string): string {
 
 function unusable(path: string, error: unknown): WireguardError {
   return new WireguardError(
-    `the WireGuard key ${path} cannot be used: ${messageOf(error)}`,
+    `cannot use WireGuard key file ${path}: ${messageOf(error)}`,
     { code: "wireguard.key", path },
     { cause: error },
   );

@@ -27,7 +27,7 @@ export class PeerChecker {
   async check(request: CheckRequest, statuses: readonly NetworkStatus[]): Promise<PeerCheck[]> {
     if (statuses.every(({ subnet }) => subnet === null)) throw noSubnet(statuses[0]?.problem ?? null);
     if (this.#underway >= checksMax) {
-      const message = "other checks are under way; try again in some seconds";
+      const message = "too many network checks in progress; try again in a few seconds";
       throw new AgentApiError(message, { code: "agent-api.busy" });
     }
     this.#underway++;
@@ -55,9 +55,8 @@ export function peerAddresses(
 }
 
 function noDevice(backend: string): never {
-  const advice =
-    "switch checksum offload of the interface between the hosts off: ethtool -K INTERFACE tx off";
-  const message = `the backend ${backend} has no device of its own; ${advice}`;
+  const advice = "disable checksum offload on the external interface: ethtool -K INTERFACE tx off";
+  const message = `the ${backend} backend has no tunnel device; ${advice}`;
   throw new AgentApiError(message, { code: "agent-api.invalid-request" });
 }
 

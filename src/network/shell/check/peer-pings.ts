@@ -88,7 +88,7 @@ export class PeerPings implements OverlayFacts {
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
       // A process without the right to ping is no news every time.
-      this.#modules.logger.debug({ error: error.message }, "peers are not pinged for the metrics");
+      this.#modules.logger.debug({ error: error.message }, "failed to ping peers for metrics");
     }
   }
 

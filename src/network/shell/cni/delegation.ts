@@ -46,8 +46,8 @@ export class Delegation {
     if (path === undefined)
       throw cniError(
         "configuration",
-        `the plugin ${type} is not in CNI_PATH`,
-        `looked in ${call.pluginDirectories.join(", ") || "no directory"}; Debian has it in the package containernetworking-plugins`,
+        `plugin ${type} not found in CNI_PATH`,
+        `searched ${call.pluginDirectories.join(", ") || "no directories"}; on Debian, install the containernetworking-plugins package`,
       );
     const variables = Object.entries(environment).filter(
       (entry): entry is [string, string] => entry[1] !== undefined,
@@ -58,7 +58,7 @@ export class Delegation {
       timeoutMs,
     });
     if (result.status !== 0 && result.output === "")
-      throw cniError("generic", `the plugin ${type} failed and said nothing`, result.errors.trim());
+      throw cniError("generic", `plugin ${type} failed without returning a result`, result.errors.trim());
     return { exitCode: result.status ?? 1, output: result.output };
   }
 }

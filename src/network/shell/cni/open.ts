@@ -48,16 +48,19 @@ export async function openCni(
     scope.defer(() => calls.close());
     const mend = async (): Promise<void> => {
       try {
-        if (await nat.restore()) log.info({ change: natTable.name }, "firewall set for containers");
+        if (await nat.restore()) log.info({ change: natTable.name }, "updated container firewall rules");
       } catch (error) {
-        log.warn({ problem: messageOf(error) }, "containers' published ports may not answer");
+        log.warn(
+          { problem: messageOf(error) },
+          "failed to restore container NAT rules; published ports may be unreachable",
+        );
       }
     };
     const news = onTableChange(natTable.name, () => void mend(), { libc: await openLibc(), clock });
     scope.defer(() => news.close());
     await mend();
   } catch (error) {
-    log.warn({ path: socket, problem: messageOf(error) }, "containers get no network from this agent");
+    log.warn({ path: socket, problem: messageOf(error) }, "failed to start CNI server");
   }
   return () => scope.close();
 }
@@ -65,8 +68,8 @@ export async function openCni(
 /** Runtimes log refusals, too, but not always where an operator looks first. */
 function logCall(logger: Logger, { environment }: CniRequest, { exitCode, output }: CniReply): void {
   const fields = { command: environment.CNI_COMMAND, container: environment.CNI_CONTAINERID };
-  if (exitCode === 0) logger.debug(fields, "container runtime was served");
-  else logger.warn({ ...fields, problem: problemOf(output) }, "container runtime was refused");
+  if (exitCode === 0) logger.debug(fields, "CNI request succeeded");
+  else logger.warn({ ...fields, problem: problemOf(output) }, "CNI request failed");
 }
 
 /** Beside the socket, in a directory that is empty after a reboot. */

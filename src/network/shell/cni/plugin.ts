@@ -126,7 +126,7 @@ export class CniPlugin {
   async #check(call: CniCall, place: Place): Promise<CniReply> {
     const network: BridgeNetwork = parseBridgeNetwork(call, await this.#facts(call, "tryLater"));
     const previous = fieldsOf(fieldOf(call.config, "prevResult"), "prevResult");
-    if (!hasField(call.config, "prevResult")) throw cniError("configuration", "CHECK needs prevResult");
+    if (!hasField(call.config, "prevResult")) throw cniError("configuration", "CHECK requires prevResult");
     const expected = containerOf(previous, call.attachment.ifname);
     const problems = await this.#modules.jobs.run({ type: "check", place, network, expected });
     if (problems.length > 0) throw cniError("generic", problems[0]!, problems.slice(1).join("; "));
@@ -169,8 +169,8 @@ export class CniPlugin {
       const problem = errnoOf(error) === "ENOENT" ? "does not exist" : "cannot be read";
       throw cniError(
         kind,
-        `${path} ${problem}: this host has no subnet of the overlay yet`,
-        "`agent net status` says what it waits for",
+        `${path} ${problem}: this host has no overlay subnet yet`,
+        "run `agent net status` for details",
       );
     }
   }
@@ -179,7 +179,7 @@ export class CniPlugin {
 /** `cni.dev/valid-attachments`: `[{containerID, ifname}]`. Without the field GC would take everything. */
 function validAttachments({ config }: CniCall): Attachment[] {
   const field = "cni.dev/valid-attachments";
-  if (!hasField(config, field)) throw cniError("configuration", `GC needs ${field}`);
+  if (!hasField(config, field)) throw cniError("configuration", `GC requires ${field}`);
   return listOf(fieldOf(config, field), field).map((entry) => {
     const fields = fieldsOf(entry, field);
     return {

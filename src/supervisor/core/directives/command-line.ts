@@ -27,7 +27,11 @@ export function parseCommandLines(text: string, context: LoadContext): CommandLi
     const problem = programProblem(program) ?? rest.problem;
     const words = flags.ownName ? rest.words : [program!, ...rest.words];
     if (problem || words.length === 0) {
-      return { commands, problem: problem ?? "no name for the program", fatal: !flags.ignoreFailure };
+      return {
+        commands,
+        problem: problem ?? "missing argv[0] after the executable path",
+        fatal: !flags.ignoreFailure,
+      };
     }
     commands.push({
       path: simplifyPath(program!),
@@ -69,12 +73,14 @@ function readPrefixes(word: string): { path: string; flags: Flags } {
 
 function programProblem(program: string | null): string | undefined {
   if (program === null) return "unknown specifier";
-  if (program === "") return "no program";
+  if (program === "") return "empty executable path";
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must not be there
-  if (/[\x00-\x1f\x7f"'\\]/.test(program)) return "the program's name has special characters";
-  if (program.endsWith("/")) return "the program is a directory";
+  if (/[\x00-\x1f\x7f"'\\]/.test(program)) return "executable path contains special characters";
+  if (program.endsWith("/")) return "executable path is a directory";
   const isName = !program.includes("/") && program !== "." && program !== "..";
-  return program.startsWith("/") || isName ? undefined : "neither an absolute path nor the name of a program";
+  return program.startsWith("/") || isName
+    ? undefined
+    : "executable must be an absolute path or a plain file name";
 }
 
 /** Words up to a lone `;` or the end. */

@@ -35,20 +35,24 @@ export function parseEnvironmentFile(
       const [, name, mark] = /(.[^=\n\r]*)([=\n\r]?)/y.exec(text.slice(at))!;
       at += name!.length + 1;
       if (mark !== "=") {
-        warnAt(start, "the line is ignored: it is not of the form NAME=VALUE");
+        warnAt(start, "line ignored: expected NAME=VALUE");
         continue;
       }
       const value = readValue(text, at);
       at = value.end;
       const assignment = parseAssignment(`${name!.trimEnd()}=${value.value}`);
       if (assignment) assignments.push(assignment);
-      else warnAt(start, 'the line is ignored: a name consists of letters, digits and "_", without "export"');
+      else
+        warnAt(
+          start,
+          'line ignored: names may contain only letters, digits and "_", and "export" is not supported',
+        );
       if (/^[^=]*=(?:[^"']*|"[^"]*"|'[^']*')[ \t]#[ \t]/.test(text.slice(start, at)))
         warnAt(start, "the comment is part of the value; move it to a line of its own");
       if (value.end > text.length + 1)
         warnAt(start, "the value runs to the end of the file: a quote or a continued line is not closed");
       if (text.startsWith("\\\r\n", value.end - 3))
-        warnAt(start, "a backslash before CRLF does not continue the line; use LF line ends");
+        warnAt(start, "a backslash before CRLF does not continue the line; use LF line endings");
     }
   }
   return assignments;

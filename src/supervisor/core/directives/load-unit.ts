@@ -22,13 +22,13 @@ interface Reading {
 export function loadUnit(name: string, text: string, host: SpecifierHost): LoadedUnit {
   const context: LoadContext = { unit: name, host };
   const lines = readUnitText(text);
-  if (!lines) return { load: "error", name, problem: "the header of a section is broken", complaints: [] };
+  if (!lines) return { load: "error", name, problem: "invalid section header", complaints: [] };
   const complaints: Complaint[] = lines.complaints.map(({ line, problem }) => ({
     place: `line ${line}`,
     problem,
   }));
   const unit = newUnitDraft();
-  let place = "the unit";
+  let place = "unit file";
   try {
     const body = readingOf(context, unit);
     const sections = new Map([
@@ -40,10 +40,10 @@ export function loadUnit(name: string, text: string, host: SpecifierHost): Loade
       if (/^(?:X-|Install$)/.test(option.section) || option.name.startsWith("X-")) continue;
       place = `[${option.section}] ${option.name}=`;
       const assign = sections.get(option.section);
-      const problem = assign ? assign(option.name, option.value) : "is in a section that is not known here";
+      const problem = assign ? assign(option.name, option.value) : "unknown section";
       if (problem) complaints.push({ place, problem });
     }
-    place = "the unit";
+    place = "unit file";
     return { load: "loaded", name, unit: finishUnit(unit, name), body: body.finish(), complaints };
   } catch (error) {
     if (!(error instanceof FatalSetting)) throw error;
@@ -56,7 +56,7 @@ const limitsOfUnit = within((unit: UnitDraft) => unit.startLimit, startLimitKeys
 function bind<Draft>(table: SettingTable<Draft>, draft: Draft, context: LoadContext) {
   return (key: string, value: string): string | undefined => {
     const setting = table.get(key);
-    return setting ? setting(draft, value, context) : "is not known here and has no effect";
+    return setting ? setting(draft, value, context) : "unknown or unsupported setting";
   };
 }
 

@@ -225,13 +225,13 @@ function withFullPrivileges(all: ServiceCommands): ServiceCommands {
 function contradictionIn(service: ServiceSettings): string | undefined {
   const { type, commands: all, restart, restartForceExitStatus: force } = service;
   if (all.start.length === 0) {
-    if (all.stop.length === 0) return "there is neither ExecStart= nor ExecStop=";
-    if (type !== "oneshot") return "only Type=oneshot may do without ExecStart=";
-    if (!service.remainAfterExit) return "only RemainAfterExit=yes may do without ExecStart=";
+    if (all.stop.length === 0) return "service has no ExecStart= or ExecStop=";
+    if (type !== "oneshot") return "ExecStart= is required unless Type=oneshot";
+    if (!service.remainAfterExit) return "ExecStart= is required unless RemainAfterExit=yes";
   }
-  if (type === "dbus" && service.busName === null) return "Type=dbus needs BusName=";
+  if (type === "dbus" && service.busName === null) return "Type=dbus requires BusName=";
   if (type !== "oneshot") {
-    return all.start.length > 1 ? "only Type=oneshot may have more than one ExecStart=" : undefined;
+    return all.start.length > 1 ? "more than one ExecStart= is allowed only for Type=oneshot" : undefined;
   }
   if (restart === "always" || restart === "on-success")
     return `Restart=${restart} is not allowed for Type=oneshot`;

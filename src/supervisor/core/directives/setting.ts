@@ -103,5 +103,5 @@ export function within<Whole, Part>(
 }
 
 export function notUnderstood(text: string): string {
-  return text === "" ? "has no value" : `does not understand "${text.slice(0, 200)}"`;
+  return text === "" ? "missing value" : `invalid value "${text.slice(0, 200)}"`;
 }

@@ -79,7 +79,7 @@ export function finishSocket(
   { accept, intervalMs, burst, ...draft }: SocketDraft,
   name: string,
 ): SocketSettings {
-  if (draft.listen.length === 0) throw new FatalSetting("the socket has no Listen...=");
+  if (draft.listen.length === 0) throw new FatalSetting("socket has no Listen*= setting");
   if (accept) throw new FatalSetting("Accept=yes is not supported");
   return {
     ...draft,

@@ -51,7 +51,7 @@ export function newTimerDraft(): TimerDraft {
 }
 
 export function finishTimer(draft: TimerDraft, name: string): TimerSettings {
-  if (draft.triggers.length === 0) throw new FatalSetting("the timer never elapses: it has no On...=");
+  if (draft.triggers.length === 0) throw new FatalSetting("timer has no On*= setting and would never elapse");
   return { ...draft, unit: draft.unit ?? `${unitNameParts(name).name}.service` };
 }
 

@@ -35,7 +35,7 @@ function addStart(
 ): string | null {
   const presence = around.presenceOf(unit);
   if (presence === "assumed" || jobs.has(unit)) return null;
-  if (presence !== "usable") return `${unit} ${presence === "missing" ? "does not exist" : "cannot be used"}`;
+  if (presence !== "usable") return `${unit} ${presence === "missing" ? "does not exist" : "failed to load"}`;
   // What runs has to stop before it can start again, and takes others along.
   if (type === "restart") addStop(unit, around.isOver(unit) ? "start" : "restart", jobs, around);
   else jobs.set(unit, "start");

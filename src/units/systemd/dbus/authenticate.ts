@@ -25,7 +25,7 @@ export function authenticate(socket: Socket, options: { uid: number; path: strin
       received = Buffer.concat([received, chunk]);
       const end = received.indexOf("\r\n");
       if (end < 0) {
-        if (received.length > lineBytesMax) refuse("no answer line");
+        if (received.length > lineBytesMax) refuse("authentication response is too long");
         return;
       }
       if (!received.toString("latin1", 0, end).startsWith("OK ")) {

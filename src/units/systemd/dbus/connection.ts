@@ -71,7 +71,7 @@ export class DbusConnection {
     body: readonly DbusValue[] = [],
   ): Promise<readonly DbusValue[]> {
     if (this.#closed) return Promise.reject(closedError());
-    assert(this.#pending.size < callsPendingMax, "calls under way stay below their maximum");
+    assert(this.#pending.size < callsPendingMax, "pending D-Bus calls are below the limit");
     this.#serial = (this.#serial % 0xffff_fffe) + 1;
     const serial = this.#serial;
     const message: DbusMessage = {
@@ -181,7 +181,7 @@ function openSocket(path: string): Promise<Socket> {
     const fail = (cause: Error): void => {
       reject(
         new DbusError(
-          `no D-Bus at ${path}: ${messageOf(cause)}`,
+          `failed to connect to D-Bus at ${path}: ${messageOf(cause)}`,
           { code: "dbus.unreachable", path },
           { cause },
         ),

@@ -36,7 +36,7 @@ export class Marshaller {
   }
 
   values(types: readonly DbusType[], values: readonly DbusValue[]): void {
-    assert(types.length === values.length, "as many values as the signature names");
+    assert(types.length === values.length, "the number of values matches the signature");
     for (let i = 0; i < types.length; i++) this.value(types[i]!, values[i]!);
   }
 
@@ -47,7 +47,7 @@ export class Marshaller {
         this.#basic(type.code, value);
         return;
       case "variant":
-        assert(value instanceof Variant, "a variant is given as Variant");
+        assert(value instanceof Variant, "a variant value is an instance of Variant");
         this.#basic("g", value.signature);
         this.value(typesOf(value.signature)[0]!, value.value);
         return;
@@ -152,7 +152,7 @@ export class Unmarshaller {
       case "variant": {
         const signature = this.#basic("g") as string;
         const types = parseSignature(signature);
-        if (types?.length !== 1) throw malformed("variant with a bad signature");
+        if (types?.length !== 1) throw malformed("invalid variant signature");
         return new Variant(signature, this.value(types[0]!));
       }
       case "struct":
@@ -161,7 +161,7 @@ export class Unmarshaller {
         const length = this.#basic("u") as number;
         this.align(alignmentOf(type.of));
         const end = this.#at + length;
-        if (end > this.#bytes.length) throw malformed("array beyond the message");
+        if (end > this.#bytes.length) throw malformed("array extends past the end of the message");
         const items: DbusValue[] = [];
         while (this.#at < end) items.push(this.value(type.of));
         return items;
@@ -211,7 +211,7 @@ export class Unmarshaller {
 
   #take(size: number): number {
     const at = this.#at;
-    if (at + size > this.#bytes.length) throw malformed("value beyond the message");
+    if (at + size > this.#bytes.length) throw malformed("value extends past the end of the message");
     this.#at = at + size;
     return at;
   }

@@ -56,7 +56,7 @@ export function messageLength(bytes: Buffer): number | undefined {
   const bodyBytes = little ? bytes.readUInt32LE(4) : bytes.readUInt32BE(4);
   const fieldBytes = little ? bytes.readUInt32LE(12) : bytes.readUInt32BE(12);
   const length = Math.ceil((fixedBytes + fieldBytes) / 8) * 8 + bodyBytes;
-  if (length > messageBytesMax) throw malformed("longer than allowed");
+  if (length > messageBytesMax) throw malformed("maximum length exceeded");
   return length;
 }
 

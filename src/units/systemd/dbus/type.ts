@@ -48,7 +48,7 @@ export function parseSignature(signature: string): DbusType[] | undefined {
 /** The types of a signature that this program wrote itself. */
 export function typesOf(signature: string): DbusType[] {
   const types = parseSignature(signature);
-  assert(types, "a signature in our own code is well formed");
+  assert(types, "built-in signatures are well formed");
   return types;
 }
 

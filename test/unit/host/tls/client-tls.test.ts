@@ -24,12 +24,15 @@ test("each wrong file is named with its flag", async (t) => {
   const wrong: [ClientTls, RegExp][] = [
     [{ caFile: join(directory, "nothing") }, /^--cacert: .*nothing does not exist/],
     [{ caFile: directory }, /^--cacert: .* is a directory/],
-    [{ caFile: text }, /^--cacert: .*text holds no certificate/],
-    [{ caFile: damaged }, /^--cacert: .*damaged holds a damaged certificate/],
-    [{ caFile: ca, certFile: alice.cert }, /^--cert: .*alice.pem needs its private key: give --key too/],
-    [{ keyFile: alice.key }, /^--key: .*alice.key needs its certificate: give --cert too/],
-    [{ certFile: alice.cert, keyFile: bob.key }, /^--key: .*bob.key is not the key of .*alice.pem/],
-    [{ certFile: alice.cert, keyFile: alice.cert }, /^--key: .*alice.pem holds no private key/],
+    [{ caFile: text }, /^--cacert: .*text contains no PEM certificate/],
+    [{ caFile: damaged }, /^--cacert: .*damaged contains a malformed certificate/],
+    [{ caFile: ca, certFile: alice.cert }, /^--cert: .*alice.pem requires a private key; also set --key/],
+    [{ keyFile: alice.key }, /^--key: .*alice.key requires a certificate; also set --cert/],
+    [
+      { certFile: alice.cert, keyFile: bob.key },
+      /^--key: .*bob.key does not match the certificate in .*alice.pem/,
+    ],
+    [{ certFile: alice.cert, keyFile: alice.cert }, /^--key: .*alice.pem contains no PEM private key/],
   ];
   for (const [tls, says] of wrong) {
     const error = thrown(() => clientTlsOptions(tls));

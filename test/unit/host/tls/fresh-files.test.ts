@@ -37,7 +37,7 @@ test("files are read when they have changed, and bad ones leave the former", asy
   t.equal(reads, 2, "and the bad one is not read again");
   renew("333");
   t.equal(files.current(), 3);
-  t.match(said, [/cannot be used: the former stay/, /are in use/]);
+  t.match(said, [/failed to reload .*keeping the previous ones/, /^reloaded certificate files/]);
 });
 
 test("a file that cannot even be looked at leaves the former", async (t) => {
@@ -52,7 +52,7 @@ test("a file that cannot even be looked at leaves the former", async (t) => {
   rmSync(path);
   writeFileSync(path, "2");
   t.equal(files.current(), 2);
-  t.match(said, [/cannot be used: the former stay/, /are in use/]);
+  t.match(said, [/failed to reload .*keeping the previous ones/, /^reloaded certificate files/]);
 });
 
 test("a certificate that is out of date is served, and said", async (t) => {

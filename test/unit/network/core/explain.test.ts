@@ -29,11 +29,15 @@ test("whose an address is", async (t) => {
   const local = { destination: "10.5.1.0/32", device: "flannel.1", gateway: null, local: true };
   const bridge = { destination: "10.5.1.0/24", device: "cni0", gateway: null, local: false };
   const table: [destination: string, around: Partial<Surroundings>, expected: object][] = [
-    ["10.5.1.0", { route: local }, { target: "this-host", advice: /itself/ }],
+    ["10.5.1.0", { route: local }, { target: "this-host", advice: /local to this host/ }],
     [
       "10.5.1.7",
       { route: bridge },
-      { target: "own-subnet", arrives: true, advice: /reached by route 10.5.1.0\/24 dev cni0/ },
+      {
+        target: "own-subnet",
+        arrives: true,
+        advice: /container subnet; packets use route 10.5.1.0\/24 dev cni0/,
+      },
     ],
     [
       "10.5.1.7",
@@ -44,12 +48,12 @@ test("whose an address is", async (t) => {
     [
       "1.1.1.1",
       {},
-      { target: "outside", arrives: true, advice: /by route 0.0.0.0\/0 via 192.168.0.254 dev eth0/ },
+      { target: "outside", arrives: true, advice: /packets use route 0.0.0.0\/0 via 192.168.0.254 dev eth0/ },
     ],
     ["1.1.1.1", { route: null }, { target: "outside", advice: /no route/ }],
     ["fc00::1", { route: null }, { target: "outside", lease: null }],
     ["10.5.3.3", {}, { target: "peer", steps: [], advice: /host-gw .* vxlan/ }],
-    ["10.5.4.4", {}, { target: "peer", steps: [], advice: /does not say how/ }],
+    ["10.5.4.4", {}, { target: "peer", steps: [], advice: /lacks the backend data/ }],
   ];
   for (const [destination, around, expected] of table)
     t.match(ask(destination, around), expected, `${destination} ${JSON.stringify(around)}`);
@@ -80,18 +84,21 @@ test("the way to a peer, whole and damaged", async (t) => {
       { wanted: /^flannel.1 type vxlan/ },
     ],
   });
-  t.match(steps({}), /^present, present, present, present: all is in place/);
+  t.match(steps({}), /^present, present, present, present: this host is configured correctly/);
   t.match(
     steps({ route: toInternet, actual: { ...whole, neighbours: [] } }),
-    /^missing \(route 0.0.0.0\/0 .*\), missing, present, present: what is missing/,
+    /^missing \(route 0.0.0.0\/0 .*\), missing, present, present: the agent normally restores/,
   );
   const narrower = { ...taken, destination: "10.5.2.0/25", device: "tun0", gateway: null };
-  t.match(steps({ route: narrower }), /^foreign \(.*dev tun0\), present.*: something else .* dev tun0/);
+  t.match(
+    steps({ route: narrower }),
+    /^foreign \(.*dev tun0\), present.*: conflicting kernel state: .* dev tun0/,
+  );
   const forwarding = [{ device: "flannel.1", mac: desired.forwarding[0]!.mac, destination: "192.168.0.9" }];
   t.match(steps({ actual: { ...whole, forwarding } }), /present, present, foreign \(.*dst 192.168.0.9/);
   const down = whole.devices.map((device) => ({ ...device, up: false }));
   t.match(steps({ actual: { ...whole, devices: down } }), /foreign \(flannel.1 is down\): /);
-  t.match(steps({ actual: { ...whole, devices: [] } }), /present, missing: what/);
+  t.match(steps({ actual: { ...whole, devices: [] } }), /present, missing: the agent normally restores/);
 });
 
 test("a backend whose device has the whole network", async (t) => {
@@ -114,6 +121,6 @@ test("a backend whose device has the whole network", async (t) => {
     arrives: false,
     steps: [{}, { state: "missing" }, {}],
   });
-  t.match(ask("10.5.3.7"), { arrives: false, steps: [], advice: /backend vxlan/ }, "one of another backend");
+  t.match(ask("10.5.3.7"), { arrives: false, steps: [], advice: /uses vxlan/ }, "one of another backend");
   t.match(ask("10.5.1.7"), { arrives: false, advice: /no bridge/ }, "its device is no bridge");
 });

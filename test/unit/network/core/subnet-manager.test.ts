@@ -115,7 +115,7 @@ test("acquiring", async (t) => {
       what: "out of subnets",
       leases: [lease("10.5.0.0/16", "192.168.0.2")],
       expected: [
-        "report out of subnets: all of 10.5.0.0/16 are leased; set a larger Network around it, or delete the leases of hosts that are gone (agent net leases)",
+        "report out of subnets: no free subnet in 10.5.0.0/16; enlarge Network or delete the leases of removed hosts (see agent net leases)",
         "wake 0.0002777777777777778 h",
       ],
     },
@@ -213,7 +213,7 @@ test("keeping", async (t) => {
       t.same(feed(subject, { type: "conflict", now }), ["list"]);
       feed(subject, { type: "listed", revision: 8, leases: [], random: race, now });
     }
-    t.match(feed(subject, { type: "conflict", now }), [/^report lost the race/, /^wake/]);
+    t.match(feed(subject, { type: "conflict", now }), [/^report failed to acquire a subnet lease/, /^wake/]);
   });
 
   await t.test("a reservation is never renewed", async (t) => {
@@ -296,12 +296,12 @@ test("a second host with our public address", async (t) => {
       const [report, write, ...rest] = feed(subject, rivals(20));
       t.match(
         report,
-        /^report another host, .* has the public address 192\.168\.0\.1 \(it is 02:00:00:00:00:99\)/,
+        /^report another host .* uses the same public IP 192\.168\.0\.1 \(identity 02:00:00:00:00:99\)/,
       );
       t.same([write, ...rest], ["overwrite 10.5.1.0-24@20 86400 replaces 77"]);
       t.match(
         feed(subject, { type: "written", meanwhile: [], modRevision: 21, storeLease: LeaseId(6n), now }),
-        [/^report another host.* wants our lease/, `wake ${1 / 6} h`],
+        [/^report another host.* is competing for this host's lease/, `wake ${1 / 6} h`],
       );
       for (const revision of [22, 24, 26, 28]) {
         t.match(feed(subject, rivals(revision)), [

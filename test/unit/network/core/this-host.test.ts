@@ -18,11 +18,11 @@ test("whether this host can be in the network", async (t) => {
       '{"Network":"192.168.0.0/16"}',
       only4,
       ["192.168.7.0/24"],
-      /^the network's subnets overlap 192\.168\.7\.0\/24, .* choose another Network/,
+      /^the overlay subnet range overlaps 192\.168\.7\.0\/24, .* choose a different Network/,
     ],
     ["beside them, in the part that is not leased", '{"Network":"192.168.0.0/16"}', only4, [lan], null],
     ["they are in a larger one", '{"Network":"10.5.0.0/16"}', only4, ["10.0.0.0/8"], /10\.0\.0\.0\/8/],
-    ["the same of IPv6", dual, both, [lan, "fc00:5:0:9::/64"], /choose another IPv6Network/],
+    ["the same of IPv6", dual, both, [lan, "fc00:5:0:9::/64"], /choose a different IPv6Network/],
   ];
   for (const [what, text, addresses, neighbourhood, expected] of rows) {
     const parsed = parseNetworkConfig(text);

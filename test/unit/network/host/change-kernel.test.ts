@@ -24,7 +24,7 @@ test("nothing is asked of the kernel about a device that is gone", (t) => {
   const modules = { netlink } as ConstructorParameters<typeof KernelChanger>[0];
   const changes = [change("delete-entry"), change("set-entry")];
   const failures = new KernelChanger(modules).apply(changes);
-  t.same(failures, [{ change: changes[1], problem: "there is no device eth0" }]);
+  t.same(failures, [{ change: changes[1], problem: "device eth0 not found" }]);
   t.same(asked, []);
   t.end();
 });
@@ -39,6 +39,6 @@ test("a route of somebody else, as flanneld's host-gw leaves them, stays and is 
   } as unknown as Rtnetlink;
   const modules = { netlink } as ConstructorParameters<typeof KernelChanger>[0];
   const [failure] = new KernelChanger(modules).apply([change("set-entry")]);
-  t.match(failure?.problem, /somebody else's route to 10\.5\.2\.0\/24 is in the way/);
+  t.match(failure?.problem, /conflicting route to 10\.5\.2\.0\/24 already exists/);
   t.end();
 });

@@ -83,7 +83,7 @@ test("who works against us is not fought", async (t) => {
     host.damage();
     await clock.pass(10, 5);
   }
-  t.match(firewall.problem, "another daemon");
+  t.match(firewall.problem, "another firewall manager");
   const { looks } = host;
   t.ok(looks < 60, `${looks} looks`);
   await clock.pass(120_000, 1_000);

@@ -56,7 +56,7 @@ test("a backend that the kernel lacks changes nothing until the kernel has it", 
   one.kernel.missing.add("ipip");
   two.kernel.missing.add("ipip");
   await configure('{"Network":"10.5.0.0/16","Backend":{"Type":"ipip"}}');
-  const problem = "this kernel has no ipip devices; until then this host keeps to vxlan";
+  const problem = "this kernel has no ipip devices; this host continues to use vxlan";
   await until(() => [one, two].every((host) => host.network.status().problem === problem));
   t.same([one.kernel.state, one.network.status().subnet, await stored()], before);
   // Its module is loaded.
@@ -121,7 +121,7 @@ test("a larger network is followed, another one waits for a restart", async (t) 
   await until(() => readFileSync(one.subnetFile, "utf8").startsWith("FLANNEL_NETWORK=10.4.0.0/15\n"));
   const { subnet } = one.network.status();
   await configure('{"Network":"10.9.0.0/16"}');
-  await until(() => one.network.status().problem?.startsWith(`this host keeps ${subnet}`) ?? false);
+  await until(() => one.network.status().problem?.startsWith(`this host still uses ${subnet}`) ?? false);
   t.match(one.network.status().problem, /a \/24 of 10\.9\.0\.0\/16; restart the agent, then the containers$/);
   t.equal(one.network.status().subnet, subnet);
   await configure('{"Network":"10.4.0.0/15","SubnetMin":"10.4.1.0","SubnetMax":"10.4.9.0"}');
@@ -142,7 +142,7 @@ test("a host that still changes over keeps its subnet as well", async (t) => {
   kv.fail({ code: "kv.unavailable", method: "leaseGrant", count: 4 });
   await configure('{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan","VNI":7}}');
   await configure('{"Network":"10.9.0.0/16","Backend":{"Type":"vxlan","VNI":7}}');
-  await until(() => one.network.status().problem?.startsWith(`this host keeps ${subnet}`) ?? false);
+  await until(() => one.network.status().problem?.startsWith(`this host still uses ${subnet}`) ?? false);
   t.equal(one.network.status().subnet, subnet);
 });
 
@@ -150,9 +150,7 @@ test("a bad configuration, or none, changes nothing on a host that has a good on
   const { kv, one, two, configure } = await cluster(t, '{"Network":"10.5.0.0/16"}');
   const before = [one, two].map(({ kernel }) => kernel.applications.length);
   await configure('{"Network":"10.5.0.0/31"}');
-  await until(
-    () => one.network.status().problem?.endsWith("; this host keeps to the last good one") ?? false,
-  );
+  await until(() => one.network.status().problem?.endsWith("; using the last valid configuration") ?? false);
   await kv.deleteRange({ key: key("config") });
   await until(() => one.network.status().problem?.includes("no network is configured") ?? false);
   await configure('{"Network":"10.5.0.0/16"}');
@@ -205,7 +203,9 @@ test("a second host with our address: it yields, both say so, and nothing is wri
   const { subnet } = one.network.status();
   const other = start(1, { machineId: "another" });
   await until(() => /another host.* holds the lease/.test(other.network.status().problem ?? ""));
-  await until(() => /another host.* wants our lease/.test(one.network.status().problem ?? ""));
+  await until(() =>
+    /another host.* is competing for this host's lease/.test(one.network.status().problem ?? ""),
+  );
   t.equal(one.network.status().subnet, subnet);
   const { header } = await kv.range({ key: key("config") });
   await until(() => two.kernel.state.forwarding[0]?.mac === one.kernel.device?.mac);

@@ -38,7 +38,7 @@ test("configuration: awaited, refused with the field's name, corrected", async (
   await until(
     () =>
       network.status().problem ===
-      "/coreos.com/network/config: no network is configured; agent net config set makes one",
+      "/coreos.com/network/config: no network is configured; set one with: agent net config set",
   );
   await kv.put({ key: key("config"), value: bytes('{"Network":"10.5.0.0/30"}') });
   await until(() => network.status().problem?.startsWith("/coreos.com/network/config: Network:") ?? false);
@@ -177,10 +177,10 @@ test("a copy of a host wants its subnet: the host keeps it and says so, the copy
   const copy = start(2, { machineId: "machine-1" });
   await until(() => ![null, subnet].includes(copy.network.status().subnet));
   const says = ({ network }: Host, problem: RegExp): boolean => problem.test(network.status().problem ?? "");
-  await until(() => says(host, /^the host 192\.168\.0\.2 is a copy of this one/));
+  await until(() => says(host, /^host 192\.168\.0\.2 is a clone of this host/));
   t.equal(host.network.status().subnet, subnet);
   await until(() =>
-    says(copy, /^the host 192\.168\.0\.1 is a copy of this one .* gets packets that are for us/),
+    says(copy, /^host 192\.168\.0\.1 is a clone of this host .* receives traffic meant for this host/),
   );
 });
 
@@ -273,7 +273,7 @@ test("somebody works against us: we slow down, and say so", async (t) => {
     return failures;
   };
   kernel.damage({ addresses: [] });
-  await until(() => network.status().problem?.includes("does not stay") ?? false);
+  await until(() => network.status().problem?.includes("keep being changed") ?? false);
   const before = kernel.applications.length;
   t.ok(before < 30, `${before} corrections`);
   kernel.apply = apply;

@@ -36,9 +36,9 @@ test("two networks on two hosts", async (t) => {
 
   await configure("blue", '{"Network":"10.6.0.0/16"}');
   const blue = () => one!.network.others()[0]!;
-  await until(() => /^device flannel\.1 is that of the network red/.test(blue().problem ?? ""));
+  await until(() => /^device flannel\.1 is already used by network red/.test(blue().problem ?? ""));
   await configure("blue", '{"Network":"10.5.128.0/17","Backend":{"Type":"vxlan","VNI":2}}');
-  await until(() => /^10\.5\.128\.0\/17 overlaps the network red/.test(blue().problem ?? ""));
+  await until(() => /^10\.5\.128\.0\/17 overlaps network red/.test(blue().problem ?? ""));
   await configure("blue", '{"Network":"10.6.0.0/16","Backend":{"Type":"vxlan","VNI":2}}');
   await until(() => hosts.every(({ kernel }) => kernel.state.routes.length === 2));
   await until(() => blue().problem === null && one!.network.status().problem === null);

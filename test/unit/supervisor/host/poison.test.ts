@@ -75,7 +75,7 @@ test("one whose file cannot be used is told of once it is loaded", async (t) => 
   driver.listen((event) => event.type === "state" && told.push(event.state.load));
   await driver.load("poison.service", service("ExecStrat=/bin/true"), false);
   t.same(told, ["bad-setting"], "or it would be taken for one that vanished, and loaded without end");
-  await t.rejects(driver.start("poison.service", 1), /neither ExecStart= nor ExecStop=/);
+  await t.rejects(driver.start("poison.service", 1), /no ExecStart= or ExecStop=/);
   await driver.unload("poison.service");
 });
 
@@ -149,7 +149,7 @@ test("a stop that a start overtakes does not wait for ever", async (t) => {
   );
   await host.eventually("it runs", () => subOf(driver, unit) === "running");
   const before = lifeOf(driver, unit).main?.pid;
-  const stop = t.rejects(driver.stop(unit), /started it/);
+  const stop = t.rejects(driver.stop(unit), /canceled by a new start request/);
   await host.eventually("it stops", () => subOf(driver, unit) === "stop-sigterm");
   await driver.start(unit, 2);
   await stop;

@@ -103,7 +103,7 @@ test("PUT: every check, in order (fleet.md 1.5)", async (t) => {
         hello,
         { options: [{ section: "X-Fleet", name: "Lost", value: "never" }] },
         {},
-        refusal(400, 'invalid value "never" for Lost: it is run, stop or wait'),
+        refusal(400, 'invalid value "never" for Lost: must be run, stop or wait'),
       ],
       [
         hello,
@@ -206,7 +206,7 @@ test("states and machines, as reported", async (t) => {
   ]);
   t.strictSame(
     await ask("POST", "/argosy/v1/machines/m3/report", report),
-    refusal(400, "this is not a report of that machine"),
+    refusal(400, "report is malformed or does not match the machine ID in the URL"),
   );
   const state = {
     name: "hello.service",
@@ -228,7 +228,7 @@ test("states and machines, as reported", async (t) => {
     200,
     { states: [{ machineId: "m2" }] },
   ]);
-  const explained = { reason: "its desired state is inactive", machines: [{ id: "m2", name: "h2" }] };
+  const explained = { reason: "desired state is inactive", machines: [{ id: "m2", name: "h2" }] };
   t.match(await ask("GET", "/argosy/v1/units/other.service/explain"), [200, explained]);
   t.strictSame(await ask("GET", "/argosy/v1/units/no.service/explain"), refusal(404, "unit does not exist"));
 });
@@ -290,7 +290,7 @@ test("PATCH machines: every fault, and what it sets (fleet.md 1.6)", async (t) =
   const noValue = refusal(400, "invalid value: add and replace require a value");
   const cases: [body: unknown, expected: [number, unknown]][] = [
     ["", refusal(400, "EOF")],
-    [{ op: "add" }, refusal(400, "the body is not a list of operations")],
+    [{ op: "add" }, refusal(400, "request body must be a list of operations")],
     [[{ op: "set", path, value }], badOp],
     [[{ path, value }], badOp],
     [[{ op: "add", path: "/m2/disk", value }], badPath],
@@ -493,7 +493,7 @@ test("a store that is away, and a leader that is away", async (t) => {
   t.match(await alone.ask("GET", "/argosy/v1/engine/machines"), [503, {}]);
   t.strictSame(
     await alone.ask("GET", "/argosy/v1/engine/units/hello.service/settled?within=1"),
-    refusal(503, "the unit engine does not run on this agent"),
+    refusal(503, "the unit engine is not running on this agent"),
     "it asks no further",
   );
   await alone.ask("PUT", hello, { options: sleep });

@@ -55,7 +55,11 @@ test("placement: least loaded, then id; units in name order", async (t) => {
   t.strictSame(decisions([u("a.service")], [m("m1", { draining: true })]), []);
   const nobody = engineOf([u("a.service")], []);
   run(nobody);
-  t.match(nobody.explain("a.service"), { machineId: null, reason: "no machine reports", machines: [] });
+  t.match(nobody.explain("a.service"), {
+    machineId: null,
+    reason: "no machines are reporting to the engine",
+    machines: [],
+  });
   t.equal(nobody.explain("b.service"), null);
 });
 
@@ -66,7 +70,7 @@ test("placement: MachineID, metadata, MachineOf, Conflicts, Global", async (t) =
     "assign a.service m2",
   ]);
   t.strictSame(reasons("a.service", [u("a.service", { fleet: ["MachineMetadata=disk=ssd"] })], two), [
-    "m1: its metadata lacks disk=ssd",
+    "m1: missing metadata disk=ssd",
     "m2: null",
   ]);
   t.strictSame(
@@ -167,8 +171,8 @@ test("a unit that any other live machine reports is not placed", async (t) => {
   t.strictSame(decisions([u("a.service")], [m("m1"), held]), ["assign a.service m2"]);
   t.strictSame(decisions([u("a.service", { fleet: ["MachineID=m1"] })], [m("m1"), held]), []);
   t.strictSame(reasons("a.service", [u("a.service", { fleet: ["MachineID=m1"] })], [m("m1"), held]), [
-    "m1: machine m2 still has it",
-    "m2: MachineID=m1 is another machine",
+    "m1: unit is still loaded on machine m2",
+    "m2: does not match MachineID=m1",
   ]);
 });
 
@@ -206,5 +210,7 @@ test("MachineOf: chains in one round; a circle waits, and nobody else does", asy
   );
   const circle = [follow("a.service", "b.service"), follow("b.service", "a.service"), u("z.service")];
   t.strictSame(decisions(circle, [m("m1")]), ["assign z.service m1"]);
-  t.strictSame(reasons("a.service", circle, [m("m1")]), ["m1: peer b.service is not there"]);
+  t.strictSame(reasons("a.service", circle, [m("m1")]), [
+    "m1: peer b.service is not scheduled on this machine",
+  ]);
 });

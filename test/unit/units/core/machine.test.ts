@@ -78,7 +78,7 @@ test("the life of a unit", async (t) => {
   ]);
   t.strictSame(b.step({ type: "done", unit: "a.service", task: "stop" }), ["report"]);
   t.strictSame(b.wants({ name: "a.service", desired: "inactive" }), [
-    "unload a.service (not wanted on this machine)",
+    "unload a.service (not scheduled to this machine)",
     "report",
   ]);
   t.match(b.machine.reports(), [{ name: "a.service" }], "it is reported until it has ended");
@@ -157,11 +157,11 @@ test("a unit that runs goes behind the fence once that is open, and leaves it at
   t.strictSame(launched(["Lost=stop"]), ["report"]);
   t.strictSame(b.step({ type: "confirmed", until: Instant(20_000) }), ["arm 20000"]);
   t.strictSame(b.step({ type: "armed", until: Instant(20_000) }), [
-    "load a.service (its [X-Fleet] section was replaced)",
+    "load a.service ([X-Fleet] section changed)",
     "report",
   ]);
   b.step({ type: "done", unit: "a.service", task: "load" });
-  t.strictSame(launched(), ["load a.service (its [X-Fleet] section was replaced)", "report"]);
+  t.strictSame(launched(), ["load a.service ([X-Fleet] section changed)", "report"]);
   t.match(b.machine.reports(), [{ launched: true }]);
   b.step({ type: "fenced" });
   t.match(b.machine.reports(), [{ launched: false }], "it may have been stopped before it was out");
@@ -176,7 +176,7 @@ test("each order is one stop and one start", async (t) => {
   b.wants({ name: "a.service" });
   b.step({ type: "done", unit: "a.service", task: "load" });
   b.step({ type: "done", unit: "a.service", task: "start" });
-  const restart = "stop a.service (it was stopped and launched again since)";
+  const restart = "stop a.service (unit was stopped and relaunched)";
   t.strictSame(
     b.wants({ name: "a.service", order: 12 }),
     [restart, "report"],
@@ -255,7 +255,7 @@ test("other content: unload, then load", async (t) => {
   b.step({ type: "done", unit: "a.service", task: "load" });
   b.step({ type: "done", unit: "a.service", task: "start" });
   t.strictSame(b.wants({ name: "a.service", exec: "/bin/true" }), [
-    "unload a.service (its content was replaced)",
+    "unload a.service (unit file changed)",
     "report",
   ]);
   t.strictSame(b.step({ type: "done", unit: "a.service", task: "unload" }), [
@@ -280,7 +280,7 @@ test("a unit that fails is tried again later and later, and delays no other", as
   t.match(b.step({ type: "wake" }), ["load bad.service (desired state is launched)"]);
   t.strictSame(b.step({ type: "failed", unit: "bad.service", task: "load" }), ["wake 750"]);
   b.at(300);
-  const unload = ["unload bad.service (not wanted on this machine)", "report"];
+  const unload = ["unload bad.service (not scheduled to this machine)", "report"];
   t.strictSame(b.wants({ name: "good.service" }), unload, "who lets it go does not wait");
   t.strictSame(b.step({ type: "failed", unit: "bad.service", task: "unload" }), ["wake 550"]);
   t.strictSame(b.wants({ name: "good.service" }), ["report"], "but the same again waits");
@@ -308,7 +308,10 @@ test("what runs already is adopted, not restarted", async (t) => {
     "its fence is kept up at once",
   );
   b.step({ type: "armed", until: Instant(20_000) });
-  t.strictSame(b.wants({ name: "a.service" }), ["unload b.service (not wanted on this machine)", "report"]);
+  t.strictSame(b.wants({ name: "a.service" }), [
+    "unload b.service (not scheduled to this machine)",
+    "report",
+  ]);
 });
 
 const notFound = { load: "not-found", active: "inactive", sub: "dead" };
@@ -326,7 +329,7 @@ test("one that was restarted while nobody was here is restarted now", async (t) 
   };
   b.step({ type: "found", units: [{ ...found, state: active }] });
   t.strictSame(b.wants({ name: "a.service", order: 9 }), [
-    "stop a.service (it was stopped and launched again since)",
+    "stop a.service (unit was stopped and relaunched)",
     "report",
   ]);
 });

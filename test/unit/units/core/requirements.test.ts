@@ -58,7 +58,7 @@ test("options that cannot stand together, in order (fleet.md 4.3)", async (t) =>
     [["Global=on", "Replaces=a"], "Global cannot be used with Replaces"],
     [["Conflicts=b", "Replaces=a"], "Conflicts cannot be used with Replaces"],
     [["Replaces=a"], undefined],
-    [["Lost=never"], 'invalid value "never" for Lost: it is run, stop or wait'],
+    [["Lost=never"], 'invalid value "never" for Lost: must be run, stop or wait'],
     [["Lost=stop"], undefined],
     [["Global=false", "MachineOf=a.service"], undefined],
   ];

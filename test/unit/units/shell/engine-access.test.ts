@@ -22,5 +22,5 @@ test("who asks is told that the engine does not answer, although reports get thr
     await access.report({ machine: { id: "m1" } } as MachineReport);
     await clock.pass(1_000, 50);
   }
-  t.match(problem, /the unit engine at http:\/\/192.0.2.1:2379 does not answer/);
+  t.match(problem, /the unit engine at http:\/\/192.0.2.1:2379 failed/);
 });

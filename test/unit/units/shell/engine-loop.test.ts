@@ -257,7 +257,7 @@ test("an engine whose store becomes full says so once, and tries again every sec
   };
   await engine.report(reportOf({ id: "m1" }));
   await clock.pass(5_000, 100);
-  t.match(warnings, [/the store is full/]);
+  t.match(warnings, [/store is full/]);
   t.equal(warnings.length, 1);
   t.ok(tries >= 4 && tries <= 6, `${tries} transactions`);
   setFull(false);

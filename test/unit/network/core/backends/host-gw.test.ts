@@ -25,5 +25,8 @@ test("what peers are told, and where it does not work", async (t) => {
   t.same(backend.attributes(config, self), { type: "host-gw", data: { ipv4: undefined, ipv6: undefined } });
   t.equal(backend.refusal?.(config, self), null);
   const behindNat = { ...self, publicIps: { ipv4: "203.0.113.7", ipv6: null } };
-  t.match(backend.refusal?.(config, behindNat), /eth0, 192\.168\.0\.1, and not by 203\.0\.113\.7; .*vxlan/);
+  t.match(
+    backend.refusal?.(config, behindNat),
+    /\(203\.0\.113\.7\) to match the address of eth0 \(192\.168\.0\.1\); .*vxlan/,
+  );
 });

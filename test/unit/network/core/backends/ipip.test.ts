@@ -22,7 +22,7 @@ test("one device, and the peer's address as the gateway", async (t) => {
   });
   const backend = backendOf(config);
   t.equal(backend.mtu(config, self), 1480);
-  t.match(backend.refusal?.(config, dualStack(self)), /IPv4 only/);
+  t.match(backend.refusal?.(config, dualStack(self)), /only IPv4/);
 });
 
 test("DirectRouting", async (t) => {

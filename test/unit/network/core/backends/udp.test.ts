@@ -31,6 +31,6 @@ test("its options, and what it is not for", async (t) => {
   t.match(desiredOf(config, []).devices, [{ port: 9000 }]);
   t.equal(backend.mtu(config, self), 1472);
   t.equal(backend.refusal?.(config, self), null);
-  t.match(backend.refusal?.(config, dualStack(self)), /IPv4 only/);
+  t.match(backend.refusal?.(config, dualStack(self)), /only IPv4/);
   t.same(backend.attributes(config, self), { type: "", data: { ipv4: undefined, ipv6: undefined } });
 });

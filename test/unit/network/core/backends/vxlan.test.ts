@@ -126,9 +126,15 @@ test("a VNI that makes no name for a device is refused", (t) => {
     return backendOf(config).refusal?.(config, host);
   };
   t.equal(refusal(9_999_999), null);
-  t.match(refusal(10_000_000), /VNI 10000000 is too large: .* flannel\.10000000; choose one up to 9999999$/);
+  t.match(
+    refusal(10_000_000),
+    /VNI 10000000 is too large: .* flannel\.10000000 would be too long; use a VNI of at most 9999999$/,
+  );
   t.equal(refusal(9999, dualStack(self)), null);
-  t.match(refusal(10_000, dualStack(self)), /flannel-v6\.10000; choose one up to 9999$/);
+  t.match(
+    refusal(10_000, dualStack(self)),
+    /flannel-v6\.10000 would be too long; use a VNI of at most 9999$/,
+  );
   t.end();
 });
 

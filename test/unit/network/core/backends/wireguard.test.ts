@@ -68,7 +68,7 @@ test("options, and secrets that are not told", async (t) => {
   t.notMatch(diff(emptyState, state).map(describeChange).join("\n"), presharedKey);
   const secret = "not-a-key";
   t.throws(() => backendConfig({ Type: "wireguard", PSK: secret }), {
-    message: /^Backend\.PSK: is not 32 bytes/,
+    message: /^Backend\.PSK: must be 32 bytes/,
   });
   t.throws(() => backendConfig({ Type: "wireguard", Mode: "both" }), { message: /^Backend\.Mode: / });
   t.throws(() => backendConfig({ Type: "wireguard", MTU: 1300 }), { message: /^Backend\.MTU: / });

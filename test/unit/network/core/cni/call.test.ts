@@ -49,21 +49,21 @@ test("ADD and DEL accept the oldest versions, and no version means 0.1.0", async
 /** What is changed, the error's number, and a part of its message. */
 const wrong: ReadonlyArray<[change: object, input: string, number: number, message: string]> = [
   [{}, "", 6, "no configuration on standard input"],
-  [{}, "{", 6, "not JSON"],
+  [{}, "{", 6, "not valid JSON"],
   [{}, "[]", 6, "not a JSON object"],
-  [{ CNI_COMMAND: "CHECK" }, '{"name":"net"}', 1, "the configuration says 0.1.0"],
+  [{ CNI_COMMAND: "CHECK" }, '{"name":"net"}', 1, "the configuration specifies 0.1.0"],
   [{}, '{"cniVersion":"2.0.0","name":"net"}', 1, '"2.0.0" is not supported'],
-  [{}, '{"cniVersion":"1.0.0"}', 7, "the network's name is missing"],
+  [{}, '{"cniVersion":"1.0.0"}', 7, "network name is missing"],
   [{}, '{"cniVersion":"1.0.0","name":"../x"}', 7, '"../x" is not valid'],
   [{ CNI_COMMAND: undefined }, "{}", 4, "CNI_COMMAND is missing"],
-  [{ CNI_COMMAND: "UPDATE" }, "{}", 4, "UPDATE is no command"],
-  [{ CNI_NETNS: "", CNI_IFNAME: undefined }, "{}", 4, "ADD needs CNI_NETNS, CNI_IFNAME"],
+  [{ CNI_COMMAND: "UPDATE" }, "{}", 4, "unknown CNI_COMMAND UPDATE"],
+  [{ CNI_NETNS: "", CNI_IFNAME: undefined }, "{}", 4, "ADD requires CNI_NETNS, CNI_IFNAME"],
   [{ CNI_CONTAINERID: "../../etc" }, JSON.stringify(config), 4, "CNI_CONTAINERID"],
   [{ CNI_IFNAME: "a name that is too long" }, JSON.stringify(config), 4, "CNI_IFNAME"],
   [{ CNI_IFNAME: ".." }, JSON.stringify(config), 4, "CNI_IFNAME"],
   [{ CNI_ARGS: "alone" }, JSON.stringify(config), 4, "KEY=VALUE"],
-  [{ CNI_COMMAND: "GC" }, JSON.stringify(config), 1, "GC needs cniVersion 1.1.0"],
-  [{ CNI_COMMAND: "CHECK" }, '{"cniVersion":"0.3.1","name":"net"}', 1, "CHECK needs cniVersion 0.4.0"],
+  [{ CNI_COMMAND: "GC" }, JSON.stringify(config), 1, "GC requires cniVersion 1.1.0"],
+  [{ CNI_COMMAND: "CHECK" }, '{"cniVersion":"0.3.1","name":"net"}', 1, "CHECK requires cniVersion 0.4.0"],
 ];
 
 for (const [change, input, number, message] of wrong) {

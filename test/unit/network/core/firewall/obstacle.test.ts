@@ -42,7 +42,7 @@ test("whether they know the overlay", async (t) => {
   };
   t.match(
     judge("drop"),
-    "table inet firewalld, chain filter_FORWARD may drop packets of the overlay; let 10.5.0.0/16",
+    "table inet firewalld, chain filter_FORWARD may drop overlay traffic; allow 10.5.0.0/16",
   );
   t.match(judge("accept", rule(from("10.9.0.0"), { accept: null }), rule(reject)), "10.5.0.0/16");
   t.equal(judge("accept"), null);

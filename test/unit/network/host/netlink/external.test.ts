@@ -72,7 +72,7 @@ test("the external interface", async (t) => {
       "eth0 10.0.0.5 1500",
     ],
     ["the best of many addresses", { ifaces: ["many"] }, "many 10.2.0.4 1500"],
-    ["no such name", { ifaces: ["eth9"] }, "no interface is as asked for: none is eth9 (--iface)"],
+    ["no such name", { ifaces: ["eth9"] }, "no interface matches name or address eth9 (--iface)"],
     ["the first that is there", { ifaces: ["eth9", "10.7.0.1", "eth1"] }, "eth1 10.1.0.5 9000"],
     ["by a pattern for addresses", { patterns: [/^10\.1\./] }, "eth1 10.1.0.5 9000"],
     ["which picks the address, too", { patterns: [/^10\.2\.0\.3$/] }, "many 10.2.0.3 1500"],
@@ -82,7 +82,7 @@ test("the external interface", async (t) => {
     [
       "nothing of it",
       { ifaces: ["eth9", "10.7.0.1"], patterns: [/^wlan/] },
-      "no interface is as asked for: none is eth9 or 10.7.0.1 (--iface), none matches ^wlan (--iface-regex)",
+      "no interface matches name or address eth9 or 10.7.0.1 (--iface), pattern ^wlan (--iface-regex)",
     ],
     [
       "the address in use, if it is still there",
@@ -116,9 +116,9 @@ test("the external interface", async (t) => {
   const linkLocal = address(2, "fe80::5/64", { scope: 253 });
   t.equal(ipv6(linkLocal), null, "no peer reaches a link-local IPv6 address");
   t.equal(ipv6(linkLocal, address(2, "fd00::5/64")), "fd00::5");
-  t.match(chooseExternal({ ...view, routes: [] }, {}), { ok: false, problem: /no default route for IPv4/ });
+  t.match(chooseExternal({ ...view, routes: [] }, {}), { ok: false, problem: /no IPv4 default route/ });
   const shared = { ...view, routes: [route("::/0", 2), route("0.0.0.0/0", null)] };
-  t.match(chooseExternal(shared, {}), { ok: false, problem: /several next hops; name the interface/ });
+  t.match(chooseExternal(shared, {}), { ok: false, problem: /several next hops; select an interface/ });
   const zero = { ...view, links: [link(2, "eth0", 0)] };
   t.match(chooseExternal(zero, {}), { ok: false, problem: /has no MTU/ });
 });

@@ -49,7 +49,7 @@ test("a running overlay changes over", { skip: whyNot() }, async (t) => {
   for (const host of [a, b])
     await until(
       "the missing interface is named",
-      async () => (await host.ask()).status.problem?.includes("none is eth0") ?? false,
+      async () => (await host.ask()).status.problem?.includes("matches name or address eth0") ?? false,
     );
   pair.connect();
   await flows("the interface is back, with the address of before", "flannel.1");

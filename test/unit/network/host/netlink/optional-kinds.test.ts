@@ -43,7 +43,7 @@ for (const { kind, device } of [
     }
     t.comment(`this kernel has no ${kind} devices: only the refusal is tested`);
     const advice = new RegExp(
-      `this kernel has no ${kind} devices; load its module \\(modprobe ${kind}\\), or choose another backend`,
+      `the kernel does not support ${kind} devices; load the module \\(modprobe ${kind}\\) or choose another backend`,
     );
     const isSaid = async (host: Host): Promise<boolean> =>
       advice.test((await host.ask()).status.problem ?? "");

@@ -14,7 +14,7 @@ test("a file without an owner is an address that is free", async (t) => {
   const files = new AddressFiles(directory, calls);
   t.same(files.reserve(owner, [range], []), ["10.5.34.2"]);
   t.equal(readFileSync(join(directory, "10.5.34.2"), "utf8"), "one\r\neth0");
-  t.throws(() => files.reserve({ ...owner, containerId: "other" }, [range], []), /all addresses/);
+  t.throws(() => files.reserve({ ...owner, containerId: "other" }, [range], []), /no free addresses/);
 });
 
 test("an address whose reservation fails half-way is free again", async (t) => {
@@ -37,7 +37,7 @@ test("addresses from before the host's boot are free, and no others", async (t) 
   t.same(bootOf("first", 1_000_000).reserve(owner, [roomy], []), ["10.5.34.2"]);
   gaveOutAt("10.5.34.2", 2_000_000);
   // The clock was set: this boot seems to be younger than its containers.
-  t.throws(() => bootOf("first", 3_000_000).reserve(owner, [roomy], []), /has an address already/);
+  t.throws(() => bootOf("first", 3_000_000).reserve(owner, [roomy], []), /already has an address/);
   writeFileSync(join(directory, "10.5.34.6"), "host-local's\r\neth0");
   gaveOutAt("10.5.34.6", 5_000_000);
   t.same(bootOf("second", 4_000_000).reserve(owner, [roomy], []), ["10.5.34.3"], "the same container");
@@ -47,5 +47,5 @@ test("addresses from before the host's boot are free, and no others", async (t) 
 test("addresses are kept where nobody knows of which boot they are", async (t) => {
   const directory = join(t.testdir({ net: { "10.5.34.2": "one\r\neth0" } }), "net");
   const files = new AddressFiles(directory, calls, () => ({ id: "a", at: Number.POSITIVE_INFINITY }));
-  t.throws(() => files.reserve({ ...owner, containerId: "other" }, [range], []), /all addresses/);
+  t.throws(() => files.reserve({ ...owner, containerId: "other" }, [range], []), /no free addresses/);
 });

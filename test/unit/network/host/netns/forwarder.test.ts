@@ -87,9 +87,9 @@ test("an agent that ends in the middle", async (t) => {
   t.teardown(() => dying.close());
   const { status, output } = await call({}, "hello");
   t.equal(status, 1);
-  t.match(JSON.parse(output), { code: 11, msg: /ended before it had answered/ });
+  t.match(JSON.parse(output), { code: 11, msg: /closed the connection without responding/ });
   await t.rejects(askAgent(socket, { environment: {}, input: "", pid: null }), {
-    message: /before it had answered/,
+    message: /without responding/,
   });
 });
 

@@ -87,7 +87,7 @@ test("a container that cannot be attached leaves nothing behind", { skip }, asyn
   const name = host.container("taken");
   const links = host.run("ls", "/sys/class/net");
   host.inside(name, "ip", "link", "add", "eth0", "type", "bridge");
-  t.match((await host.call("ADD", name)).result, { code: 999, msg: /has an interface eth0 already/ });
+  t.match((await host.call("ADD", name)).result, { code: 999, msg: /interface eth0 already exists/ });
   // The route's gateway is not reachable, which the kernel says when everything else is done.
   const config = {
     ipam: { dataDir: join(host.directory, "addresses"), routes: [{ dst: "1.1.1.0/24", gw: "9.9.9.9" }] },
@@ -95,7 +95,7 @@ test("a container that cannot be attached leaves nothing behind", { skip }, asyn
   const late = { config, environment: { CNI_IFNAME: "eth1" } };
   t.match((await host.call("ADD", name, late)).result, { code: 999, msg: /1\.1\.1\.0\/24/ });
   const gone = { environment: { CNI_NETNS: "/run/netns/nowhere" } };
-  t.match((await host.call("ADD", name, gone)).result, { code: 3, msg: /no network namespace/ });
+  t.match((await host.call("ADD", name, gone)).result, { code: 3, msg: /no container network namespace/ });
   t.equal(host.run("ls", "/sys/class/net"), links);
   t.same(addressesInUse(), []);
 });
@@ -127,9 +127,15 @@ test("addresses that the runtime asks for, and a subnet that is full", { skip },
     ips: [{ address: "10.5.34.200/24" }, {}],
     interfaces: [{}, {}, { mac: "02:00:00:00:00:07" }],
   });
-  t.match((await host.call("ADD", other, { config })).result, { code: 999, msg: /10\.5\.34\.200 is in use/ });
+  t.match((await host.call("ADD", other, { config })).result, {
+    code: 999,
+    msg: /10\.5\.34\.200 is already in use/,
+  });
   const outside = { environment: { CNI_ARGS: "IP=10.9.9.9" } };
-  t.match((await host.call("ADD", other, outside)).result, { code: 7, msg: /not one of this host's subnet/ });
+  t.match((await host.call("ADD", other, outside)).result, {
+    code: 7,
+    msg: /not an allocatable address in this host's subnet/,
+  });
   writeFileSync(
     host.subnetFile,
     "FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.99.1/30\nFLANNEL_MTU=1400\n",
@@ -137,7 +143,7 @@ test("addresses that the runtime asks for, and a subnet that is full", { skip },
   t.equal((await host.call("ADD", other)).result.ips[0].address, "10.5.99.2/30");
   t.match((await host.call("ADD", host.container("full"))).result, {
     code: 999,
-    msg: /all addresses of 10\.5\.99\.1\/30/,
+    msg: /no free addresses in 10\.5\.99\.1\/30/,
   });
   for (const name of [one, other]) await host.call("DEL", name);
   t.same(addressesInUse(), []);
@@ -245,7 +251,7 @@ test("type flannel leaves the work to the standard plugins", { skip: noStandard 
   t.same(readdirSync(dataDir), []);
   t.same(await status("DEL", name, { config }), { status: 0, result: null }, "and again");
   const absent = await host.call("ADD", name, { config: { ...config, delegate: { type: "nothing" } } });
-  t.match(absent.result, { code: 7, msg: /plugin nothing is not in CNI_PATH/ });
+  t.match(absent.result, { code: 7, msg: /plugin nothing not found in CNI_PATH/ });
   host.run("ip", "link", "del", "cni1");
 });
 

@@ -56,7 +56,7 @@ test("a host without nft", async (t) => {
   };
   await t.rejects(new Nft({ commands: { run } }).apply("open port 80", []), {
     code: "nft.unavailable",
-    message: "the program nft is not installed; install the package nftables",
+    message: "nft is not installed; install the nftables package",
   });
 });
 

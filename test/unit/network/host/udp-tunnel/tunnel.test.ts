@@ -100,8 +100,8 @@ test("two hosts by udp", { skip: whyNot(["ip"]) }, async (t) => {
   await t.test("a device that cannot be made: said with what to do", async (t) => {
     a.ip("link", "add", "flannel7", "type", "bridge");
     const refused = async (name: string): Promise<unknown> => traffic(t, a.namespace, "tun", name)();
-    t.match(await refused("flannel0"), { code: "tun.refused", message: /is flanneld still running/ });
-    t.match(await refused("flannel7"), { code: "tun.refused", message: /no TUN device; remove it/ });
+    t.match(await refused("flannel0"), { code: "tun.refused", message: /whether flanneld is still running/ });
+    t.match(await refused("flannel7"), { code: "tun.refused", message: /not a TUN device; remove it/ });
     t.match(await refused("flannel8"), { made: "flannel8" });
     // `ip netns exec` gives its command mounts of its own.
     const hidden = 'mount -t tmpfs none /dev/net && exec "$0" "$1" tun flannel8';

@@ -27,9 +27,9 @@ test("what is no key is refused, and stays", async (t) => {
   const path = join(t.testdir(), "wgkey");
   for (const text of ["", "secret", "c2hvcnQ="]) {
     writeFileSync(path, text);
-    t.throws(() => wireguardKey(path), { message: /does not hold a WireGuard key/ });
+    t.throws(() => wireguardKey(path), { message: /does not contain a valid WireGuard key/ });
     t.equal(readFileSync(path, "utf8"), text);
   }
   chmodSync(path, 0o600);
-  t.throws(() => wireguardKey(join(path, "below")), { message: /cannot be used/ });
+  t.throws(() => wireguardKey(join(path, "below")), { message: /cannot use WireGuard key file/ });
 });

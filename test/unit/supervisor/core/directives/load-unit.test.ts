@@ -148,7 +148,7 @@ TasksMax=infinity`);
 test("units that cannot be used", async (t) => {
   const start = "ExecStart=/bin/true\n";
   const cases: [text: string, load: string, problem: RegExp][] = [
-    ["", "bad-setting", /neither ExecStart= nor ExecStop=/],
+    ["", "bad-setting", /no ExecStart= or ExecStop=/],
     ["ExecStop=/bin/true", "bad-setting", /RemainAfterExit/],
     [`${start}${start}`, "bad-setting", /more than one ExecStart=/],
     [`Type=oneshot\nRestart=always\n${start}`, "bad-setting", /Restart=always/],
@@ -221,7 +221,7 @@ test("timers", async (t) => {
   t.match(timer("OnCalendar=daily\nOnActiveSec=\nOnUnitActiveSec=1h\nUnit=b.target"), {
     body: { timer: { unit: "b.target", triggers: [{ base: "unit-active", delayMs: 3_600_000 }] } },
   });
-  t.match(timer("Unit=b.service"), { load: "bad-setting", problem: /never elapses/ });
+  t.match(timer("Unit=b.service"), { load: "bad-setting", problem: /would never elapse/ });
 });
 
 test("sockets", async (t) => {
