@@ -120,5 +120,7 @@ test("what the flags say", async (t) => {
   t.equal(socket({ units: "off" }), null);
   t.equal(socket({ "fleet-socket": "off" }), null);
   t.strictSame(socket({ units: "off", "fleet-socket": "/a" }), { path: "/a", isAsked: true });
-  t.throws(() => socket({ "fleet-socket": "a" }), { message: /--fleet-socket: "a" is not an absolute path/ });
+  t.throws(() => socket({ "fleet-socket": "a" }), {
+    message: /--fleet-socket: "a" must be an absolute path/,
+  });
 });

@@ -85,7 +85,7 @@ export class FakeFleet implements AsyncDisposable {
         unit: name,
         desiredState: "launched",
         machineId: null,
-        reason: "no machine can have it",
+        reason: "no eligible machine",
         machines: [{ id: machine, name: "h1", units: 3, obstacle: "it lacks disk=ssd" }],
       });
     }

@@ -54,7 +54,7 @@ test("what running hosts cannot follow wants --yes, and says who has to restart"
   t.equal((await kv.range({ key: Buffer.from("/blue/config") })).count, 1);
   t.match(await config("get", "--network", "red"), {
     code: 1,
-    err: /no network "red"; there is default, blue\n$/,
+    err: /unknown network "red"; available networks: default, blue\n$/,
   });
 });
 

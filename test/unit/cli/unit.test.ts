@@ -120,11 +120,11 @@ test("why a unit is nowhere", async (t) => {
   fleet.homeless.clear();
   t.match(await start, {
     code: 0,
-    err: /is waiting: no machine can have it; see agent unit explain d\.service\n/,
+    err: /is waiting: no eligible machine; see agent unit explain d\.service\n/,
   });
   t.equal(
     (await unit("explain", "d")).out,
-    `d.service should be launched: no machine can have it
+    `d.service should be launched: no eligible machine
 
 MACHINE   NAME  UNITS  VERDICT
 01234567  h1    3      it lacks disk=ssd

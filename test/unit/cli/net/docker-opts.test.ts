@@ -55,8 +55,8 @@ test("what cannot be used is refused in one line", async (t) => {
     return `${code} ${err}`;
   };
   t.match(await refused(`-f ${directory}/none`), /^1 .*none does not exist yet; run "agent net status"/);
-  t.match(await refused(`-f ${directory}/six`), /^1 .*no FLANNEL_SUBNET/);
-  t.match(await refused(`-f ${directory}/odd`), /^1 .*"perhaps", not true or false/);
+  t.match(await refused(`-f ${directory}/six`), /^1 .*FLANNEL_SUBNET is not set/);
+  t.match(await refused(`-f ${directory}/odd`), /^1 .*must be true or false, got "perhaps"/);
   t.match(await refused("-k 1;reboot"), /^2 .*not a valid variable name/);
 });
 
