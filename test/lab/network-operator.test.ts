@@ -68,7 +68,7 @@ test("agent net", { skip: reason ?? false }, async (t) => {
   const allIsThere = /ok +route.*\n.*ok +neigh.*\n.*ok +forw.*\n.*ok +flannel.1/;
   await shows(`explain ${second!.inside}`, 0, allIsThere);
   await one.must(`ip route add ${second!.base}/25 via 192.0.2.1 dev eth0 onlink`);
-  await shows(`explain ${second!.inside}`, 1, /FOREIGN +route .*; instead: .*\/25 via 192.0.2.1/);
+  await shows(`explain ${second!.inside}`, 1, /FOREIGN +route .*; found: .*\/25 via 192.0.2.1/);
   await one.must(`ip route del ${second!.base}/25`);
 
   const isNamed = async () =>

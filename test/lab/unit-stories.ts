@@ -282,7 +282,7 @@ export async function unitStories(t: Test, init: Init): Promise<void> {
     units.witness = lab.hosts.find(({ name }) => name !== home);
     const host = named(home!);
     const started = performance.now();
-    t.match(await cluster.agent(host, "leave"), /has handed its units over/);
+    t.match(await cluster.agent(host, "leave"), /has handed over its units/);
     t.comment(`left after ${Math.round(performance.now() - started)} ms`);
     await until("nothing lives there", () => {
       return !["db", "free", "everywhere"].some((name) => units.living(name).includes(home!));
