@@ -1,0 +1,178 @@
+import { Forward } from "../../base/forward.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { Store } from "../../store/store.ts";
+import { AlarmType } from "../../store/wire/admin-messages.ts";
+import { admitLargeRequest, Features } from "../features.ts";
+import { Member } from "../kv/member.ts";
+import { Quota } from "../kv/quota.ts";
+import { Slices } from "../kv/slices.ts";
+import { V2Member } from "../kv/v2-member.ts";
+import { LeaseCheckpoints } from "../lease/lease-checkpoints.ts";
+import { LeaseExpiry } from "../lease/lease-expiry.ts";
+import { hashKvOf } from "../maintenance/hash-kv.ts";
+import { Maintenance } from "../maintenance/maintenance.ts";
+import { Membership } from "../membership/membership.ts";
+import { StateMachine } from "../replication/state-machine.ts";
+import type { ServerContext } from "./context.ts";
+import type { Replication } from "./replication.ts";
+import type { State } from "./state.ts";
+
+export interface Services {
+  readonly features: Features;
+  readonly kv: Member;
+  readonly v2: V2Member;
+  readonly expiry: LeaseExpiry;
+  readonly checkpoints: LeaseCheckpoints;
+  readonly maintenance: Maintenance;
+  readonly membership: Membership;
+  readonly stateMachine: StateMachine;
+}
+
+export function createServices(context: ServerContext, below: State & Replication): Services {
+  const { parts, clock, meters } = context;
+  const { store, storage, pending } = below;
+  const services = new Forward<Services>();
+  const keys = createKv(context, below, services);
+  const leases = createLeaseTimers(context, store, keys.kv);
+  const { maintenance, membership } = createClusterServices(context, below, keys.kv);
+  const stateMachine = new StateMachine({
+    store,
+    storage,
+    clock,
+    settle: (requestId, outcome) => pending.settle(requestId, outcome),
+    observer: meters.apply,
+    compacted: (revision, previous) => maintenance.compactionHashes.compacted(revision, previous),
+    pauses: parts.steps?.pauses,
+  });
+  return services.set({ ...keys, ...leases, maintenance, membership, stateMachine });
+}
+
+/** Reschedules the leader's lease timers. */
+export function leasesChanged({ expiry, checkpoints }: Services): void {
+  expiry.leasesChanged();
+  checkpoints.leasesChanged();
+}
+
+/** The other services propose through `kv`, and `kv` consults them through `later` while it serves a request. */
+function createKv(
+  { options, parts, identity, clock, turn, logger, etcdVersion, timeoutMs }: ServerContext,
+  { store, pump, shell, transport, pending, timeouts, snapshots }: State & Replication,
+  later: Forward<Services>,
+): Pick<Services, "features" | "kv" | "v2"> {
+  const { requestBytesMax, txnOperationsMax, quotaBytes } = options.limits;
+  const slices = new Slices({ now: () => clock.now(), turn });
+  const quota = new Quota(
+    { bytesMax: quotaBytes, memberId: identity.memberId },
+    {
+      databaseBytes: () => store.bytesTotal,
+      isRaised: () => store.alarms.has(identity.memberId, AlarmType.NOSPACE),
+      isRefusing: () => parts.disk?.isLow === true || store.alarms.isActive(AlarmType.NOSPACE),
+      propose: (request) => later.get().kv.proposals.propose("alarm", request),
+      logger,
+    },
+  );
+  const features = new Features({
+    peers: () => store.members.list().flatMap(({ ID }) => (ID === identity.memberId ? [] : [ID as MemberId])),
+    call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
+    clock,
+  });
+  const kv = new Member(
+    {
+      clusterId: identity.clusterId,
+      memberId: identity.memberId,
+      etcdVersion,
+      txnOperationsMax,
+      requestBytesMax,
+      timeoutMs,
+    },
+    {
+      store,
+      shell,
+      pending,
+      watches: pump,
+      slices,
+      call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
+      leasesChanged: () => leasesChanged(later.get()),
+      beforeRenewal: (ids) => later.get().checkpoints.beforeRenewal(ids),
+      timeoutError: timeouts.error,
+      installing: () => snapshots.installing,
+      isJoining: () => later.get().membership.isJoining,
+      isLearner: () => later.get().membership.isLearner,
+      admitLarge: () => admitLargeRequest(features, logger),
+      quota,
+      clock,
+    },
+  );
+  return { features, kv, v2: new V2Member({ kv, store, shell, slices, pump, quota }) };
+}
+
+function createLeaseTimers(
+  { scope, clock, logger }: ServerContext,
+  store: Store,
+  kv: Member,
+): Pick<Services, "expiry" | "checkpoints"> {
+  const expiry = new LeaseExpiry({
+    leases: {
+      due: (now, max) => store.leases.due(now, max),
+      nextDeadline: () => store.leases.nextDeadline(clock.now()),
+    },
+    confirmLeadership: () => kv.barrier(),
+    expire: (ids) => kv.proposals.expireLeases(ids),
+    clock,
+    logger,
+  });
+  scope.defer(() => expiry.close());
+  const checkpoints = new LeaseCheckpoints({
+    leases: store.leases,
+    propose: (list) => kv.proposals.checkpointLeases(list),
+    clock,
+    logger,
+  });
+  scope.defer(() => checkpoints.close());
+  return { expiry, checkpoints };
+}
+
+function createClusterServices(
+  { options, identity, clock, logger, meters, removed, timeoutMs }: ServerContext,
+  { storage, store, raft, shell, transport, pending }: State & Replication,
+  kv: Member,
+): Pick<Services, "maintenance" | "membership"> {
+  const { requestBytesMax } = options.limits;
+  const maintenance = new Maintenance(
+    { config: options.maintenance, self: identity.memberId, timeoutMs },
+    {
+      store,
+      kv,
+      shell,
+      hashKv: hashKvOf(store, () => storage.current),
+      meters,
+      peers: () => [...transport.active().keys()],
+      call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
+      clock,
+      logger,
+    },
+  );
+  const membership = new Membership(
+    {
+      ...options.membership,
+      self: identity.memberId,
+      joined: identity.joined,
+      clusterToken: options.clusterToken,
+      requestBytesMax,
+      timeoutMs,
+    },
+    {
+      raft,
+      shell,
+      store,
+      pending,
+      kv,
+      transport,
+      clock,
+      logger,
+      removed: removed ?? (() => {}),
+      promoted: meters.promoted,
+    },
+  );
+  return { maintenance, membership };
+}
