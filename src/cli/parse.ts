@@ -1,12 +1,13 @@
 /**
- * The command line of `agent`: yargs reads the tree of commands, this file turns what it finds into either a text to print
- * (help) or a handler to run. yargs neither prints nor exits here. Everything that cannot be understood becomes one line
- * that names it.
+ * Parses the command line of `agent` with yargs, into either a help page or a handler to run. yargs neither prints nor exits here.
+ * A wrong command line becomes a one-line error that names the problem.
  */
+
 import yargs, { type Argv } from "yargs";
 import { type Action, Arguments, type Command, type Group, positionalsOf } from "./command.ts";
 import { fromEnvironment, variableOf } from "./environment.ts";
 import { type CliError, usageError } from "./errors.ts";
+import { helpPage } from "./help-page.ts";
 import { meant, nearest } from "./nearest.ts";
 import { withRepeatsJoined } from "./repeats.ts";
 import { withPlainSwitches } from "./switches.ts";
@@ -34,29 +35,17 @@ export async function parse(
     found = { command, path, values };
   };
 
-  // yargs lays out the page of a command whenever it finds one, shown or not: a hundred flags are 50 ms.
-  const asksForHelp = words.some((word) => word === "--help" || word === "-h");
-
   const declare = (parser: Argv, group: Group, path: string): Argv => {
     for (const command of group.commands) {
       const own = `${path} ${command.name}`;
-      const words = "commands" in command || !command.positionals ? "" : ` ${command.positionals}`;
       const build = (below: Argv): Argv => {
-        const named = below.usage(
-          `${own}${"commands" in command ? " COMMAND" : words}\n\n${command.summary}`,
-        );
-        for (const [line, effect] of command.examples) named.example(`$0 ${line}`, effect);
-        if ("commands" in command) return declare(named, command, own);
-        for (const [flag, option] of Object.entries(command.options)) {
-          const variable = environment === null ? "" : ` [$${nameVariable(flag)}]`;
-          const help = `${option.describe ?? ""}${variable}`;
-          const requiresArg = option.type === "string";
-          named.option(flag, { ...option, describe: help, requiresArg, hidden: !asksForHelp });
-        }
-        return named.config(fromEnvironment(command.options, environment ?? {}, nameVariable));
+        if ("commands" in command) return declare(below, command, own);
+        for (const [flag, option] of Object.entries(command.options))
+          below.option(flag, { ...option, requiresArg: option.type === "string", hidden: true });
+        return below.config(fromEnvironment(command.options, environment ?? {}, nameVariable));
       };
       // yargs is not told of the positionals: a misspelt flag may swallow one, and is the thing to complain about then.
-      parser.command(command.name, command.summary, build, note(command, own));
+      parser.command(command.name, false, build, note(command, own));
     }
     return parser;
   };
@@ -72,38 +61,48 @@ export async function parse(
       "parse-numbers": false,
       "parse-positional-numbers": false,
     })
-    .usage(`${root.name} COMMAND\n\n${root.summary}`)
-    .help()
-    .alias("help", "h")
-    .wrap(100)
+    .help(false)
+    .option("help", { type: "boolean", alias: "h", hidden: true })
     .version(false)
     .exitProcess(false)
     .fail((message, error) => {
-      problem ??= usageError(plain(message ?? error?.message ?? "cannot be understood"));
+      problem ??= usageError(plain(message ?? error?.message ?? "invalid command line"));
     });
-  for (const [line, effect] of root.examples) parser.example(`$0 ${line}`, effect);
   declare(parser, root, root.name);
 
-  let help = "";
-  const top = (await parser.parseAsync(
-    withPlainSwitches(root, withRepeatsJoined(words)),
-    {},
-    (_error, _argv, output) => {
-      help = output;
-    },
-  )) as Record<string, unknown>;
-  // Help that yargs prints with a complaint carries the whole usage; the complaint alone is enough.
+  const line = withPlainSwitches(root, withRepeatsJoined(words));
+  const top = (await parser.parseAsync(line)) as Record<string, unknown>;
+  const chosen = found ?? { command: root, path: root.name, values: top };
+  // A bare `help` as the last argument means --help too.
+  const endsInHelp = wordsOf(chosen.values).at(-1) === "help" && !words.includes("--");
+  if (chosen.values.help === true || endsInHelp) {
+    const { command, path } = found ?? commandNamed(root, words);
+    return { type: "help", text: helpPage(command, path, environment && nameVariable) };
+  }
   if (problem) throw problem;
-  if (help) return { type: "help", text: `${help}\n` };
-  return choose(root.name, found ?? { command: root, path: root.name, values: top });
+  return choose(root.name, chosen);
+}
+
+/** The command that the leading words name, for a line that yargs rejected. */
+function commandNamed(
+  command: Command,
+  [word, ...rest]: readonly string[],
+  path = command.name,
+): Omit<Found, "values"> {
+  const below = "commands" in command ? command.commands.find(({ name }) => name === word) : undefined;
+  return below ? commandNamed(below, rest, `${path} ${word}`) : { command, path };
+}
+
+function wordsOf(values: Found["values"]): string[] {
+  return Array.isArray(values._) ? values._.map(String) : [];
 }
 
 function choose(program: string, { command, path, values }: Found): Parsed {
-  const words = Array.isArray(values._) ? values._.map(String).slice(path.split(" ").length - 1) : [];
+  const words = wordsOf(values).slice(path.split(" ").length - 1);
   if ("commands" in command) {
     const names = command.commands.map((below) => below.name);
     refuseUnknown(values, {}, path);
-    if (words[0] === undefined) throw usageError(`${path}: which command? one of ${names.join(", ")}`);
+    if (words[0] === undefined) throw usageError(`${path}: missing command; use one of ${names.join(", ")}`);
     throw usageError(`${path}: unknown command "${words[0]}"${suggestion(meant(words[0], names))}`);
   }
   refuseUnknown(values, command.options, path);
@@ -116,13 +115,13 @@ function assign(left: readonly string[], spec: string, path: string): Record<str
   const named: Record<string, string | string[]> = {};
   let at = 0;
   for (const { name, required, many } of positionalsOf(spec)) {
-    if (required && at === left.length) throw usageError(`${path}: which ${name}? see ${path} --help`);
+    if (required && at === left.length)
+      throw usageError(`${path}: missing argument <${name}>; see ${path} --help`);
     if (many) named[name] = left.slice(at);
     else if (at < left.length) named[name] = left[at]!;
     at = many ? left.length : at + 1;
   }
-  if (at < left.length)
-    throw usageError(`${path}: "${left[at]}" is one argument too many; see ${path} --help`);
+  if (at < left.length) throw usageError(`${path}: unexpected argument "${left[at]}"; see ${path} --help`);
   return named;
 }
 

@@ -9,7 +9,7 @@ function optionOf([value, help, details = {}]: Flag, group: string): Options {
   return {
     type: value.type === "boolean" ? "boolean" : "string",
     describe: help + accepted,
-    group: details.common ? "Common flags:" : `${group}:`,
+    group: details.common ? "Common flags" : group,
     ...(defaultDescription === undefined ? {} : { defaultDescription }),
     ...(details.aliases === undefined ? {} : { alias: details.aliases }),
   };

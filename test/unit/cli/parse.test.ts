@@ -13,18 +13,18 @@ test("wrong command lines", async (t) => {
     ["run --xyzzy", "agent run: unknown flag --xyzzy"],
     ["run -x", "agent run: unknown flag -x"],
     ["run --name", "agent: --name needs a value"],
-    ["run extra", 'agent run: "extra" is one argument too many; see'],
+    ["run extra", 'agent run: unexpected argument "extra"; see'],
     ["--colour", "agent: unknown flag --colour"],
     ["stats", 'agent: unknown command "stats"; did you mean status?'],
     ["xyzzy", 'agent: unknown command "xyzzy"'],
-    ["machine", "agent machine: which command? one of list"],
+    ["machine", "agent machine: missing command; use one of list"],
     ["unit strat a", 'agent unit: unknown command "strat"; did you mean start?'],
     ["unit ps", 'agent unit: unknown command "ps"; did you mean list?'],
     ["unit logs a", 'agent unit: unknown command "logs"; did you mean journal?'],
     ["ps", 'agent: unknown command "ps"; did you mean status?'],
-    ["unit start", "agent unit start: which unit? see agent unit start --help"],
+    ["unit start", "agent unit start: missing argument <unit>; see agent unit start --help"],
     ["unit start --replce a", "agent unit start: unknown flag --replce; did you mean --replace?"],
-    ["net config set", "agent net config set: which json? see agent net config set --help"],
+    ["net config set", "agent net config set: missing argument <json>; see agent net config set --help"],
     ["status -o xml", 'agent: --output: "xml" is not one of table, json'],
     ["status --endpoint 127.0.0.1:2379", '"127.0.0.1:2379" is not a URL such as http://127.0.0.1:2379'],
     ["status --endpoint ftp://h:1", '"ftp://h:1" is not a URL such as http://127.0.0.1:2379'],
@@ -44,6 +44,9 @@ test("help", async (t) => {
   t.equal((await call("")).out, (await call("--help")).out);
   t.equal((await call("help unit start")).out, (await call("unit start --help")).out);
   t.equal((await call("help")).code, 0);
+  for (const line of ["run help", "run -h", "run --name --help", "run --xyzzy --help"])
+    t.match(await call(line), { code: 0, out: /^Usage: agent run \[flags\]\n/ }, line);
+  t.match(await parse(agentCommands, ["unit", "stop", "--", "help"], {}), { type: "run" });
   const every = (group: Group, path: string): Array<[string, Command]> =>
     group.commands.flatMap((command): Array<[string, Command]> => {
       const own = `${path} ${command.name}`.trim();

@@ -49,8 +49,8 @@ test("every flag is used", async (t) => {
 test("--help lists the common flags first, then each group", async (t) => {
   const { text } = await parse(agentCommands, ["run", "--help"], {});
   const headings = text.match(/^\S.*:$/gm);
-  t.same(headings.slice(0, -2), ["Common flags:", ...Object.keys(flagGroups).map((group) => `${group}:`)]);
-  const [, common] = text.split(/^\S.*:$/m);
+  t.same(headings.slice(1, -1), ["Common flags:", ...Object.keys(flagGroups).map((group) => `${group}:`)]);
+  const [, , common] = text.split(/^\S.*:$/m);
   t.equal(common.match(/^ {2,6}--/gm).length, 12);
-  t.match(common, /--data-dir.*\[\$AGENT_DATA_DIR\]\s+\[string\] \[default: data\]/s);
+  t.match(common, "--data-dir VALUE  [$AGENT_DATA_DIR]\n      Path to the data directory (default: data)\n");
 });

@@ -151,7 +151,7 @@ g.service\tlaunched\t-\t\ttrue\tSleeps\tglobal
 test("what cannot be understood ends with 2", async (t) => {
   const { fleetctl } = await world(t);
   for (const [line, err] of [
-    ["start", /which unit/],
+    ["start", /missing argument <unit>/],
     ["start --nonsense a", /unknown flag --nonsense/],
     ["nonsense", /unknown command "nonsense"/],
     ["--driver=x list-units", /unrecognized driver "x"/],
