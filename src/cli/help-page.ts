@@ -43,7 +43,7 @@ function flagSections(
     text: flagEntry(flag, option, variableOf?.(flag)),
   }));
   const help = {
-    group: entries.at(-1)?.group === "Flags" || entries.length === 0 ? "Flags" : "Help",
+    group: entries.every(({ group }) => group === "Flags") ? "Flags" : "Help",
     text: "  -h, --help\n      Show this help",
   };
   return [...Map.groupBy([...entries, help], ({ group }) => group)].map(

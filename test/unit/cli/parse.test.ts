@@ -28,7 +28,7 @@ test("wrong command lines", async (t) => {
     ["status -o xml", 'agent: --output: "xml" is not one of table, json'],
     ["status --endpoint 127.0.0.1:2379", '"127.0.0.1:2379" is not a URL such as http://127.0.0.1:2379'],
     ["status --endpoint ftp://h:1", '"ftp://h:1" is not a URL such as http://127.0.0.1:2379'],
-    ["leave --endpoint http://a:1,http://b:1", "agent: leave: --endpoint names several agents"],
+    ["leave --endpoint http://a:1,http://b:1", "agent: leave: --endpoint lists several agents"],
     ["unit stop a --timeout soon", 'agent: --timeout: "soon" is not a duration such as 30s or 1m30s'],
   ];
   for (const [given, line] of table) {
@@ -142,7 +142,7 @@ test("the name called by selects the front", async (t) => {
   for (const name of ["fleetd"]) {
     const seen = await call("member list", {}, { front: await frontFor(name)() });
     t.equal(seen.code, 1);
-    t.match(seen.err, `${name}: this front is not in this version yet`);
+    t.match(seen.err, `${name}: this program name is not supported`);
   }
   t.match(await call("--version", {}, { front: await frontFor("etcd")() }), {
     code: 0,

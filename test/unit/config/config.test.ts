@@ -90,7 +90,7 @@ test("servers and clients need addresses of their own", async (t) => {
       listenAddresses("listen-peer-urls", [peer]),
       listenAddresses("listen-client-urls", [client]),
     ]);
-  const says = /^--listen-peer-urls: .* is taken by --listen-client-urls/;
+  const says = /^--listen-peer-urls: .* is already used by --listen-client-urls/;
   for (const [peer, client] of [
     ["http://127.0.0.1:2379", "http://localhost:2379"],
     ["http://0.0.0.0:2379", "https://10.0.0.1:2379"],
@@ -109,23 +109,27 @@ test("servers and clients need addresses of their own", async (t) => {
 
 const refused: [RunFlags, flag: string, says: RegExp][] = [
   [{ "watch-progress-notify-interval": "50ms" }, "watch-progress-notify-interval", /not between/],
-  [{ name: "a b" }, "name", /not a name/],
-  [{ voters: "4" }, "voters", /is even .* give 3 or 5/],
+  [{ name: "a b" }, "name", /not a valid name/],
+  [{ voters: "4" }, "voters", /is even .* use 3 or 5/],
   [{ voters: "11" }, "voters", /from 1 to 9/],
   [{ "voter-replace-after": "1ms" }, "voter-replace-after", /not between/],
   [{ "data-dir": "" }, "data-dir", /empty/],
   [{ role: "boss" }, "role", /server, worker/],
-  [{ role: "worker" }, "servers", /is needed/],
+  [{ role: "worker" }, "servers", /is required/],
   [{ servers: "http://a:1" }, "servers", /--role worker/],
   [{ role: "worker", servers: "http://a:1", "etcd-endpoints": "http://b:1" }, "etcd-endpoints", /choose one/],
-  [{ "etcd-endpoints": "http://b:1", "initial-cluster": three }, "initial-cluster", /no meaning/],
+  [
+    { "etcd-endpoints": "http://b:1", "initial-cluster": three },
+    "initial-cluster",
+    /cannot be used with --etcd-endpoints/,
+  ],
   [{ name: "h9", "initial-cluster": three }, "initial-cluster", /h1, h2, h3/],
   [{ name: "h1", "initial-cluster": "h1" }, "initial-cluster", /name=http/],
   [{ name: "h1", "initial-cluster": "h1=10.0.0.1:2380" }, "initial-cluster", /URL|http/],
   [{ name: "h1", "initial-cluster": "h1=http://10.0.0.1" }, "initial-cluster", /no port; .*:2380$/],
   [{ "listen-client-urls": "http://10.0.0.1" }, "listen-client-urls", /no port; .*:2379$/],
   [{ name: "h1", "initial-cluster": "h1=ftp://10.0.0.1:2380" }, "initial-cluster", /https:/],
-  [{ name: "h1", "initial-cluster": "h1=https://10.0.0.1:2380" }, "peer-cert-file", /is needed/],
+  [{ name: "h1", "initial-cluster": "h1=https://10.0.0.1:2380" }, "peer-cert-file", /is required/],
   [{ name: "h1", "initial-cluster": "h1=http://a:1,h2=http://a:1" }, "initial-cluster", /given twice/],
   [
     { name: "h1", "initial-cluster": three, "initial-advertise-peer-urls": "http://10.9.9.9:2380" },
@@ -142,9 +146,9 @@ const refused: [RunFlags, flag: string, says: RegExp][] = [
   [{ "public-ip": "10.0.0.256" }, "public-ip", /IPv4/],
   [{ "public-ipv6": "10.0.0.2" }, "public-ipv6", /IPv6/],
   [{ "network-prefix": "coreos" }, "network-prefix", /start with/],
-  [{ network: "on" }, "network", /neither auto nor off nor NAME=/],
-  [{ network: "blue=coreos" }, "network", /neither auto nor off nor NAME=/],
-  [{ network: "off,blue=/blue" }, "network", /nothing else/],
+  [{ network: "on" }, "network", /must be auto, off or NAME=/],
+  [{ network: "blue=coreos" }, "network", /must be auto, off or NAME=/],
+  [{ network: "off,blue=/blue" }, "network", /cannot be combined/],
   [{ network: "blue=/a,blue=/b" }, "network", /two networks have the name blue/],
   [{ network: "auto,blue=/coreos.com/network" }, "network", /two networks have the prefix/],
   [{ "iface-regex": "eth(" }, "iface-regex", /eth\(/],

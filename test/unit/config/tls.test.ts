@@ -112,7 +112,11 @@ const refused: [RunFlags, flag: string, says: RegExp][] = [
   [{ "servers-cert-file": "a" }, "servers-cert-file", /--servers-key-file/],
   [{ "tls-min-version": "TLS1.1" }, "tls-min-version", /TLS1.2, TLS1.3/],
   [{ "tls-min-version": "TLS1.3", "tls-max-version": "TLS1.2" }, "tls-min-version", /above/],
-  [{ "cipher-suites": "TLS_RC4" }, "cipher-suites", /"TLS_RC4" .* an example is/],
+  [
+    { "cipher-suites": "TLS_RC4" },
+    "cipher-suites",
+    /"TLS_RC4" is not a supported cipher suite; use a name such as/,
+  ],
   [{ "cipher-suites": "TLS_AES_128_GCM_SHA256", "tls-min-version": "TLS1.3" }, "cipher-suites", /TLS1.3/],
   [{ "self-signed-cert-validity": "0" }, "self-signed-cert-validity", /from 1/],
   [
@@ -123,9 +127,9 @@ const refused: [RunFlags, flag: string, says: RegExp][] = [
   [
     { "listen-peer-urls": "http://127.0.0.1:1,https://127.0.0.1:1" },
     "listen-peer-urls",
-    /with TLS and without/,
+    /both with and without TLS/,
   ],
-  [{ "listen-client-urls": "unix://" }, "listen-client-urls", /names no socket/],
+  [{ "listen-client-urls": "unix://" }, "listen-client-urls", /has no socket path/],
 ];
 
 for (const [flags, flag, says] of refused) {
@@ -178,7 +182,7 @@ test("TLS flags that the default addresses cannot honour are an error", async (t
       message: new RegExp(`--cert-file: .*--${Object.keys(flags)} turns on TLS`),
     });
   t.throws(() => parseConfig({ "peer-client-cert-auth": "true" }), {
-    message: /--peer-cert-file: is needed/,
+    message: /--peer-cert-file: is required/,
   });
   t.throws(() => parseConfig({ ...pair, "advertise-client-urls": "http://10.0.0.1:2379" }), {
     message: /--advertise-client-urls: has no https/,

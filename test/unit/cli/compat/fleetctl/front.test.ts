@@ -155,7 +155,7 @@ test("what cannot be understood ends with 2", async (t) => {
     ["start --nonsense a", /unknown flag --nonsense/],
     ["nonsense", /unknown command "nonsense"/],
     ["--driver=x list-units", /unrecognized driver "x"/],
-    ["--endpoint=unix://var/run/fleet.sock list-units", /names no socket/],
+    ["--endpoint=unix://var/run/fleet.sock list-units", /is not a socket URL/],
     ["--etcd-key-prefix=/other list-units", /etcd-key-prefix/],
     ["stop --block-attempts=x a", /not a number of attempts/],
     ["verify a", /DEPRECATED/],
@@ -169,7 +169,7 @@ test("what cannot be understood ends with 2", async (t) => {
   });
   t.match(await fleetctl("--endpoint=unix:///nowhere/fleet.sock", "list-units"), {
     code: 1,
-    err: /cannot reach \/nowhere\/fleet.sock \(there is no such socket\)/,
+    err: /cannot reach \/nowhere\/fleet.sock \(no such socket\)/,
   });
 });
 
@@ -219,12 +219,12 @@ test("status, journal and ssh run the system's ssh, and give its exit code", asy
   }
   t.match(await fleetctl("status", "b"), { code: 1, err: "Unit b.service does not appear to be loaded.\n" });
   t.match(await fleetctl("journal", "c"), { code: 1, err: "Unit c.service does not exist.\n" });
-  t.match(await fleetctl("ssh", "9"), { code: 1, err: /there is no machine or unit "9"/ });
-  t.match(await fleetctl("--tunnel=h:23", "list-units"), { code: 1, err: /ssh to h:23 ended with 3/ });
+  t.match(await fleetctl("ssh", "9"), { code: 1, err: /no machine or unit matches "9"/ });
+  t.match(await fleetctl("--tunnel=h:23", "list-units"), { code: 1, err: /ssh to h:23 exited with 3/ });
   t.match(ssh()[0], /-L \/.*\/fleet\.sock:127\.0\.0\.1:\d+ -p 23 h echo open; cat/);
   for (const address of ["-oProxyCommand=id", "$(id)", "10.0.0.1 id"]) {
     fleet.address = address;
-    t.match(await fleetctl("ssh", "0123"), { code: 1, err: /as its address, which is none/ }, address);
+    t.match(await fleetctl("ssh", "0123"), { code: 1, err: /reports the invalid address/ }, address);
   }
   t.same(ssh(), [""], "none of them came to ssh");
 });
