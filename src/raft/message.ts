@@ -63,7 +63,7 @@ export interface HeartbeatResponse extends Addressed {
   readonly type: "heartbeat-response";
   readonly round: number;
 }
-/** The follower is behind the log; the data follows on its own connection (host/peer/snapshot). Raft paper 7. */
+/** The follower is behind the log; the data follows on its own connection (peer/snapshot). Raft paper 7. */
 export interface InstallSnapshot extends Addressed {
   readonly type: "install-snapshot";
   readonly snapshot: SnapshotMeta;

@@ -1,5 +1,5 @@
 /**
- * The store as everyone else sees it. `KvClient` is implemented by the member itself (agent/member), by the remote client
+ * The store as everyone else sees it. `KvClient` is implemented by the member itself (server/kv/member), by the remote client
  * (client: worker to server, and external etcd) and by a fake; test/conformance/kv-client.ts is its meaning.
  * units/ and network/ import this file and nothing else of store/.
  */

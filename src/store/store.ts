@@ -1,6 +1,6 @@
 /**
  * The replicated state machine: committed commands in, answers and rows out. Pure and synchronous; every member that applies
- * the same entries holds the same state (hash.ts says so). The member around it (agent/member) proposes, waits, stores the
+ * the same entries holds the same state (hash.ts says so). The member around it (server/kv/member) proposes, waits, stores the
  * rows and adds who answered; this class decides.
  *
  * Use: `load` all rows, `loaded`; then for every committed entry `apply` or `skip`, hand the collected writes to storage, and

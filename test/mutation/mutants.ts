@@ -1,4 +1,4 @@
-/** The one list of all mutants. docs/internals/mutants.md shows it; test/unit/mutation compares the two. */
+/** The one list of all mutants. docs/internals/mutants.md shows it; test/harness/mutation compares the two. */
 import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { raftMutants } from "./mutants-raft.ts";

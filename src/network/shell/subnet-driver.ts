@@ -1,5 +1,5 @@
 /**
- * Drives the subnet manager (network/subnet-manager): carries its effects to the store and the clock and feeds the
+ * Drives the subnet manager (network/core/subnet-manager): carries its effects to the store and the clock and feeds the
  * answers back. One store call is outstanding at most.
  */
 import type { Clock, Random, Timer } from "../../base/ports.ts";

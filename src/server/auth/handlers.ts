@@ -1,6 +1,6 @@
 /**
  * The Auth service (etcd.md 9). Changes are commands: a password is hashed before, so that its clear text is never in the log.
- * What only reads is answered from this member's state after a read round. Who may call was judged before (agent/admin), and
+ * What only reads is answered from this member's state after a read round. Who may call was judged before (server/admin), and
  * is judged again on the state that answers.
  */
 

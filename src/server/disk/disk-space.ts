@@ -13,7 +13,7 @@ import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 
-/** The disk, as host/disk-room has it, or the simulation. Every call may throw what a file system says. */
+/** The disk, as storage/disk-room has it, or the simulation. Every call may throw what a file system says. */
 export interface DiskPort {
   space(): Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
   hasReserve(): Promise<boolean>;

@@ -18,7 +18,7 @@ export type LevelErrorDetail =
   /** A snapshot stream was cut or altered; nothing of it is used. */
   | { readonly code: "level.stream-damaged" };
 
-/** Thrown when opening and when receiving. Failed writes are StorageError (host/wal/errors). */
+/** Thrown when opening and when receiving. Failed writes are StorageError (storage/wal/errors). */
 export class LevelError extends AgentError<LevelErrorDetail> {
   override readonly name = "LevelError";
 }

@@ -1,7 +1,7 @@
 /**
  * Simple tokens (etcd.md 9.5) as the replicated state sees them: every member learns of a token when its entry is applied, and
  * forgets it when the user goes, gets another password, or auth is turned off. How long a token lives is each member's own
- * matter, so the table with its time is behind this port (agent/auth/simple-tokens); nothing here depends on what is in it.
+ * matter, so the table with its time is behind this port (server/auth/simple-tokens); nothing here depends on what is in it.
  */
 
 /** Called while an entry is applied; must not throw. */

@@ -1,15 +1,15 @@
 /**
  * The engine: from the registry and what the machines report to decisions, each with its reason (fleet.md 6). It runs on the
- * leader only and writes nothing; units/registry-writes turns decisions into transactions.
+ * leader only and writes nothing; units/core/registry-writes turns decisions into transactions.
  *
  * It is told what changed, notes the units which that may concern, and looks at those alone, always in the same order: first
  * assigned units that have to leave, then units that need a machine, then releases that are settled; each by name. So what
  * it decides is what somebody would decide who looked at everything after every decision, and cheap.
  *
  * That no unit runs twice that must not rests on this file and three promises of others:
- * 1. A machine's fence stops its units with `Lost=stop` before the engine calls it gone (units/report, driver).
- * 2. A machine that was gone is confirmed again only when it has acted on everything that was taken from it (agent/units/engine-loop).
- * 3. Taking a unit from a machine that is not gone leaves a release, in one transaction (units/registry-writes).
+ * 1. A machine's fence stops its units with `Lost=stop` before the engine calls it gone (units/core/report, driver).
+ * 2. A machine that was gone is confirmed again only when it has acted on everything that was taken from it (units/shell/engine-loop).
+ * 3. Taking a unit from a machine that is not gone leaves a release, in one transaction (units/core/registry-writes).
  * Here: a unit with a release is placed on another machine only when the one that had it has acted on the release and
  * no longer reports the unit, or is gone; and never while any other machine that is not gone reports it.
  */

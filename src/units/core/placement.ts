@@ -197,7 +197,7 @@ export class Placement {
   }
 
   /**
-   * Finds out anew which global units the machine runs, as it does itself (units/desired): in name order, each that
+   * Finds out anew which global units the machine runs, as it does itself (units/core/desired): in name order, each that
    * fits and conflicts neither with an assigned unit nor with one before it. Answers those that came or went.
    */
   refreshGlobals(machine: PlacedMachine): PlacedUnit[] {

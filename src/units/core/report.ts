@@ -1,7 +1,7 @@
 /**
  * What a machine tells the engine: who it is, up to which revision of the registry it has acted, and which units it holds.
  * Sent by POST every `reportPeriodMs` and at once on change; the answer says whether the fence may be moved on. A report says
- * only what changed since one that an engine has taken (units/report-delta); a new engine asks for everything.
+ * only what changed since one that an engine has taken (units/core/report-delta); a new engine asks for everything.
  */
 import type { SystemdState } from "./state.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Options are written to unit files verbatim, so their text must not be able to start another option or section, or to swallow the next one.
- * Both readers of the file count: fleet's parser (unit-file.ts) and systemd (directives/unit-text.ts).
+ * Both readers of the file count: fleet's parser (unit-file.ts) and systemd (unit-text.ts).
  */
 
 import type { UnitOption } from "./unit-file.ts";

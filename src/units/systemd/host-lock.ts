@@ -1,6 +1,6 @@
 /**
  * One agent drives the units of a host: a second one would stop what it does not want, which is all of the first one's. The
- * lock lies beside the units, under /run, and is the data directory's lock once more (host/data-dir/lock).
+ * lock lies beside the units, under /run, and is the data directory's lock once more (storage/data-dir/lock).
  */
 import { mkdir } from "node:fs/promises";
 import { DataDirError } from "../../storage/data-dir/errors.ts";

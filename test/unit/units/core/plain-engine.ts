@@ -1,6 +1,6 @@
 /**
  * What the engine is to decide, written down plainly: after every decision it looks at everything again and takes the first thing
- * that has to be done. The real engine (units/engine) looks only at what a change touched.
+ * that has to be done. The real engine (units/core/engine) looks only at what a change touched.
  */
 import type { Instant } from "../../../../src/base/ids.ts";
 import { globMatches } from "../../../../src/units/core/glob.ts";
