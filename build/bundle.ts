@@ -26,7 +26,7 @@ export interface Bundle {
 
 /** esbuild escapes strings by itself. V8 keeps the whole text, and with one letter of Greek all of it takes twice the memory: 3 MB of each agent. */
 const onlyAscii =
-  "a regular expression or a raw template has a character beyond ASCII; write it as \\u and four digits";
+  "a regular expression or a raw template contains a non-ASCII character; write it as a \\uXXXX escape";
 
 /** Node defines these globals by getters, which V8 calls at each use. Not `performance`: its getter loads a module, at the cost of every command. */
 const globals = "const {Buffer,process}=globalThis;";
@@ -73,7 +73,8 @@ async function bundleLazyModules({ outfile, arch }: BundleOptions): Promise<Bund
   const assets: Record<string, string> = {};
   for (const entry of globSync("src/**/*.lazy.ts", { cwd: root }).sort()) {
     const name = basename(entry);
-    if (name in assets) throw new Error(`${entry} has the name of another lazy module; rename one of them`);
+    if (name in assets)
+      throw new Error(`${entry} has the same name as another lazy module; rename one of them`);
     assets[name] = `${outfile}.${name}.cjs`;
     writeFileSync(assets[name], await standaloneScript(entry, arch));
   }
@@ -88,7 +89,7 @@ function argosyPlugin(arch: Arch): esbuild.Plugin {
       build.onResolve({ filter: /^node-gyp-build$/ }, ({ importer }) => {
         if (!importer.endsWith("/classic-level/binding.js")) {
           return {
-            errors: [{ text: `${importer} brings a native addon that build/platform.ts does not know` }],
+            errors: [{ text: `${importer} imports a native addon that is not listed in build/platform.ts` }],
           };
         }
         return { path: "classic-level", namespace: "argosy-addon" };
@@ -107,7 +108,7 @@ function argosyPlugin(arch: Arch): esbuild.Plugin {
         namespace: "argosy-no-schemas",
       }));
       build.onLoad({ filter: /.*/, namespace: "argosy-no-schemas" }, ({ path }) => ({
-        contents: `module.exports=()=>()=>{throw new Error("${path} is left out of the executable: see build/bundle.ts")}`,
+        contents: `module.exports=()=>()=>{throw new Error("${path} is excluded from the executable; see build/bundle.ts")}`,
       }));
     },
   };
@@ -160,7 +161,7 @@ async function standaloneScript(entry: string, arch: Arch): Promise<string> {
 function addonModule(name: string, arch: Arch): string {
   const { addons } = platform(arch);
   const file = addons[name];
-  if (file === undefined) throw new Error(`build/platform.ts names no file for the addon ${name}`);
+  if (file === undefined) throw new Error(`build/platform.ts lists no file for the addon ${name}`);
   const load = `require("./build/runtime/native-addon.ts").loadNativeAddon("${name}",${Object.keys(addons).indexOf(name)},"${sha256(readFileSync(file))}")`;
   return name === "classic-level" ? `module.exports=()=>${load};` : `module.exports=${load};`;
 }

@@ -88,7 +88,7 @@ async function copyStripped(runtime: string, target: string, report: Report): Pr
     report("stripped the symbols from the runtime");
   } catch {
     report(
-      "symbols stay in: no `strip` for this format here (Debian: binutils), the executable is 27 MB larger",
+      "cannot strip symbols, so the executable is 27 MB larger; install `strip` for this architecture (Debian: binutils)",
     );
     await rm(target);
     await copyFile(runtime, target);

@@ -34,5 +34,5 @@ export function platform(arch: Arch): Platform {
 /** `value` as an architecture that we build for, or an error that names them. */
 export function archOf(value: string): Arch {
   if (value === "x64" || value === "arm64") return value;
-  throw new Error(`--arch ${value}: only x64 and arm64 can be built`);
+  throw new Error(`--arch ${value}: only x64 and arm64 are supported`);
 }

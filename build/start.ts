@@ -18,7 +18,7 @@ try {
 }
 if (process.argv.length === 2 && (await fetch(`${endpoint}/version`).catch(() => undefined))) {
   console.error(
-    `argosy: something serves on ${endpoint} already; stop it, or give other ports: npm start -- --help`,
+    `argosy: ${endpoint} is already in use; stop the process that is listening on it, or choose other ports (see npm start -- --help)`,
   );
   process.exit(1);
 }
@@ -30,7 +30,7 @@ const agent = spawn(`${root}dist/agent`, ["run", ...process.argv.slice(2)], {
 });
 const ended = new AbortController();
 agent.on("error", (error) => {
-  console.error(`argosy: dist/agent does not start: ${error.message}`);
+  console.error(`argosy: failed to start dist/agent: ${error.message}`);
   process.exit(1);
 });
 agent.on("exit", (code, signal) => {
@@ -61,7 +61,7 @@ async function hint(): Promise<void> {
     console.log(
       [
         "",
-        `One agent serves on ${endpoint}, its data is in ./data; Ctrl-C stops it. Try, in another terminal:`,
+        `The agent is listening on ${endpoint} and stores its data in ./data. Press Ctrl-C to stop it. In another terminal, try:`,
         "",
         "  dist/agent status                             members, machines, units, subnets",
         "  ETCDCTL_API=3 etcdctl put greeting hello      (Debian: apt-get install etcd-client)",

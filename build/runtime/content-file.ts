@@ -36,7 +36,7 @@ export function contentFile(
   const aside = `${path}.${randomBytes(6).toString("hex")}`;
   try {
     writeWhole(aside, bytes());
-    if (!isIntact(aside, digest, uid)) throw new Error(`${aside} does not hold what was written to it`);
+    if (!isIntact(aside, digest, uid)) throw new Error(`${aside} failed verification after being written`);
     renameSync(aside, path);
   } catch (error) {
     rmSync(aside, { force: true });

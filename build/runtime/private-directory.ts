@@ -50,13 +50,13 @@ export function openPrivateDirectory(path: string, uid: number): string {
   }
   const own = lstatSync(path);
   if (!own.isDirectory()) throw new Error(`${path} is not a directory`);
-  if (own.uid !== uid) throw new Error(`${path} belongs to user ${own.uid}`);
+  if (own.uid !== uid) throw new Error(`${path} is owned by user ${own.uid}`);
   if (own.mode & (groupWrite | othersWrite)) throw new Error(`${path} is writable by others`);
 
   const real = realpathSync(path);
   for (let above = dirname(real); ; above = dirname(above)) {
     const state = lstatSync(above);
-    if (state.uid !== uid && state.uid !== 0) throw new Error(`${above} belongs to user ${state.uid}`);
+    if (state.uid !== uid && state.uid !== 0) throw new Error(`${above} is owned by user ${state.uid}`);
     const shared = (state.mode & (groupWrite | othersWrite)) !== 0;
     if (shared && (state.mode & sticky) === 0) throw new Error(`${above} is writable by others`);
     if (above === "/") return real;

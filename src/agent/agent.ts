@@ -81,7 +81,7 @@ export async function startAgent(config: AgentConfig, modules: AgentModules): Pr
     return await openAgent(config, modules, scope);
   } catch (error) {
     await scope.close().catch((closing) => {
-      modules.logger.warn({ error: messageOf(closing) }, "a failed start left something open");
+      modules.logger.warn({ error: messageOf(closing) }, "failed to clean up after a startup error");
     });
     throw error;
   }
@@ -190,7 +190,7 @@ async function openStore(
   void kv.status({}, { signal: scope.signal }).catch((error) => {
     if (scope.signal.aborted) return;
     const fields = { endpoints: store.endpoints, error: storeProblem(error) };
-    modules.logger.warn(fields, "the store cannot be used; this agent waits for it");
+    modules.logger.warn(fields, "cannot access the store; retrying");
   });
   const { servers: dial, shareServersCert } = config.tls;
   const hasCertificate = dial.tls.certFile !== undefined && store.endpoints.some(isTls);

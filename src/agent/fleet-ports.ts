@@ -99,7 +99,7 @@ async function openSocket(
     return close;
   } catch (error) {
     const fields = { path, error: messageOf(error) };
-    const message = "fleet's unix socket is not served; fleetctl needs --endpoint";
+    const message = "cannot listen on the fleet Unix socket; run fleetctl with --endpoint";
     if (isAsked) logger.warn(fields, message);
     else logger.info(fields, message);
     return async () => {};

@@ -78,7 +78,7 @@ export class RemoteLeaderLocator implements LeaderLocator {
       // The first call to fail when auth is enabled while this worker runs.
       if (error instanceof KvError && error.code === "auth.user-empty" && !this.#isLockedOut) {
         this.#isLockedOut = true;
-        this.#logger.warn({ problem: storeProblem(error) }, "the servers refuse this worker");
+        this.#logger.warn({ problem: storeProblem(error) }, "the servers denied access to this worker");
       }
     }
     this.#freshUntil = this.#clock.now() + knowledgeMs;

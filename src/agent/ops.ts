@@ -39,7 +39,7 @@ export function opsOf(modules: {
     clusterDecided: () => server === null || server.shell.leaderChanges > 0,
     raftStatus: () => server?.raftStatus() ?? null,
     diskWarning: () =>
-      server?.disk?.isLow ? `low: ${server.disk.freeBytes} bytes free, writes are refused` : "",
+      server?.disk?.isLow ? `low: ${server.disk.freeBytes} bytes free, writes are rejected` : "",
   };
 }
 

@@ -24,7 +24,7 @@ export interface Remark {
 
 /** The first words are those of etcd's log: scripts of charts wait for them. */
 const removedAdvice =
-  "the member has been permanently removed from the cluster: its data are of no use; to let this host in again, empty the data " +
+  "the member has been permanently removed from the cluster; to rejoin, empty the data " +
   "directory, add the member, and start it with --initial-cluster-state existing";
 
 export interface Ending {
@@ -55,7 +55,7 @@ export async function runAgent(
     const bug = error instanceof AssertionFailure || !(error instanceof AgentError);
     const detail =
       bug && error instanceof Error ? { error: messageOf(error), stack: error.stack } : { error };
-    logger.error(detail, "the agent cannot go on");
+    logger.error(detail, "fatal error; stopping the agent");
     end(bug ? 70 : 1);
   };
   process.on("uncaughtException", fatal);
@@ -65,7 +65,7 @@ export async function runAgent(
     logger.info({ signal }, "stopping");
     await running
       ?.beforeStop()
-      .catch((error: unknown) => logger.warn({ error }, "units were not handed over"));
+      .catch((error: unknown) => logger.warn({ error }, "failed to hand over units"));
     end(0, signal);
   };
   // Once each: who asks again does not want to wait, and gets what the signal does by itself.
@@ -76,15 +76,15 @@ export async function runAgent(
       latest = configure!();
       setLevel(latest.log.level);
       running?.reconfigure(latest);
-      logger.info({ metadata: latest.metadata, logLevel: latest.log.level }, "configuration read again");
+      logger.info({ metadata: latest.metadata, logLevel: latest.log.level }, "reloaded configuration");
     } catch (error) {
-      logger.error({ error }, "the configuration stays as it was");
+      logger.error({ error }, "failed to reload configuration; keeping the current one");
     }
   };
   if (configure) process.on("SIGHUP", reconfigure);
   process.on("SIGUSR1", () => {
     const told = running?.status().then((status) => console.log(printableLines(JSON.stringify(status))));
-    told?.catch((error: unknown) => logger.warn({ error }, "the state cannot be told"));
+    told?.catch((error: unknown) => logger.warn({ error }, "failed to dump agent status"));
   });
   // Not a failure, as in etcd: a service manager that starts what fails again would do so for ever.
   const removed = (): void => {
@@ -124,7 +124,7 @@ async function startOrServe(config: AgentConfig, modules: AgentModules): Promise
   } catch (error) {
     const worker = await asWorker(config, error, modules);
     if (worker === null) throw error;
-    modules.logger.warn({ error }, "the cluster is complete: this agent serves as a worker of it");
+    modules.logger.warn({ error }, "the cluster is full; starting as a worker");
     return startAgent(worker, modules);
   }
 }
@@ -133,6 +133,6 @@ function openLog(config: AgentConfig): ReturnType<typeof openLogger> {
   try {
     return openLogger(config.log);
   } catch (error) {
-    throw new ConfigError("log-outputs", `cannot write there: ${messageOf(error)}`);
+    throw new ConfigError("log-outputs", `cannot open the log output: ${messageOf(error)}`);
   }
 }

@@ -31,7 +31,7 @@ export async function openUnitDriver(
   config: DriverConfig & { readonly isFirst: boolean },
   modules: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<DriverProbe> {
-  if (config.units === "off") return { driver: null, reason: "switched off by --units off" };
+  if (config.units === "off") return { driver: null, reason: "disabled by --units off" };
   const systemd = await usesSystemd(config);
   const probe = systemd
     ? await probeSystemd(
@@ -39,7 +39,7 @@ export async function openUnitDriver(
         modules,
       )
     : await probeEmbedded(embeddedOptions(config), modules);
-  if (probe.driver) modules.logger.info({ driver: systemd ? "systemd" : "embedded" }, "units can be run");
+  if (probe.driver) modules.logger.info({ driver: systemd ? "systemd" : "embedded" }, "unit driver ready");
   return probe;
 }
 

@@ -71,7 +71,7 @@ export async function openUnits(
     openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });
   const probe = await openDriver(true);
   let problem = probe.driver === null && config.units !== "off" ? probe.reason : null;
-  if (problem !== null) logger.warn({ problem }, "this host runs no units");
+  if (problem !== null) logger.warn({ problem }, "cannot run units on this host");
   const reopenDriver = async (): Promise<UnitDriver | null> => {
     const { driver } = await openDriver(false);
     if (driver) problem = null;

@@ -37,7 +37,7 @@ export function replyWithError(reply: FastifyReply, error: unknown): FastifyRepl
   // The client has passed the guard, so it is the agent's own user that the store rejects.
   const more =
     error.code === "auth.permission-denied"
-      ? " for the user of this agent; agent status says which rights it lacks"
+      ? " for this agent's user; run agent status to see the missing permissions"
       : "";
   return reply.code(status).send({ error: { code: error.code, message: error.message + more } });
 }

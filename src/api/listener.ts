@@ -148,14 +148,14 @@ export class ClientListener {
       throw listenError(address, error);
     });
     return server.on("error", (error) => {
-      this.#logger.warn({ error: messageOf(error) }, "client listener failed to accept");
+      this.#logger.warn({ error: messageOf(error) }, "failed to accept client connection");
     });
   }
 
   /** Whether there is room for one more. */
   #admits(): boolean {
     const full = this.#open >= this.#connectionsMax;
-    if (full && !this.#full) this.#logger.warn({}, "too many client connections: new ones are closed");
+    if (full && !this.#full) this.#logger.warn({}, "too many client connections; rejecting new connections");
     this.#full = full;
     return !full;
   }
@@ -179,7 +179,7 @@ export class ClientListener {
 
   /** The raw connection goes on underneath; it is kept to be closed when the port closes. */
   #beginTls(raw: Socket): void {
-    assert(this.#secure !== null, "an address with TLS needs what speaks it");
+    assert(this.#secure !== null, "a TLS address requires a TLS configuration");
     this.#sockets.add(raw);
     raw.on("error", () => {});
     raw.on("close", () => this.#sockets.delete(raw));
@@ -248,7 +248,7 @@ function listenError(address: ListenAddress, cause: Error): ListenError {
   const errno = errnoOf(cause);
   const place = path ?? `${host}:${port}`;
   if (errno === "EADDRINUSE") {
-    const message = `${place} is already in use: choose another address with --${flag}, or stop what listens there`;
+    const message = `${place} is already in use; choose another address with --${flag}, or stop the process that is listening on it`;
     return new ListenError(message, { code: "listen.address-in-use", host, port }, { cause });
   }
   const message = `cannot listen on ${place} (${errno ?? cause.message}): check --${flag}`;

@@ -39,6 +39,6 @@ export class Scope implements AsyncDisposable {
       }
     }
     if (failures.length === 1) throw failures[0];
-    if (failures.length > 1) throw new AggregateError(failures, "several parts failed to close");
+    if (failures.length > 1) throw new AggregateError(failures, "multiple resources failed to close");
   }
 }

@@ -56,7 +56,7 @@ export class Calls {
         if (kind === "long") patience.endless();
         const end = await connection.unary(path, message, metadata, signal);
         if (end.fate === "answered" && end.status.code === GrpcCode.OK) {
-          if (end.message === null) throw new KvError("kv.unknown", "the answer has no message");
+          if (end.message === null) throw new KvError("kv.unknown", "the response contains no message");
           return end.message;
         }
         failure = this.#refused(kind, connection, end, attempt, options);
@@ -134,7 +134,7 @@ export class Calls {
     if (options.signal?.aborted) return new KvError("kv.canceled", undefined, { cause: error });
     if (this.#modules.closed.aborted) return new KvError("kv.stopped", undefined, { cause: error });
     if (!(error instanceof KvError) || error.code !== "kv.canceled" || !signal.aborted) return error;
-    return new KvError("kv.timeout", "the server did not answer in time", { cause: error });
+    return new KvError("kv.timeout", "timed out waiting for the server to respond", { cause: error });
   }
 
   /** A connection for attempt number `attempt`, or why there is none now. Throws `failure` once `signal` is aborted. */

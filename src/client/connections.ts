@@ -60,7 +60,7 @@ export class Connections {
   /** `connection` cannot serve now; the next `get` goes to the next endpoint. Pointless, and not done, with only one. */
   abandon(connection: GrpcConnection): void {
     if (this.#current !== connection || this.#endpoints.length === 1) return;
-    this.#logger.debug({ endpoint: connection.endpoint }, "leaving etcd endpoint");
+    this.#logger.debug({ endpoint: connection.endpoint }, "disconnecting from etcd endpoint");
     this.#current = null;
     this.#next++;
     connection.retire();

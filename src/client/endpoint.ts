@@ -28,7 +28,7 @@ export function parseEndpoint(text: string, tlsByDefault = false): Endpoint {
   const url = URL.parse(
     withHost(text.includes("://") ? text : `${tlsByDefault ? "https" : "http"}://${text}`),
   );
-  if (url === null || url.hostname === "") throw new RemoteKvError(text, "is not http://host:port");
+  if (url === null || url.hostname === "") throw new RemoteKvError(text, "expected http://host:port");
   if (schemes[url.protocol] === undefined)
     throw new RemoteKvError(text, `scheme ${url.protocol} is not http or https`);
   if (url.pathname !== "/" || url.search !== "") throw new RemoteKvError(text, "must not have a path");

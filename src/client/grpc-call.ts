@@ -100,7 +100,7 @@ export class GrpcCall {
         const frame = this.#deframer.next();
         if (frame === null) break;
         // grpc-accept-encoding was not sent, so a compressed answer is the server's mistake.
-        if (frame.compressed) this.#fail("compressed answer");
+        if (frame.compressed) this.#fail("compressed responses are not supported");
         else this.#sink.message(frame.bytes);
       }
     } catch (error) {
@@ -123,7 +123,7 @@ export class GrpcCall {
     } else if (this.#stream.rstCode === constants.NGHTTP2_REFUSED_STREAM) {
       this.#sink.ended(unseen("the server refused the stream"));
     } else {
-      const message = "the connection was lost before the answer";
+      const message = "the connection was lost before a response was received";
       this.#sink.ended({ status: { code: GrpcCode.UNAVAILABLE, message }, fate: "lost" });
     }
   }

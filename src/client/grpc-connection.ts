@@ -62,7 +62,7 @@ export class GrpcConnection {
         session.destroy();
         reject(new Error(`${endpoint.name}: ${why}`, { cause }));
       };
-      const timer = clock.at(Instant(clock.now() + timeoutMs), () => fail("no answer in time"));
+      const timer = clock.at(Instant(clock.now() + timeoutMs), () => fail("connection timed out"));
       const broken = (error: Error): void => fail(messageOf(error), refusal(endpoint, options.tls, error));
       session.once("error", broken);
       // Under TLS 1.3 a refused certificate comes after the handshake, and then the session does not tell.
@@ -163,7 +163,7 @@ export class GrpcConnection {
   /** Takes no new calls and ends its streams; calls in progress finish, and the connection closes after the last. */
   retire(): void {
     this.#retired = true;
-    for (const call of this.#streams) call.lose(`moving away from ${this.endpoint}`);
+    for (const call of this.#streams) call.lose(`disconnecting from ${this.endpoint}`);
     if (!this.#session.destroyed) this.#session.close();
   }
 
@@ -198,7 +198,7 @@ export class GrpcConnection {
     const due = Instant(this.#clock.now() + this.#keepAlive.timeoutMs);
     this.#pingTimer = this.#clock.at(due, () => {
       if (excuses > 0 && this.#clock.now() - due > standstillMs) return this.#awaitAnswer(excuses - 1);
-      for (const call of this.#calls) call.lose(`${this.endpoint} does not answer pings`);
+      for (const call of this.#calls) call.lose(`${this.endpoint} is not responding to pings`);
       this.destroy();
     });
   }
@@ -206,8 +206,11 @@ export class GrpcConnection {
 
 /** What a server does that wants TLS, or a certificate: under TLS 1.3 it refuses only after the handshake, by closing. */
 function closedEarly({ name, origin }: Endpoint): Error {
-  const why = origin.protocol === "https:" ? "it may ask for a client certificate" : "it may want https://";
-  return Object.assign(new Error(`${name} closed the connection at once; ${why}`), { code: "ECONNRESET" });
+  const why =
+    origin.protocol === "https:" ? "it may require a client certificate" : "it may require https://";
+  return Object.assign(new Error(`${name} closed the connection immediately; ${why}`), {
+    code: "ECONNRESET",
+  });
 }
 
 /** What the server's alert means, if it is about our certificate or its absence; else the error itself. */
@@ -215,7 +218,7 @@ function refusal(endpoint: Endpoint, tls: ConnectionOptions | undefined, error: 
   const alert = /alert ([a-z ]*certificate[a-z ]*|unknown ca|access denied)/.exec(error.message)?.[1];
   if (alert === undefined) return error;
   if (tls?.cert === undefined) return closedEarly(endpoint);
-  return new Error(`${endpoint.name} refused the client certificate: ${alert.trim()}`);
+  return new Error(`${endpoint.name} rejected the client certificate: ${alert.trim()}`);
 }
 
 /** A unix socket has no host to compare a certificate with, unless the caller names one. */

@@ -3,10 +3,10 @@ import { errnoOf, messageOf } from "../base/errors.ts";
 import { KvError } from "../store/kv.ts";
 
 const lockedOut =
-  "auth is on and this worker has no user; start it with --servers-cert-file and --servers-key-file (the certificate's common " +
+  "authentication is enabled, but this worker has no user; start it with --servers-cert-file and --servers-key-file (the certificate's common " +
   'name is its user), and the servers with https and --client-cert-auth; see docs/guide/security.md, "Workers"';
 const wrongPort =
-  "that port does not speak gRPC; --servers and --etcd-endpoints take client URLs (usually port 2379), not peer URLs (2380)";
+  "that port does not serve gRPC; --servers and --etcd-endpoints take client URLs (usually port 2379), not peer URLs (2380)";
 
 const rightsCodes: ReadonlySet<string> = new Set([
   "auth.user-empty",
@@ -36,7 +36,7 @@ export function storeProblem(error: unknown, prefix?: string): string {
 
 /** `storeProblem` as a whole sentence, for a failure that has not been introduced. */
 export function storeFailure(error: unknown, prefix: string): string {
-  const what = lacksRights(error) ? "the store rejects this agent" : "the store does not answer";
+  const what = lacksRights(error) ? "the store denied access to this agent" : "the store is unavailable";
   return `${what}: ${storeProblem(error, prefix)}`;
 }
 

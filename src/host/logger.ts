@@ -59,10 +59,7 @@ const etcdKeys: Pick<pino.LoggerOptions, "timestamp" | "formatters"> = {
 };
 
 /** Events that tests of etcd wait for by its words. */
-const wordsOfEtcd: ReadonlyMap<string, string> = new Map([
-  ["snapshot file made", "saved snapshot"],
-  ["snapshot installed", "applied snapshot"],
-]);
+const wordsOfEtcd: ReadonlyMap<string, string> = new Map([["snapshot installed", "applied snapshot"]]);
 
 /** The caller is our module, where etcd names a line of its source; what has no module of its own comes from `agent`. */
 function likeEtcd(root: Logger): Logger {

@@ -40,7 +40,7 @@ export class OpenCalls {
     if (signal?.aborted) return Promise.reject(this.#error("peer.canceled", "the call was canceled"));
     const id = this.#next;
     this.#next = (id % 0xffff_ffff) + 1;
-    assert(!this.#open.has(id), "call numbers are not used twice");
+    assert(!this.#open.has(id), "call IDs must be unique");
     return new Promise((resolve, reject) => {
       const cancel = (): void =>
         this.#settle(id)?.reject(this.#error("peer.canceled", "the call was canceled"));

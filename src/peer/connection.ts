@@ -166,7 +166,7 @@ export class Connection {
   #nextTick(): Timer {
     return this.#clock.at(Instant(this.#clock.now() + pingMs), () => {
       if (!this.#socket.isPaused() && ++this.#silentTicks > silentTicksMax) {
-        this.close("the peer is silent");
+        this.close("timed out waiting for data from the peer");
         return;
       }
       const now = this.#clock.now();

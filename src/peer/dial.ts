@@ -43,20 +43,20 @@ export function dial(
             handlers.welcomed(connection);
           } else if (frame.type === frameTypes.refused) {
             connection.close(refusedFor(decodeRefused(frame.body)));
-          } else throw new PeerCodecError(`frame ${frame.type} in place of a welcome`);
+          } else throw new PeerCodecError(`expected a welcome frame, got frame type ${frame.type}`);
         },
         closed(reason, errno) {
           deadline.cancel();
           // A port rejects a certificate after the handshake, by closing the connection.
           const mayBeRejected =
             !greeted && socket instanceof TLSSocket && socket.readableEnded && socket.bytesRead === 0;
-          const hint = "; if it rejects this member's certificate, its log says why";
+          const hint = "; it may have rejected this member's certificate, so check its log";
           handlers.closed(mayBeRejected ? reason + hint : reason, errno);
         },
       },
     },
   );
-  const deadline = clock.at(Instant(clock.now() + greetingMs), () => connection.close("no answer in time"));
+  const deadline = clock.at(Instant(clock.now() + greetingMs), () => connection.close("handshake timed out"));
   connection.write(encodeHello(options.hello));
   return connection;
 }

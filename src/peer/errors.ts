@@ -6,7 +6,7 @@ import type { MemberId } from "../base/ids.ts";
 export class PeerCodecError extends AgentError<{ code: "peer.damaged" }> {
   override readonly name = "PeerCodecError";
   constructor(problem: string) {
-    super(`damaged peer message: ${problem}`, { code: "peer.damaged" });
+    super(`malformed peer message: ${problem}`, { code: "peer.damaged" });
   }
 }
 

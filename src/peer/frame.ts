@@ -88,7 +88,7 @@ export class FrameSplitter {
   #needed(bytes: Buffer): number {
     if (bytes.length < headBytes) return headBytes;
     const length = bytes.readUInt32LE(0);
-    if (length === 0 || length > this.bytesMax) throw new PeerCodecError(`a frame of ${length} bytes`);
+    if (length === 0 || length > this.bytesMax) throw new PeerCodecError(`invalid frame length ${length}`);
     return 4 + length;
   }
 }

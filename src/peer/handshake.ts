@@ -36,8 +36,8 @@ export function decodeHello(body: Uint8Array): Hello {
     const from = MemberId(reader.id());
     const to = MemberId(reader.id());
     const kind = kinds[reader.u8()];
-    if (version !== protocolVersion) reader.fail(`protocol version ${version} is not spoken here`);
-    return kind === undefined ? reader.fail("unknown kind of connection") : { clusterId, from, to, kind };
+    if (version !== protocolVersion) reader.fail(`unsupported protocol version ${version}`);
+    return kind === undefined ? reader.fail("unknown connection type") : { clusterId, from, to, kind };
   });
 }
 
@@ -55,13 +55,14 @@ export function refusal(
 ): string | null {
   if (hello.clusterId !== self.clusterId) {
     return (
-      `${otherCluster}: this is cluster ${hex(self.clusterId)}, the caller belongs to ${hex(hello.clusterId)}; ` +
-      "new members need the same --initial-cluster and --initial-cluster-token, restored ones the same snapshot, too"
+      `${otherCluster}: this is cluster ${hex(self.clusterId)}, but the connecting peer belongs to ${hex(hello.clusterId)}; ` +
+      "new members need the same --initial-cluster and --initial-cluster-token, and restored members also need the same snapshot"
     );
   }
   if (isRemoved(hello.from)) return removedReason;
-  if (hello.to !== self.id) return `this is member ${hex(self.id)}, the caller wants ${hex(hello.to)}`;
-  if (hello.from === self.id) return "the caller has this member's id";
+  if (hello.to !== self.id)
+    return `this is member ${hex(self.id)}, but the connecting peer expects ${hex(hello.to)}`;
+  if (hello.from === self.id) return "the connecting peer has the same member ID as this member";
   return null;
 }
 

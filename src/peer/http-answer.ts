@@ -26,12 +26,12 @@ export function answerHttp(socket: Socket, first: Buffer, answers: HttpAnswers):
 /** Never rejects. */
 async function answerTo(request: string, answers: HttpAnswers): Promise<string> {
   const match = /^(GET|HEAD) (\/[^ ?]*)[^ ]* HTTP\/1\.[01]\r\n/.exec(request);
-  if (!match) return response("400 Bad Request", { error: "not a request that this port answers" }, true);
+  if (!match) return response("400 Bad Request", { error: "unsupported request on the peer port" }, true);
   let answer: object | null;
   try {
     answer = await answers(match[2]!);
   } catch {
-    return response("503 Service Unavailable", { error: "not now" }, match[1] === "GET");
+    return response("503 Service Unavailable", { error: "temporarily unavailable" }, match[1] === "GET");
   }
   const status = answer === null ? "404 Not Found" : "200 OK";
   return response(status, answer ?? { error: "not found" }, match[1] === "GET");

@@ -66,7 +66,7 @@ export class InboundConnection {
     this.#modules = modules;
     this.#address = unmapped(options.socket.remoteAddress ?? "");
     const { clock } = modules;
-    const deadline = clock.at(Instant(clock.now() + helloMs), () => this.close("no hello in time"));
+    const deadline = clock.at(Instant(clock.now() + helloMs), () => this.close("handshake timed out"));
     this.#dialogue = {
       frame: (frame) => {
         deadline.cancel();
@@ -104,13 +104,14 @@ export class InboundConnection {
 
   #hello(frame: Frame): void {
     const { logger, refusals } = this.#modules;
-    if (frame.type !== frameTypes.hello) throw new PeerCodecError(`frame ${frame.type} in place of a hello`);
+    if (frame.type !== frameTypes.hello)
+      throw new PeerCodecError(`expected a hello frame, got frame type ${frame.type}`);
     const hello = decodeHello(frame.body);
     const isRemoved = (member: MemberId): boolean => this.#modules.handlers.isRemoved?.(member) ?? false;
     const reason = refusal(hello, this.#self, isRemoved);
     if (reason !== null) {
       if (refusals.isNews(hello.from, reason))
-        logger.warn({ peer: hex(hello.from), address: this.#address, reason }, "peer refused");
+        logger.warn({ peer: hex(hello.from), address: this.#address, reason }, "rejected peer connection");
       this.#dialogue = { frame: () => {}, closed: () => {} };
       this.#connection.finish(encodeRefused(reason), reason);
       return;
@@ -130,10 +131,11 @@ export class InboundConnection {
     return {
       frame: (frame) => {
         if (frame.type === frameTypes.call) return calls.called(frame);
-        if (frame.type !== frameTypes.message) throw new PeerCodecError(`frame ${frame.type} among messages`);
+        if (frame.type !== frameTypes.message)
+          throw new PeerCodecError(`unexpected frame type ${frame.type} on a message connection`);
         const message = decodeMessage(frame.body);
         if (message.from !== from || message.to !== this.#self.id) {
-          throw new PeerCodecError(`a message from ${hex(message.from)} to ${hex(message.to)}`);
+          throw new PeerCodecError(`misaddressed message from ${hex(message.from)} to ${hex(message.to)}`);
         }
         handlers.message(message);
       },

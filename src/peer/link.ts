@@ -105,7 +105,7 @@ export class PeerLink {
     if (urls.join(" ") === this.#urls.join(" ")) return;
     this.#urls = urls;
     this.#attempt = 0;
-    this.#dialed?.close("the peer has other addresses");
+    this.#dialed?.close("the peer's addresses changed");
   }
 
   send(message: Message): void {
@@ -158,7 +158,7 @@ export class PeerLink {
   close(): void {
     this.#ended = true;
     this.#retry?.cancel();
-    this.#dialed?.close("the member stops");
+    this.#dialed?.close("the member is stopping");
   }
 
   /** One message does not count, or the heartbeats behind a single large entry would be dropped. */
@@ -199,7 +199,7 @@ export class PeerLink {
 
   #frame(frame: Frame): void {
     if (frame.type !== frameTypes.result && frame.type !== frameTypes.failure) {
-      throw new PeerCodecError(`frame ${frame.type} on an outgoing connection`);
+      throw new PeerCodecError(`unexpected frame type ${frame.type} on an outgoing connection`);
     }
     this.#calls.answered(frame);
   }

@@ -83,7 +83,7 @@ export class PeerListener {
   }
 
   #beginTls(raw: Socket): void {
-    assert(this.#secure !== null, "an address with TLS needs what speaks it");
+    assert(this.#secure !== null, "a TLS address requires a TLS configuration");
     this.#raw.add(raw);
     raw.on("error", () => {}).on("close", () => this.#raw.delete(raw));
     this.#secure(raw);
@@ -118,7 +118,7 @@ export class PeerListener {
 function listenFailed(address: ListenAddress, cause: unknown): PeerError {
   const { host, port, path } = address;
   return new PeerError(
-    `cannot listen for peers on ${path ?? `${host}:${port}`} (${errnoOf(cause)}): free it, or give --listen-peer-urls another`,
+    `cannot listen for peers on ${path ?? `${host}:${port}`} (${errnoOf(cause)}); free the address, or change --listen-peer-urls`,
     { code: "peer.listen-failed", host, port },
     { cause },
   );

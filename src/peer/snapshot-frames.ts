@@ -28,7 +28,8 @@ export function encodeResume(offset: number): Buffer {
 /** The byte from which the receiver wants a file of `bytes`. */
 export function decodeResume(body: Uint8Array, bytes: number): number {
   const offset = decodeBody(body, (reader) => reader.u64());
-  if (offset > bytes) throw new PeerCodecError(`a snapshot of ${bytes} bytes is wanted from byte ${offset}`);
+  if (offset > bytes)
+    throw new PeerCodecError(`resume offset ${offset} exceeds the snapshot size of ${bytes} bytes`);
   return offset;
 }
 
@@ -45,9 +46,9 @@ export function decodePiece(body: Uint8Array, offset: number): Buffer {
     const at = reader.u64();
     const checksum = reader.u32();
     const piece = reader.rest();
-    if (at !== offset) reader.fail(`a piece for byte ${at} in place of ${offset}`);
-    if (piece.length === 0) reader.fail("a piece of nothing");
-    if (crc32c(0, piece) !== checksum) reader.fail("the checksum of a piece does not match");
+    if (at !== offset) reader.fail(`chunk has offset ${at}, expected ${offset}`);
+    if (piece.length === 0) reader.fail("empty chunk");
+    if (crc32c(0, piece) !== checksum) reader.fail("chunk checksum mismatch");
     return piece;
   });
 }

@@ -45,12 +45,12 @@ export class SnapshotReceiver {
     } else if (this.#next !== null && frame.type === frameTypes.piece) {
       const piece = decodePiece(frame.body, this.#next);
       this.#next += piece.length;
-      if (this.#next > this.#offer!.bytes) throw new PeerCodecError("a snapshot is longer than announced");
+      if (this.#next > this.#offer!.bytes) throw new PeerCodecError("snapshot is larger than announced");
       this.#queue.push(piece);
     } else if (this.#next !== null && frame.type === frameTypes.end) {
-      if (this.#next !== this.#offer!.bytes) throw new PeerCodecError("a snapshot ends too early");
+      if (this.#next !== this.#offer!.bytes) throw new PeerCodecError("snapshot is truncated");
       this.#queue.end(null);
-    } else throw new PeerCodecError(`frame ${frame.type} in a snapshot`);
+    } else throw new PeerCodecError(`unexpected frame type ${frame.type} in a snapshot`);
   }
 
   closed(reason: string): void {
@@ -70,7 +70,10 @@ export class SnapshotReceiver {
     } catch (error) {
       const code = error instanceof AgentError ? error.code : "unknown";
       const text = messageOf(error);
-      logger.warn({ peer: hex(this.#from), index: offer.meta.index, error: text }, "snapshot not installed");
+      logger.warn(
+        { peer: hex(this.#from), index: offer.meta.index, error: text },
+        "failed to install snapshot",
+      );
       const failure = encodeFrame(frameTypes.failure, 256, (body) => body.text(code).text(text));
       connection.finish(failure, "the snapshot was not installed");
     }
@@ -83,7 +86,9 @@ export class SnapshotReceiver {
     const pieces = this.#queue[Symbol.asyncIterator]();
     for (;;) {
       // Runs only while we wait: our own slowness is not the sender's.
-      const stalled = clock.at(Instant(clock.now() + stallMs), () => connection.close("the sender is stuck"));
+      const stalled = clock.at(Instant(clock.now() + stallMs), () =>
+        connection.close("timed out waiting for the snapshot sender"),
+      );
       const step = await pieces.next().finally(() => stalled.cancel());
       if (step.done) return;
       yield step.value;

@@ -56,8 +56,8 @@ export async function sendSnapshot(
       },
     },
   );
-  const patience = new Patience(clock, () => dialed.close("the receiver is stuck"));
-  const abort = (): void => dialed.close("the member stops");
+  const patience = new Patience(clock, () => dialed.close("timed out waiting for the snapshot receiver"));
+  const abort = (): void => dialed.close("the member is stopping");
   options.signal.addEventListener("abort", abort, { once: true });
   try {
     const connection = await welcomed.promise;
@@ -67,7 +67,7 @@ export async function sendSnapshot(
   } finally {
     options.signal.removeEventListener("abort", abort);
     patience.end();
-    dialed.close("the snapshot is sent");
+    dialed.close("the snapshot was sent");
   }
 }
 
@@ -91,7 +91,7 @@ async function pump(
 
 function failureIn(frame: Frame, peer: MemberId): PeerError {
   if (frame.type !== frameTypes.failure) {
-    throw new PeerCodecError(`frame ${frame.type} in answer to a snapshot`);
+    throw new PeerCodecError(`unexpected frame type ${frame.type} in response to a snapshot`);
   }
   const failure = decodeBody(frame.body, (reader) => ({ code: reader.text(), text: reader.text() }));
   return new PeerError(failure.text, { code: "peer.call-failed", peer, remote: failure.code });

@@ -171,7 +171,7 @@ export class PeerTransport {
     this.#listener.close();
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
-    for (const connection of this.#inbound) connection.close("the member stops");
+    for (const connection of this.#inbound) connection.close("the member is stopping");
   }
 
   #accept(socket: Socket, first: Buffer): void {

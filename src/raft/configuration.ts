@@ -40,7 +40,7 @@ export function encodeConfiguration(
   if (context !== null) bytes.set(context, 1 + listBytes);
   let at = 1;
   for (const list of lists) {
-    assert(list.length <= membersPerListMax, "a configuration list has a bounded length");
+    assert(list.length <= membersPerListMax, "a configuration list must not exceed the member limit");
     view.setUint16(at, list.length);
     at += 2;
     for (const member of list) {
@@ -134,7 +134,7 @@ export class ConfigurationHistory {
   /** The one that a snapshot at `index` has to carry. */
   at(index: Index): Configuration {
     const dated = this.#dated.findLast((candidate) => candidate.index <= index);
-    assert(dated, "configurations older than the log are not asked for");
+    assert(dated, "the requested configuration must not predate the log");
     return dated.configuration;
   }
 
@@ -144,7 +144,7 @@ export class ConfigurationHistory {
     for (const entry of entries) {
       if (entry.type !== "configuration") continue;
       const configuration = decodeConfiguration(entry.data);
-      assert(configuration, "a configuration entry in the log can be decoded");
+      assert(configuration, "a configuration entry in the log must be decodable");
       this.#dated.push({ index: entry.index, configuration });
     }
     return this.#dated.length !== before;

@@ -57,7 +57,7 @@ export function restartElectionTimer(raft: Raft): void {
 
 /** Steps down, or moves to a higher term, or learns who leads. The term never falls; a new term has no vote yet. */
 export function becomeFollower(raft: Raft, term: Term, leader: MemberId | null): void {
-  assert(term >= raft.term, "the term never falls");
+  assert(term >= raft.term, "the term must not decrease");
   const wasLeader = raft.role === "leader";
   if (term > raft.term) {
     raft.term = term;
@@ -132,7 +132,7 @@ export function countVote(raft: Raft, from: MemberId, granted: boolean): void {
  * (paper 5.4.2), and reads wait for it (paper 8).
  */
 function becomeLeader(raft: Raft): void {
-  assert(raft.role === "candidate", "only a candidate becomes leader");
+  assert(raft.role === "candidate", "only a candidate may become leader");
   trace(raft, () => `elected in term=${raft.term}`);
   leaveRole(raft);
   raft.role = "leader";

@@ -11,14 +11,14 @@ import type { Raft } from "./raft.ts";
 /** Constant time, asserted by every step: the order base <= applied <= issued <= commit <= last, and who leads. */
 export function assertCheap(raft: Raft): void {
   const { log } = raft;
-  assert(log.base.index <= raft.applied, "the log begins at or before what is applied");
-  assert(raft.applied <= raft.applyIssued, "only what was handed out is applied");
-  assert(raft.applyIssued <= raft.commit, "only committed entries are handed out");
-  assert(raft.commit <= log.lastIndex, "committed entries are in the log");
-  assert(raft.persistence.durable <= log.lastIndex, "durable entries are in the log");
-  assert(raft.term >= log.lastTerm, "the term is not below that of an entry");
-  assert((raft.role === "leader") === (raft.leader === raft.id), "a leader knows itself as leader");
-  assert(raft.role !== "candidate" || raft.vote === raft.id, "a candidate votes for itself");
+  assert(log.base.index <= raft.applied, "the log must start at or before the applied index");
+  assert(raft.applied <= raft.applyIssued, "only entries delivered to the state machine may be applied");
+  assert(raft.applyIssued <= raft.commit, "only committed entries may be delivered to the state machine");
+  assert(raft.commit <= log.lastIndex, "committed entries must be in the log");
+  assert(raft.persistence.durable <= log.lastIndex, "durable entries must be in the log");
+  assert(raft.term >= log.lastTerm, "the current term must not be below the last entry's term");
+  assert((raft.role === "leader") === (raft.leader === raft.id), "a leader must record itself as the leader");
+  assert(raft.role !== "candidate" || raft.vote === raft.id, "a candidate must vote for itself");
 }
 
 /** What costs a walk over the log, as sentences that do not hold; empty when the state is sound. */
@@ -30,17 +30,17 @@ export function violations(raft: Raft): string[] {
   let previous = raft.log.base.term;
   for (let index = raft.log.firstIndex; index <= raft.log.lastIndex; index = Index(index + 1)) {
     const term = raft.log.termAt(index)!;
-    expect(term >= previous, `terms do not fall along the log (index ${index})`);
+    expect(term >= previous, `entry terms must not decrease (index ${index})`);
     previous = term;
   }
   const inForce = raft.configurations.inForce;
-  expect(inForce.voters.length === 0 || isValid(inForce), "the configuration in force is valid");
-  expect(raft.role === "leader" || raft.progress.size === 0, "only a leader keeps progress");
+  expect(inForce.voters.length === 0 || isValid(inForce), "the active configuration must be valid");
+  expect(raft.role === "leader" || raft.progress.size === 0, "only a leader may track follower progress");
   for (const progress of raft.progress.values()) {
-    expect(progress.match < progress.next, "the next index is above the match index");
-    expect(progress.match <= raft.log.lastIndex, "a follower matches only what the leader has");
+    expect(progress.match < progress.next, "the next index must be above the match index");
+    expect(progress.match <= raft.log.lastIndex, "the match index must not exceed the leader's last index");
   }
-  expect(raft.effects.length === 0, "effects are handed out at the end of the step");
+  expect(raft.effects.length === 0, "effects must be flushed at the end of each step");
   return wrong;
 }
 
@@ -62,13 +62,15 @@ export function footprint(raft: Raft): Footprint {
 /** What must not happen between two steps of one process life, as sentences. */
 export function regressions(before: Footprint, after: Footprint): string[] {
   const wrong: string[] = [];
-  if (after.term < before.term) wrong.push("the term never falls");
-  if (after.commit < before.commit) wrong.push("the commit index never falls");
+  if (after.term < before.term) wrong.push("the term must not decrease");
+  if (after.commit < before.commit) wrong.push("the commit index must not decrease");
   if (after.term === before.term) {
-    if (before.vote !== null && after.vote !== before.vote) wrong.push("one vote per term");
+    if (before.vote !== null && after.vote !== before.vote)
+      wrong.push("a member must not vote twice in one term");
     const leads = before.role === "leader" && after.role === "leader";
-    if (leads && after.lastIndex < before.lastIndex) wrong.push("a leader only appends to its log");
-    if (before.role === "follower" && after.role === "leader") wrong.push("a leader was a candidate before");
+    if (leads && after.lastIndex < before.lastIndex) wrong.push("a leader may only append to its log");
+    if (before.role === "follower" && after.role === "leader")
+      wrong.push("a leader must have been a candidate");
   }
   return wrong;
 }

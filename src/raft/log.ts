@@ -109,14 +109,14 @@ export class RaftLog {
 
   /** Removes every entry from `from` on. The caller has checked that none of them is committed. */
   truncate(from: Index): void {
-    assert(from > this.#base.index, "only entries after the base are removed from the tail");
-    assert(from >= this.#tailFrom, "an applied entry is never removed");
+    assert(from > this.#base.index, "truncation must start after the log's base index");
+    assert(from >= this.#tailFrom, "an applied entry must not be removed");
     for (const entry of this.#entries.splice(from - this.#tailFrom)) this.#bytes -= entryBytes(entry);
   }
 
   /** Entries from `from` on: as many as fit into `bytesMax`, but at least one if there is one. */
   slice(from: Index, bytesMax: number): Entry[] {
-    assert(from > this.#base.index, "a compacted entry is not read");
+    assert(from > this.#base.index, "a compacted entry must not be read");
     const entries: Entry[] = [];
     for (let [index, bytes] = [from as number, 0]; index <= this.lastIndex; index++) {
       const entry = this.#get(index);
@@ -129,7 +129,7 @@ export class RaftLog {
 
   /** Entries from `from` to `to`, both included. */
   range(from: Index, to: Index): Entry[] {
-    assert(from > this.#base.index && to <= this.lastIndex, "the range lies inside the log");
+    assert(from > this.#base.index && to <= this.lastIndex, "the range must be within the log");
     const tailFrom = this.#tailFrom;
     if (from >= tailFrom) return this.#entries.slice(from - tailFrom, to - tailFrom + 1);
     return Array.from({ length: Math.max(0, to - from + 1) }, (_, i) => this.#get(from + i));
@@ -215,8 +215,8 @@ export class RaftLog {
   }
 
   #push(entry: Entry): void {
-    assert(entry.index === this.lastIndex + 1, "entries follow one another without a gap");
-    assert(entry.term >= this.lastTerm, "terms never fall along the log");
+    assert(entry.index === this.lastIndex + 1, "entry indexes must be consecutive");
+    assert(entry.term >= this.lastTerm, "entry terms must not decrease");
     this.#entries.push(entry);
     this.#bytes += entryBytes(entry);
   }

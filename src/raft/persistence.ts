@@ -90,7 +90,7 @@ export class Persistence {
 
   /** The disk answered for `sequence` and all before it; `last` is the last entry it wrote for them, or null. */
   persisted(sequence: number, last: EntryId | null): void {
-    assert(sequence < this.#sequence, "the disk answers only for what it was given");
+    assert(sequence < this.#sequence, "a persist acknowledgement must match a pending write");
     let written: EntryId | null = null;
     let answered = 0;
     for (const batch of this.#inFlight) {
@@ -102,6 +102,6 @@ export class Persistence {
     this.#inFlight.splice(0, answered);
     const agrees =
       last === null || written === null || (last.index === written.index && last.term === written.term);
-    assert(agrees, "the disk wrote the entries that it was given");
+    assert(agrees, "the persisted entries must match the requested write");
   }
 }

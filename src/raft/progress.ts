@@ -72,7 +72,10 @@ export class Progress {
 
   /** Takes note of an append that left with these entries, which start at `next`. */
   sent(entries: readonly Entry[]): void {
-    assert(this.canSend || (entries.length === 0 && this.canSendEmpty), "a paused follower gets no append");
+    assert(
+      this.canSend || (entries.length === 0 && this.canSendEmpty),
+      "a paused follower must not be sent entries",
+    );
     if (this.state === "probe") this.#probing = true;
     if (this.state !== "replicate" || entries.length === 0) return;
     const last = entries.at(-1)!.index;

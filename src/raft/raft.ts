@@ -143,10 +143,10 @@ export function createRaft(options: RaftOptions): Raft {
   const configurations = new ConfigurationHistory(snapshot.index, options.configuration);
   configurations.append(options.entries);
   const commit = Index(Math.max(hardState.commit, applied, snapshot.index));
-  assert(id > 0n, "a member id is not zero");
-  assert(applied >= snapshot.index, "the state machine is not behind the start of the log");
-  assert(commit <= log.lastIndex, "what was committed and durable is in the recovered log");
-  assert(hardState.term >= log.lastTerm, "the recovered term is not below that of a recovered entry");
+  assert(id > 0n, "the member ID must not be zero");
+  assert(applied >= snapshot.index, "the applied index must not precede the start of the log");
+  assert(commit <= log.lastIndex, "the recovered log must contain all durable committed entries");
+  assert(hardState.term >= log.lastTerm, "the recovered term must not be below the last entry's term");
   return {
     id,
     limits: completeLimits(options),
@@ -196,8 +196,8 @@ function completeLimits(options: RaftOptions): RaftLimits {
   };
   assert(
     limits.heartbeatMs > 0 && limits.electionMs > limits.heartbeatMs,
-    "heartbeats come faster than elections",
+    "the heartbeat interval must be shorter than the election timeout",
   );
-  assert(limits.maxInflight > 0, "at least one append may be in flight");
+  assert(limits.maxInflight > 0, "the in-flight append limit must be at least 1");
   return limits;
 }

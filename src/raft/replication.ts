@@ -70,13 +70,13 @@ export function advanceCommit(raft: Raft): boolean {
 /** Anybody: learns that entries up to `index` are committed. */
 export function commitTo(raft: Raft, index: Index): void {
   if (index <= raft.commit) return;
-  assert(index <= raft.log.lastIndex, "what a leader says is committed here is in the log");
+  assert(index <= raft.log.lastIndex, "the commit index from the leader must be within the log");
   raft.commit = index;
 }
 
 /** Anybody: removes entries from `from` on, which another leader's replace. */
 export function truncateLog(raft: Raft, from: Index): void {
-  assert(from > raft.commit, "a committed entry is never replaced");
+  assert(from > raft.commit, "a committed entry must not be replaced");
   raft.log.truncate(from);
   raft.persistence.truncate(from);
   raft.configurations.truncate(from);

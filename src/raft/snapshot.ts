@@ -16,9 +16,9 @@ import type { Raft } from "./raft.ts";
 
 /** What a snapshot of the state machine at `index` stands for. `index` is not beyond what `apply` has handed out. */
 export function snapshotMeta(raft: Raft, index: Index): SnapshotMeta {
-  assert(index <= raft.applyIssued, "a snapshot holds only committed entries");
+  assert(index <= raft.applyIssued, "a snapshot must contain only committed entries");
   const term = raft.log.termAt(index);
-  assert(term !== null, "a snapshot is not older than the start of the log");
+  assert(term !== null, "a snapshot must not predate the start of the log");
   return { index, term, configuration: raft.configurations.at(index) };
 }
 
@@ -39,8 +39,8 @@ export function isSnapshotNeeded(raft: Raft, snapshot: EntryId): boolean {
 
 /** The state machine stands at `snapshot.index` now; the log starts after it. Tells the leader. */
 export function snapshotInstalled(raft: Raft, snapshot: SnapshotMeta): void {
-  assert(isSnapshotNeeded(raft, snapshot), "only a snapshot that is still needed is installed");
-  assert(raft.role !== "leader", "a leader has all that is committed");
+  assert(isSnapshotNeeded(raft, snapshot), "a stale snapshot must not be installed");
+  assert(raft.role !== "leader", "a leader must not install a snapshot");
   raft.log.reset(snapshot);
   raft.persistence.reset(snapshot);
   raft.configurations.reset(snapshot, snapshot.configuration);
@@ -53,7 +53,7 @@ export function snapshotInstalled(raft: Raft, snapshot: SnapshotMeta): void {
 
 /** The leader may forget the log too: forgets entries before `keepFrom`. The state machine's durable state covers them. */
 export function compactLog(raft: Raft, keepFrom: Index): void {
-  assert(keepFrom <= raft.applied + 1, "only applied entries are forgotten");
+  assert(keepFrom <= raft.applied + 1, "only applied entries may be compacted");
   raft.log.compact(keepFrom);
   raft.configurations.compact(raft.log.base.index);
 }

@@ -23,7 +23,10 @@ export async function openServer(options: ServerOptions, modules: ServerModules)
   const authBase = await prepareAuth(options.auth, modules);
   const log = options.walDir === undefined ? null : await placeLog(options.dataDir, options.walDir);
   if (log?.isElsewhere)
-    modules.logger.warn({ path: options.walDir }, "the log is elsewhere already and stays there");
+    modules.logger.warn(
+      { path: options.walDir },
+      "ignoring --wal-dir: the write-ahead log already exists in another location",
+    );
   const data = await openDataDirectory(options.dataDir, {
     ...identity,
     name: options.name,

@@ -153,7 +153,7 @@ export function encodeCommand(header: CommandHeader & { kind: CommandKind }, bod
   const { caller, requestId } = header;
   const name = caller?.user ?? "";
   const nameBytes = name === "" ? 0 : Buffer.byteLength(name);
-  assert(nameBytes <= callerNameBytesMax, "a user name was checked when the user was added");
+  assert(nameBytes <= callerNameBytesMax, "the user name must have been validated when the user was added");
   const headerBytes = commandHeaderBytes + (caller ? callerBytes + nameBytes : 0);
   const bytes = Buffer.allocUnsafe(headerBytes + body.length);
   bytes[0] = caller ? versionWithCaller : versionTrusted;
@@ -190,7 +190,7 @@ export function encodeRequest<Kind extends CommandKind>(kind: Kind, request: Com
 
 /** Only the request id, cheaply. Throws CommandError. */
 export function requestIdOf(bytes: Uint8Array): bigint {
-  if (bytes.length < commandHeaderBytes) throw new CommandError(`${bytes.length} bytes are no header`);
+  if (bytes.length < commandHeaderBytes) throw new CommandError(`truncated header (${bytes.length} bytes)`);
   const view = asBuffer(bytes);
   return ofHalves(view.readUInt32BE(2), view.readUInt32BE(6));
 }
@@ -199,25 +199,25 @@ export function requestIdOf(bytes: Uint8Array): bigint {
 export function decodeCommand(bytes: Uint8Array): Command {
   const requestId = requestIdOf(bytes);
   const kind = kindByNumber[bytes[1]!];
-  if (kind === undefined) throw new CommandError(`kind ${bytes[1]} is unknown`);
+  if (kind === undefined) throw new CommandError(`unknown kind ${bytes[1]}`);
   const wallMs = countIn(asBuffer(bytes), 10);
   const { caller, bodyAt } = decodeCaller(bytes);
   try {
     const request = rows[kind].codec.decode(bytes.subarray(bodyAt));
     return { kind, requestId, wallMs, caller, request } as Command;
   } catch (cause) {
-    throw new CommandError(`request of kind ${kind}`, { cause });
+    throw new CommandError(`cannot decode request of kind ${kind}`, { cause });
   }
 }
 
 function decodeCaller(bytes: Uint8Array): { caller: Caller | undefined; bodyAt: number } {
   if (bytes[0] === versionTrusted) return { caller: undefined, bodyAt: commandHeaderBytes };
-  if (bytes[0] !== versionWithCaller) throw new CommandError(`format version ${bytes[0]} is unknown`);
+  if (bytes[0] !== versionWithCaller) throw new CommandError(`unknown format version ${bytes[0]}`);
   const nameAt = commandHeaderBytes + callerBytes;
-  if (bytes.length < nameAt) throw new CommandError("the caller is cut");
+  if (bytes.length < nameAt) throw new CommandError("truncated caller field");
   const view = asBuffer(bytes);
   const bodyAt = nameAt + view.readUInt16BE(nameAt - 2);
-  if (bytes.length < bodyAt) throw new CommandError("the caller is cut");
+  if (bytes.length < bodyAt) throw new CommandError("truncated caller field");
   const authRevision = countIn(view, commandHeaderBytes);
   const user = bodyAt === nameAt ? null : view.toString("utf8", nameAt, bodyAt);
   return { caller: { user, authRevision }, bodyAt };

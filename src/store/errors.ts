@@ -101,6 +101,6 @@ export class CommandError extends AgentError<{ code: "store.command-malformed"; 
 export class RowError extends AgentError<{ code: "store.row-malformed"; key: string }> {
   override readonly name = "RowError";
   constructor(key: string, what: string, options?: { cause?: unknown }) {
-    super(`row ${key} of the store: ${what}`, { code: "store.row-malformed", key }, options);
+    super(`malformed store row ${key}: ${what}`, { code: "store.row-malformed", key }, options);
   }
 }

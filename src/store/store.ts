@@ -178,7 +178,7 @@ export class Store {
         this.#loadRow(key, value, areBrief);
       } catch (cause) {
         if (cause instanceof RowError) throw cause;
-        throw new RowError(Buffer.from(key).toString("hex"), "cannot be read", { cause });
+        throw new RowError(Buffer.from(key).toString("hex"), "cannot be decoded", { cause });
       }
     }
   }
@@ -202,7 +202,7 @@ export class Store {
 
   /** Forgets all state, for a snapshot that comes next: `load` again. Watch streams stay, and wait. */
   reset(): void {
-    assert(!this.#stepping, "an entry that was begun is applied before the state is replaced");
+    assert(!this.#stepping, "a partially applied entry must finish before the state is replaced");
     this.#loading = true;
     this.treeWatches.end();
     this.keyspace.reset();
@@ -379,9 +379,9 @@ export class Store {
   }
 
   #checkNext(index: Index): void {
-    assert(!this.#loading, "nothing is applied while rows are being loaded");
-    assert(!this.#stepping, "nothing is applied while an entry is applied in steps");
-    assert(index === this.#appliedIndex + 1, "entries are applied in order, each once");
+    assert(!this.#loading, "entries must not be applied while rows are loading");
+    assert(!this.#stepping, "entries must not be applied while another is partially applied");
+    assert(index === this.#appliedIndex + 1, "entries must be applied in order, exactly once");
   }
 
   #checkReadable(request: wire.RangeRequest): void {
@@ -411,7 +411,7 @@ export class Store {
       // Leases that are gone by now are not found, and the key was deleted with them; attach skips those.
       this.leases.table.attach(name, lease);
     } else if (table !== 0x00 && table !== 0xff) {
-      throw new RowError(Buffer.from(key).toString("hex"), "its table is unknown to this version");
+      throw new RowError(Buffer.from(key).toString("hex"), "its table is not supported by this release");
     }
   }
 }

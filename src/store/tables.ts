@@ -41,7 +41,7 @@ export function revisionKey(main: number, sub: number): Buffer {
 
 /** The inverse of `revisionKey`. */
 export function revisionOf(key: Uint8Array): Position {
-  if (key.length !== revisionKeyBytes) throw new RangeError("not the key of a revision");
+  if (key.length !== revisionKeyBytes) throw new RangeError("invalid revision key");
   return {
     main: uint32At(key, 1) * 0x1_0000_0000 + uint32At(key, 5),
     sub: uint32At(key, 9) * 0x1_0000_0000 + uint32At(key, 13),

@@ -365,7 +365,7 @@ test("our own HTTP interfaces are closed while auth is on", async (t) => {
   t.equal((await request(leader, "/argosy/v1/engine/machines", basic("fleet:fleet"))).status, 200);
   t.equal((await request(leader, "/argosy/v1/status", undefined, "HEAD")).status, 401);
   const refused = await request(one, "/fleet/v1/machines");
-  t.same(await refused.json(), { error: { code: 401, message: "credentials are needed" } });
+  t.same(await refused.json(), { error: { code: 401, message: "authentication required" } });
   t.match(refused.headers.get("www-authenticate"), /^Basic /);
   for (const path of [
     "/version",

@@ -19,7 +19,7 @@ tap.test("a directory of etcd itself is left alone", { skip: executableMissing }
   await mkdir(join(directory, "default.etcd", "member", "snap"), { recursive: true });
   const seen = await startIn(directory, "ours");
   t.equal(seen.ending, "exit 1");
-  t.match(seen.err, /holds data in etcd's own form: .* etcdctl snapshot save FILE/);
+  t.match(seen.err, /contains data in etcd's format; .* etcdctl snapshot save FILE/);
   t.same(await readdir(join(directory, "default.etcd"), { recursive: true }), ["member", "member/snap"]);
 });
 

@@ -42,10 +42,10 @@ test("a snapshot, and what is none", { skip: etcdMissing || etcdctlMissing }, as
   const altered = Buffer.from(bytes);
   altered[9000]! ^= 1;
   const wrong = {
-    altered: [altered, /its checksum is not that of its contents/],
-    cut: [bytes.subarray(0, 9000), /is no snapshot of a store, or a damaged one/],
+    altered: [altered, /is damaged: checksum mismatch/],
+    cut: [bytes.subarray(0, 9000), /is not a valid snapshot: /],
     raw: [bytes.subarray(0, -32), /has no checksum.*--skip-hash-check/],
-    text: [Buffer.from("hello"), /is no snapshot of a store/],
+    text: [Buffer.from("hello"), /is not a valid snapshot/],
   } as const;
   for (const [name, [content]] of Object.entries(wrong)) writeFileSync(join(directory, name), content);
   const before = readdirSync(directory);
@@ -87,7 +87,7 @@ test("a member's data directory", async (t) => {
     out: `${hash}, 3, -1\n`,
   });
   t.match(await etcdutl("defrag", "--data-dir", agent.dataDir), { code: 0, err: /^finished defragmenting/ });
-  t.match(await etcdutl("defrag", "--data-dir", "/nowhere"), { code: 1, err: /holds no member/ });
+  t.match(await etcdutl("defrag", "--data-dir", "/nowhere"), { code: 1, err: /contains no member data/ });
   t.match(await etcdutl("migrate", "--data-dir", agent.dataDir), { code: 4, err: /save a snapshot/ });
   await agent.start();
   await agent.agent.server!.published;

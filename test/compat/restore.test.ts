@@ -216,13 +216,13 @@ test("what cannot be restored is refused and leaves nothing behind", { skip }, a
     call(["snapshot", "restore", path, "--name", "h1", "--data-dir", into, ...more]);
   const list = readdirSync(directory).length;
   for (const [path, message, ...more] of [
-    [join(directory, "none"), "cannot be read (ENOENT)"],
+    [join(directory, "none"), `cannot read ${join(directory, "none")} (ENOENT)`],
     [directory, "is not a file"],
-    [write("damaged", damaged), "its checksum is not that of its contents"],
-    [write("cut", bytes.subarray(0, 9000)), "is no snapshot"],
-    [write("raw", bytes.subarray(0, -32)), "say --skip-hash-check"],
-    [write("cut2", bytes.subarray(0, 8192)), "is no snapshot", "--skip-hash-check"],
-    [write("text", Buffer.from("hello")), "is no snapshot"],
+    [write("damaged", damaged), "is damaged: checksum mismatch"],
+    [write("cut", bytes.subarray(0, 9000)), "is not a valid snapshot"],
+    [write("raw", bytes.subarray(0, -32)), "pass --skip-hash-check"],
+    [write("cut2", bytes.subarray(0, 8192)), "is not a valid snapshot", "--skip-hash-check"],
+    [write("text", Buffer.from("hello")), "is not a valid snapshot"],
     [file, "must be used together", "--bump-revision", "5"],
   ] as const) {
     const seen = await restore(path, ...more);

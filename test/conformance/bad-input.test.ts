@@ -190,7 +190,7 @@ test("a data directory without its log", async (t) => {
   const flags = await memberFlags();
   await makeMember(directory, flags);
   await rm(join(directory, "data/member/wal"), { recursive: true });
-  await refuses(t, directory, flags, /data\/member\/wal holds no log.*restore/);
+  await refuses(t, directory, flags, /data\/member\/wal contains no write-ahead log.*restore/);
 });
 
 test("a unit file without a section, a network that does not parse", async (t) => {

@@ -61,7 +61,7 @@ test("--initial-corrupt-check refuses to start with other data than the others",
   await sound.stop();
   // Only one peer is there to be compared with; the damaged one stays away.
   await sound.start();
-  t.ok(sound.said.includes("no other member has other data"));
+  t.ok(sound.said.includes("initial corruption check found no mismatch"));
   await sound.agent.kv.put({ key, value: Buffer.from("on") });
 });
 

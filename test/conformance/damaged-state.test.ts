@@ -118,7 +118,7 @@ test("state and snapshot file damaged: refused with what to do, and nothing chan
   fs.rmSync(join(agent.dataDir, "member/wal", oldest!));
   const files = (): string[] => fs.readdirSync(join(agent.dataDir, "member/db")).sort();
   const before = files();
-  await t.rejects(agent.start(), /is damaged at byte \d+.*(cannot be rebuilt|add it again)/);
+  await t.rejects(agent.start(), /is damaged at byte \d+.*(Cannot rebuild the database|add it again)/);
   t.strictSame(files(), before);
 });
 

@@ -39,7 +39,7 @@ test("one of three goes on alone with all it had, and grows to three again", asy
 
   // Who was thrown out hears of it from the survivor, and ends.
   await m2.start();
-  await until("m2 is told", () => m2.said.includes("this member was removed from the cluster; it stops"));
+  await until("m2 is told", () => m2.said.includes("this member was removed from the cluster; stopping"));
   await m2.stop();
 
   for (const name of ["m4", "m5"]) {

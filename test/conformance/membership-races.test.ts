@@ -57,7 +57,7 @@ test("a removed member that is started again does not keep its process busy", as
   t.teardown(() => cluster.close());
   const { leader, followers } = await rolesOf(cluster);
   const gone = followers[0]!;
-  const stops = "this member was removed from the cluster; it stops";
+  const stops = "this member was removed from the cluster; stopping";
   await remove(leader, gone);
   await until("it stops", () => gone.said.includes(stops));
   await gone.stop();

@@ -112,7 +112,7 @@ test("a learner that cannot catch up hurts nobody, and is not promoted", async (
   const load = new Load(cluster);
   await until(
     "the log was cut behind it",
-    () => first.said.includes("log cut") && load.acknowledged.length > 500,
+    () => first.said.includes("compacted Raft log") && load.acknowledged.length > 500,
   );
   await t.rejects(promote(), { code: "kv.learner-not-ready" }, "far behind");
   await newcomer.start();

@@ -117,7 +117,7 @@ test("a newcomer far behind gets a snapshot, and is itself after a restart", asy
   for (let i = 0; i < 400; i++) {
     await serverOf(first).kv.put({ key: Buffer.from(`load/${i}`), value: Buffer.from("x") });
   }
-  await until("a cut log", () => first.said.includes("log cut"));
+  await until("a cut log", () => first.said.includes("compacted Raft log"));
   const newcomer = await cluster.newcomer("m2");
   await add(first, newcomer.peerUrl);
   await newcomer.start();
@@ -178,7 +178,7 @@ test("a removed follower stops, and its id never comes back", async (t) => {
   const load = writer(() => leader);
   await call(other, "MemberRemove", { ID: memberId });
   t.equal((await votersAt(other)).split(",").length, 2, "the member that was asked knows");
-  await until("it stops", () => gone.said.includes("this member was removed from the cluster; it stops"));
+  await until("it stops", () => gone.said.includes("this member was removed from the cluster; stopping"));
   await until("it serves no more", () =>
     serverOf(gone)
       .kv.put({ key: Buffer.from("k") })
@@ -198,7 +198,7 @@ test("a removed follower stops, and its id never comes back", async (t) => {
   const before = gone.said.length;
   await gone.start();
   await until("told again", () =>
-    gone.said.slice(before).includes("this member was removed from the cluster; it stops"),
+    gone.said.slice(before).includes("this member was removed from the cluster; stopping"),
   );
 });
 
@@ -208,7 +208,7 @@ test("a leader can be removed; the others go on", async (t) => {
   const leader = await leaderOf(cluster);
   const follower = await followerOf(cluster);
   await call(follower, "MemberRemove", { ID: serverOf(leader).identity.memberId });
-  await until("it stops", () => leader.said.includes("this member was removed from the cluster; it stops"));
+  await until("it stops", () => leader.said.includes("this member was removed from the cluster; stopping"));
   await leader.stop();
   await serverOf(follower).kv.put({ key: Buffer.from("k"), value: Buffer.from("v") });
   t.equal(serverOf(follower).voters().length, 2);
@@ -249,7 +249,7 @@ test("who joins must be who the cluster let in", async (t) => {
   const cluster = await startCluster(1, loose);
   t.teardown(() => cluster.close());
   const newcomer = await cluster.newcomer("m2");
-  await t.rejects(newcomer.start(), { code: "join.mismatch", message: /add it first/ });
+  await t.rejects(newcomer.start(), { code: "join.mismatch", message: /add the member first/ });
   await add(cluster.agents[0]!, newcomer.peerUrl);
   await newcomer.start();
   await serverOf(newcomer).published;

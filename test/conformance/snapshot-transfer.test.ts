@@ -49,7 +49,7 @@ for (const [what, flags, count, bytes, snapshot] of [
     const cluster = await started(t, flags);
     const { away, up } = await oneAway(cluster);
     await write(up, count, bytes, "missed");
-    const cut = cluster.agents.some((agent) => agent !== away && agent.said.includes("log cut"));
+    const cut = cluster.agents.some((agent) => agent !== away && agent.said.includes("compacted Raft log"));
     t.ok(cut, "the log was cut meanwhile");
     await away.start();
     await same(t, away, up);

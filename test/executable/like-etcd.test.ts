@@ -157,7 +157,7 @@ for (const role of ["follower", "leader"]) {
     const keys = ["1", "2", "3", "4"].map(base64);
     const puts = Promise.all(keys.map((key) => paused.v3("kv/put", { key })));
     await until("the others have closed their connections", () =>
-      others.every(({ log }) => log.includes("the peer is silent")),
+      others.every(({ log }) => log.includes("timed out waiting for data from the peer")),
     );
     paused.signal("SIGCONT");
     await t.resolves(puts);

@@ -44,7 +44,7 @@ test("a directory that others can change is refused", async (t) => {
   t.throws(() => openPrivateDirectory(join(top, "file"), uid), /not a directory/);
   symlinkSync(join(top, "real"), join(top, "link"));
   t.throws(() => openPrivateDirectory(join(top, "link"), uid), /not a directory/);
-  t.throws(() => openPrivateDirectory(join(top, "real"), uid + 1), /belongs to user/);
+  t.throws(() => openPrivateDirectory(join(top, "real"), uid + 1), /is owned by user/);
   chmodSync(join(top, "above"), 0o777);
   t.throws(() => openPrivateDirectory(join(top, "above/below"), uid), /above is writable by others/);
   chmodSync(join(top, "above"), 0o1777);
@@ -90,7 +90,10 @@ test("an altered, writable or linked file is replaced", async (t) => {
 
 test("an asset that is not what the bundle says is never kept", async (t) => {
   const directory = t.testdir({});
-  t.throws(() => contentFile(directory, "part", digest, uid, () => Buffer.from("forged")), /does not hold/);
+  t.throws(
+    () => contentFile(directory, "part", digest, uid, () => Buffer.from("forged")),
+    /failed verification/,
+  );
 });
 
 test("a file of another user is replaced", { skip: uid === 0 ? false : "needs root: chown" }, async (t) => {

@@ -166,7 +166,7 @@ export async function unitStories(t: Test, init: Init): Promise<void> {
     const report = { machine, incarnation: "1", revision: 0, ttlMs: 1000, units: [] };
     const url = `http://127.0.0.1:2379/argosy/v1/machines/invented/report`;
     const body = ["-H", "Content-Type: application/json", "-d", JSON.stringify(report)];
-    t.match(await host.must(["curl", "-s", ...body, url]), "credentials are needed");
+    t.match(await host.must(["curl", "-s", ...body, url]), "authentication required");
     await until("all have reported since", async () => {
       const { machines } = JSON.parse(
         await cluster.agent(host, "status", "-o", "json", "--user", "root:p"),

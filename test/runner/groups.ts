@@ -17,31 +17,37 @@ export const wide: ReadonlySet<string> = new Set(["test/simulation/cluster.test.
 
 /** Long ones first: what is short fills the gaps at the end. */
 export const groups: readonly Group[] = [
-  group("simulation", "many agents, virtual time, seeded faults"),
+  group("simulation", "simulated clusters in virtual time with seeded faults"),
   group("operator", "test/operator/tasks.md, run with Debian's etcd and with dist/agent", {
     needsExecutable: true,
   }),
-  group("clients", "client libraries of others: npm etcd3, Go, Python, Java"),
-  group("upgrade", "dist/agent beside the released build: its data, its cluster, its interfaces", {
+  group("clients", "third-party client libraries: npm etcd3, Go, Python, Java"),
+  group("upgrade", "data, cluster and interface compatibility with the released build", {
     needsExecutable: true,
   }),
-  group("lab", "several hosts as network namespaces; root", { needsExecutable: true }),
-  group("chaos", "real processes under every fault; in the lab where root", { needsExecutable: true }),
-  group("executable", "dist/agent in a minimal root, and the drills of docs/guide/disaster-recovery.md", {
+  group("lab", "multi-host tests in network namespaces; requires root", { needsExecutable: true }),
+  group("chaos", "fault injection on real processes; uses the lab when run as root", {
     needsExecutable: true,
   }),
-  group("compat", "real clients, and a real etcd as the oracle", {
+  group(
+    "executable",
+    "dist/agent in a minimal root file system, and the drills of docs/guide/disaster-recovery.md",
+    {
+      needsExecutable: true,
+    },
+  ),
+  group("compat", "real clients, with a real etcd as the oracle", {
     filesPerProcess: 4,
     needsExecutable: true,
   }),
-  group("mutation", "broken variants of the source, each to be noticed by a simulation"),
+  group("mutation", "source mutants that the simulations must detect"),
   group("conformance", "suites that every implementation of a port must pass", { filesPerProcess: 4 }),
-  group("fuzz", "damaged input of every kind, seeded", { filesPerProcess: 5 }),
-  group("unit", "parts by themselves, and the direction of imports", {
+  group("fuzz", "seeded fuzzing with malformed input", { filesPerProcess: 5 }),
+  group("unit", "unit tests and import rules", {
     patterns: ["test/*.test.ts", "test/harness/**/*.test.ts"],
     filesPerProcess: 12,
   }),
-  group("scenario", "stories: what raft does, event by event"),
+  group("scenario", "Raft scenarios, checked event by event"),
 ];
 
 function group(name: string, about: string, options: Partial<Omit<Group, "name" | "about">> = {}): Group {
@@ -77,6 +83,6 @@ export async function select(words: readonly string[]): Promise<Array<{ group: G
   }
   const names = groups.map(({ name }) => name).join(", ");
   if (unknown.size > 0)
-    throw new Error(`no tests are called ${[...unknown].join(", ")}: give files, or ${names}`);
+    throw new Error(`no tests match ${[...unknown].join(", ")}; specify test files or one of: ${names}`);
   return selection;
 }

@@ -3,7 +3,7 @@ import { runTask } from "./task.ts";
 
 const usage = `
 npm run mutants -- [NAME...] [--judge core|wal|cluster] [--from SEED] [--seeds MAX] [--jobs 2] [--write]
-    Breaks the source on purpose, in a child process, one mutant after the other, and shows that the simulations notice each within
-    its stated number of seeds. --write puts the table into docs/internals/mutants.md, which also says what each mutant is.
+    Apply each mutant to the source in a child process and check that the simulations detect it within
+    its seed budget. --write updates the table in docs/internals/mutants.md, which describes each mutant.
 `;
 await runTask(usage, () => import("../mutation/run.ts"));

@@ -4,18 +4,18 @@ import { runTask } from "./task.ts";
 
 const usage = `
 npm run sim -- [--hours H] [--seed N] [--mutant NAME] [--jobs J]
-    Whole agents under every fault, in virtual time, until H cluster-hours (100) have passed, from seed N (1) on.
-    No run is cut short, and one may take about three cluster-hours; for a shorter one use --one --minutes M.
-    --mutant breaks the code in one way (npm run mutants --help). A failure prints the line that replays it.
+    Simulate clusters with fault injection in virtual time for H cluster-hours (default 100), starting at seed N (default 1).
+    Each run completes and can take about three cluster-hours; for a shorter run, use --one --minutes M.
+    --mutant applies one mutant (see npm run mutants -- --help). A failure prints the command that reproduces it.
 
 npm run sim -- --one --seed N [--count M] [--minutes M] [--story] [--verbose] [--digest] [--plan FILE]
-    One run, or a few; --story tells the end of one that fails, --verbose all of it.
+    Run one seed, or M seeds with --count. --story prints the last events of a failed run; --verbose prints all events.
 
 npm run sim -- --shrink --seed N [--minutes M] [--runs MAX] [--lines L] [--keep JSON]
-    Leaves faults, clients, hosts and time out of a run that fails, as long as it still does.
+    Minimize a failing run by removing faults, clients, hosts and time for as long as it still fails.
 
 npm run sim -- --core --seed N [--count M] [--story]
-    The raft core alone: thousands of small clusters a minute.
+    Simulate only the Raft core, at thousands of small clusters per minute.
 `;
 const scripts = {
   "--core": () => import("../simulation/run.ts"),

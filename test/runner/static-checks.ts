@@ -6,7 +6,7 @@ import { root } from "../../build/platform.ts";
 export async function runStaticChecks(): Promise<string[]> {
   const found = await Promise.all([
     findings("types", "tsc", ["--noEmit"]),
-    findings("lint and layout", "biome", ["check", "--max-diagnostics=50", "src", "test", "build"]),
+    findings("lint and formatting", "biome", ["check", "--max-diagnostics=50", "src", "test", "build"]),
   ]);
   return found.filter((text) => text !== undefined);
 }

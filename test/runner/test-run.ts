@@ -157,7 +157,7 @@ class TapReader {
     const notRun = this.#waiting.splice(0);
     this.#next(used);
     for (const left of notRun) {
-      const failure = { name: `${left} > did not run, since ${file} ended the process`, details: {} };
+      const failure = { name: `${left} > did not run because ${file} terminated the process`, details: {} };
       this.#onEnd({ ...begun(left), failures: [failure] });
     }
   }

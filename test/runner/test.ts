@@ -17,7 +17,7 @@ const selection = await select(names).catch((error: Error) => {
   process.exit(2);
 });
 if (process.getuid?.() !== 0)
-  console.log("Not root: tests that need it are skipped, the reasons are listed at the end.");
+  console.log("Not running as root: tests that require root are skipped and listed at the end.");
 const found = names.length === 0 ? await runStaticChecks() : [];
 if (selection.some(({ group, files }) => group.needsExecutable && files.length > 0)) {
   try {
@@ -26,7 +26,7 @@ if (selection.some(({ group, files }) => group.needsExecutable && files.length >
     process.env.TEST_EXECUTABLE = root + executablePath;
   } catch (error) {
     // The tests say what cannot be tested without the executable; a build that fails must not hide their result.
-    console.error(`dist/agent cannot be built: ${(error as Error).message}`);
+    console.error(`failed to build dist/agent: ${(error as Error).message}`);
   }
 }
 const outcomes = await runGroups(selection);

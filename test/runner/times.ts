@@ -12,7 +12,7 @@ export function describeTimes(groups: readonly Group[], outcomes: readonly FileO
   });
   const files = outcomes.toSorted((a, b) => b.cpuSeconds - a.cpuSeconds).slice(0, filesShown);
   return [
-    "Seconds of processor time, and from start to end:",
+    "CPU time and wall-clock time, in seconds:",
     ...inGroups,
     row("all", sum(outcomes, "cpuSeconds"), sum(outcomes, "seconds")),
     "",

@@ -83,7 +83,7 @@ export class Access {
   misdirected(request: IncomingMessage): string | null {
     const host = hostName(request.headers.host ?? "");
     if (this.#hosts === null || this.#hosts.has(host)) return null;
-    return `this server is not known as ${JSON.stringify(host)}: add the name to --host-whitelist\n`;
+    return `host ${JSON.stringify(host)} is not allowed; add it to --host-whitelist\n`;
   }
 
   /**
@@ -110,7 +110,7 @@ function isOpen(request: IncomingMessage): boolean {
 }
 
 function refuseOrigin(request: IncomingMessage, response: ServerResponse): void {
-  const message = `pages of ${JSON.stringify(request.headers.origin)} may not use this server: name the origin in --cors`;
+  const message = `origin ${JSON.stringify(request.headers.origin)} is not allowed; add it to --cors`;
   response.writeHead(403, { "content-type": "application/json" });
   response.end(errorBody({ code: GrpcCode.PERMISSION_DENIED, message }));
 }

@@ -41,7 +41,7 @@ export function* jsonPieces(
     if (row === run) {
       yield ",";
     } else {
-      if (seen.has(row)) throw new Error(`field ${name} does not lie in one run`);
+      if (seen.has(row)) throw new Error(`values of field ${name} are not contiguous`);
       seen.add(row);
       if (run) yield "]";
       run = field.repeated ? row : undefined;

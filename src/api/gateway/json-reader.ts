@@ -53,9 +53,10 @@ export class JsonReader {
       const row = plan.get(name);
       const item = (value as Record<string, unknown>)[name];
       if (row === undefined || item === null) continue;
-      if (row.key in init) throw new FieldProblem("is given under both of its names").within(row.key);
+      if (row.key in init)
+        throw new FieldProblem("is set twice, in snake_case and in camelCase").within(row.key);
       if (row.inOneof && member !== undefined) {
-        throw new FieldProblem(`excludes ${member}: only one of them may be set`).within(row.key);
+        throw new FieldProblem(`conflicts with ${member}: only one of them may be set`).within(row.key);
       }
       if (row.inOneof) member = row.key;
       init[row.key] = this.#field(row, item, depth);

@@ -39,7 +39,7 @@ export class HistogramFamily {
 
   /** The histogram of these label values, in the order of the names. Keep it where it is fed often. */
   with(...values: readonly string[]): Histogram {
-    assert(values.length === this.#labelNames.length, "a value for each label");
+    assert(values.length === this.#labelNames.length, "every label must have a value");
     const key = values.join("\0");
     let child = this.#children.get(key);
     if (child === undefined) {

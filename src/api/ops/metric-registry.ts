@@ -107,7 +107,7 @@ export class MetricRegistry {
   }
 
   #add(metric: Metric): void {
-    assert(!this.#metrics.has(metric.name), `metric ${metric.name} is registered once`);
+    assert(!this.#metrics.has(metric.name), `metric ${metric.name} must be registered only once`);
     this.#metrics.set(metric.name, metric);
   }
 }

@@ -132,7 +132,7 @@ export class GrpcConnection implements Http2Sink, InputReader {
   }
 
   over(failure: Http2Error | null): void {
-    if (failure) this.#logger.debug({ error: failure.message }, "gRPC connection broke HTTP/2");
+    if (failure) this.#logger.debug({ error: failure.message }, "HTTP/2 protocol error on gRPC connection");
     this.#over = true;
     this.#flusher.later(this);
   }

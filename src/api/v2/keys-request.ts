@@ -95,13 +95,13 @@ function operationOf(method: string, exists: boolean | null, compares: boolean):
 
 /** Redirections have made it clean, but for a slash at the end. */
 function pathOf(text: string): string {
-  if (text.length > pathBytesMax) throw new FieldError(210, `the path has more than ${pathBytesMax} bytes`);
+  if (text.length > pathBytesMax) throw new FieldError(210, `the path is longer than ${pathBytesMax} bytes`);
   const path = text.includes("%") ? percentDecoded(text) : text;
   const clean = path?.endsWith("/") ? path.slice(0, -1) : path;
   if (clean === "") return "/";
   // Two paths that are no text would look like one.
   if (clean === null || clean === undefined || clean.includes("\ufffd") || !isPath(nameOf(clean)))
-    throw new FieldError(210, "the path is not text, or has too many elements");
+    throw new FieldError(210, "the path is not valid UTF-8, or has too many elements");
   return clean;
 }
 

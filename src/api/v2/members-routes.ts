@@ -130,7 +130,7 @@ function peerUrlsOf(request: FastifyRequest): readonly string[] | HttpProblem {
     return { status: 400, message: "unexpected end of JSON input" };
   }
   if (!Array.isArray(urls) || !urls.every((url) => typeof url === "string"))
-    return { status: 400, message: "peerURLs is not a list of texts" };
+    return { status: 400, message: "peerURLs must be a list of strings" };
   if (urls.length === 0) return { status: 400, message: "no valid URLs given" };
   const strange = urls.find((url) => !/^(?:https?|unixs?):/.test(url));
   if (strange === undefined) return urls;

@@ -72,7 +72,7 @@ export class ProxyList {
       await this.#kv.put({ key: Buffer.from(`${prefix}/${address}`), value: Buffer.from(value), lease: ID });
       this.#lease = ID;
     } catch (error) {
-      if (!this.#closed) this.#logger.warn({ error: messageOf(error) }, "proxy not registered, trying again");
+      if (!this.#closed) this.#logger.warn({ error: messageOf(error) }, "failed to register proxy; retrying");
     }
   }
 }

@@ -110,7 +110,7 @@ export class SharedWatches {
 
   #created(response: WatchResponse): void {
     const source = this.#creating.shift();
-    assert(source !== undefined, "the store answers each creation once");
+    assert(source !== undefined, "each watch creation must get exactly one response");
     if (response.canceled) {
       for (const watcher of source.watchers) watcher.client.refused(watcher, response);
       return;

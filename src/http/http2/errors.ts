@@ -15,7 +15,7 @@ export function protocolError(message: string): Http2Error {
 }
 
 export function frameSizeError(what: string): Http2Error {
-  return new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `${what} of a wrong length`);
+  return new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `invalid length for ${what}`);
 }
 
 export function flowControlError(message: string): Http2Error {

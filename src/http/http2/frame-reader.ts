@@ -52,7 +52,7 @@ export class FrameReader {
     while (this.#prefaceBytes < preface.length) {
       if (this.#at === this.#chunk.length) return false;
       if (this.#chunk[this.#at++] !== preface.charCodeAt(this.#prefaceBytes++)) {
-        throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "not an HTTP/2 preface");
+        throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "invalid HTTP/2 preface");
       }
     }
     return true;
@@ -97,7 +97,7 @@ export class FrameReader {
 function payloadLength(bytes: Uint8Array, at: number): number {
   const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!;
   if (length > framePayloadBytesMax) {
-    throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `frame of ${length} bytes`);
+    throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `frame too large (${length} bytes)`);
   }
   return length;
 }

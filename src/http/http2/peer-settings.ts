@@ -15,7 +15,7 @@ const frameSizeMax = 2 ** 24 - 1;
 /** Throws Http2Error. A setting that is named twice counts with its last value. */
 export function readSettings(bytes: Uint8Array, start: number, end: number): PeerSettings {
   if ((end - start) % settingBytes !== 0) {
-    throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS of a broken length");
+    throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, "invalid length for SETTINGS");
   }
   const settings: PeerSettings = {};
   for (let at = start; at < end; at += settingBytes) {

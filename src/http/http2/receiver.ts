@@ -85,11 +85,12 @@ export class Receiver {
   #frame(frame: FrameReader): void {
     const { type } = frame;
     if (!this.#greeted) {
-      if (type !== FrameType.SETTINGS || frame.flags & Flag.ACK) throw protocolError("no SETTINGS first");
+      if (type !== FrameType.SETTINGS || frame.flags & Flag.ACK)
+        throw protocolError("first frame must be SETTINGS");
       this.#greeted = true;
     }
     if (this.#block.streamId !== 0 && type !== FrameType.CONTINUATION) {
-      throw protocolError("a header block is interrupted");
+      throw protocolError("expected CONTINUATION frame");
     }
     switch (type) {
       case FrameType.DATA:
@@ -118,12 +119,12 @@ export class Receiver {
         break;
       case FrameType.GOAWAY:
         // The peer opens no further streams. It closes when its calls are done, or goes on: both is its own affair.
-        if (frame.streamId !== 0) throw protocolError("GOAWAY on a stream");
+        if (frame.streamId !== 0) throw protocolError("GOAWAY with a non-zero stream ID");
         if (frame.end - frame.start < 8) throw frameSizeError("GOAWAY");
         this.#idle();
         break;
       case FrameType.PUSH_PROMISE:
-        throw protocolError("PUSH_PROMISE of a client");
+        throw protocolError("PUSH_PROMISE from a client");
       default:
         this.#idle(); // unknown types are ignored (5.5)
     }
@@ -132,7 +133,7 @@ export class Receiver {
   #onData(frame: FrameReader): void {
     const size = frame.end - frame.start;
     this.#unpad(frame);
-    if (frame.streamId === 0) throw protocolError("DATA outside of a stream");
+    if (frame.streamId === 0) throw protocolError("DATA on stream 0");
     // The connection's window is granted again at once, so that a stream that is not read holds up no other: it can never be
     // overrun. What a client can make us hold is bounded by the streams' windows.
     this.#received += size;
@@ -182,7 +183,7 @@ export class Receiver {
 
   #onHeaders(frame: FrameReader): void {
     this.#unpad(frame);
-    if (frame.streamId % 2 === 0) throw protocolError("HEADERS outside of a client's stream");
+    if (frame.streamId % 2 === 0) throw protocolError("HEADERS with an invalid stream ID");
     if (frame.flags & Flag.PRIORITY) {
       frame.start += 5;
       if (frame.start > frame.end) throw frameSizeError("HEADERS");
@@ -198,7 +199,7 @@ export class Receiver {
 
   #onContinuation(frame: FrameReader): void {
     if (this.#block.streamId === 0 || this.#block.streamId !== frame.streamId) {
-      throw protocolError("CONTINUATION of nothing");
+      throw protocolError("unexpected CONTINUATION frame");
     }
     this.#block.add(frame.bytes, frame.start, frame.end);
     if ((frame.flags & Flag.END_HEADERS) === 0) return;
@@ -281,7 +282,7 @@ export class Receiver {
 
   /** Priorities are deprecated; only the form is looked at (5.3.2, 6.3). */
   #onPriority(frame: FrameReader): void {
-    if (frame.streamId === 0) throw protocolError("PRIORITY outside of a stream");
+    if (frame.streamId === 0) throw protocolError("PRIORITY on stream 0");
     this.#idle();
     if (frame.end - frame.start === 5) return;
     const stream = this.#streams.get(frame.streamId);
@@ -298,7 +299,7 @@ export class Receiver {
   }
 
   #onSettings(frame: FrameReader): void {
-    if (frame.streamId !== 0) throw protocolError("SETTINGS on a stream");
+    if (frame.streamId !== 0) throw protocolError("SETTINGS with a non-zero stream ID");
     this.#idle();
     if (frame.flags & Flag.ACK) {
       if (frame.start !== frame.end) throw frameSizeError("SETTINGS");
@@ -307,11 +308,12 @@ export class Receiver {
     const { streamWindow, headerTableBytes } = readSettings(frame.bytes, frame.start, frame.end);
     if (headerTableBytes !== undefined) this.#sender.tableUpdateDue = true;
     if (streamWindow !== undefined) {
-      if (!this.#widened.take(this.#nowMs, this.#streams.size)) throw calm("too many changes of the windows");
+      if (!this.#widened.take(this.#nowMs, this.#streams.size)) throw calm("too many window size changes");
       const more = streamWindow - this.#sender.streamWindow;
       this.#sender.streamWindow = streamWindow;
       for (const stream of this.#streams.all()) {
-        if (!this.#sender.widen(stream, more)) throw flowControlError("a window above the maximum");
+        if (!this.#sender.widen(stream, more))
+          throw flowControlError("flow-control window exceeds the maximum");
       }
     }
     this.#sender.frame(FrameType.SETTINGS, Flag.ACK, 0, noPayload);
@@ -319,7 +321,7 @@ export class Receiver {
   }
 
   #onPing(frame: FrameReader): void {
-    if (frame.streamId !== 0) throw protocolError("PING on a stream");
+    if (frame.streamId !== 0) throw protocolError("PING with a non-zero stream ID");
     if (frame.end - frame.start !== 8) throw frameSizeError("PING");
     this.#idle();
     if (frame.flags & Flag.ACK) return;
@@ -343,9 +345,9 @@ export class Receiver {
     if (frame.end - frame.start !== 4) throw frameSizeError("WINDOW_UPDATE");
     const increment = readUint32(frame.bytes, frame.start) & int31Max;
     if (frame.streamId === 0) {
-      if (increment === 0) throw protocolError("WINDOW_UPDATE of 0");
+      if (increment === 0) throw protocolError("WINDOW_UPDATE with a zero increment");
       this.#sender.window += increment;
-      if (this.#sender.window > int31Max) throw flowControlError("a window above the maximum");
+      if (this.#sender.window > int31Max) throw flowControlError("flow-control window exceeds the maximum");
     } else {
       this.#refuseIdle(frame.streamId);
       const stream = this.#streams.get(frame.streamId);
@@ -367,17 +369,17 @@ export class Receiver {
     if ((frame.flags & Flag.PADDED) === 0) return;
     if (frame.start === frame.end) throw frameSizeError("a padded frame");
     frame.end -= frame.bytes[frame.start++]!;
-    if (frame.end < frame.start) throw protocolError("more padding than payload");
+    if (frame.end < frame.start) throw protocolError("padding exceeds the payload");
   }
 
   /** Only HEADERS may come first on a stream (5.1). */
   #refuseIdle(id: number): void {
-    if (id % 2 === 0 || id > this.#streams.lastId) throw protocolError("a frame on an idle stream");
+    if (id % 2 === 0 || id > this.#streams.lastId) throw protocolError("frame on an idle stream");
   }
 
   /** Counts a frame that carried nothing. */
   #idle(): void {
-    if (!this.#idleFrames.take(this.#nowMs)) throw calm("too many frames that carry nothing");
+    if (!this.#idleFrames.take(this.#nowMs)) throw calm("too many empty frames");
   }
 
   /** A request that never became a stream. */

@@ -13,7 +13,7 @@ import { commitTo, truncateLog } from "../replication.ts";
  * The answer promises durability, so it waits for the disk.
  */
 export function receiveAppendEntries(raft: Raft, message: AppendEntries): void {
-  assert(raft.role !== "leader", "a term has one leader");
+  assert(raft.role !== "leader", "a term must have at most one leader");
   const { from: leader, previousIndex, previousTerm, entries } = message;
   heardLeader(raft, leader);
   if (previousIndex < raft.commit) {
@@ -25,7 +25,7 @@ export function receiveAppendEntries(raft: Raft, message: AppendEntries): void {
     commitTo(raft, Index(Math.min(message.commit, lastNew)));
     acknowledge(raft, leader, lastNew);
   } else {
-    assert(previousIndex > raft.commit, "a leader has what is committed here");
+    assert(previousIndex > raft.commit, "the leader's log must contain all locally committed entries");
     const hint = refuse(raft, leader, { index: previousIndex, term: previousTerm });
     trace(raft, () => `no ${previousIndex}@${previousTerm} here -> refuse, hint ${hint.index}@${hint.term}`);
   }

@@ -17,7 +17,7 @@ import { refuse } from "./append-entries.ts";
  * the leader, and the leader is made to ask.
  */
 export function receiveHeartbeat(raft: Raft, message: Heartbeat): void {
-  assert(raft.role !== "leader", "a term has one leader");
+  assert(raft.role !== "leader", "a term must have at most one leader");
   heardLeader(raft, message.from);
   commitTo(raft, Index(Math.min(message.commit, agreedTo(raft))));
   send(raft, { type: "heartbeat-response", ...address(raft, message.from), round: message.round });

@@ -14,7 +14,7 @@ import { isSnapshotNeeded } from "../snapshot.ts";
  * does not lead; believing it would put two leaders into one term.
  */
 export function receiveInstallSnapshot(raft: Raft, message: InstallSnapshot): void {
-  assert(raft.role !== "leader", "a term has one leader");
+  assert(raft.role !== "leader", "a term must have at most one leader");
   const { from, snapshot } = message;
   if (raft.leader !== null && raft.leader !== from) {
     trace(raft, () => `${nameOf(from)} does not lead -> ignored`);

@@ -23,9 +23,9 @@ const attemptsMax = 10;
 const loggedNameMax = 128;
 const reasons: Partial<Record<KvErrorCode, string>> = {
   "auth.user-empty": "empty user name",
-  "auth.no-password-user": "the user has no password",
+  "auth.no-password-user": "user has no password",
   "auth.failed": "wrong password",
-  "kv.too-many-requests": "too many logins are waiting",
+  "kv.too-many-requests": "too many pending logins",
 };
 
 export class Authenticator {

@@ -69,7 +69,7 @@ export class HttpAuthority implements HttpGuard {
       const user = client.certificateUser;
       return user
         ? this.#judgeCertificate(need, user)
-        : { ok: false, status: 401, problem: "credentials are needed" };
+        : { ok: false, status: 401, problem: "authentication required" };
     }
     try {
       if (isForAgents(need) && (pass.isPass(authorization) || (await passes.accepts(authorization))))
@@ -124,7 +124,7 @@ export function isForAgents(need: HttpNeed): boolean {
 
 const allowed: HttpVerdict = { ok: true };
 const storeAway =
-  "the store does not answer, so nothing can be changed now; agent status shows which servers are away";
+  "the store is unavailable, so changes are rejected; run agent status to see which servers are unreachable";
 
 /** KvErrors only; anything else is thrown on. */
 export function refusalOf(error: unknown, need: HttpNeed): HttpVerdict {
@@ -132,15 +132,15 @@ export function refusalOf(error: unknown, need: HttpNeed): HttpVerdict {
   if (error.code === "auth.permission-denied") {
     const problem =
       need.type !== "read"
-        ? "only a user with role root may do this"
-        : "the user may not read the keys that this shows";
+        ? "permission denied: this operation requires the root role"
+        : "permission denied: this request requires read access to the underlying keys";
     return { ok: false, status: 403, problem };
   }
   if (error.code.startsWith("auth.")) {
-    return { ok: false, status: 401, problem: "the credentials are not valid" };
+    return { ok: false, status: 401, problem: "invalid credentials" };
   }
   if (error.code === "kv.too-many-requests") {
-    return { ok: false, status: 503, problem: "too many logins are waiting; try again later" };
+    return { ok: false, status: 503, problem: "too many pending logins; try again later" };
   }
   return { ok: false, status: 503, problem: storeAway };
 }

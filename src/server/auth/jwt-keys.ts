@@ -29,7 +29,7 @@ export async function readJwtKeys(options: JwtOptions): Promise<JwtKeys> {
       ? createPublicKey(sign!)
       : await load(publicKeyPath, signMethod, createPublicKey);
   if (sign !== null && !createPublicKey(sign).equals(verify)) {
-    throw problem(publicKeyPath!, `does not belong to the private key ${privateKeyPath}`);
+    throw problem(publicKeyPath!, `does not match the private key ${privateKeyPath}`);
   }
   return { sign, verify };
 }
@@ -45,11 +45,14 @@ async function load(
     key = parse(pem);
   } catch {
     // The parser's own words could quote the file.
-    throw problem(path, "does not hold a key in PEM form");
+    throw problem(path, "does not contain a PEM-encoded key");
   }
   const wanted = keyTypes[signMethod.slice(0, 2)]!;
   if (!wanted.includes(key.asymmetricKeyType ?? "")) {
-    throw problem(path, `holds a key of type ${key.asymmetricKeyType}; ${signMethod} needs ${wanted[0]}`);
+    throw problem(
+      path,
+      `contains a key of type ${key.asymmetricKeyType}; ${signMethod} requires ${wanted[0]}`,
+    );
   }
   return key;
 }

@@ -49,7 +49,7 @@ export class JwtTokens implements Tokens {
   async assign(user: string, authRevision: number): Promise<string> {
     const { keys, clock } = this.#modules;
     if (keys.sign === null) {
-      throw new KvError("kv.unknown", "auth: this member has no private key and gives no tokens");
+      throw new KvError("kv.unknown", "auth: this member cannot issue tokens because it has no private key");
     }
     if (authRevision !== this.#modules.authRevision()) throw new KvError("auth.old-revision");
     const expires = Math.floor((clock.wallMs() + this.#options.ttlMs) / 1000);

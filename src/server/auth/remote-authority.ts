@@ -68,9 +68,9 @@ export class RemoteAuthority implements HttpGuard {
       // The store is away. Where everybody may read, what this agent knows is still shown.
       else if (this.#open && (need.type === "read" || need.type === "probe")) return { ok: true };
       // A server's refusal points to `agent status`, which on a worker ends here too.
-      else return { ...verdict, problem: `this worker cannot use its store: ${storeProblem(error)}` };
+      else return { ...verdict, problem: `this worker cannot access the store: ${storeProblem(error)}` };
       const nameless = !verdict.ok && verdict.status === 401 && authorization === undefined;
-      return nameless ? { ok: false, status: 401, problem: "credentials are needed" } : verdict;
+      return nameless ? { ok: false, status: 401, problem: "authentication required" } : verdict;
     }
   }
 

@@ -77,7 +77,7 @@ export class StorePass {
       this.#problem = lacksRights(error) ? storeFailure(error, registryPrefix) : null;
       logger.warn(
         { key, problem: storeProblem(error, registryPrefix) },
-        "this agent cannot prove to the others that it is one of them",
+        "failed to obtain the agent token; cannot authenticate to other agents",
       );
       return false;
     }

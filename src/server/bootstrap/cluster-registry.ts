@@ -69,7 +69,7 @@ export class ClusterRegistry implements Registry {
       // Its token may have run out.
       this.#caller = null;
       if (!(error instanceof KvError && refusals.has(error.code))) throw error;
-      const problem = `the cluster with ${this.place} refuses this member (${error.message}): look at --discovery-user`;
+      const problem = `the discovery cluster for ${this.place} rejected this member (${error.message}); check --discovery-user`;
       throw new BootstrapError(problem, { code: "bootstrap.refused" }, { cause: error });
     }
   }

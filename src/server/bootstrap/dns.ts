@@ -49,7 +49,7 @@ export async function findByDns(question: DnsQuestion, names: NameService): Prom
     ...secure!.map((place) => ({ ...place, scheme: "https" })),
     ...plain!.map((place) => ({ ...place, scheme: "http" })),
   ];
-  if (found.length === 0) throw mismatch(`there are no records ${services.join(" or ")}`);
+  if (found.length === 0) throw mismatch(`no SRV records found for ${services.join(" or ")}`);
   const own = new Set((await Promise.all(peerUrls.map((url) => placesOf(url, names)))).flat());
   const members = await Promise.all(
     found.map(async ({ scheme, name: target, port }): Promise<InitialMember> => {
@@ -62,7 +62,7 @@ export async function findByDns(question: DnsQuestion, names: NameService): Prom
   if (selves === 1) return members;
   const list = members.map((member) => member.peerUrls[0]).join(", ");
   throw mismatch(
-    `${selves === 0 ? "none" : "more than one"} of the members in DNS (${list}) is this one; --initial-advertise-peer-urls says ` +
+    `${selves === 0 ? "none" : "more than one"} of the members in DNS (${list}) matches this member; --initial-advertise-peer-urls is ` +
       `${peerUrls.join(",")}`,
   );
 }
@@ -71,7 +71,7 @@ async function ask(service: string, names: NameService): ReturnType<NameService[
   try {
     return await names.srv(service);
   } catch (error) {
-    throw mismatch(`no name server answers for ${service} (${errnoOf(error) ?? error})`);
+    throw mismatch(`DNS lookup failed for ${service} (${errnoOf(error) ?? error})`);
   }
 }
 

@@ -81,7 +81,7 @@ async function findAt(
     if (!(error instanceof ConfigError)) throw error;
   }
   throw new BootstrapError(
-    `what the members wrote at ${registry.place} names no cluster; do two of them have one name? ${lines.join(" ")}`,
+    `the registrations at ${registry.place} do not form a valid cluster; check for duplicate member names: ${lines.join(" ")}`,
     { code: "bootstrap.mismatch" },
   );
 }

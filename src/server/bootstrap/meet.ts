@@ -46,8 +46,8 @@ export async function meet(own: Registration, modules: MeetModules): Promise<rea
 function sizeOf({ place }: Registry, text: string | null): number {
   const size = Number(text);
   if (text !== null && /^\d+$/.test(text) && size > 0 && size <= sizeMax) return size;
-  const found = text === null ? "nobody has said how many members" : `"${text}" is no number of members that`;
-  throw new BootstrapError(`${found} the cluster is to have: write it to ${place}/_config/size`, {
+  const found = text === null ? "the cluster size is not set" : `invalid cluster size "${text}"`;
+  throw new BootstrapError(`${found}; write the number of members to ${place}/_config/size`, {
     code: "bootstrap.no-token",
   });
 }
@@ -56,7 +56,7 @@ function assertRoom({ place }: Registry, members: readonly Registration[], size:
   if (members.length < size) return;
   const first = members.slice(0, size);
   throw new BootstrapError(
-    `the cluster at ${place} is complete, this member is not in it: give it a new token, or add it with etcdctl member add`,
+    `the cluster at ${place} is full and does not include this member; use a new discovery token, or add the member with etcdctl member add`,
     { code: "bootstrap.full", members: first.flatMap(({ text }) => membersIn(text)) },
   );
 }
@@ -70,8 +70,8 @@ function membersIn(text: string): { name: string; peerUrls: string[] }[] {
 
 function registered({ place }: Registry, { id }: Registration): BootstrapError {
   return new BootstrapError(
-    `this member has registered at ${place} before, and its data are not here: look at --data-dir; if it never started, remove ` +
-      `${place}/${id} there, or give all members a new token`,
+    `this member is already registered at ${place}, but its data is missing; check --data-dir. If it never started, delete ` +
+      `${place}/${id} from the discovery service, or use a new discovery token on all members`,
     { code: "bootstrap.registered" },
   );
 }
@@ -84,7 +84,7 @@ async function untilAnswered<Answer>(ask: () => Promise<Answer>, modules: MeetMo
     } catch (error) {
       if (error instanceof BootstrapError) throw error;
       const fields = { place: modules.registry.place, error: messageOf(error) };
-      modules.logger.warn(fields, "the discovery service does not answer as it should; asking on");
+      modules.logger.warn(fields, "discovery request failed; retrying");
       await modules.pause(waitMs);
     }
   }

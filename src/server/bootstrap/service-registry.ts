@@ -92,7 +92,7 @@ export class ServiceRegistry implements Registry {
     const status = response.statusCode ?? 0;
     const known = [200, 201, 404, 412].includes(status);
     const parsed = known ? (JSON.parse(content || "{}") as { node?: Node }) : undefined;
-    if (parsed === undefined) throw new Error(`it answers with status ${status}`);
+    if (parsed === undefined) throw new Error(`unexpected HTTP status ${status}`);
     return { status, index: Number(response.headers["x-etcd-index"] ?? 0), node: parsed.node };
   }
 }
@@ -101,8 +101,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
   let text = "";
   for await (const chunk of response.setEncoding("utf8")) {
     text += chunk;
-    if (text.length > answerCharactersMax)
-      throw new Error("its answer is too long for one of a discovery service");
+    if (text.length > answerCharactersMax) throw new Error("discovery response is too large");
   }
   return text;
 }

@@ -53,19 +53,19 @@ export class DiskAlarm {
         this.#ours = true;
         if (!isRaised()) {
           this.#unanswered = true;
-          await this.#propose(AlarmAction.ACTIVATE, "the disk is almost full: alarm NOSPACE raised");
+          await this.#propose(AlarmAction.ACTIVATE, "disk almost full; raised NOSPACE alarm");
           this.#unanswered = false;
         }
       } else if (this.#ours) {
         // Also when it is not up: what is answered comes behind a request without an answer in the log, if that got there.
         if ((isRaised() || this.#unanswered) && !quotaReached())
-          await this.#propose(AlarmAction.DEACTIVATE, "the disk has room again: alarm NOSPACE taken down");
+          await this.#propose(AlarmAction.DEACTIVATE, "disk space recovered; cleared NOSPACE alarm");
         this.#unanswered = false;
         this.#ours = false;
         await disk.settled();
       }
     } catch (error) {
-      this.#modules.logger.warn({ error: messageOf(error) }, "the alarm NOSPACE could not be changed yet");
+      this.#modules.logger.warn({ error: messageOf(error) }, "failed to update NOSPACE alarm; retrying");
     } finally {
       this.#busy = false;
     }

@@ -109,7 +109,7 @@ export class DiskSpace {
     this.#setLow();
     if (this.#hasReserve) return this.#dropReserve();
     await this.#wait(bytes);
-    if (this.#closed) throw new Error("the member stops");
+    if (this.#closed) throw new Error("the member is stopping");
   }
 
   /** For level: resolves when there is room for a batch of `bytes`, or when the member stops. Never rejects. */
@@ -168,7 +168,7 @@ export class DiskSpace {
       this.freeBytes = (await this.#port.space()).freeBytes;
     } catch (error) {
       // What was seen last stands; a disk that does not answer shows itself at the next write.
-      this.#logger.warn({ error: messageOf(error) }, "the free space of the disk is unknown");
+      this.#logger.warn({ error: messageOf(error) }, "failed to read free disk space");
     }
   }
 
@@ -176,14 +176,14 @@ export class DiskSpace {
     if (this.isLow) return;
     this.isLow = true;
     const fields = { freeBytes: this.freeBytes, reserveBytes: this.#reserveBytes };
-    this.#logger.error(fields, "disk almost full: writes are refused until there is room");
+    this.#logger.error(fields, "disk almost full; rejecting writes until space is freed");
     void this.#port.setLow(true).catch(() => {});
   }
 
   async #setOk(): Promise<void> {
     if (this.isLow) {
       this.isLow = false;
-      this.#logger.info({ freeBytes: this.freeBytes }, "the disk has room again: writes are taken");
+      this.#logger.info({ freeBytes: this.freeBytes }, "disk space recovered; accepting writes");
     }
     const needed = 1.5 * this.#reserveBytes + this.#reserveFileBytes;
     if (this.#closed || this.#hasReserve || this.freeBytes < needed || this.#clock.now() < this.#reserveAt)
@@ -192,7 +192,7 @@ export class DiskSpace {
       await this.#port.makeReserve(this.#reserveFileBytes);
       this.#hasReserve = true;
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "the disk reserve could not be made");
+      this.#logger.warn({ error: messageOf(error) }, "failed to create the disk reserve file");
       await this.#port.dropReserve().catch(() => {});
     }
   }
@@ -201,15 +201,15 @@ export class DiskSpace {
     this.#hasReserve = false;
     try {
       await this.#port.dropReserve();
-      this.#logger.warn({ bytes: this.#reserveFileBytes }, "disk full: the reserve was given back");
+      this.#logger.warn({ bytes: this.#reserveFileBytes }, "disk full; released the disk reserve");
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "the disk reserve could not be given back");
+      this.#logger.warn({ error: messageOf(error) }, "failed to release the disk reserve");
     }
   }
 
   #wait(bytes: number): Promise<void> {
     if (this.#closed) return Promise.resolve();
-    this.#logger.warn({ bytes, freeBytes: this.freeBytes }, "disk full: waiting for room");
+    this.#logger.warn({ bytes, freeBytes: this.freeBytes }, "disk full; waiting for free space");
     return new Promise((done) => void this.#waiting.add({ bytes, done }));
   }
 }

@@ -96,12 +96,12 @@ class Opening {
     const applied = database.appliedIndex;
     if (applied >= recovered.snapshot.index) return { log: wal, recovered, databases, database };
     await wal.close();
-    const problem = `${this.#data.db} stands at entry ${applied}, but the log begins after ${recovered.snapshot.index}: a part of it is missing`;
+    const problem = `${this.#data.db} is at index ${applied}, but the log starts after index ${recovered.snapshot.index}: the entries in between are missing`;
     const older = await this.#replayFrom(applied);
     if (older !== null) {
       this.#modules.logger.warn(
         { problem, from: older.recovered.snapshot.index },
-        "state replayed from an older snapshot",
+        "replaying the log from an older snapshot",
       );
       return { ...older, databases, database };
     }
@@ -122,7 +122,7 @@ class Opening {
 
   async #rebuild(problem: string): Promise<OpenedState> {
     const { logger, level } = this.#modules;
-    logger.error({ problem }, "state damaged, rebuilding it");
+    logger.error({ problem }, "database is damaged; rebuilding");
     const file = await this.#provenFile();
     const meta = file?.meta ?? emptySnapshot;
     const { wal, recovered } = await this.#openLog(meta).catch((error) => {
@@ -135,7 +135,7 @@ class Opening {
       const { rows, bytes } = await databases.receive(meta, file?.stream() ?? emptyStream());
       const database = await databases.install();
       const fields = { index: meta.index, rows, bytes, entries: recovered.entries.length };
-      logger.warn(fields, "state rebuilt; the damaged files are kept beside it");
+      logger.warn(fields, "rebuilt the database; kept the damaged files next to it");
       return { log: wal, recovered, databases, database };
     } catch (error) {
       await wal.close();
@@ -158,10 +158,10 @@ class Opening {
   }
 
   #refused(problem: string, file: SnapshotFile | null, cause: WalError): StateError {
-    const from = file === null ? "there is no snapshot file" : `${file.path} stands at ${file.meta.index}`;
+    const from = file === null ? "there is no snapshot file" : `${file.path} is at index ${file.meta.index}`;
     return new StateError(
-      `${problem}. It cannot be rebuilt: ${from}, and the log does not go on from there (${cause.message.split(". ")[0]}). ` +
-        "Remove the member from the cluster, empty its data directory and add it again; a cluster of one is restored " +
+      `${problem}. Cannot rebuild the database: ${from}, and the log lacks the remaining entries (${cause.message.split(". ")[0]}). ` +
+        "Remove the member from the cluster, empty its data directory and add it again; restore a single-member cluster " +
         "from a snapshot (docs/guide/disaster-recovery.md)",
       { code: "server.state-damaged", path: this.#data.db },
       { cause },

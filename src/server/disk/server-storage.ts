@@ -96,7 +96,7 @@ function assertLogAndStateJoin(path: string, recovered: RecoveredLog, applied: I
   const advice =
     "restore it, or remove the member from the cluster, empty its data directory and add it again";
   if (applied < index) {
-    const problem = `${path} stands at entry ${applied}, but the log begins after ${index}: a part of it is missing; ${advice}`;
+    const problem = `${path} is at index ${applied}, but the log starts after index ${index}: the entries in between are missing; ${advice}`;
     throw new ServerError(problem, { code: "server.state-missing", path });
   }
 }
@@ -109,8 +109,8 @@ function assertLogReachesState(path: string, recovered: RecoveredLog, applied: I
   const last = recovered.snapshot.index + recovered.entries.length;
   if (applied <= last) return;
   const problem =
-    `${path} stands at entry ${applied}, but the log ends at ${last}: the disk has lost what was durable in the log. Remove ` +
-    "the member from the cluster, empty its data directory and add it again; a cluster of one is restored from a snapshot " +
+    `${path} is at index ${applied}, but the log ends at index ${last}: the disk lost log entries that had been synced. Remove ` +
+    "the member from the cluster, empty its data directory and add it again; restore a single-member cluster from a snapshot " +
     "(docs/guide/disaster-recovery.md)";
   throw new ServerError(problem, { code: "server.log-behind", path });
 }
@@ -137,7 +137,7 @@ export async function loadStore(
 /** A member that was removed stays away for good (etcd.md 17.5). Throws ServerError. */
 export function assertMember(store: Store, self: MemberId, path: string): void {
   if (!store.members.isRemoved(self)) return;
-  const problem = `${path} is of a member that was removed from its cluster: empty it, and add the member again`;
+  const problem = `${path} belongs to a member that was removed from its cluster; empty the directory and add the member again`;
   throw new ServerError(problem, { code: "server.removed", path });
 }
 

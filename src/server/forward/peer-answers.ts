@@ -57,7 +57,8 @@ export async function answerPeer(
   payload: Uint8Array,
 ): Promise<Uint8Array> {
   try {
-    if (!isLeaderMethod(method)) throw new KvError("kv.unimplemented", `peers do not offer ${method}`);
+    if (!isLeaderMethod(method))
+      throw new KvError("kv.unimplemented", `method ${method} is not available on the peer port`);
     return encodeResult(await leader.answer(method, payload));
   } catch (error) {
     return encodeError(error);

@@ -68,12 +68,9 @@ export class Quota {
     const alarm = AlarmType.NOSPACE;
     try {
       await propose({ action: AlarmAction.ACTIVATE, memberID: this.#options.memberId, alarm });
-      logger.warn({ quotaBytes: this.#options.bytesMax }, "database quota reached: alarm NOSPACE raised");
+      logger.warn({ quotaBytes: this.#options.bytesMax }, "database quota exceeded; raised NOSPACE alarm");
     } catch (error) {
-      logger.warn(
-        { error: messageOf(error) },
-        "alarm NOSPACE could not be raised; the next write tries again",
-      );
+      logger.warn({ error: messageOf(error) }, "failed to raise NOSPACE alarm; retrying on the next write");
     } finally {
       this.#raising = null;
     }

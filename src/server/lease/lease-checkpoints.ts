@@ -104,7 +104,7 @@ export class LeaseCheckpoints {
       // Nothing is lost: a new leader would only give these leases more time.
       logger.warn(
         { error: messageOf(error), count: checkpoints.length },
-        "lease checkpoints were not written",
+        "failed to write lease checkpoints",
       );
     };
     this.#writing = propose(checkpoints)

@@ -82,7 +82,7 @@ export class LeaseExpiry {
         await this.#expireUntil(now);
       }
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "lease expiry is tried again");
+      this.#logger.warn({ error: messageOf(error) }, "failed to expire leases; retrying");
     }
     this.#looking = false;
     this.leasesChanged();

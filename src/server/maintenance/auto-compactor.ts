@@ -26,7 +26,7 @@ export function startAutoCompactor(policy: AutoCompactionPolicy, modules: AutoCo
     } catch (error) {
       // Somebody else was faster; that serves as well.
       if (!(error instanceof KvError) || error.code !== "kv.compacted") {
-        logger.warn({ revision: target, error: messageOf(error) }, "auto compaction failed, is tried again");
+        logger.warn({ revision: target, error: messageOf(error) }, "auto compaction failed; retrying");
         return;
       }
     }

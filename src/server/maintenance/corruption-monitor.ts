@@ -107,7 +107,7 @@ export class CorruptionMonitor {
     const known = present.flatMap((member) => hashes.get(member) ?? []);
     for (const member of corruptMembers(present.length, known)) {
       if (isRaised(member)) continue;
-      logger.error({ member: hex(member), revision }, "the data of the members differ");
+      logger.error({ member: hex(member), revision }, "data inconsistency detected between members");
       await raise(member);
     }
   }
@@ -121,7 +121,7 @@ export class CorruptionMonitor {
       if (error instanceof KvError && error.code === "kv.future-revision")
         return { member, hash: missingHash, compactRevision: own.compactRevision };
       if (!isOvertaken(error))
-        logger.warn({ peer: hex(member), error: messageOf(error) }, "a member tells no hash");
+        logger.warn({ peer: hex(member), error: messageOf(error) }, "failed to get hash from member");
       return null;
     }
   }

@@ -80,7 +80,7 @@ const alarmKinds = new Set<number>(Object.values(AlarmType));
 /** Nothing that means nothing goes into the log. etcd takes unknown kinds of alarms, and dies of an unknown action. */
 function checkAlarm({ action, alarm }: AlarmRequest): void {
   if (!alarmActions.has(action)) throw new KvError("kv.unimplemented", "etcdserver: unknown alarm action");
-  if (!alarmKinds.has(alarm)) throw new KvError("kv.unimplemented", "etcdserver: unknown kind of alarm");
+  if (!alarmKinds.has(alarm)) throw new KvError("kv.unimplemented", "etcdserver: unknown alarm type");
 }
 
 function atRevision(revision: number): ResponseHeader {

@@ -35,11 +35,11 @@ export async function checkBeforeServing(modules: InitialCheckModules): Promise<
   const known = answers.filter((answer) => answer !== null);
   const differing = differsFromPeers({ member: self, ...own }, known).map(hex);
   if (differing.length > 0) {
-    const problem = `the data of this member at revision ${revision} differ from those of ${differing.join(", ")}; remove the member from the cluster, empty its data directory and add it again`;
+    const problem = `this member's data at revision ${revision} differs from that of ${differing.join(", ")}; remove the member from the cluster, empty its data directory and add it again`;
     throw new ServerError(problem, { code: "server.corrupt", revision, peers: differing });
   }
   const compared = known.filter(({ compactRevision }) => compactRevision === own.compactRevision).length;
-  logger.info({ revision, compared }, "no other member has other data");
+  logger.info({ revision, compared }, "initial corruption check found no mismatch");
 }
 
 async function askWhenConnected(
@@ -57,7 +57,7 @@ async function askWhenConnected(
         await new Promise<void>((resolve) => clock.at(Instant(clock.now() + connectStepMs), resolve));
         continue;
       }
-      logger.warn({ peer: hex(member), error: messageOf(error) }, "a member tells no hash");
+      logger.warn({ peer: hex(member), error: messageOf(error) }, "failed to get hash from member");
       return null;
     }
   }

@@ -74,7 +74,7 @@ export function hashOfPeer(member: MemberId, { hash, compactRevision }: KvHash):
 
 function decodeHash(bytes: Uint8Array): KvHash {
   const response = HashKVResponse.decode(bytes);
-  if (!response.header) throw new KvError("kv.unknown", "a hash without a header");
+  if (!response.header) throw new KvError("kv.unknown", "hash response has no header");
   return {
     hash: response.hash,
     compactRevision: response.compact_revision,

@@ -28,7 +28,7 @@ export function askMember(
       response.setEncoding("utf8");
       response.on("data", (chunk: string) => {
         text += chunk;
-        if (text.length > viewBytesMax) request.destroy(new Error("the answer is too long"));
+        if (text.length > viewBytesMax) request.destroy(new Error("response is too large"));
       });
       response.on("end", () => resolve(parseClusterView(text)));
       response.on("error", reject);

@@ -41,6 +41,6 @@ export function parseClusterView(text: string): ClusterView | null {
 }
 
 function strings(value: unknown): string[] {
-  if (!Array.isArray(value)) throw new TypeError("not a list");
+  if (!Array.isArray(value)) throw new TypeError("expected a list");
   return value.map(String);
 }

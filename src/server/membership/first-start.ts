@@ -27,7 +27,7 @@ export async function assertFirstStart(
     .find((member) => member.ID === memberId && member.name !== "");
   if (own === undefined) return;
   throw new JoinError(
-    `member ${own.name} has started before and its data are not here: restore them, or remove it and add it again`,
+    `member ${own.name} has already been bootstrapped, but its data is missing; restore the data directory, or remove the member and add it again`,
     { code: "join.lost" },
   );
 }

@@ -72,7 +72,10 @@ export async function forceNewCluster(
   );
   const { others, hardState, entries } = forced;
   if (others.length === 0) {
-    logger.warn({}, "this member is alone already; start it without --force-new-cluster from now on");
+    logger.warn(
+      {},
+      "this is already a single-member cluster; remove --force-new-cluster before the next start",
+    );
     await marker.make();
     return recovered;
   }
@@ -88,7 +91,7 @@ export async function forceNewCluster(
   };
   logger.warn(
     fields,
-    "--force-new-cluster: the other members are removed for ever; entries that only they had are lost",
+    "--force-new-cluster: permanently removing all other members; entries not replicated to this member are lost",
   );
   await log.append({ hardState, entries, sync: true });
   await marker.make();
@@ -111,7 +114,7 @@ export function planForce(
   const own = members.find((member) => member.ID === self);
   if (own === undefined) {
     throw new ForceError(
-      "the data do not say who this member is: restore a snapshot instead (docs/guide/disaster-recovery.md)",
+      "this member is not in the stored member list; restore a snapshot instead (docs/guide/disaster-recovery.md)",
       {
         code: "force.unknown",
       },
@@ -175,8 +178,8 @@ async function assertSilent(
   const alive = others.filter((_, i) => answers[i]).map((member) => member.name || hex(member.ID));
   if (alive.length === 0) return;
   throw new ForceError(
-    `--force-new-cluster: ${alive.join(", ")} still answers, so the cluster is not lost: start without the flag; if the ` +
-      "majority is really gone, stop the other survivors first",
+    `--force-new-cluster: ${alive.join(", ")} can still be reached; start without the flag or, if ` +
+      "quorum is permanently lost, stop the other surviving members first",
     { code: "force.not-alone", members: alive },
   );
 }
@@ -184,14 +187,14 @@ async function assertSilent(
 /** For a directory without a member: a first start has nothing to go on with, and must not be mistaken for a rescue. */
 export function nothingToForce(dataDir: string): ForceError {
   return new ForceError(
-    `--force-new-cluster: ${dataDir} holds no member; give --data-dir the directory of the survivor, or restore a snapshot (docs/guide/disaster-recovery.md)`,
+    `--force-new-cluster: ${dataDir} contains no member data; set --data-dir to the surviving member's directory, or restore a snapshot (docs/guide/disaster-recovery.md)`,
     { code: "force.unknown" },
   );
 }
 
 function repeated(path: string): ForceError {
   return new ForceError(
-    `--force-new-cluster was carried out before, and members were added since: start without it; to throw those out as well, remove ${path}`,
+    `--force-new-cluster was already applied, and members have been added since; start without the flag, or delete ${path} to remove those members too`,
     { code: "force.repeated" },
   );
 }

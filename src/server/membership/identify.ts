@@ -31,7 +31,7 @@ export async function identifySelf(
         ask: (url) => ask(url, confirmedViewPath),
         pause,
         waiting: (urls) =>
-          logger.warn({ urls }, "no member says who is in the cluster that is to be joined; asking on"),
+          logger.warn({ urls }, "failed to fetch the member list of the cluster to join; retrying"),
       });
     }
     if (options.membership.forceNewCluster) throw nothingToForce(options.dataDir);
@@ -43,7 +43,7 @@ export async function identifySelf(
   // Another name and another id: rather somebody else's directory than a member that was renamed or moved.
   if (memberId !== byFlags.memberId && found.name !== name) return byFlags;
   if (memberId !== byFlags.memberId) {
-    logger.info({ name }, "the data directory says who this member is; --initial-* flags are ignored");
+    logger.info({ name }, "member is already initialized; ignoring --initial-* flags");
   }
   return { clusterId, memberId, ...start };
 }

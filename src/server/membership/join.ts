@@ -38,7 +38,7 @@ export async function joinCluster(
 ): Promise<ClusterIdentity> {
   const urls = initial.filter((member) => member.name !== name).flatMap((member) => member.peerUrls);
   let failure = new JoinError(
-    "--initial-cluster names no other member: with --initial-cluster-state existing name all of them",
+    "--initial-cluster lists no other member; with --initial-cluster-state existing, it must list all members",
     { code: "join.mismatch" },
   );
   for (let round = 0; urls.length > 0; round++) {
@@ -74,16 +74,18 @@ export function identify(
   const own = initial.find((member) => member.name === name)!;
   const self = idOf(own.peerUrls);
   if (self === undefined) {
-    return mismatch(`the cluster has no member with the peer URLs ${own.peerUrls.join(",")}: add it first`);
+    return mismatch(
+      `the cluster has no member with the peer URLs ${own.peerUrls.join(",")}; add the member first`,
+    );
   }
   if (self.name !== "") {
-    const problem = `member ${self.name} has started before and its data are not here: remove it and add it again`;
+    const problem = `member ${self.name} has already been bootstrapped, but its data is missing; remove the member and add it again`;
     return new JoinError(problem, { code: "join.lost" });
   }
   const strangers = initial.filter((member) => idOf(member.peerUrls) === undefined);
   if (strangers.length > 0 || members.length !== initial.length) {
     const known = members.map((member) => `${member.name || "(new)"}=${member.peerURLs.join(",")}`).join(" ");
-    return mismatch(`--initial-cluster is not what the cluster says: ${known}`);
+    return mismatch(`--initial-cluster does not match the cluster's member list: ${known}`);
   }
   return {
     clusterId,
@@ -100,8 +102,8 @@ export function identify(
 
 function unreachable(urls: readonly string[]): JoinError {
   return new JoinError(
-    `no member says who is in the cluster, at ${urls.join(", ")}: look whether they run, have a leader and can be reached from here, ` +
-      "and whether --initial-cluster names their peer URLs",
+    `cannot fetch the member list from ${urls.join(", ")}; check that these members are running, have a leader and are reachable, ` +
+      "and that --initial-cluster lists their peer URLs",
     { code: "join.unreachable" },
   );
 }

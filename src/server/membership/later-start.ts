@@ -36,7 +36,7 @@ export function warnOfMismatch(
   if (initialCluster.length > 1 && identity.members.length === 1 && members.length === 1) {
     logger.warn(
       { urls },
-      "the data directory holds a cluster of one, so the other members in --initial-cluster are ignored; add them with " +
+      "the data directory belongs to a single-member cluster, so the other members in --initial-cluster are ignored; add them with " +
         "agent member add, or run snapshot restore on every member with that --initial-cluster",
     );
   }

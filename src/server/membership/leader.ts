@@ -165,7 +165,7 @@ export class MembershipLeader {
         return this.#promote(MemberId(ID));
       }
       default:
-        throw new KvError("kv.unimplemented", `${name} is no change of membership`);
+        throw new KvError("kv.unimplemented", `${name} is not a membership change`);
     }
   }
 
@@ -277,7 +277,7 @@ export class MembershipLeader {
       );
     });
     if (ready === undefined) return;
-    logger.info({ member: hex(ready) }, "new member has the log and gets its vote");
+    logger.info({ member: hex(ready) }, "new member has caught up; promoting it to voter");
     shell.propose(encodeConfiguration(promoteInRaft(inForce, ready)), "configuration");
   }
 

@@ -157,7 +157,7 @@ export class Membership {
   end(): void {
     if (this.#ending) return;
     const { clock, logger, kv, pending, shell, removed } = this.#modules;
-    logger.error({ member: hex(this.#options.self) }, "this member was removed from the cluster; it stops");
+    logger.error({ member: hex(this.#options.self) }, "this member was removed from the cluster; stopping");
     this.#ending = clock.at((clock.now() + graceMs) as Instant, () => {
       kv.close();
       pending.close();

@@ -75,10 +75,10 @@ export class VoterKeeper {
       if (made === null) return;
       const { promoted, demoted, reason } = made;
       const name = (id: MemberId | null): string | null => (id === null ? null : hex(id));
-      logger.warn({ promoted: name(promoted), demoted: name(demoted), reason }, "who votes was changed");
+      logger.warn({ promoted: name(promoted), demoted: name(demoted), reason }, "changed the set of voters");
     } catch (error) {
       // The next look plans again; meanwhile nothing is lost but time.
-      logger.info({ error }, "who votes could not be changed now");
+      logger.info({ error }, "failed to change the set of voters; retrying");
     } finally {
       this.#changing = false;
     }

@@ -59,14 +59,15 @@ export function planVoters(standing: VotersStanding, limits: VotersLimits): Vote
   if (voters > limits.wanted) {
     // However short its silence: a living voter is worth more.
     const demoted = longestSilentVoter(standing, 1) ?? lastFollower(standing);
-    return demoted === null ? null : plan(standing, null, demoted, "more voters than wanted");
+    return demoted === null ? null : plan(standing, null, demoted, "more voters than the target");
   }
   const standby = steadiestStandby(standing, limits);
   if (standby === null) return null;
   const silent = longestSilentVoter(standing, limits.replaceAfterMs);
-  if (silent !== null) return plan(standing, standby, silent, "a voter is silent and a standby has the log");
+  if (silent !== null)
+    return plan(standing, standby, silent, "a voter is unresponsive and a standby is up to date");
   if (voters + comingVoters(standing) < limits.wanted)
-    return plan(standing, standby, null, "fewer voters than wanted");
+    return plan(standing, standby, null, "fewer voters than the target");
   return null;
 }
 

@@ -25,7 +25,7 @@ export async function withMemberFiles<Result>(
 ): Promise<Result> {
   const member = await inspect(path);
   if (member === null)
-    throw new OfflineError(`${path} holds no member: give the data directory of one`, {
+    throw new OfflineError(`${path} contains no member data; specify a member's data directory`, {
       code: "offline.no-member",
       path,
     });
@@ -36,7 +36,7 @@ export async function withMemberFiles<Result>(
     if (database === null) {
       const problem = damage?.message ?? `${data.db} has no database yet`;
       throw new OfflineError(
-        `${problem}. Start the member once, which makes it whole, and stop it again`,
+        `${problem}. Start the member once to rebuild the database, then stop it and retry`,
         { code: "offline.damaged", path },
         { cause: damage },
       );

@@ -133,7 +133,7 @@ export class LogCompaction {
     const alone = everybody(this.#raft.configurations.inForce).size === 1;
     const keepFrom = Index(alone ? index + 1 : Math.min(Math.max(1, wanted), index + 1));
     this.#shell.post({ type: "compact", now: this.#clock.now(), keepFrom });
-    this.#logger.info({ index, keepFrom }, "log cut");
+    this.#logger.info({ index, keepFrom }, "compacted Raft log");
     if (this.#pace.isDue(this.#files.newest?.bytes ?? 0)) void this.#makeFile();
   }
 
@@ -145,7 +145,7 @@ export class LogCompaction {
       await this.#maker.make();
     } catch (error) {
       if (error instanceof SnapshotFileError) this.#pace.failed();
-      this.#logger.warn({ error: messageOf(error) }, "no snapshot file made");
+      this.#logger.warn({ error: messageOf(error) }, "failed to save snapshot");
     }
   }
 }

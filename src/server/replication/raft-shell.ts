@@ -180,7 +180,7 @@ export class RaftShell {
       // Peers may knock before this member takes part; to raft their messages are lost on the way, and it asks again. All
       // other events follow from a step, and there was none.
       const isPeers = event.type === "receive" || event.type === "unreachable" || event.type === "gone";
-      assert(isPeers, "raft's own events come after start");
+      assert(isPeers, "only peer events may arrive before start");
       return;
     }
     this.#inbox.push(event);
@@ -221,7 +221,7 @@ export class RaftShell {
    * `replace` runs. It says whether the snapshot is in place; the core hears of that before anything else.
    */
   async install(snapshot: SnapshotMeta, replace: () => Promise<boolean>): Promise<void> {
-    assert(this.#started, "the first event of a member is start");
+    assert(this.#started, "start must be the first Raft event");
     await this.#settleWrites();
     this.#installing = true;
     try {
@@ -336,7 +336,10 @@ export class RaftShell {
           this.#machine.sendSnapshot(effect.to, effect.term);
           break;
         case "expect-snapshot":
-          this.#logger.info({ peer: hex(effect.from), index: effect.snapshot.index }, "snapshot announced");
+          this.#logger.info(
+            { peer: hex(effect.from), index: effect.snapshot.index },
+            "expecting snapshot from leader",
+          );
           break;
         case "wake":
           this.#setWake(effect.at);

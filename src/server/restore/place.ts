@@ -50,7 +50,7 @@ export async function placeFor(directory: string, flag: string, data?: Place): P
   const isUnfinishedLog = data !== undefined && found.includes(staging);
   if (!isUnfinishedLog && !found.every(isRestoreStaging)) {
     throw new RestoreError(
-      `${directory} is not empty: a snapshot is restored into a new directory; give ${flag} another, or move this one away`,
+      `${directory} is not empty; set ${flag} to a new or empty directory, or move this one aside`,
       { code: "restore.not-empty", path: directory },
     );
   }
@@ -93,7 +93,7 @@ async function lockStaging(aside: string, directory: string): Promise<DirectoryL
     return await lockDirectory(aside);
   } catch (cause) {
     if (!(cause instanceof DataDirError)) throw cause;
-    const problem = `another snapshot restore is writing to ${directory}: wait for it, or stop it`;
+    const problem = `another snapshot restore is writing to ${directory}; wait for it to finish, or stop it`;
     throw new RestoreError(problem, { code: "restore.not-empty", path: directory }, { cause });
   }
 }
@@ -108,7 +108,7 @@ async function namesIn(directory: string, flag: string): Promise<string[] | null
     return await readdir(directory);
   } catch (error) {
     if (errnoOf(error) === "ENOENT") return null;
-    const problem = `${directory} cannot be read (${errnoOf(error)}): give ${flag} another directory`;
+    const problem = `cannot read ${directory} (${errnoOf(error)}); set ${flag} to another directory`;
     throw new RestoreError(problem, { code: "restore.not-empty", path: directory }, { cause: error });
   }
 }

@@ -167,7 +167,7 @@ function unwritable(path: string, cause: unknown): unknown {
   const errno = errnoOf(cause);
   if (cause instanceof AgentError || errno === undefined || !/^E[A-Z0-9]+$/.test(errno)) return cause;
   return new RestoreError(
-    `${path} cannot be made (${errno}): look at the room there, its owner and mode, or give --data-dir another directory`,
+    `cannot create ${path} (${errno}); check disk space, ownership and permissions, or use a different --data-dir`,
     { code: "restore.unwritable", path },
     { cause },
   );

@@ -47,7 +47,7 @@ export class SnapshotFile {
       descriptor = openSync(path, "r");
     } catch (cause) {
       throw new RestoreError(
-        `${path} cannot be read (${errnoOf(cause)}): look at the path, its owner and mode`,
+        `cannot read ${path} (${errnoOf(cause)}); check the path, ownership and permissions`,
         { code: "restore.unreadable", path },
         { cause },
       );
@@ -65,7 +65,7 @@ export class SnapshotFile {
     this.#descriptor = descriptor;
     const stat = fstatSync(descriptor);
     if (!stat.isFile()) {
-      throw new RestoreError(`${path} is not a file: give the file that was saved`, {
+      throw new RestoreError(`${path} is not a file; specify a saved snapshot file`, {
         code: "restore.unreadable",
         path,
       });
@@ -85,12 +85,10 @@ export class SnapshotFile {
     const refuse = (problem: string): RestoreError =>
       new RestoreError(`${path} ${problem}`, { code: "restore.checksum", path });
     if (!this.hasChecksum) {
-      throw refuse(
-        "has no checksum; if it is the database of a data directory and not a saved snapshot, say --skip-hash-check",
-      );
+      throw refuse("has no checksum; if it was copied from a data directory, pass --skip-hash-check");
     }
     if (!this.digest().equals(this.#read(this.#size - sumBytes, sumBytes))) {
-      throw refuse("is damaged: its checksum is not that of its contents; use another snapshot");
+      throw refuse("is damaged: checksum mismatch; use another snapshot");
     }
   }
 
@@ -126,7 +124,7 @@ export class SnapshotFile {
   assertEtcd(): void {
     for (const bucket of ["key", "meta"]) {
       if (!this.#database.bucketNames.includes(bucket))
-        throw meant(this.path, new BboltError(`it has no ${bucket}`));
+        throw meant(this.path, new BboltError(`missing bucket ${bucket}`));
     }
   }
 
@@ -189,7 +187,7 @@ export class SnapshotFile {
 export function meant(path: string, cause: unknown): unknown {
   if (!(cause instanceof BboltError || cause instanceof RowError || cause instanceof WireError)) return cause;
   return new RestoreError(
-    `${path} is no snapshot of a store, or a damaged one: ${cause.message}`,
+    `${path} is not a valid snapshot: ${cause.message}`,
     { code: "restore.no-snapshot", path },
     { cause },
   );

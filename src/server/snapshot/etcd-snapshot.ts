@@ -77,7 +77,7 @@ export class EtcdSnapshots {
       const idle = new IdleLimit(clock, () => {
         // Nobody else can end a snapshot that waits to be pulled, so what it holds is taken from it.
         release();
-        view.close().catch((error) => logger.warn({ error: messageOf(error) }, "snapshot not closed"));
+        view.close().catch((error) => logger.warn({ error: messageOf(error) }, "failed to close snapshot"));
       });
       try {
         const buckets = await bucketsOf(view, this.#facts(view), this.#historyMax(deleted));
@@ -91,7 +91,7 @@ export class EtcdSnapshots {
       }
     } catch (cause) {
       if (cause instanceof KvError) throw cause;
-      throw new KvError("kv.unavailable", "the snapshot was broken off", { cause });
+      throw new KvError("kv.unavailable", "the snapshot stream was aborted", { cause });
     } finally {
       release();
     }

@@ -64,7 +64,9 @@ export class SnapshotMaker {
     const meta = metaAt(appliedIndex);
     if (meta === null) {
       await chunks.return(undefined);
-      throw new SnapshotMakeError("the log has moved on", { code: "snapshot.unknown-index" });
+      throw new SnapshotMakeError("the snapshot index is no longer in the log", {
+        code: "snapshot.unknown-index",
+      });
     }
     pinned(appliedIndex);
     let last = appliedIndex;
@@ -77,7 +79,7 @@ export class SnapshotMaker {
     try {
       const file = await files.make(meta, this.#until(chunks), databaseBytes(), isBusy);
       const seconds = (clock.now() - started) / 1000;
-      logger.info({ index: meta.index, bytes: file.bytes, seconds }, "snapshot file made");
+      logger.info({ index: meta.index, bytes: file.bytes, seconds }, "saved snapshot");
       return file;
     } finally {
       // An error before the first chunk was read must not leave level's view open.
@@ -87,7 +89,7 @@ export class SnapshotMaker {
 
   async *#until(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      if (this.#stopping) throw new SnapshotMakeError("given up", { code: "snapshot.canceled" });
+      if (this.#stopping) throw new SnapshotMakeError("snapshot canceled", { code: "snapshot.canceled" });
       yield chunk;
     }
   }

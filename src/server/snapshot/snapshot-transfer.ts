@@ -89,7 +89,7 @@ export class SnapshotTransfer {
       ok = true;
       logger.info({ peer: hex(to), index }, "snapshot sent");
     } catch (error) {
-      logger.warn({ peer: hex(to), error: messageOf(error) }, "snapshot was not sent");
+      logger.warn({ peer: hex(to), error: messageOf(error) }, "failed to send snapshot");
     }
     meters.snapshots.sent(hex(to), ok, (clock.now() - started) / 1000);
     shell.post({ type: "snapshot-sent", now: clock.now(), to, index, ok });
@@ -102,10 +102,10 @@ export class SnapshotTransfer {
       throw new SnapshotError("another snapshot is being received", { code: "snapshot.busy" });
     if (!shell.started) {
       // What the initial corruption check looks at must stay, and raft hears of nothing before its start.
-      throw new SnapshotError("this member does not take part yet", { code: "snapshot.not-started" });
+      throw new SnapshotError("this member is still starting", { code: "snapshot.not-started" });
     }
     if (offer.meta.index <= shell.applied) {
-      throw new SnapshotError("the state is already newer", { code: "snapshot.stale" });
+      throw new SnapshotError("the snapshot is not newer than the applied index", { code: "snapshot.stale" });
     }
     this.#receiving = true;
     const started = clock.now();
@@ -173,10 +173,12 @@ export class SnapshotTransfer {
     try {
       const { meta, bytes, checksum } = file;
       if (raft.role !== "leader" || raft.term !== term) {
-        throw new SnapshotError("this member does not lead any more", { code: "snapshot.not-leader" });
+        throw new SnapshotError("this member is no longer the leader", { code: "snapshot.not-leader" });
       }
       if (!this.#followsFrom(meta)) {
-        throw new SnapshotError("the log has moved on", { code: "snapshot.unknown-index" });
+        throw new SnapshotError("the snapshot index is no longer in the log", {
+          code: "snapshot.unknown-index",
+        });
       }
       const announcement = installSnapshot(raft, to, meta.index);
       if (announcement) announce(announcement);

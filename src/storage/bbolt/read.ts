@@ -44,7 +44,7 @@ export class BboltFile {
     this.#pageSize = meta.pageSize;
     const buckets = new Map<string, Buffer>();
     for (const { key, value, flags } of this.#walk(meta.root, new Set())) {
-      if (flags !== bucketFlag || value.length < bucketBytes) throw new BboltError("a bucket is none");
+      if (flags !== bucketFlag || value.length < bucketBytes) throw new BboltError("invalid bucket entry");
       buckets.set(utf8.decode(key), value);
     }
     this.#buckets = buckets;
@@ -70,7 +70,8 @@ export class BboltFile {
   }
 
   *#walk(id: number, seen: Set<number>, depth = 0): Generator<LeafElement, void, undefined> {
-    if (seen.has(id) || depth > depthMax) throw new BboltError(`page ${id} is in two places`);
+    if (seen.has(id) || depth > depthMax)
+      throw new BboltError(`page ${id} is referenced twice or nested too deeply`);
     seen.add(id);
     const page = this.#page(id);
     const { flags } = decodePageHeader(page);
@@ -85,12 +86,13 @@ export class BboltFile {
     if (id < 2 || id >= this.#meta.pages) throw new BboltError(`page ${id} is outside the file`);
     const size = this.#pageSize;
     const head = this.#bytes(id * size, size);
-    if (head.length < size) throw new BboltError("the file is cut");
+    if (head.length < size) throw new BboltError("the file is truncated");
     const { overflow } = decodePageHeader(head);
     if (overflow === 0) return head;
-    if (id + overflow >= this.#meta.pages) throw new BboltError(`page ${id} is longer than the file`);
+    if (id + overflow >= this.#meta.pages)
+      throw new BboltError(`page ${id} extends past the end of the file`);
     const whole = this.#bytes(id * size, (overflow + 1) * size);
-    if (whole.length < (overflow + 1) * size) throw new BboltError("the file is cut");
+    if (whole.length < (overflow + 1) * size) throw new BboltError("the file is truncated");
     return whole;
   }
 }
@@ -102,7 +104,7 @@ interface LeafElement {
 }
 
 function* leafElements(page: Buffer): Generator<LeafElement, void, undefined> {
-  if (page.length < pageHeaderBytes) throw new BboltError("a page is cut");
+  if (page.length < pageHeaderBytes) throw new BboltError("truncated page");
   const { count } = decodePageHeader(page);
   checkElements(page, count);
   for (let i = 0, at = pageHeaderBytes; i < count; i++, at += elementBytes) {
@@ -136,8 +138,9 @@ function newestMeta(bytes: FileBytes): Meta & { readonly pageSize: number } {
   if (first) found.push(at(first.pageSize));
   else for (let size = pageBytesMin; size <= pageBytesMax; size *= 2) found.push(at(size));
   const newest = found.filter((meta) => meta !== null).sort((a, b) => b.transaction - a.transaction)[0];
-  if (!newest) throw new BboltError("it has no valid meta page");
+  if (!newest) throw new BboltError("no valid meta page");
   const { pageSize } = newest;
-  if (pageSize < pageBytesMin || pageSize > pageBytesMax) throw new BboltError(`pages of ${pageSize} bytes`);
+  if (pageSize < pageBytesMin || pageSize > pageBytesMax)
+    throw new BboltError(`invalid page size ${pageSize}`);
   return newest;
 }

@@ -58,7 +58,10 @@ export class TreeBuilder {
 
   /** Keys must ascend. Neither key nor value may change until their node is written. */
   add(key: Uint8Array, value: Uint8Array): void {
-    assert(this.#lastKey === null || compareBytes(this.#lastKey, key) < 0, "keys of a bucket ascend");
+    assert(
+      this.#lastKey === null || compareBytes(this.#lastKey, key) < 0,
+      "bucket keys must be in ascending order",
+    );
     this.#lastKey = key;
     const leaf = this.#leaf;
     if (leaf.bytes >= nodeBytesMin) this.#closeLeaf();
@@ -76,7 +79,7 @@ export class TreeBuilder {
       if (level.closed === 0 && level.count === 1) break;
       if (level.count > 0) top = this.#closeBranch(height);
     }
-    assert(top !== null, "the node that was closed last is the root");
+    assert(top !== null, "the last closed node must be the root");
     return top;
   }
 

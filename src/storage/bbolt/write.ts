@@ -85,7 +85,7 @@ export async function* writeFile(
     yield room.take();
   }
   const free = { first: counter.next, end: freelist };
-  assert(free.first <= free.end, "the buckets take no more than was said");
+  assert(free.first <= free.end, "buckets must fit in the reserved pages");
   for (let left = free.end - free.first; left > 0; left -= freePagesAtOnce) {
     room.place(Math.min(left, freePagesAtOnce) * pageBytes);
     yield room.take();

@@ -43,7 +43,7 @@ export class ByteReader {
   u64(): number {
     const at = this.#take(8);
     const value = this.#bytes.readUInt32LE(at) + this.#bytes.readUInt32LE(at + 4) * twoTo32;
-    if (value > Number.MAX_SAFE_INTEGER) this.fail("a count is too large");
+    if (value > Number.MAX_SAFE_INTEGER) this.fail("count is too large");
     return value;
   }
 
@@ -68,14 +68,14 @@ export class ByteReader {
 
   boolean(): boolean {
     const value = this.u8();
-    if (value > 1) this.fail("a flag is neither 0 nor 1");
+    if (value > 1) this.fail("boolean is neither 0 nor 1");
     return value === 1;
   }
 
   /** A count of items that take at least `itemBytes` each: refuses one that the rest cannot hold. */
   count(itemBytes: number): number {
     const count = this.u32();
-    if (count * itemBytes > this.remaining) this.fail("a list is longer than its frame");
+    if (count * itemBytes > this.remaining) this.fail("list length exceeds the frame");
     return count;
   }
 
@@ -86,7 +86,7 @@ export class ByteReader {
 
   /** Refuses bytes after the last field. */
   end(): void {
-    if (this.remaining !== 0) this.fail("bytes are left over");
+    if (this.remaining !== 0) this.fail("unexpected trailing bytes");
   }
 
   fail(message: string): never {
@@ -94,7 +94,7 @@ export class ByteReader {
   }
 
   #take(count: number): number {
-    if (count > this.remaining) this.fail("the bytes end too early");
+    if (count > this.remaining) this.fail("unexpected end of data");
     const at = this.#at;
     this.#at += count;
     return at;

@@ -59,7 +59,7 @@ export class ByteWriter {
 
   /** A count that is known to be a safe integer, in eight bytes. */
   u64(value: number): this {
-    assert(Number.isSafeInteger(value) && value >= 0, "a count must be a safe integer, not negative");
+    assert(Number.isSafeInteger(value) && value >= 0, "a count must be a non-negative safe integer");
     const at = this.#take(8);
     this.#buffer.writeUInt32LE(value % twoTo32, at);
     this.#buffer.writeUInt32LE(Math.floor(value / twoTo32), at + 4);
@@ -98,7 +98,7 @@ export class ByteWriter {
 
   /** Overwrites four bytes that were written before. */
   patchU32(at: number, value: number): void {
-    assert(at + 4 <= this.#length, "a patch lies inside what was written");
+    assert(at + 4 <= this.#length, "a patch must be within the written bytes");
     this.#buffer.writeUInt32LE(value, at);
   }
 

@@ -59,7 +59,7 @@ export async function inspect(path: string): Promise<MemberRecord | null> {
   if (member === null && entries.includes("db")) {
     const missing = join(place, "member.json");
     throw new DataDirError(
-      `${missing} is missing beside the data of a member: restore it, or remove ${place}`,
+      `${missing} is missing, but member data exists; restore the file, or remove ${place}`,
       {
         code: "data-dir.damaged",
         path: missing,
@@ -68,15 +68,15 @@ export async function inspect(path: string): Promise<MemberRecord | null> {
   }
   if (member === null && (entries.includes("snap") || entries.includes("wal"))) {
     throw new DataDirError(
-      `${path} holds data in etcd's own form: while etcd still runs on them, save them with etcdctl snapshot save FILE; then ` +
-        "agent snapshot restore FILE makes a directory for this program",
+      `${path} contains data in etcd's format; to migrate, run etcdctl snapshot save FILE while etcd is running, then ` +
+        "create a new data directory with agent snapshot restore FILE",
       { code: "data-dir.foreign", path },
     );
   }
   const staging = member === null ? (await list(path)).find(isRestoreStaging) : undefined;
   if (staging !== undefined) {
     throw new DataDirError(
-      `${path} holds an unfinished snapshot restore: run snapshot restore again, or remove ${join(path, staging)} to start with an empty store`,
+      `${path} contains an unfinished snapshot restore; run snapshot restore again, or remove ${join(path, staging)} to start with an empty store`,
       { code: "data-dir.restoring", path },
     );
   }
@@ -126,10 +126,13 @@ function check(path: string, found: MemberRecord | null, identity: DataDirIdenti
     if (clusterId !== undefined && memberId !== undefined) {
       return { clusterId, memberId, name, ...(start ? { start } : {}) };
     }
-    throw new DataDirError(`${path} holds no member: say which cluster to make or join (--initial-cluster)`, {
-      code: "data-dir.empty",
-      path,
-    });
+    throw new DataDirError(
+      `${path} contains no member data; set --initial-cluster to create or join a cluster`,
+      {
+        code: "data-dir.empty",
+        path,
+      },
+    );
   }
   if (clusterId !== undefined && clusterId !== found.clusterId) {
     const holds = `cluster ${hex(found.clusterId)}`;
@@ -145,8 +148,8 @@ function check(path: string, found: MemberRecord | null, identity: DataDirIdenti
 /** A member that began with a record of its cluster is known by its name alone (server/membership/identify.ts). */
 function remedyFor(found: MemberRecord, name: string): string {
   return found.start !== undefined && found.name !== name
-    ? `start with --name ${found.name}, whose directory it is`
-    : "start with the flags that it was made with";
+    ? `start with --name ${found.name}`
+    : "start with the flags it was created with";
 }
 
 function foreign(
@@ -155,7 +158,7 @@ function foreign(
   remedy: string,
 ): DataDirError {
   return new DataDirError(
-    `${path} belongs to ${holds}, not to ${wanted}: ${remedy}, or give --data-dir another directory`,
+    `${path} belongs to ${holds}, not to ${wanted}; ${remedy}, or use a different --data-dir`,
     { code: "data-dir.foreign", path },
   );
 }
@@ -189,7 +192,7 @@ export async function makeWithParents(path: string): Promise<void> {
 
 export function unusable(path: string, cause: unknown): DataDirError {
   return new DataDirError(
-    `cannot use ${path} as data directory (${errnoOf(cause)}): look at its owner and mode, or give --data-dir another`,
+    `cannot use ${path} as the data directory (${errnoOf(cause)}); check its ownership and permissions, or use a different --data-dir`,
     { code: "data-dir.unusable", path },
     { cause },
   );

@@ -6,7 +6,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-const text = `These are the data of Argosy, which etcd cannot read. This directory keeps etcd from starting here.
+const text = `This is an Argosy data directory, which etcd cannot read. This placeholder prevents etcd from starting here.
 To move to etcd: start Argosy on this directory, save the data with "etcdctl snapshot save FILE", and restore FILE with
 etcd's own "etcdctl snapshot restore" or "etcdutl snapshot restore".
 `;

@@ -42,7 +42,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   }
   await handle.close();
   throw new DataDirError(
-    `${directory} is in use by another agent: stop that one, or give --data-dir another directory`,
+    `${directory} is in use by another agent; stop that agent, or use a different --data-dir`,
     { code: "data-dir.locked", path: directory },
   );
 }

@@ -54,7 +54,7 @@ async function assertNoLog(target: string, link: string): Promise<void> {
   const names = await readdir(target).catch(() => []);
   if (names.every((name) => parseSegmentFile(name) === null)) return;
   throw new DataDirError(
-    `${target} holds a log, but ${link} links to another place: correct --wal-dir or, if this member's log was moved or ` +
+    `${target} contains a write-ahead log, but ${link} points elsewhere; correct --wal-dir or, if this member's log was moved or ` +
       `copied there, run: ln -sfn ${target} ${link}`,
     { code: "data-dir.foreign", path: target },
   );
@@ -67,13 +67,13 @@ async function prepare(target: string): Promise<void> {
     names = await readdir(target);
   } catch (error) {
     throw new DataDirError(
-      `cannot use ${target} for the log (${errnoOf(error)}): look at its owner and mode, or give --wal-dir another`,
+      `cannot use ${target} for the write-ahead log (${errnoOf(error)}); check its ownership and permissions, or use a different --wal-dir`,
       { code: "data-dir.unusable", path: target },
       { cause: error },
     );
   }
   if (names.every((name) => name === "lost+found")) return;
-  throw new DataDirError(`${target} is not empty: give --wal-dir a directory of its own`, {
+  throw new DataDirError(`${target} is not empty; set --wal-dir to a dedicated, empty directory`, {
     code: "data-dir.foreign",
     path: target,
   });

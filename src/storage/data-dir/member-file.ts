@@ -46,7 +46,7 @@ export async function readMember(directory: string): Promise<MemberRecord | null
   } catch (error) {
     if (errnoOf(error) === "ENOENT") return null;
     throw new DataDirError(
-      `cannot read ${path} (${errnoOf(error)}): look at its owner and mode`,
+      `cannot read ${path} (${errnoOf(error)}); check its ownership and permissions`,
       { code: "data-dir.unusable", path },
       { cause: error },
     );
@@ -78,14 +78,14 @@ function parseMember(path: string, text: string): MemberRecord {
   const found = parseObject(text);
   if (typeof found?.formatVersion === "number" && found.formatVersion > formatVersion) {
     throw new DataDirError(
-      `${path} is in format ${found.formatVersion}, this release reads ${formatVersion}: start the newer release`,
+      `${path} has format version ${found.formatVersion}, but this release supports version ${formatVersion}; use a newer release`,
       { code: "data-dir.version", path, version: found.formatVersion },
     );
   }
   const clusterId = parseId(found?.clusterId);
   const memberId = parseId(found?.memberId);
   if (found?.formatVersion !== formatVersion || clusterId === null || memberId === null) {
-    throw new DataDirError(`${path} is damaged: restore it, or give --data-dir another directory`, {
+    throw new DataDirError(`${path} is damaged; restore it, or use a different --data-dir`, {
       code: "data-dir.damaged",
       path,
     });
@@ -95,7 +95,7 @@ function parseMember(path: string, text: string): MemberRecord {
   if (found.start === undefined) return record;
   const start = parseStart(found.start);
   if (start) return { ...record, start };
-  throw new DataDirError(`${path} is damaged: restore it, or give --data-dir another directory`, {
+  throw new DataDirError(`${path} is damaged; restore it, or use a different --data-dir`, {
     code: "data-dir.damaged",
     path,
   });

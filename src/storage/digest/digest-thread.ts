@@ -44,7 +44,7 @@ export class DigestThread {
       this.#wake();
     });
     worker.on("error", (error) => this.#lost(error as Error));
-    worker.on("exit", () => this.#lost(new Error("the thread that sums up has ended")));
+    worker.on("exit", () => this.#lost(new Error("the checksum thread has exited")));
   }
 
   /** The bytes have been taken over when it resolves. Rejects if the thread is lost. */

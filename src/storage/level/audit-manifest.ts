@@ -25,7 +25,7 @@ export function readManifest(edits: readonly Buffer[]): Manifest | string {
     }
   }
   // leveldb, too, takes a manifest without that for damaged.
-  return logNumber < 0 ? "it names no write log" : { tables, logNumber };
+  return logNumber < 0 ? "missing log number" : { tables, logNumber };
 }
 
 function takeField(
@@ -35,23 +35,23 @@ function takeField(
 ): string | null {
   switch (reader.number()) {
     case 1: // comparator
-      return reader.bytes() === null ? "a name is cut" : null;
+      return reader.bytes() === null ? "truncated name" : null;
     case 2: {
       const number = reader.number();
       setLog(number);
-      return Number.isNaN(number) ? "a number is cut" : null;
+      return Number.isNaN(number) ? "truncated number" : null;
     }
     case 3: // next file number
     case 4: // last sequence
     case 9: // previous log, not used any more
-      return Number.isNaN(reader.number()) ? "a number is cut" : null;
+      return Number.isNaN(reader.number()) ? "truncated number" : null;
     case 5: // where the next compaction of a level begins
-      return Number.isNaN(reader.number()) || reader.bytes() === null ? "a key is cut" : null;
+      return Number.isNaN(reader.number()) || reader.bytes() === null ? "truncated key" : null;
     case 6: {
       const level = reader.number();
       const number = reader.number();
       tables.delete(number);
-      return Number.isNaN(level + number) ? "a removed file is cut" : null;
+      return Number.isNaN(level + number) ? "truncated deleted-file entry" : null;
     }
     case 7: {
       const level = reader.number();
@@ -59,7 +59,7 @@ function takeField(
       const bytes = reader.number();
       tables.set(number, bytes);
       const keys = [reader.bytes(), reader.bytes()];
-      return Number.isNaN(level + number + bytes) || keys.includes(null) ? "a new file is cut" : null;
+      return Number.isNaN(level + number + bytes) || keys.includes(null) ? "truncated new-file entry" : null;
     }
     default:
       return "unknown field";

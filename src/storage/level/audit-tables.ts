@@ -59,7 +59,7 @@ export async function auditTables({ tables, taken, withRows }: TablesToAudit): P
 
 function damageIn(table: Buffer, path: string, packer: RowPacker | undefined): TableDamage | null {
   const offset = auditTable(table, packer);
-  return offset === null ? null : { path, offset, problem: "a block is not what was written" };
+  return offset === null ? null : { path, offset, problem: "corrupt block" };
 }
 
 /** Memory for one table. */
@@ -80,11 +80,11 @@ async function readTable({ path, bytes }: TableFile, room: Room): Promise<Buffer
     const file = await open(path, "r");
     try {
       const { size } = await file.stat();
-      if (size !== bytes) return damage(Math.min(size, bytes), `it should have ${bytes} bytes`);
+      if (size !== bytes) return damage(Math.min(size, bytes), `expected ${bytes} bytes`);
       const into = room.of(size);
       for (let at = 0; at < size; ) {
         const { bytesRead } = await file.read(into, at, size - at, at);
-        if (bytesRead === 0) return damage(at, "it became shorter");
+        if (bytesRead === 0) return damage(at, "the file was truncated while being read");
         at += bytesRead;
       }
       return into;
@@ -93,6 +93,6 @@ async function readTable({ path, bytes }: TableFile, room: Room): Promise<Buffer
     }
   } catch (error) {
     const errno = errnoOf(error);
-    return damage(0, errno === "ENOENT" ? "it is missing" : `it cannot be read (${errno})`);
+    return damage(0, errno === "ENOENT" ? "the file is missing" : `the file cannot be read (${errno})`);
   }
 }

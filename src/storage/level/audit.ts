@@ -30,7 +30,7 @@ export async function auditDatabase(path: string, options: AuditOptions = {}): P
   if (names.every((name) => name === "LOCK" || name.startsWith("LOG"))) return { bytes: 0, rows: null };
   if (!names.includes("CURRENT")) {
     if (!names.some((name) => numberOf(name, "ldb") !== null)) return { bytes: 0, rows: null };
-    throw damaged(join(path, "CURRENT"), 0, "it is missing");
+    throw damaged(join(path, "CURRENT"), 0, "the file is missing");
   }
   const manifest = await readManifestOf(path);
   const tables = await checkTables(path, { names, sizes: manifest.tables }, options);
@@ -40,7 +40,7 @@ export async function auditDatabase(path: string, options: AuditOptions = {}): P
     .filter((number) => number >= manifest.logNumber)
     .sort((left, right) => left - right);
   if (manifest.logNumber > 0 && logs[0] !== manifest.logNumber) {
-    throw damaged(join(path, `${padded(manifest.logNumber)}.log`), 0, "it is missing");
+    throw damaged(join(path, `${padded(manifest.logNumber)}.log`), 0, "the file is missing");
   }
   const { bytes, batches } = await checkLogs(path, logs);
   const rows = [...tables.rows, options.withRows ? packBatches(batches, new RowPacker()) : null];
@@ -50,12 +50,12 @@ export async function auditDatabase(path: string, options: AuditOptions = {}): P
 async function readManifestOf(path: string): Promise<Manifest> {
   const current = join(path, "CURRENT");
   const name = (await read(current)).toString("latin1");
-  if (!/^MANIFEST-\d{1,15}\n$/.test(name)) throw damaged(current, 0, "it does not name a manifest");
+  if (!/^MANIFEST-\d{1,15}\n$/.test(name)) throw damaged(current, 0, "invalid manifest name");
   const file = join(path, name.trimEnd());
   const bytes = await read(file);
   const { records, end, torn, hole } = auditLog(bytes);
   // leveldb syncs each edit before it builds on it, so no other end than a torn one comes from a crash.
-  if (hole || !torn || records.length === 0) throw damaged(file, end, "a record is not what was written");
+  if (hole || !torn || records.length === 0) throw damaged(file, end, "corrupt record");
   const manifest = readManifest(records);
   if (typeof manifest === "string") throw damaged(file, 0, manifest);
   return manifest;
@@ -90,8 +90,7 @@ async function checkLogs(
     bytes += content.length;
     const { records, end, hole } = auditLog(content);
     const isLast = i === logs.length - 1;
-    if (hole || (end < content.length && !isLast))
-      throw damaged(file, end, "a record is not what was written");
+    if (hole || (end < content.length && !isLast)) throw damaged(file, end, "corrupt record");
     for (const record of records) {
       // A batch begins with the number of its first row and how many rows it has.
       const first: bigint = record.length < batchHeadBytes ? -1n : record.readBigUInt64LE(0);
@@ -121,7 +120,7 @@ async function read(file: string): Promise<Buffer> {
 }
 
 function unreadable(error: unknown): string {
-  return `it cannot be read (${errnoOf(error)})`;
+  return `the file cannot be read (${errnoOf(error)})`;
 }
 
 function numberOf(name: string, ending: string): number | null {

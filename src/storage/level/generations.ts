@@ -134,7 +134,7 @@ async function assertNamed(directory: string, current: number): Promise<void> {
   if (numbers.length === 0 || numbers.includes(current)) return;
   const path = join(directory, "CURRENT");
   throw new LevelError(
-    `${path} names ${current}, which is not there: write the name of the directory beside it`,
+    `${path} refers to ${current}, which does not exist; write the name of the database directory next to it into the file`,
     {
       code: "level.open-failed",
       path,
@@ -161,15 +161,21 @@ async function readCurrent(directory: string): Promise<number | null> {
     if (errnoOf(error) !== "ENOENT") throw error;
     const others = (await readdir(directory)).filter((name) => name !== "CURRENT.tmp");
     if (others.length === 0) return null;
-    throw new LevelError(`${path} is missing: restore it; it holds the name of the directory beside it`, {
-      code: "level.open-failed",
-      path,
-    });
+    throw new LevelError(
+      `${path} is missing; recreate it with the name of the database directory next to it`,
+      {
+        code: "level.open-failed",
+        path,
+      },
+    );
   }
   const generation = /^[1-9]\d{0,14}\n$/.test(text) ? Number(text) : null;
   if (generation !== null) return generation;
-  throw new LevelError(`${path} does not hold a number: write the name of the directory beside it`, {
-    code: "level.open-failed",
-    path,
-  });
+  throw new LevelError(
+    `${path} does not contain a number; write the name of the database directory next to it into the file`,
+    {
+      code: "level.open-failed",
+      path,
+    },
+  );
 }

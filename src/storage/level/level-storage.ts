@@ -93,7 +93,7 @@ export class LevelStorage implements StoreRecords {
         : { version: metaRowVersion, appliedIndex: Index(0), received: null };
       if (meta.version !== metaRowVersion) {
         throw new LevelError(
-          `${path} is in format ${meta.version}, this release reads ${metaRowVersion}: start the newer release`,
+          `${path} has format version ${meta.version}, but this release supports version ${metaRowVersion}; use a newer release`,
           { code: "level.version", path, version: meta.version },
         );
       }
@@ -199,7 +199,10 @@ export class LevelStorage implements StoreRecords {
     const meta = this.#database.getSync(metaKey);
     if (first && meta && equalBytes(first[0], metaKey) && equalBytes(first[1], meta))
       return mergedRows(tables, sliceRows);
-    this.#logger.warn({ path: this.path }, "database read again, the audit saw another state of it");
+    this.#logger.warn(
+      { path: this.path },
+      "database state differs from the integrity check; reading it again",
+    );
     return null;
   }
 
@@ -340,7 +343,7 @@ export class LevelStorage implements StoreRecords {
 
   #fail(cause: unknown): StorageError {
     this.#failure ??= new StorageError(
-      `cannot write ${this.path}: the member stops; look at the disk and start it again`,
+      `cannot write ${this.path}; the member is stopping. Check the disk and restart the member`,
       { code: "storage.write-failed", path: this.path },
       { cause },
     );
@@ -356,7 +359,7 @@ export class LevelStorage implements StoreRecords {
     const isRefused = code === "LEVEL_IO_ERROR" || /^IO error: /.test(messageOf(cause));
     if (code !== "LEVEL_CORRUPTION" && !isRefused) return cause;
     const error = new LevelError(
-      `cannot read ${this.path}: ${messageOf(cause)}. The member stops; its next start rebuilds what is damaged`,
+      `cannot read ${this.path}: ${messageOf(cause)}. The member is stopping and will rebuild damaged data on its next start`,
       { code: "level.read-failed", path: this.path },
       { cause },
     );

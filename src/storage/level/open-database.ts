@@ -23,7 +23,7 @@ export async function openDatabase(path: string): Promise<Database> {
     const cause = error instanceof Error ? error.cause : undefined;
     if (errnoOf(cause) === "LEVEL_LOCKED") {
       throw new LevelError(
-        `${path} is in use by another process: stop that one, or give --data-dir another directory`,
+        `${path} is in use by another process; stop that process, or use a different --data-dir`,
         { code: "level.locked", path },
         { cause: error },
       );
@@ -37,7 +37,7 @@ export async function openDatabase(path: string): Promise<Database> {
 function noRoom(path: string, cause: unknown): LevelError | null {
   if (!/No space left on device|Disk quota exceeded/.test(messageOf(cause))) return null;
   return new LevelError(
-    `there is no room on the disk to open ${path}: make some, and start the member again`,
+    `not enough disk space to open ${path}; free some space and restart the member`,
     { code: "level.no-room", path },
     { cause },
   );
@@ -55,7 +55,7 @@ export async function compactRange(database: Database, first: Uint8Array, last: 
 export function openFailed(path: string, cause: unknown): LevelError {
   const reason = cause instanceof Error ? cause.message : String(cause);
   return new LevelError(
-    `cannot open ${path}: ${reason}. Look at the disk; if the files are damaged, remove the member from the ` +
+    `cannot open ${path}: ${reason}. Check the disk; if the files are damaged, remove the member from the ` +
       "cluster, empty its data directory and add it again",
     { code: "level.open-failed", path },
     { cause },

@@ -39,7 +39,7 @@ export class Overlay {
 
   /** Moves the queued rows to the writing side; `done` ends that. */
   take(): Iterable<RowWrite> {
-    assert(this.#writing.isEmpty, "one batch is written at a time");
+    assert(this.#writing.isEmpty, "only one batch may be written at a time");
     this.#writing = this.#queued;
     this.#queued = new Layer();
     return this.#writing.all();
@@ -77,7 +77,7 @@ class Layer {
 
   addRun(run: RowRun): void {
     const name = toLatin1(run.prefix);
-    assert(!this.#runs.has(name), "the rows of a run are new");
+    assert(!this.#runs.has(name), "a run's prefix must not be added twice");
     this.#runs.set(name, run);
     this.bytes += run.bytes;
   }

@@ -56,7 +56,7 @@ async function* slicesOf(
       along.add(rows);
       yield rows;
     } else if (part.appliedIndex !== index)
-      throw damaged(`it stands at ${part.appliedIndex}, not at ${index}`);
+      throw damaged(`applied index is ${part.appliedIndex}, expected ${index}`);
   }
 }
 

@@ -68,9 +68,9 @@ class RowsPart {
     this.#body = body;
     let count = 0;
     for (let at = 1; at < body.length; count++) {
-      if (at + 8 > body.length) throw new ByteReaderError("a row ends too early", at);
+      if (at + 8 > body.length) throw new ByteReaderError("truncated row", at);
       at += 8 + body.readUInt32LE(at) + body.readUInt32LE(at + 4);
-      if (at > body.length) throw new ByteReaderError("a row ends too early", at);
+      if (at > body.length) throw new ByteReaderError("truncated row", at);
     }
     this.count = count;
   }
@@ -96,12 +96,12 @@ export async function* decodeStream(chunks: AsyncIterable<Uint8Array>): AsyncGen
   let state: "start" | "rows" | "ended" = "start";
   for await (const { body, expected } of frames(chunks)) {
     checksum = crc32c(checksum, body);
-    if (checksum !== expected) throw damaged("a checksum does not match");
-    if (state === "ended") throw damaged("data follows the end");
+    if (checksum !== expected) throw damaged("checksum mismatch");
+    if (state === "ended") throw damaged("unexpected data after the end marker");
     const part = decodeBody(body);
     if ((part.type === "head") !== (state === "start")) throw damaged("the parts are out of order");
     if (part.type === "end") {
-      if (part.rows !== rows) throw damaged(`${part.rows} rows were announced, ${rows} came`);
+      if (part.rows !== rows) throw damaged(`expected ${part.rows} rows, received ${rows}`);
       state = "ended";
       continue;
     }
@@ -109,7 +109,7 @@ export async function* decodeStream(chunks: AsyncIterable<Uint8Array>): AsyncGen
     state = "rows";
     yield part;
   }
-  if (state !== "ended") throw damaged("it ends too early");
+  if (state !== "ended") throw damaged("unexpected end of stream");
 }
 
 interface Frame {
@@ -134,14 +134,14 @@ async function* frames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame>
     parts = [bytes];
     have = bytes.length;
   }
-  if (have > 0) throw damaged("it ends inside a frame");
+  if (have > 0) throw damaged("truncated frame");
 }
 
 /** Bytes of the frame at the start of `bytes`, or of its head as long as that is not there. */
 function needed(bytes: Buffer): number {
   if (bytes.length < 8) return 8;
   const length = bytes.readUInt32LE(0);
-  if (length === 0 || length > frameBytesMax) throw damaged("a frame length is impossible");
+  if (length === 0 || length > frameBytesMax) throw damaged("invalid frame length");
   return 8 + length;
 }
 
@@ -153,7 +153,7 @@ function decodeBody(body: Buffer): StreamPart | { readonly type: "end"; readonly
     if (kind === tag.end) return { type: "end", rows: reader.u64() };
     if (kind !== tag.head) reader.fail("unknown frame");
     const found = reader.u32();
-    if (found !== version) reader.fail(`format ${found} is not known here`);
+    if (found !== version) reader.fail(`unsupported format version ${found}`);
     return { type: "head", appliedIndex: Index(reader.u64()) };
   } catch (error) {
     if (error instanceof ByteReaderError) throw damaged(error.message);

@@ -27,7 +27,7 @@ export function diskRefused(path: string, cause: unknown): unknown {
   if (cause instanceof AgentError) return cause;
   const reason = cause instanceof Error ? cause.message : String(cause);
   return new SnapshotFileError(
-    `${path}: ${reason}: look at the disk`,
+    `${path}: ${reason}; check the disk`,
     { code: "snapshot-file.disk", path },
     { cause },
   );

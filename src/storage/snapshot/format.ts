@@ -50,19 +50,19 @@ export function headLength(bytes: Buffer): number | null {
 /** Reads the head at the start of `bytes`, which may go on behind it. Throws SnapshotFileError. */
 export function decodeHead(path: string, bytes: Buffer): SnapshotHead & { readonly headBytes: number } {
   if (bytes.length < headStartBytes || !bytes.subarray(0, 8).equals(magic)) {
-    throw damagedFile(path, "it does not begin as a snapshot file");
+    throw damagedFile(path, "invalid snapshot header");
   }
   const bodyBytes = bytes.readUInt32LE(12);
   const headBytes = headStartBytes + bodyBytes + 4;
-  if (bodyBytes > headBodyBytesMax || bytes.length < headBytes) throw damagedFile(path, "its head is cut");
+  if (bodyBytes > headBodyBytesMax || bytes.length < headBytes) throw damagedFile(path, "truncated header");
   const checksum = crc32c(0, bytes.subarray(0, headBytes - 4));
   if (checksum !== bytes.readUInt32LE(headBytes - 4)) {
-    throw damagedFile(path, "the checksum of its head does not match");
+    throw damagedFile(path, "header checksum mismatch");
   }
   const found = bytes.readUInt32LE(8);
   if (found !== version) {
     throw new SnapshotFileError(
-      `${path} is in format ${found}, this release reads ${version}: start the newer release`,
+      `${path} has format version ${found}, but this release supports version ${version}; use a newer release`,
       { code: "snapshot-file.version", path, version: found },
     );
   }
@@ -94,9 +94,9 @@ export function encodeTrailer(trailer: SnapshotTrailer): Buffer {
 /** Throws SnapshotFileError unless `bytes` are the trailer of a file of `size` bytes. */
 export function decodeTrailer(path: string, bytes: Buffer, size: number): SnapshotTrailer {
   if (bytes.length !== trailerBytes || !bytes.subarray(12).equals(endMagic)) {
-    throw damagedFile(path, "it does not end as a snapshot file");
+    throw damagedFile(path, "invalid snapshot trailer");
   }
   const said = Number(bytes.readBigUInt64LE(0));
-  if (said !== size) throw damagedFile(path, `it has ${size} bytes and should have ${said}`);
+  if (said !== size) throw damagedFile(path, `size is ${size} bytes, expected ${said}`);
   return { bytes: said, checksum: bytes.readUInt32LE(8) };
 }

@@ -90,7 +90,7 @@ export class IncomingFile {
   /** The next bytes of the file. Returns whether the disk has taken a part of what came. Throws SnapshotFileError. */
   async append(bytes: Uint8Array): Promise<boolean> {
     if (this.offset + bytes.length > this.#of.bytes) {
-      throw damagedFile(this.path, "more came than was announced");
+      throw damagedFile(this.path, "received more bytes than announced");
     }
     try {
       return await this.#writer.append(bytes);
@@ -115,7 +115,7 @@ export class IncomingFile {
   async finish(): Promise<SnapshotFile> {
     try {
       await this.#writer.sync();
-      if (this.offset !== this.#of.bytes) throw damagedFile(this.path, "less came than was announced");
+      if (this.offset !== this.#of.bytes) throw damagedFile(this.path, "received fewer bytes than announced");
       const file = await SnapshotFile.open(this.path, this.#disk);
       this.#check(file);
       // The rows are checked by whoever takes them, on their way.
@@ -136,13 +136,13 @@ export class IncomingFile {
   #check({ meta, checksum, head }: SnapshotFile): void {
     const { index, term } = this.#of;
     if (head.clusterId !== this.#clusterId) {
-      throw new SnapshotFileError(`${this.path} is of another cluster`, {
+      throw new SnapshotFileError(`${this.path} belongs to another cluster`, {
         code: "snapshot-file.foreign",
         path: this.path,
       });
     }
     if (meta.index !== index || meta.term !== term || checksum !== this.#of.checksum) {
-      throw damagedFile(this.path, "it is not the file that was announced");
+      throw damagedFile(this.path, "the file does not match the announced snapshot");
     }
   }
 }

@@ -76,7 +76,7 @@ export class SnapshotFile {
     let checksum = 0;
     for await (const bytes of paced(this.#range(0, this.bytes - trailerBytes)))
       checksum = crc32c(checksum, bytes);
-    if (checksum !== this.checksum) throw damagedFile(this.path, "its checksum does not match");
+    if (checksum !== this.checksum) throw damagedFile(this.path, "checksum mismatch");
     for await (const part of decodeStream(this.stream())) {
       if (part.type === "head") this.#checkIndex(part.appliedIndex);
       return;
@@ -106,13 +106,13 @@ export class SnapshotFile {
         ? damagedFile(this.path, error.message)
         : error;
     }
-    if (checksum !== this.checksum) throw damagedFile(this.path, "its checksum does not match");
+    if (checksum !== this.checksum) throw damagedFile(this.path, "checksum mismatch");
     return rows;
   }
 
   #checkIndex(index: Index): void {
     if (index === this.meta.index) return;
-    throw damagedFile(this.path, `its rows stand at ${index}, not at ${this.meta.index}`);
+    throw damagedFile(this.path, `applied index is ${index}, expected ${this.meta.index}`);
   }
 
   #range(from: number, to: number): AsyncGenerator<Buffer, void, undefined> {
@@ -132,7 +132,7 @@ export async function* readRange(
     let coming = pieceAt(file, from, to);
     for (let at = from; at < to; ) {
       const bytes = await coming;
-      if (bytes.length === 0) throw damagedFile(path, "it became shorter");
+      if (bytes.length === 0) throw damagedFile(path, "the file was truncated while being read");
       at += bytes.length;
       if (at < to) coming = pieceAt(file, at, to);
       yield bytes;

@@ -213,7 +213,7 @@ export class SnapshotFiles {
     try {
       const file = await SnapshotFile.open(path, disk);
       if (file.head.clusterId === this.#options.clusterId) return file;
-      logger.warn({ path }, "snapshot file of another cluster");
+      logger.warn({ path }, "snapshot file belongs to another cluster");
     } catch (error) {
       if (!(error instanceof SnapshotFileError) || error.code !== "snapshot-file.damaged") throw error;
       logger.warn({ path, error: error.message }, "snapshot file damaged");
@@ -226,7 +226,7 @@ export class SnapshotFiles {
     const bytesFree = await this.#modules.disk.bytesFree(directory);
     if (bytesFree >= bytes + reserveBytes) return;
     throw new SnapshotFileError(
-      `${directory} has ${bytesFree} bytes of room, a snapshot needs ${bytes}: give it room`,
+      `${directory} has ${bytesFree} bytes free, but a snapshot needs ${bytes}; free some disk space`,
       { code: "snapshot-file.no-room", path: directory, bytesFree },
     );
   }

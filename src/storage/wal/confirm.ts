@@ -40,7 +40,7 @@ async function rewrite(files: LogFiles, path: string, { from, to }: LastWrite): 
   try {
     for (let at = 0; at < bytes.length; ) {
       const count = source.read(bytes, at, bytes.length - at, from + at);
-      if (count === 0) throw new Error("the file became shorter");
+      if (count === 0) throw new Error("the file was truncated while being read");
       at += count;
     }
   } finally {

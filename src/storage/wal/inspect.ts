@@ -38,7 +38,7 @@ export async function* inspectLog(files: LogFiles, directory: string): AsyncGene
     const file = basename(path);
     const before = segments[i - 1];
     if (before && name.sequence !== before.sequence + 1) {
-      const problem = `segment ${before.sequence + 1} in front of it is missing`;
+      const problem = `preceding segment ${before.sequence + 1} is missing`;
       yield { type: "damage", file, offset: 0, problem };
       previous = null;
     }
@@ -65,9 +65,10 @@ export async function* inspectLog(files: LogFiles, directory: string): AsyncGene
           const { offset, damage, durableAfter, checksum } = step.value;
           previous = damage === null || last ? checksum : null;
           if (records < headRecords) {
-            yield { type: "damage", file, offset, problem: damage ?? "the head is missing" };
+            yield { type: "damage", file, offset, problem: damage ?? "the segment header is missing" };
           } else if (damage !== null && (durableAfter !== null || !last)) {
-            const proof = durableAfter === null ? "" : `; an intact later write stands at ${durableAfter}`;
+            const proof =
+              durableAfter === null ? "" : `; an intact later write exists at byte ${durableAfter}`;
             yield { type: "damage", file, offset, problem: `${damage}${proof}` };
           } else if (damage !== null) yield { type: "torn", file, offset, problem: damage };
           break;

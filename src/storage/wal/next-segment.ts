@@ -20,7 +20,7 @@ export interface LogRoom {
 export const noAccount: LogRoom = {
   segmentBytes: (wanted) => wanted,
   full: async () => {
-    throw Object.assign(new Error("no room on the disk"), { code: "ENOSPC" });
+    throw Object.assign(new Error("not enough disk space"), { code: "ENOSPC" });
   },
 };
 

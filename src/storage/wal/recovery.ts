@@ -77,7 +77,7 @@ export async function recover(
     const last = i === segments.length - 1;
     if (scan.sealed) {
       if (end.damage !== null) throw corrupt(path, end.offset, end.damage);
-      if (last) throw corrupt(path, end.offset, "the segment that follows it is missing");
+      if (last) throw corrupt(path, end.offset, "the next segment is missing");
     } else {
       if (!last && !(i === segments.length - 2 && headOnly(files, directory, segments[i + 1]!, metadata))) {
         throw corrupt(path, end.offset, end.damage ?? "the end of the segment is missing");
@@ -154,7 +154,7 @@ function firstNeeded(files: LogFiles, directory: string, segments: readonly Segm
 
 function checkSequence(segments: readonly SegmentName[], i: number, path: string): void {
   if (i > 0 && segments[i]!.sequence !== segments[i - 1]!.sequence + 1) {
-    throw corrupt(path, 0, `segment ${segments[i - 1]!.sequence + 1} in front of it is missing`);
+    throw corrupt(path, 0, `preceding segment ${segments[i - 1]!.sequence + 1} is missing`);
   }
 }
 
@@ -179,10 +179,10 @@ function readSegment(
       if (step.done) {
         // The head of a file is durable before the file gets its name, so it is never torn.
         if (count < headRecords)
-          throw corrupt(path, step.value.offset, step.value.damage ?? "the head is missing");
+          throw corrupt(path, step.value.offset, step.value.damage ?? "the segment header is missing");
         return { end: step.value, sealed };
       }
-      if (sealed) throw corrupt(path, step.value.offset, "records follow the end of the segment");
+      if (sealed) throw corrupt(path, step.value.offset, "unexpected records after the end of the segment");
       if (count === 0) checkHead(path, name, step.value, reading.metadata);
       const problem = reading.replay.add(step.value.record);
       if (problem !== null) throw corrupt(path, step.value.offset, problem);
@@ -196,22 +196,22 @@ function readSegment(
 
 function checkHead(path: string, name: SegmentName, first: PlacedRecord, metadata: WalMetadata): void {
   const { record } = first;
-  if (record.type !== "metadata") throw corrupt(path, 0, "the file does not begin with its metadata");
+  if (record.type !== "metadata") throw corrupt(path, 0, "the first record is not a metadata record");
   if (record.version > formatVersion) {
     throw new WalError(
-      `${path} is in format ${record.version}, this release reads up to ${formatVersion}: start the newer release`,
+      `${path} has format version ${record.version}, but this release supports up to version ${formatVersion}; use a newer release`,
       { code: "wal.version", path, version: record.version },
     );
   }
   if (record.of.clusterId !== metadata.clusterId || record.of.memberId !== metadata.memberId) {
     throw new WalError(
       `${path} belongs to member ${hex(record.of.memberId)} of cluster ${hex(record.of.clusterId)}, not to ` +
-        `member ${hex(metadata.memberId)} of cluster ${hex(metadata.clusterId)}: give that member's data directory back to it`,
+        `member ${hex(metadata.memberId)} of cluster ${hex(metadata.clusterId)}; start each member with its own data directory`,
       { code: "wal.foreign", path },
     );
   }
   if (record.sequence !== name.sequence) {
-    throw corrupt(path, 0, `the file says it is segment ${record.sequence}`);
+    throw corrupt(path, 0, `unexpected segment number ${record.sequence} in the header`);
   }
 }
 
@@ -262,7 +262,7 @@ async function repair(
     if (errnoOf(error) !== "ENOSPC") throw error;
     await files.unlink(copy).catch(() => {});
     throw new StorageError(
-      `${path} has a torn end, and there is no room for a copy of it in ${directory}: make room on the disk and start the member again`,
+      `${path} ends in a torn write, and there is not enough disk space to back it up in ${directory}; free some space and restart the member`,
       { code: "storage.write-failed", path: copy },
       { cause: error },
     );

@@ -88,7 +88,7 @@ export class Replay {
 
   #addEntry(entry: Entry): string | null {
     if (entry.index <= this.#snapshot.index) {
-      if (!this.#hasBase) return `entry ${entry.index} is behind the snapshot`;
+      if (!this.#hasBase) return `entry ${entry.index} is at or before the snapshot index`;
       this.#entries = [];
       return null;
     }
@@ -105,7 +105,8 @@ export class Replay {
   }
 
   #addSnapshot(meta: SnapshotMeta): string | null {
-    if (meta.index < this.#recorded.index) return `snapshot ${meta.index} follows ${this.#recorded.index}`;
+    if (meta.index < this.#recorded.index)
+      return `snapshot ${meta.index} is recorded after newer snapshot ${this.#recorded.index}`;
     this.#recorded = meta;
     if (this.#hasBase) return this.#passSnapshot(meta);
     this.#snapshot = meta;

@@ -70,7 +70,7 @@ export class SegmentReader {
       const found = this.#recordAt(offset, checksum);
       if (typeof found === "string" || found === null) {
         const damage =
-          found ?? (this.#firstNonZero(offset) === null ? null : "bytes behind the end of the log");
+          found ?? (this.#firstNonZero(offset) === null ? null : "unexpected data after the end of the log");
         const durableAfter = damage === null ? null : this.#laterWrite(offset);
         return { offset, lastWrite, size: this.size, checksum: checksum ?? 0, damage, durableAfter };
       }
@@ -84,15 +84,14 @@ export class SegmentReader {
   /** The record at `offset`, null where the log ends, or what is wrong. */
   #recordAt(offset: number, previous: number | null): PlacedRecord | null | string {
     const head = this.#bytes(offset, recordHeaderBytes);
-    if (head === null) return this.#firstNonZero(offset) === null ? null : "the file ends inside a record";
+    if (head === null) return this.#firstNonZero(offset) === null ? null : "truncated record";
     if (head.readUInt32LE(0) === 0) return null;
     const header = parseHeader(head);
-    if (header === null) return "not a record header";
-    if (previous !== null && header.previous !== previous)
-      return "the record does not follow the one before it";
+    if (header === null) return "invalid record header";
+    if (previous !== null && header.previous !== previous) return "record does not chain to the previous one";
     const end = offset + recordBytes(header.length);
     const bytes = this.#bytes(offset, end - offset);
-    if (bytes === null) return "the file ends inside a record";
+    if (bytes === null) return "truncated record";
     const problem = this.#wrongRecord(bytes, header, offset);
     if (problem !== null) return problem;
     try {
@@ -130,9 +129,9 @@ export class SegmentReader {
 
   #wrongRecord(bytes: Buffer, header: RecordHeader, offset: number): string | null {
     const checksum = recordChecksum(bytes, header.length, { sequence: this.#sequence, offset });
-    if (checksum !== header.checksum) return "the checksum does not match";
+    if (checksum !== header.checksum) return "checksum mismatch";
     for (let at = recordHeaderBytes + header.length; at < bytes.length; at++) {
-      if (bytes[at] !== 0) return "the padding is not zero";
+      if (bytes[at] !== 0) return "non-zero padding";
     }
     return null;
   }

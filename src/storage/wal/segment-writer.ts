@@ -91,7 +91,7 @@ export async function nameSegment(
 export function writeFailed(path: string, cause: unknown): StorageError {
   const errno = errnoOf(cause);
   return new StorageError(
-    `cannot write ${path}${errno ? ` (${errno})` : ""}: the member stops; look at the disk and start it again`,
+    `cannot write ${path}${errno ? ` (${errno})` : ""}; the member is stopping. Check the disk and restart the member`,
     { code: "storage.write-failed", path },
     { cause },
   );

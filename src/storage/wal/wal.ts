@@ -108,7 +108,8 @@ export class Wal {
     await confirm(files, directory, recovered.lastWrites);
     const wal = new Wal(options, modules, recovered);
     const fields = { path: wal.#segment.path, offset: recovered.offset, entries: state.entries.length };
-    if (repaired) modules.logger.warn(repaired, "the torn end of the log was cut, a copy is kept");
+    if (repaired)
+      modules.logger.warn(repaired, "truncated a torn write at the end of the log; kept a backup");
     modules.logger.info(fields, "log opened");
     return { wal, recovered: { ...state, repaired } };
   }
@@ -197,11 +198,11 @@ export class Wal {
   /** What `recover` would refuse must not be written. */
   #checkOrder(entries: readonly Entry[]): void {
     const first = entries[0]?.index ?? Index(this.#lastIndex + 1);
-    assert(first <= this.#lastIndex + 1, "appended entries follow the log without a gap");
-    assert(first > this.#snapshot.index, "appended entries are behind the snapshot");
+    assert(first <= this.#lastIndex + 1, "appended entries must follow the log without a gap");
+    assert(first > this.#snapshot.index, "appended entries must come after the snapshot");
     assert(
       entries.every((entry, i) => entry.index === first + i),
-      "appended entries are consecutive",
+      "appended entries must be consecutive",
     );
   }
 
@@ -246,7 +247,7 @@ export class Wal {
     this.#segment = this.#openSegment(name, head.length);
     this.#older.push(old.name);
     old.close();
-    this.#logger.debug({ path: this.#segment.path }, "log segment begun");
+    this.#logger.debug({ path: this.#segment.path }, "created log segment");
   }
 
   /** Entries in a segment are smaller than the first index of the next one. */
@@ -292,7 +293,7 @@ export class Wal {
 
 function missing(directory: string): WalError {
   return new WalError(
-    `${directory} holds no log, but this member has had one: restore it, or remove the member from the cluster, empty its ` +
+    `${directory} contains no write-ahead log, but this member has run before; restore the log, or remove the member from the cluster, empty its ` +
       "data directory and add it again",
     { code: "wal.missing", path: directory },
   );
@@ -308,7 +309,7 @@ function readFailed(directory: string, cause: unknown): unknown {
   if (errno === undefined || cause instanceof AgentError || !(cause instanceof Error)) return cause;
   const path = "path" in cause && typeof cause.path === "string" ? cause.path : directory;
   return new StorageError(
-    `${path} cannot be read (${errno}): look at its owner and mode`,
+    `cannot read ${path} (${errno}); check its ownership and permissions`,
     { code: "storage.read-failed", path },
     { cause },
   );

@@ -108,7 +108,7 @@ export class AuthTable {
     const table = key[0];
     if (table === Table.auth) {
       const { enabled, revision } = AuthRow.decode(value);
-      if (revision < firstRevision) throw new RowError(Buffer.from(key).toString("hex"), "has no revision");
+      if (revision < firstRevision) throw new RowError(Buffer.from(key).toString("hex"), "missing revision");
       this.#enabled = enabled;
       this.#revision = revision;
     } else if (table === Table.authUser) {

@@ -54,10 +54,10 @@ export function* restoredRows(read: ReadBucket, bump: RestoreBump): Generator<Re
 /** Revision of an etcd key of the bucket `key`, or of a value in `meta`. Throws RowError. */
 export function revisionIn(key: Uint8Array): { readonly main: number; readonly sub: number } {
   const view = new DataView(key.buffer, key.byteOffset, key.byteLength);
-  if (key.length < revisionBytes) throw new RowError(Buffer.from(key).toString("hex"), "is no revision");
+  if (key.length < revisionBytes) throw new RowError(Buffer.from(key).toString("hex"), "invalid revision");
   const [main, sub] = [Number(view.getBigUint64(0)), Number(view.getBigUint64(9))];
   if (Number.isSafeInteger(main) && Number.isSafeInteger(sub)) return { main, sub };
-  throw new RowError(Buffer.from(key).toString("hex"), "is no revision");
+  throw new RowError(Buffer.from(key).toString("hex"), "invalid revision");
 }
 
 interface RestoredChange {
@@ -91,7 +91,7 @@ function changeOf(
 ): RestoredChange {
   scan.scan(value);
   if (scan.kvEnd !== value.length)
-    throw new RowError(Buffer.from(key).toString("hex"), "is no change of a key");
+    throw new RowError(Buffer.from(key).toString("hex"), "invalid key-value record");
   const isDeletion = key.length > revisionBytes && key[revisionBytes] === tombstoneMark;
   if (!isDeletion)
     return { main, row: [revisionKey(main, sub), last ? Buffer.concat([value, lastMark]) : value] };
@@ -122,7 +122,7 @@ function counterIn(value: Uint8Array): number {
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength);
   const number = value.length === 8 ? Number(view.getBigUint64(0)) : Number.NaN;
   if (Number.isSafeInteger(number)) return number;
-  throw new RowError(Buffer.from(value).toString("hex"), "is no counter");
+  throw new RowError(Buffer.from(value).toString("hex"), "invalid counter");
 }
 
 function row(table: number, key: Uint8Array): Uint8Array {

@@ -50,7 +50,7 @@ function divide(key: Uint8Array, row: Uint8Array): { keyEnd: number; valueEnd: n
     else if (fields.number === tombstoneField) tombstone = row[fields.end - 1] === 1;
   }
   if (fields.whole && key.length === revisionKeyBytes && keyEnd > 0) return { keyEnd, valueEnd, tombstone };
-  throw new RowError(Buffer.from(key).toString("hex"), "is no change of a key");
+  throw new RowError(Buffer.from(key).toString("hex"), "invalid key-value record");
 }
 
 /** Walks over the fields of a message in ascending order, reading no more than where each ends. */

@@ -100,7 +100,7 @@ export class KeyIndex {
     for (let i = 0; i < names.length; ) {
       const leaf = this.#tree.leafOf(names[i]!);
       let at = leaf.find(names[i]!);
-      assert(at >= 0, "only a key that was put is deleted");
+      assert(at >= 0, "only an existing key may be deleted");
       const first = i;
       for (; i < names.length; i++) {
         const name = names[i]!;
@@ -140,7 +140,7 @@ export class KeyIndex {
   /** All stored changes were given to `restore`; idempotent. */
   restored(): void {
     if (this.#leaves.length === 0) return;
-    assert(this.#tree.size === 0, "stored changes come before all others");
+    assert(this.#tree.size === 0, "stored changes must be restored into an empty index");
     this.#tree.build(this.#leaves);
     this.#leaves = [];
   }

@@ -110,7 +110,7 @@ export class Leaf {
   /** The tombstone of the present generation. */
   end(at: number, mark: Mark): void {
     const past = this.#pastOf(at);
-    assert(!past.ended, "only a live key is deleted");
+    assert(!past.ended, "only a live key may be deleted");
     addMark(past, mark);
     past.ended = true;
     this.#note(at, mark, past);

@@ -226,7 +226,7 @@ export class Keyspace {
 
   #find(main: number, sub: number): Kept {
     const found = this.#recent.get(main, sub) ?? this.#records.get(revisionKey(main, sub));
-    assert(found !== undefined, "a change that the key index names is in the records");
+    assert(found !== undefined, "every revision in the key index must have a record");
     return found;
   }
 
@@ -301,7 +301,7 @@ export class Keyspace {
       for (let sub = 0; ; sub++) {
         const row = this.#records.get(revisionKey(main, sub));
         if (row === undefined && sub === 0 && main === this.compactRevision) return changes;
-        assert(row !== undefined, "history from the compact revision on has no gaps");
+        assert(row !== undefined, "history after the compact revision must have no gaps");
         const { change, last } = decodeChange(row);
         changes.push(change);
         if (last) return changes;

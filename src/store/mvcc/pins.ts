@@ -40,7 +40,7 @@ export class Pins {
     const epoch = this.#epoch;
     return () => {
       if (epoch !== this.#epoch)
-        throw new KvError("kv.unavailable", "a snapshot replaced what was being read");
+        throw new KvError("kv.unavailable", "the read was interrupted by a snapshot installation");
     };
   }
 

@@ -63,7 +63,7 @@ export class Recent {
 
   /** Opens the next revision: the caller pushes its changes onto the array, then calls `close` or `discard`. */
   open(main: number): Change[] {
-    assert(main === this.#first + this.#slots.length, "revisions follow each other without gaps");
+    assert(main === this.#first + this.#slots.length, "revisions must be consecutive");
     this.#opened = [];
     return this.#opened;
   }

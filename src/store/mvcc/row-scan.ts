@@ -121,7 +121,7 @@ export class RowScan {
         this.#skipVarint();
         break;
       default:
-        throw new WireError(`tag ${row[start]} in a stored change`, start);
+        throw new WireError(`unexpected tag ${row[start]} in a stored change`, start);
     }
   }
 
@@ -132,7 +132,7 @@ export class RowScan {
     const length = this.#varint();
     this.#from = this.#at;
     this.#at += length;
-    if (this.#at > this.row.length && !isCut) throw new WireError("length goes beyond the row", this.#from);
+    if (this.#at > this.row.length && !isCut) throw new WireError("length exceeds the row", this.#from);
     return this.#at;
   }
 
@@ -141,7 +141,8 @@ export class RowScan {
     let result = 0;
     for (let scale = 1; ; scale *= 128) {
       const byte = this.row[this.#at++];
-      if (byte === undefined || scale > 2 ** 49) throw new WireError("varint is cut or too long", this.#at);
+      if (byte === undefined || scale > 2 ** 49)
+        throw new WireError("truncated or overlong varint", this.#at);
       result += (byte & 0x7f) * scale;
       if (byte < 0x80) return result;
     }
@@ -149,6 +150,6 @@ export class RowScan {
 
   #skipVarint(): void {
     while ((this.row[this.#at++] ?? 0) >= 0x80);
-    if (this.#at > this.row.length) throw new WireError("varint is cut", this.#at);
+    if (this.#at > this.row.length) throw new WireError("truncated varint", this.#at);
   }
 }

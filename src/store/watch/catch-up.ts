@@ -39,7 +39,7 @@ export function catchUp(stream: Stream, options: CatchUp): number {
   const company = nextCompany(stream, options);
   if (company.length === 0) return 1;
   const from = company.reduce((least, watcher) => Math.min(least, watcher.next), Number.MAX_SAFE_INTEGER);
-  assert(from <= options.through, "a lagging watcher is behind the cursor");
+  assert(from <= options.through, "a lagging watcher must be behind the cursor");
   const { until, isWide, collected, work } = collect(company, from, options);
   for (const watcher of company) {
     if (isWide && watcher.next === until) watcher.beforeWide = true;

@@ -197,7 +197,7 @@ export class Stream implements WatchStream {
 
   #answer(init: Partial<WatchResponse>): void {
     if (this.#answers.length >= this.#options.answersPendingMax) {
-      this.fail(new KvError("kv.too-many-requests", "too many watch requests wait for an answer"));
+      this.fail(new KvError("kv.too-many-requests", "too many pending watch requests"));
       return;
     }
     this.#answers.push({ response: Response.create({ header: headerOf(this.#host.revision), ...init }) });

@@ -44,7 +44,7 @@ export class Reader {
   uint32(): number {
     let result = 0;
     for (let shift = 0; shift < 70; shift += 7) {
-      if (this.#at >= this.#end) this.#cut("varint is cut");
+      if (this.#at >= this.#end) this.#cut("truncated varint");
       const byte = this.#bytes[this.#at++]!;
       if (shift < 28) result |= (byte & 0x7f) << shift;
       else if (shift === 28) result |= (byte & 0x0f) << 28;
@@ -58,7 +58,7 @@ export class Reader {
     const start = this.#at;
     const value = this.uint32();
     const count = this.#at - start;
-    if (count > 5 || (count === 5 && this.#bytes[this.#at - 1]! > 0x0f)) this.fail("more than 32 bits");
+    if (count > 5 || (count === 5 && this.#bytes[this.#at - 1]! > 0x0f)) this.fail("value exceeds 32 bits");
     return value;
   }
 
@@ -67,7 +67,7 @@ export class Reader {
     let low = 0;
     let high = 0;
     for (let shift = 0; shift < 70; shift += 7) {
-      if (this.#at >= this.#end) this.#cut("varint is cut");
+      if (this.#at >= this.#end) this.#cut("truncated varint");
       const byte = this.#bytes[this.#at++]!;
       const bits = byte & 0x7f;
       if (shift <= 28) low |= bits << shift;
@@ -85,7 +85,7 @@ export class Reader {
     let result = 0;
     let scale = 1;
     for (let count = 0; count < 7; count++) {
-      if (this.#at >= this.#end) this.#cut("varint is cut");
+      if (this.#at >= this.#end) this.#cut("truncated varint");
       const byte = this.#bytes[this.#at++]!;
       result += (byte & 0x7f) * scale;
       if (byte < 0x80) return result;
@@ -100,7 +100,7 @@ export class Reader {
   /** Length-delimited bytes: a view, not a copy. */
   bytes(): Uint8Array {
     const length = this.prefix();
-    if (length > this.#end - this.#at) this.#cut("length goes beyond the message");
+    if (length > this.#end - this.#at) this.#cut("length exceeds the message");
     if (length === 0) return emptyBytes;
     const view = this.#bytes.subarray(this.#at, this.#at + length);
     this.#at += length;
@@ -110,7 +110,7 @@ export class Reader {
   /** A text in UTF-8 with its length. */
   text(): string {
     const length = this.prefix();
-    if (length > this.#end - this.#at) this.#cut("length goes beyond the message");
+    if (length > this.#end - this.#at) this.#cut("length exceeds the message");
     const start = this.#at;
     this.#at += length;
     return length === 0 ? "" : asBuffer(this.#bytes).toString("utf8", start, this.#at);
@@ -122,11 +122,11 @@ export class Reader {
     else if (wireType === 1) this.#advance(8);
     else if (wireType === 2) this.bytes();
     else if (wireType === 5) this.#advance(4);
-    else this.fail(`wire type ${wireType}`);
+    else this.fail(`unsupported wire type ${wireType}`);
   }
 
   #advance(length: number): void {
-    if (length > this.#end - this.#at) this.#cut("fixed value is cut");
+    if (length > this.#end - this.#at) this.#cut("truncated fixed-width value");
     this.#at += length;
   }
 }

@@ -116,7 +116,7 @@ export function message<F extends Fields>(fields: F): Codec<ShapeOf<F>> {
       const tag = reader.prefix();
       const number = tag >>> 3;
       const wire = tag & 7;
-      if (number === 0) reader.fail("field number 0");
+      if (number === 0) reader.fail("invalid field number 0");
       const row = number <= highest ? byNumber[number] : undefined;
       if (!row) {
         reader.skip(wire);
@@ -131,7 +131,7 @@ export function message<F extends Fields>(fields: F): Codec<ShapeOf<F>> {
         const packed = new Reader(reader.bytes());
         while (!packed.done) (value[name] as unknown[]).push(field.read(packed));
       } else {
-        reader.fail(`field ${name} has wire type ${wire}`);
+        reader.fail(`field ${name} has unexpected wire type ${wire}`);
       }
     }
     return value as ShapeOf<F>;

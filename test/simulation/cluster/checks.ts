@@ -40,7 +40,7 @@ export class ClusterChecks {
     if (before) {
       const wrong = regressions(before.footprint, now);
       // A candidate between two looks is not seen.
-      const real = wrong.filter((sentence) => sentence !== "a leader was a candidate before");
+      const real = wrong.filter((sentence) => sentence !== "a leader must have been a candidate");
       if (real.length > 0) throw new Violation(`${hex(raft.id)}: ${real.join("; ")}`);
     }
     if (this.#count % walkEvery === 0) {

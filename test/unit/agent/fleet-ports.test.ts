@@ -72,7 +72,11 @@ test("the socket: for whoever may open its file, in place of a dead one", async 
   const dead = createServer().listen(path);
   await new Promise((resolve) => dead.once("listening", resolve));
   const first = await open({ listen: [], socket: { path, isAsked: false } });
-  t.match(first.said, [/not served; fleetctl needs --endpoint/], "somebody answers there");
+  t.match(
+    first.said,
+    [/cannot listen on the fleet Unix socket; run fleetctl with --endpoint/],
+    "somebody answers there",
+  );
   await new Promise((resolve) => dead.close(resolve));
   const port = await open({ listen: [], socket: { path, isAsked: false } });
   t.strictSame(port.said, []);
@@ -84,7 +88,7 @@ test("the socket: for whoever may open its file, in place of a dead one", async 
   t.equal(statSync(path, { throwIfNoEntry: false }), undefined);
   writeFileSync(path, "not a socket");
   const blocked = await open({ listen: [], socket: { path, isAsked: false } });
-  t.match(blocked.said, [/not served/], "not fatal");
+  t.match(blocked.said, [/cannot listen on the fleet Unix socket/], "not fatal");
 });
 
 test("a port of its own asks for what the client port asks for", async (t) => {
@@ -95,7 +99,11 @@ test("a port of its own asks for what the client port asks for", async (t) => {
   t.match(await get({ port }, "/fleet/v1/units"), [401, /who are you/]);
   t.match(await get({ port }, "/metrics"), [200, ""]);
   const rebound = { host: `evil.example:${port}`, origin: `http://evil.example:${port}` };
-  t.match(await get({ port }, "/fleet/v1/units", rebound), [403, /may not use this server/], "no page");
+  t.match(
+    await get({ port }, "/fleet/v1/units", rebound),
+    [403, /is not allowed; add it to --cors/],
+    "no page",
+  );
 });
 
 test("a socket that systemd hands over", async (t) => {

@@ -42,11 +42,11 @@ test("a client certificate is missing", async (t) => {
     () => new KvError("kv.unknown", "was let in"),
     (refusal: KvError) => refusal,
   );
-  t.match(explained(error)[0], /^warning: .*it may ask for a client certificate; pass --cert and --key$/);
+  t.match(explained(error)[0], /^warning: .*it may require a client certificate; pass --cert and --key$/);
 });
 
 test("a call that was given up says why, not that it was", async (t) => {
   const cause = new KvError("kv.canceled", "canceled");
-  const late = new KvError("kv.timeout", "the server did not answer in time", { cause });
-  t.equal(explained(late)[0], "warning: the server did not answer in time");
+  const late = new KvError("kv.timeout", "timed out waiting for the server to respond", { cause });
+  t.equal(explained(late)[0], "warning: timed out waiting for the server to respond");
 });

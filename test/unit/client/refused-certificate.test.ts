@@ -20,9 +20,9 @@ test("a refused client certificate", async (t) => {
   // Its clock stands still: no time limit helps.
   const open = (files: object) =>
     GrpcConnection.open(endpoint, { timeoutMs: 1, tls: { ca, ...files } }, new HandClock());
-  await t.rejects(open({}), { cause: { message: /it may ask for a client certificate$/ } });
+  await t.rejects(open({}), { cause: { message: /it may require a client certificate$/ } });
   const stranger = filesOf(other.issue("stranger"));
   await t.rejects(open(stranger), {
-    cause: { message: /refused the client certificate|closed the connection/ },
+    cause: { message: /rejected the client certificate|closed the connection/ },
   });
 });

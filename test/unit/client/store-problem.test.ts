@@ -12,7 +12,7 @@ import { MemoryKv } from "../../support/memory-kv.ts";
 
 test("locked out by auth", async (t) => {
   const kv = new MemoryKv();
-  const advice = /auth is on.*--servers-cert-file/;
+  const advice = /authentication is enabled.*--servers-cert-file/;
   const gatherer = new StatusGatherer(
     { name: "w", role: "worker" },
     { kv, server: null, units: () => null, network: () => null },

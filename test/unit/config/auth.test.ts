@@ -88,9 +88,9 @@ test("key files are read once, and a problem names the path", async (t) => {
   t.ok((await readJwtKeys(options("HS256", junk))).sign);
   const table: [JwtOptions, RegExp][] = [
     [options("ES256", join(directory, "none")), /none cannot be read/],
-    [options("ES256", junk), /junk does not hold a key/],
-    [options("RS256", priv), /of type ec; RS256 needs rsa/],
-    [options("ES256", priv, otherPub), /other.pub does not belong/],
+    [options("ES256", junk), /junk does not contain a PEM-encoded key/],
+    [options("RS256", priv), /of type ec; RS256 requires rsa/],
+    [options("ES256", priv, otherPub), /other.pub does not match the private key/],
     [options("HS256", file("empty", "")), /empty is empty/],
   ];
   for (const [given, problem] of table) {

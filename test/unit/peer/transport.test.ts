@@ -137,7 +137,7 @@ test("calls are answered, fail with the remote code, and can be canceled", async
 test("a member of another cluster, or for somebody else, is refused", async (t) => {
   const refused: unknown[] = [];
   const warn = (fields: object, message: string): void => {
-    if (message === "peer refused" && "peer" in fields) refused.push(fields.peer);
+    if (message === "rejected peer connection" && "peer" in fields) refused.push(fields.peer);
   };
   const one = await startMember(1n, {}, { logger: { ...silent, warn } });
   const told: object[] = [];

@@ -63,5 +63,5 @@ test("what was told to the leader of an earlier term counts for nothing", async 
 test("a leader that knows another entry where this member has a committed one: somebody's disk lies, the member dies", async (t) => {
   // Applied and so committed as 2@2; what the log shows there came to light when that write was lost.
   const bench = new Bench({ entries: entries("1@1 2@1"), applied: Index(2) });
-  t.throws(() => append(bench, "2@2", "", 2), /a leader has what is committed here/);
+  t.throws(() => append(bench, "2@2", "", 2), /the leader's log must contain all locally committed entries/);
 });

@@ -244,7 +244,10 @@ test("only the leader of a term announces a snapshot in it", async (t) => {
 
   const leader = new Bench({ hardState: { term: Term(2), vote: null, commit: Index(0) } }).lead();
   t.equal(leader.raft.term, 3);
-  t.throws(() => leader.step({ type: "receive", message: announced(2) }), /a term has one leader/);
+  t.throws(
+    () => leader.step({ type: "receive", message: announced(2) }),
+    /a term must have at most one leader/,
+  );
 });
 
 test("a follower's proposals of one turn leave in messages no larger than an append", async (t) => {

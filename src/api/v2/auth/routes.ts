@@ -116,7 +116,7 @@ function accountProblemOf(error: unknown): HttpProblem {
   if (error instanceof KvError && error.code === "auth.invalid-management")
     return {
       status: 403,
-      message: "auth: this would leave nobody who may change anything, or is no permission",
+      message: "auth: the change would remove root access, or the permission is invalid",
     };
   return problemOf(error);
 }

@@ -44,6 +44,6 @@ function causeOf(error: Error): string {
   // Node speaks to who wrote the program.
   const text = messageOf(at)
     .replace(/; if the root CA is installed.*/, "; pass its CA with --cacert")
-    .replace(/ask for a client certificate$/, "$&; pass --cert and --key");
+    .replace(/require a client certificate$/, "$&; pass --cert and --key");
   return text.startsWith("kv.") ? error.message : text;
 }

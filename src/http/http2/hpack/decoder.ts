@@ -45,7 +45,7 @@ export class HpackDecoder {
     while (this.#at < end) {
       const first = bytes[this.#at]!;
       if ((first & 0xe0) === 0x20) {
-        if (fields.length > 0) throw broken("table size update behind a field");
+        if (fields.length > 0) throw broken("table size update after a header field");
         this.#resize();
         continue;
       }
@@ -58,7 +58,7 @@ export class HpackDecoder {
 
   #resize(): void {
     const bytesMax = this.#integer(5);
-    if (bytesMax > this.#tableBytesMax) throw broken("table larger than allowed");
+    if (bytesMax > this.#tableBytesMax) throw broken("table size exceeds the limit");
     this.#table.resize(bytesMax);
     this.changes++;
   }
@@ -79,17 +79,17 @@ export class HpackDecoder {
   #entry(index: number): HeaderField {
     const field =
       index <= staticTable.length ? staticTable[index - 1] : this.#table.at(index - staticTable.length - 1);
-    if (field === undefined) throw broken(`no entry ${index}`);
+    if (field === undefined) throw broken(`invalid table index ${index}`);
     return field;
   }
 
   #string(): string {
-    if (this.#at >= this.#end) throw broken("ends before a string");
+    if (this.#at >= this.#end) throw broken("missing string");
     const huffman = (this.#bytes[this.#at]! & 0x80) !== 0;
     const length = this.#integer(7);
     const start = this.#at;
     const end = start + length;
-    if (end > this.#end) throw broken("ends inside a string");
+    if (end > this.#end) throw broken("truncated string");
     this.#at = end;
     return huffman
       ? decodeHuffman(this.#bytes, start, end)
@@ -102,7 +102,7 @@ export class HpackDecoder {
     let value = this.#bytes[this.#at++]! & mask;
     if (value < mask) return value;
     for (let scale = 1; ; scale *= 128) {
-      if (this.#at >= this.#end) throw broken("ends inside an integer");
+      if (this.#at >= this.#end) throw broken("truncated integer");
       const byte = this.#bytes[this.#at++]!;
       value += (byte & 0x7f) * scale;
       if (value > integerMax || scale > integerMax) throw broken("integer too large");

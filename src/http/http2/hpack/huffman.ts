@@ -101,6 +101,6 @@ function checkPadding(bytes: Uint8Array, from: number, endBit: number): void {
   const bits = endBit - from;
   const ones = 2 ** bits - 1;
   if (bits > 7 || (bytes[(endBit >>> 3) - 1]! & ones) !== ones) {
-    throw new Http2Error(ErrorCode.COMPRESSION_ERROR, "wrong padding of a Huffman string");
+    throw new Http2Error(ErrorCode.COMPRESSION_ERROR, "invalid padding in a Huffman string");
   }
 }

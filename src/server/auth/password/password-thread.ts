@@ -23,7 +23,7 @@ export class PasswordThread {
       start: () => startThread(program),
       // One job may take minutes.
       end: (worker) => worker.terminate(),
-      busy: () => new PasswordError("too many password checks are waiting", { code: "password.busy" }),
+      busy: () => new PasswordError("too many pending password checks", { code: "password.busy" }),
       lost: () => new PasswordError("the password thread was stopped", { code: "password.stopped" }),
     });
   }
@@ -50,6 +50,8 @@ export class PasswordThread {
   async #run(job: PasswordJob): Promise<string | boolean> {
     const { value, problem } = await this.#jobs.run(job);
     if (value !== undefined) return value;
-    throw new PasswordError(problem ?? "no answer", { code: "password.refused" });
+    throw new PasswordError(problem ?? "the password thread returned no result", {
+      code: "password.refused",
+    });
   }
 }

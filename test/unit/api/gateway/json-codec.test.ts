@@ -88,7 +88,7 @@ test("refusals name the field", async (t) => {
       [wire.RangeRequest, `{"limit":"${"9".repeat(5000)}"}`, /field "limit": expected an integer/],
       [wire.RangeRequest, '{"sort_order":"FOO"}', /field "sort_order": unknown value "FOO"/],
       [wire.RangeRequest, '{"serializable":"true"}', /field "serializable": expected true or false/],
-      [wire.RangeRequest, '{"range_end":"YQ==","rangeEnd":"YQ=="}', /field "range_end": is given under both/],
+      [wire.RangeRequest, '{"range_end":"YQ==","rangeEnd":"YQ=="}', /field "range_end": is set twice/],
       [wire.RangeRequest, "[]", /^expected an object, got a list/],
       [wire.RangeRequest, "5", /^expected an object, got a number/],
       [admin.MoveLeaderRequest, '{"targetID":-1}', /field "targetID": is not between 0/],
@@ -102,9 +102,9 @@ test("refusals name the field", async (t) => {
       [
         wire.TxnRequest,
         '{"success":[{"request_put":{},"request_range":{}}]}',
-        /field "success\[0\].request_range": excludes request_put/,
+        /field "success\[0\].request_range": conflicts with request_put/,
       ],
-      [wire.Compare, '{"version":"0","lease":"0"}', /field "lease": excludes version/],
+      [wire.Compare, '{"version":"0","lease":"0"}', /field "lease": conflicts with version/],
       [wire.WatchRequest, '{"create_request":[]}', /field "create_request": expected an object/],
       [
         wire.WatchRequest,
@@ -213,7 +213,7 @@ test("every route's messages survive JSON -> protobuf -> JSON", async (t) => {
           try {
             return isDeepStrictEqual(JSON.parse(through(codec, given)), JSON.parse(given));
           } catch (error) {
-            return /excludes/.test(String(error)); // two members of a oneof were drawn
+            return /conflicts with/.test(String(error)); // two members of a oneof were drawn
           }
         }),
         { numRuns: 15 },

@@ -60,7 +60,7 @@ test("a lack of rights is reported, and not as a missing configuration", async (
   kv.fail({ code: "auth.permission-denied", method: "range", count: 1000 });
   kv.breakWatches();
   await until(() =>
-    /rejects this agent.*read and write access to \/coreos.com\/network\//.test(
+    /denied access to this agent.*read and write access to \/coreos.com\/network\//.test(
       network.status().problem ?? "",
     ),
   );

@@ -70,7 +70,7 @@ test("an answer without an end is refused", async (t) => {
   await new Promise<void>((resolve) => endless.listen(0, "127.0.0.1", resolve));
   t.teardown(() => endless.close());
   const { port } = endless.address() as AddressInfo;
-  await t.rejects(new ServiceRegistry(`http://127.0.0.1:${port}/t`).size(), /too long/);
+  await t.rejects(new ServiceRegistry(`http://127.0.0.1:${port}/t`).size(), /too large/);
 });
 
 test("discovery by a service", async (t) => {
@@ -79,7 +79,10 @@ test("discovery by a service", async (t) => {
   const discovery = `${service.url}/t1`;
   const directory = t.testdir();
   const [a, b, late] = await flagsFor(directory, ["a", "b", "late"], { discovery });
-  await t.rejects(start(a!), { code: "bootstrap.no-token", message: /write it to .*_config\/size/ });
+  await t.rejects(start(a!), {
+    code: "bootstrap.no-token",
+    message: /write the number of members to .*_config\/size/,
+  });
 
   await put(`${discovery}/_config/size`, "2");
   const agents = await Promise.all([start(a!), start(b!)]);
@@ -87,7 +90,7 @@ test("discovery by a service", async (t) => {
   t.same(await namesIn(agents[0]!), ["a", "b"]);
 
   const full = await start(late!).catch((error) => error);
-  t.match(full, { code: "bootstrap.full", message: /is complete/ });
+  t.match(full, { code: "bootstrap.full", message: /is full/ });
   t.equal(
     await asWorker(parseConfig(late!), full, { logger: silent }),
     null,
@@ -106,7 +109,7 @@ test("discovery by a service", async (t) => {
   await Promise.all(again.map((agent) => agent.close()));
   await t.rejects(start({ ...a!, "data-dir": join(directory, "other") }), {
     code: "bootstrap.registered",
-    message: /has registered at .* before, and its data are not here/,
+    message: /is already registered at .*, but its data is missing/,
   });
 });
 

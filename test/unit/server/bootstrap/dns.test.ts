@@ -41,13 +41,13 @@ test("members by DNS", async (t) => {
   ]);
 
   const wrong: ReadonlyArray<readonly [peerUrl: string, more: object, message: RegExp]> = [
-    ["http://n2.example.com:1", {}, /none of the members in DNS .* is this one/],
+    ["http://n2.example.com:1", {}, /none of the members in DNS .* matches this member/],
     ["https://n2.example.com:2380", {}, /none of the members/],
     ["http://n1.example.com:2380", { domain: "twice.com" }, /more than one/],
     [
       "http://n1.example.com:2380",
       { domain: "nowhere.com" },
-      /there are no records _etcd-server-ssl._tcp.nowhere/,
+      /no SRV records found for _etcd-server-ssl._tcp.nowhere/,
     ],
   ];
   for (const [peerUrl, more, message] of wrong)

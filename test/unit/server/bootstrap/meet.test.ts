@@ -80,7 +80,7 @@ test("who was stopped while it waited goes on; who lost its data does not", asyn
   const again = join(registry, "a", kept);
   await t.rejects(join(registry, "a"), {
     code: "bootstrap.registered",
-    message: /remove http:\/\/disc\/t\/a there/,
+    message: /delete http:\/\/disc\/t\/a from the discovery service/,
   });
   t.same(await join(registry, "b"), await again);
   t.equal(registry.members.length, 2);

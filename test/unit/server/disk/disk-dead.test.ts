@@ -85,10 +85,10 @@ test("a dead disk ends the process, and nothing acknowledged is lost", async (t)
     .trim()
     .split("\n")
     .map((line) => JSON.parse(line))
-    .find(({ msg }) => msg === "the agent cannot go on");
+    .find(({ msg }) => msg === "fatal error; stopping the agent");
   t.match(
     JSON.stringify(last),
-    /cannot write .*\.wal \(EIO\): the member stops; look at the disk and start it again/,
+    /cannot write .*\.wal \(EIO\); the member is stopping\. Check the disk and restart the member/,
   );
   const second = await start(dataDir, ports, []);
   t.teardown(() => second.child.kill("SIGKILL"));

@@ -127,7 +127,7 @@ for (const [how, leave] of [
       t.equal(found.length, 1, "reads go on");
     }
     t.equal(await outcome(kvs[1]!, "probe"), "kv.no-space");
-    t.ok(agents[0]!.said.includes("disk almost full: writes are refused until there is room"));
+    t.ok(agents[0]!.said.includes("disk almost full; rejecting writes until space is freed"));
     await kvs[1]!.deleteRange({ key: key("k1-1") });
     remove();
     for (const kv of kvs) await until("writes are taken", async () => (await outcome(kv, "probe")) === "ok");

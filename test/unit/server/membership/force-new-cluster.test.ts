@@ -154,7 +154,7 @@ test("it is done once, and never while another member answers", async (t) => {
   t.match(await forced({}), { entries: 2, appended: 2, made: 1, asked: 6 });
   await t.rejects(forced({ answering: ["http://h3:1"] }), {
     code: "force.not-alone",
-    message: /m3 still answers/,
+    message: /m3 can still be reached/,
   });
   await t.rejects(
     forced({ answering: ["http://h2:1", "http://h3:1"], busyAsks: 5 }),
@@ -164,7 +164,11 @@ test("it is done once, and never while another member answers", async (t) => {
   await t.rejects(forced({ marked: true }), { code: "force.repeated", message: /\/data\/forced/ });
   const strangers = { answering: ["http://h3:1"], cluster: 2n };
   t.match(await forced(strangers), { appended: 2 }, "somebody of another cluster lives there now");
-  t.match(await forced({ members: 1 }), { entries: 0, appended: 0, made: 1 }, "alone already");
+  t.match(
+    await forced({ members: 1 }),
+    { entries: 0, appended: 0, made: 1 },
+    "already a single-member cluster",
+  );
   t.match(await forced({ members: 1, marked: true }), { entries: 0, appended: 0, made: 1 });
 });
 
@@ -177,7 +181,7 @@ test("it is no way to begin: without a member in the directory nothing is made",
   } as unknown as Parameters<typeof identifySelf>[0];
   await t.rejects(identifySelf(options, { clock: systemClock, logger: silent }), {
     code: "force.unknown",
-    message: /holds no member; give --data-dir/,
+    message: /contains no member data; set --data-dir/,
   });
   t.equal(existsSync(dataDir), false);
 });

@@ -40,10 +40,10 @@ test("flags that do not fit the stored cluster are warned of", async (t) => {
   const cluster = await startCluster(1);
   t.teardown(() => cluster.close());
   const member = cluster.agents[0]!;
-  t.notMatch(member.said.join("\n"), /cluster of one/);
+  t.notMatch(member.said.join("\n"), /single-member cluster/);
   await member.stop();
   await member.start({ "initial-cluster": `m1=${member.peerUrl},m2=http://127.0.0.1:1` });
-  t.match(member.said.join("\n"), /holds a cluster of one/);
+  t.match(member.said.join("\n"), /belongs to a single-member cluster/);
   t.notMatch(member.said.join("\n"), /loopback only/);
   await member.stop();
   await member.start({

@@ -267,7 +267,7 @@ test("a newcomer asks all, and again: a follower may not have heard of it yet", 
   const nobody = { ask: () => Promise.reject(new Error("down")), pause: async () => {} };
   await t.rejects(joinCluster("m3", initial, nobody), {
     code: "join.unreachable",
-    message: /at http:\/\/h1:1, http:\/\/h2:1: look/,
+    message: /from http:\/\/h1:1, http:\/\/h2:1; check/,
   });
   await t.rejects(joinCluster("m3", [initial[2]!], nobody), JoinError);
 });

@@ -48,9 +48,9 @@ function told(text: string, wanted = 3): string {
 }
 
 test("given standing -> the next change", async (t) => {
-  const silent = "a voter is silent and a standby has the log";
-  const fewer = "fewer voters than wanted";
-  const more = "more voters than wanted";
+  const silent = "a voter is unresponsive and a standby is up to date";
+  const fewer = "fewer voters than the target";
+  const more = "more voters than the target";
   const cases: readonly (readonly [standing: string, expected: string, wanted?: number])[] = [
     ["1 2 3", "nothing"],
     ["1 2 3 4?", "nothing"],

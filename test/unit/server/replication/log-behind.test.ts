@@ -23,7 +23,7 @@ test("a state within the log is joined, one beyond its end is refused", async (t
   for (const applied of [5, 7, 9]) t.equal((await joinLogAndState(parts(5, 9, applied))).entries.length, 4);
   await t.rejects(joinLogAndState(parts(5, 9, 10)), {
     code: "server.log-behind",
-    message: /\/data\/db stands at entry 10, but the log ends at 9: .*Remove the member/,
+    message: /\/data\/db is at index 10, but the log ends at index 9: .*Remove the member/,
   });
   await t.rejects(joinLogAndState(parts(5, 9, 4)), { code: "server.state-missing" });
 });

@@ -30,7 +30,7 @@ test("a directory gets its name when it is whole, and nothing is left otherwise"
   t.strictSame(readdirSync(join(directory, "new")), ["data"]);
   await t.rejects(placeFor(data, "--data-dir"), {
     code: "restore.not-empty",
-    message: /give --data-dir another/,
+    message: /set --data-dir to/,
   });
   const other = await placeFor(join(directory, "other"), "--data-dir");
   fill(other.aside);

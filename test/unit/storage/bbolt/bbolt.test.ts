@@ -155,5 +155,5 @@ test("keys that do not ascend are a bug", async (t) => {
 });
 
 test("buckets that take more than was said are a bug", async (t) => {
-  await t.rejects(written({ key: [["a", 900_000]] }, -800_000), /no more than was said/);
+  await t.rejects(written({ key: [["a", 900_000]] }, -800_000), /must fit in the reserved pages/);
 });

@@ -80,10 +80,10 @@ test("a start without the member's name hears the name", async (t) => {
   await (await openDataDirectory(path, { ...identity, name: "c", start })).close();
   const other = { ...identity, clusterId: ClusterId(0x99n) };
   await t.rejects(openDataDirectory(path, other), {
-    message: /belongs to cluster c1, not to cluster 99: start with --name c, whose directory it is, or /,
+    message: /belongs to cluster c1, not to cluster 99; start with --name c, or /,
   });
   await t.rejects(openDataDirectory(path, { ...other, name: "c" }), {
-    message: /with the flags that it was made/,
+    message: /with the flags it was created with/,
   });
 });
 

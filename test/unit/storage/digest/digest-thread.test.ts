@@ -20,7 +20,7 @@ test("a thread that is closed ends who waits for it with an error", async (t) =>
   const thread = await DigestThread.start();
   await thread!.update(Buffer.alloc(100));
   const waiting = thread!.digest();
-  const refused = t.rejects(waiting, /has ended/);
+  const refused = t.rejects(waiting, /has exited/);
   await thread!.close();
   await refused;
 });

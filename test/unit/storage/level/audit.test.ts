@@ -78,7 +78,7 @@ test("cut and missing files are found", async (t) => {
   const log = join(path, fs.readdirSync(path).find((name) => name.endsWith(".log"))!);
   const good = fs.readFileSync(log);
   fs.rmSync(log);
-  await t.rejects(auditDatabase(path), { code: "level.damaged", message: /it is missing/ });
+  await t.rejects(auditDatabase(path), { code: "level.damaged", message: /the file is missing/ });
   fs.writeFileSync(log, good.subarray(0, good.length - 100));
   await auditDatabase(path);
   const storage = await openLevel(path);
@@ -102,9 +102,9 @@ test("several threads share the tables of a large database, and each tells what 
   });
   for (const audit of [auditTables, auditInThread]) {
     t.match(await audit(share(whole, whole, whole)), { damage: null });
-    const block = { path: damaged.path, problem: /a block/ };
+    const block = { path: damaged.path, problem: /corrupt block/ };
     t.match(await audit(share(whole, whole, damaged, whole)), { damage: block });
-    const short = { path: whole.path, problem: /should have 7 bytes/ };
+    const short = { path: whole.path, problem: /expected 7 bytes/ };
     t.match(await audit(share({ ...whole, bytes: 7 })), { damage: short });
     const taken = share(damaged, whole);
     Atomics.add(taken.taken, 0, 1);

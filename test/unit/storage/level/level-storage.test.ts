@@ -220,7 +220,7 @@ test("a disk without room to open the database is not taken for damage", { skip 
     await storage.close();
     const filler = join(directory, "filler");
     t.throws(() => fs.writeFileSync(filler, Buffer.alloc(2 ** 20)), { code: "ENOSPC" });
-    await t.rejects(openLevel(path), { code: "level.no-room", message: /no room on the disk/ });
+    await t.rejects(openLevel(path), { code: "level.no-room", message: /not enough disk space/ });
     fs.rmSync(filler);
     const again = await openLevel(path);
     t.equal(read(again, "a")?.length, 100_000, "with room it is as it was");
@@ -245,7 +245,7 @@ test("a table that cannot be read while the member runs is told to the reader an
   const tables = fs.readdirSync(path).filter((each) => each.endsWith(".ldb"));
   t.equal(tables.length, 2);
   fs.truncateSync(join(path, tables.sort()[0]!), 10);
-  const refused = { code: "level.read-failed", message: /its next start rebuilds/ };
+  const refused = { code: "level.read-failed", message: /will rebuild damaged data on its next start/ };
   t.throws(() => read(storage, "k"), refused);
   await t.rejects(dump(storage), refused);
   t.match(failures, [refused, refused], "so it stops");

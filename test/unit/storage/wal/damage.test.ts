@@ -175,7 +175,7 @@ for (const [name, lose] of [
     t.match(error, { code: "wal.missing", detail: { path: directory } });
     t.match(
       error.message,
-      /holds no log, .*: restore it, or remove the member from the cluster, empty its data/,
+      /contains no write-ahead log, .*; restore the log, or remove the member from the cluster, empty its data/,
     );
     t.notMatch(error.message, "\n");
     t.strictSame(fs.readdirSync(root, { recursive: true }), before, "nothing written");
@@ -281,7 +281,7 @@ test("a torn end without room for its copy: refused, says so, changes nothing", 
   };
   await t.rejects(openWal(directory, { files: { ...realFiles, openToFill } }), {
     code: "storage.write-failed",
-    message: /torn end.*make room/,
+    message: /torn write.*free some space/,
   });
   t.strictSame(contents(directory), before);
   t.equal((await reopen(directory)).entries.length, 2, "and with room it is repaired");
