@@ -3,7 +3,7 @@
  * loaders of native addons replaced by ours (build/runtime): theirs look for files that do not exist beside an executable.
  */
 import { globSync, readFileSync, writeFileSync } from "node:fs";
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import * as esbuild from "esbuild";
 import { type Arch, platform, root } from "./platform.ts";
 import { sha256 } from "./runtime/content-file.ts";
@@ -20,7 +20,7 @@ export interface Bundle {
   readonly bytes: number;
   /** Paths of all source files, relative to the repository. */
   readonly inputs: readonly string[];
-  /** The separately bundled `*.lazy.ts` files (src/host/lazy-module.ts): asset name -> path. */
+  /** Scripts that are bundled separately, by asset name: `*.lazy.ts` files (src/host/lazy-module.ts) and thread programs. */
   readonly assets: Readonly<Record<string, string>>;
 }
 
@@ -57,7 +57,7 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
     },
     // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
     alias: { "string-width": "./build/runtime/string-width.ts" },
-    plugins: [argosyPlugin(options.arch), addonPlugin(options.arch)],
+    plugins: [argosyPlugin(), addonPlugin(options.arch)],
   });
   const stranger = /.{0,40}[^\0-\x7f]/.exec(readFileSync(options.outfile, "utf8"));
   if (stranger) throw new Error(`${onlyAscii}: ${stranger[0]}`);
@@ -66,22 +66,22 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
   const eager = inputs.find((input) => input.endsWith(".lazy.ts"));
   if (eager)
     throw new Error(`${eager} is in the main script; load it with requireLazy, and import only its types`);
-  return { bytes: output?.bytes ?? 0, inputs, assets: await bundleLazyModules(options) };
+  return { bytes: output?.bytes ?? 0, inputs, assets: await bundleAssets(options) };
 }
 
-async function bundleLazyModules({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {
+async function bundleAssets({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {
   const assets: Record<string, string> = {};
-  for (const entry of globSync("src/**/*.lazy.ts", { cwd: root }).sort()) {
-    const name = basename(entry);
+  for (const entry of globSync("src/**/{*.lazy,worker}.ts", { cwd: root }).sort()) {
+    const name = entry.endsWith("/worker.ts") ? `${basename(dirname(entry))}.worker.ts` : basename(entry);
     if (name in assets)
-      throw new Error(`${entry} has the same name as another lazy module; rename one of them`);
+      throw new Error(`${entry} has the same asset name as another script; rename one of them`);
     assets[name] = `${outfile}.${name}.cjs`;
     writeFileSync(assets[name], await standaloneScript(entry, arch));
   }
   return assets;
 }
 
-function argosyPlugin(arch: Arch): esbuild.Plugin {
+function argosyPlugin(): esbuild.Plugin {
   return {
     name: "argosy",
     setup(build) {
@@ -93,11 +93,6 @@ function argosyPlugin(arch: Arch): esbuild.Plugin {
           };
         }
         return { path: "classic-level", namespace: "argosy-addon" };
-      });
-      // A thread's program is a file of its own; the executable has it as a string.
-      build.onLoad({ filter: /\/src\/[\w/-]+\/worker-source\.ts$/ }, async ({ path }) => {
-        const text = await standaloneScript(path.replace(/worker-source\.ts$/, "worker.ts"), arch);
-        return { contents: `export const workerSource=${JSON.stringify(text)};`, loader: "js" };
       });
       build.onResolve({ filter: /\/lazy-module\.ts$/ }, () => ({
         path: `${root}build/runtime/lazy-module.ts`,

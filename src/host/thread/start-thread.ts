@@ -1,12 +1,13 @@
-/** Threads of the agent: each runs one program, from its file beside the sources, or from a text in the executable. */
+/** Starts a thread of the agent. Its program is a `worker.ts` file, which the executable holds as an asset (build/bundle.ts). */
+import { getAsset, isSea } from "node:sea";
 import { Worker } from "node:worker_threads";
 
 export interface ThreadProgram {
   readonly name: string;
   /** The program where there are sources. */
   readonly file: URL;
-  /** The program bundled to one text (build/bundle.ts), which then goes before the file. */
-  readonly source: string | null;
+  /** The name of the folder that holds the file, which also names the asset. */
+  readonly folder: string;
   /** Beyond this many megabytes of heap the thread is ended; the default would be as large as the agent's. An eighth is for young objects. */
   readonly heapMegabytesMax: number;
   /** What it begins with. */
@@ -14,7 +15,7 @@ export interface ThreadProgram {
 }
 
 /** Throws if the system gives no thread. */
-export function startThread({ name, file, source, heapMegabytesMax, workerData }: ThreadProgram): Worker {
+export function startThread({ name, file, folder, heapMegabytesMax, workerData }: ThreadProgram): Worker {
   const options = {
     name,
     workerData,
@@ -24,5 +25,6 @@ export function startThread({ name, file, source, heapMegabytesMax, workerData }
       maxYoungGenerationSizeMb: heapMegabytesMax / 8,
     },
   };
-  return source === null ? new Worker(file, options) : new Worker(source, { ...options, eval: true });
+  if (!isSea()) return new Worker(file, options);
+  return new Worker(getAsset(`${folder}.worker.ts`, "utf8"), { ...options, eval: true });
 }

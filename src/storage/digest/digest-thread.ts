@@ -6,7 +6,6 @@ import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 import { startThread } from "../../host/thread/start-thread.ts";
 import type { DigestAnswer, DigestRequest } from "./protocol.ts";
-import { workerSource } from "./worker-source.ts";
 
 const pieceBytes = 512 * 1024;
 const pieces = 4;
@@ -27,7 +26,7 @@ export class DigestThread {
   static async start(): Promise<DigestThread | null> {
     const file = new URL("./worker.ts", import.meta.url);
     try {
-      const worker = startThread({ name: "digest", file, source: workerSource, heapMegabytesMax });
+      const worker = startThread({ name: "digest", file, folder: "digest", heapMegabytesMax });
       await once(worker, "online");
       return new DigestThread({ worker });
     } catch {

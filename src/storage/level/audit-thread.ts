@@ -1,7 +1,6 @@
 /** A second processor for the audit of a large database: nothing else runs at a start, and summing up a gigabyte takes a second. */
 import { startThread } from "../../host/thread/start-thread.ts";
 import { type AuditedTables, auditTables, type TableFile, type TablesToAudit } from "./audit-tables.ts";
-import { workerSource } from "./worker-source.ts";
 
 /** Tables of fewer bytes are summed up before a thread has started. */
 const threadBytesMin = 64 * 1024 * 1024;
@@ -41,7 +40,7 @@ export async function auditAllTables(
 export function auditInThread(workerData: TablesToAudit): Promise<AuditedTables | "lost"> {
   const file = new URL("./worker.ts", import.meta.url);
   return new Promise<AuditedTables | "lost">((resolve) => {
-    const worker = startThread({ name: "audit", file, source: workerSource, heapMegabytesMax, workerData });
+    const worker = startThread({ name: "audit", file, folder: "level", heapMegabytesMax, workerData });
     worker.on("message", resolve);
     worker.on("error", () => resolve("lost"));
     worker.on("exit", () => resolve("lost"));

@@ -5,12 +5,11 @@ import { JobThread, type JobThreadOptions } from "../../../host/thread/job-threa
 import { startThread } from "../../../host/thread/start-thread.ts";
 import { CniError, cniError } from "../../core/cni/errors.ts";
 import type { JobResults, NetworkAnswer, NetworkJob } from "./protocol.ts";
-import { workerSource } from "./worker-source.ts";
 
 const program = {
   name: "containers",
   file: new URL("./worker.ts", import.meta.url),
-  source: workerSource,
+  folder: "netns",
   heapMegabytesMax: 32,
 };
 

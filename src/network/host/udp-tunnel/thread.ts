@@ -6,7 +6,6 @@ import { messageOf } from "../../../base/errors.ts";
 import { startThread } from "../../../host/thread/start-thread.ts";
 import { TunnelError } from "./errors.ts";
 import type { TunnelMessage, TunnelTask } from "./protocol.ts";
-import { workerSource } from "./worker-source.ts";
 
 /** Megabytes of heap. Packets need none. */
 const heapMegabytesMax = 16;
@@ -65,7 +64,7 @@ function startWorker(task: TunnelTask): Worker {
     return startThread({
       name: "udp-tunnel",
       file,
-      source: workerSource,
+      folder: "udp-tunnel",
       heapMegabytesMax,
       workerData: task,
     });

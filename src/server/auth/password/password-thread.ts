@@ -4,12 +4,11 @@ import { JobThread, type JobThreadOptions } from "../../../host/thread/job-threa
 import { startThread } from "../../../host/thread/start-thread.ts";
 import { PasswordError } from "./errors.ts";
 import type { PasswordAnswer, PasswordJob } from "./protocol.ts";
-import { workerSource } from "./worker-source.ts";
 
 const program = {
   name: "password",
   file: new URL("./worker.ts", import.meta.url),
-  source: workerSource,
+  folder: "password",
   heapMegabytesMax: 32,
 };
 

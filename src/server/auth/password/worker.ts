@@ -1,7 +1,7 @@
 /**
  * The password thread: bcrypt (etcd.md 9.3) costs tens of milliseconds to seconds of processor time on purpose, which the
  * agent's one event loop does not have. Runs as a file from the sources, and from a string in the executable
- * (worker-source.ts), so it imports nothing of the agent but types.
+ * (build/bundle.ts), so it imports nothing of the agent but types.
  */
 import { parentPort } from "node:worker_threads";
 import { compareSync, hashSync } from "bcryptjs";
