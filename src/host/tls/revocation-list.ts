@@ -2,7 +2,6 @@
  * The certificates that a revocation list names (RFC 5280, 5), by serial number. As etcd we only look whether a number is
  * in it: the file is the operator's own, and one that is out of date still counts.
  */
-import { loadX509, type X509 } from "./x509.ts";
 
 const label = /-----BEGIN X509 CRL-----([^-]+)-----END X509 CRL-----/g;
 
@@ -16,25 +15,45 @@ export function revokedSerials(file: Buffer): Set<string> {
   return new Set(lists.flatMap(serialsOf));
 }
 
-/** Walks the ASN.1 tree: mapping it to the library's CertificateList takes about twice as long, and a reload blocks the event loop. */
+const tags = { integer: 0x02, utcTime: 0x17, generalizedTime: 0x18, sequence: 0x30 };
+
+/**
+ * The DER elements that follow each other in these bytes. Throws RangeError if one is cut off. The ASN.1 library takes ten times
+ * as long over a large list, and a reload blocks the event loop, so this does not use it.
+ */
+function* elements(bytes: Buffer): Generator<{ readonly tag: number; readonly body: Buffer }> {
+  for (let at = 0; at < bytes.length; ) {
+    const tag = bytes.readUInt8(at++);
+    let length = bytes.readUInt8(at++);
+    if (length >= 0x80) {
+      const digits = length & 0x7f;
+      length = bytes.readUIntBE(at, digits);
+      at += digits;
+    }
+    if (at + length > bytes.length) throw new RangeError("truncated DER element");
+    yield { tag, body: bytes.subarray(at, at + length) };
+    at += length;
+  }
+}
+
 function serialsOf(der: Buffer): string[] {
-  const { asn1 } = loadX509();
-  const fieldsOf = (node: X509.asn1.AsnType | undefined): X509.asn1.AsnType[] =>
-    node instanceof asn1.Sequence ? node.valueBlock.value : [];
-  // The default limits would reject a CRL of a few thousand entries.
-  const limits = { maxNodes: Number.POSITIVE_INFINITY, maxContentLength: Number.POSITIVE_INFINITY };
-  const { offset, result } = asn1.fromBER(der, { ...limits, parseEmbedded: false });
-  const fields = fieldsOf(fieldsOf(result)[0]);
+  const [list] = elements(der);
+  const [body] = elements(list?.body ?? der);
+  if (list?.tag !== tags.sequence || body?.tag !== tags.sequence)
+    throw new RangeError("not a revocation list");
+  const fields = [...elements(body.body)];
   // Version, algorithm, issuer, one or two times; then the list, if anything was revoked.
-  const lastTime = fields.findLastIndex(
-    (field) => field instanceof asn1.UTCTime || field instanceof asn1.GeneralizedTime,
-  );
-  if (offset < 0 || lastTime < 0) throw new RangeError("not a revocation list");
-  return fieldsOf(fields[lastTime + 1]).map((entry) => {
-    const [serial] = fieldsOf(entry);
-    if (!(serial instanceof asn1.Integer)) throw new RangeError("revocation list entry has no serial number");
-    return plainSerial(Buffer.from(serial.valueBlock.valueHexView).toString("hex"));
-  });
+  const lastTime = fields.findLastIndex(({ tag }) => tag === tags.utcTime || tag === tags.generalizedTime);
+  if (lastTime < 0) throw new RangeError("not a revocation list");
+  const revoked = fields[lastTime + 1];
+  if (revoked?.tag !== tags.sequence) return [];
+  return [...elements(revoked.body)].map((entry) => serialOf(entry.body));
+}
+
+function serialOf(entry: Buffer): string {
+  const [serial] = elements(entry);
+  if (serial?.tag !== tags.integer) throw new RangeError("revocation list entry has no serial number");
+  return plainSerial(serial.body.toString("hex"));
 }
 
 /** Without leading zeros, which the two sides write differently. */

@@ -1,4 +1,3 @@
 /** The X.509 and ASN.1 libraries. Load them with `loadX509` (x509.ts). */
 export { AsnConvert, OctetString } from "@peculiar/asn1-schema";
 export * from "@peculiar/asn1-x509";
-export * as asn1 from "asn1js";

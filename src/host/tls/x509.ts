@@ -1,10 +1,10 @@
-/** Access to the X.509 library, for what node:crypto lacks: creating certificates, and reading extensions and CRLs. */
+/** Access to the X.509 library, for what node:crypto lacks: creating certificates, and reading extensions. */
 import { requireLazy } from "../lazy-module.ts";
 import type * as X509 from "./x509.lazy.ts";
 
 export type { X509 };
 
-/** The first call takes about 20 ms. A TLS port with certificate files and no CRL starts without it. */
+/** The first call takes about 20 ms. A TLS port with certificate files starts without it. */
 export function loadX509(): typeof X509 {
   return requireLazy(import.meta.url, "./x509.lazy.ts");
 }
