@@ -63,7 +63,10 @@ function brokenCitations(text) {
       .filter((number) => !hasSection(specs[name], number))
       .map((number) => `${name}.md ${number}`),
   );
-  return [...files, ...sections];
+  const bare = (text.match(/(?<=\()[a-z-]+\.md/g) ?? []).filter(
+    (name) => !pages.some((page) => page.endsWith(`/${name}`)),
+  );
+  return [...files, ...sections, ...bare];
 }
 
 const problemsIn = (files, check) =>

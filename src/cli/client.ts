@@ -247,6 +247,7 @@ const problemsThere: Readonly<Record<string, Problem>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrusted,
   SELF_SIGNED_CERT_IN_CHAIN: untrusted,
   DEPTH_ZERO_SELF_SIGNED_CERT: ["certificate is self-signed", "to trust it, pass it with --cacert"],
+  EPROTO: ["TLS handshake failed", "if the port does not use TLS, use http:// in --endpoint"],
   ERR_HTTP2_ERROR: ["not a gRPC server", "if this is a peer port, pass a client URL with --endpoint"],
   UNABLE_TO_GET_ISSUER_CERT: untrusted,
   CERT_NOT_YET_VALID: ["certificate is not valid yet", "check the clocks of both hosts"],

@@ -7,7 +7,7 @@
  *     public_ip = 10.0.0.1    # comment
  */
 import { readFileSync } from "node:fs";
-import { messageOf } from "../base/errors.ts";
+import { errnoOf, messageOf } from "../base/errors.ts";
 import { decodeTextFile, textProblem, withLineFeeds } from "../base/text-file.ts";
 import { ConfigError } from "./values.ts";
 
@@ -24,7 +24,10 @@ export function readConfigFile(path: string, known: ReadonlySet<string>): Settin
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    throw new ConfigError("config-file", `cannot be read: ${messageOf(error)}`);
+    throw new ConfigError(
+      "config-file",
+      `cannot be read: ${errnoOf(error) === "ENOENT" ? `${path} does not exist` : messageOf(error)}`,
+    );
   }
   return settingsOf(decodeTextFile(bytes), known);
 }

@@ -22,6 +22,7 @@ import type { Server, ServerOptions } from "./server-types.ts";
 /** Throws ServerError, and what the parts throw; the scope closes what was opened by then. */
 export async function composeServer(
   options: ServerOptions,
+  // Kept out of the context, which lives as long as the server: the replayed log must be freed when it is compacted.
   { recovered, ...parts }: ServerParts,
   modules: ComposeModules,
 ): Promise<Server> {

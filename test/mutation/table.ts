@@ -18,16 +18,12 @@ export interface Row {
   /** Seeds from 1 on until it was noticed. */
   readonly seeds: string;
   readonly seedsMax: string;
-  readonly check: string;
 }
 
 const page = new URL("../../docs/internals/mutants.md", import.meta.url);
 const begin = "<!-- mutants: begin, written by npm run mutants -- --write -->";
 const end = "<!-- mutants: end -->";
-const head = [
-  "| Mutant | Injected bug | Checker | Seeds | Limit | Checker output |",
-  "|---|---|---|--:|--:|---|",
-];
+const head = ["| Mutant | Injected bug | Checker | Seeds | Limit |", "|---|---|---|--:|--:|"];
 
 /** Replaces the rows of these mutants; those of others stay, and none that is gone does. */
 export function writeTable(proofs: readonly Proof[]): void {
@@ -51,7 +47,7 @@ export function readTable(): Row[] {
 }
 
 function parse(line: string): Row {
-  const [name, what, judge, seeds, seedsMax, check] = line
+  const [name, what, judge, seeds, seedsMax] = line
     .slice(1, -1)
     .split(" | ")
     .map((cell) => cell.trim());
@@ -61,17 +57,21 @@ function parse(line: string): Row {
     judge: judge!,
     seeds: seeds!,
     seedsMax: seedsMax!,
-    check: check!,
   };
 }
 
-function lineOf({ name, what, judge, seeds, seedsMax, check }: Row): string {
-  return `| \`${name}\` | ${what} | ${judge} | ${seeds} | ${seedsMax} | ${check} |`;
+function lineOf({ name, what, judge, seeds, seedsMax }: Row): string {
+  return `| \`${name}\` | ${what} | ${judge} | ${seeds} | ${seedsMax} |`;
 }
 
 function rowOf({ mutant, verdict }: Proof): Row {
   const { name, what, judge } = mutant;
   const caught = verdict.type === "caught" ? verdict : null;
-  const check = caught ? caught.check.replaceAll("|", "/") : `**not caught (${verdict.type})**`;
-  return { name, what, judge, seeds: String(caught?.seeds ?? "-"), seedsMax: String(mutant.seedsMax), check };
+  return {
+    name,
+    what,
+    judge,
+    seeds: String(caught?.seeds ?? `**not caught (${verdict.type})**`),
+    seedsMax: String(mutant.seedsMax),
+  };
 }

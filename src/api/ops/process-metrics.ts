@@ -1,6 +1,6 @@
 /**
  * What the process says of itself (etcd.md section 16, row 41), and of its loop (loop-delay.ts), whose delay is a metric, an
- * alarm and a bench figure from the first day (design.md, "The shared loop").
+ * alarm and a bench figure from the first day.
  */
 import { readFileSync } from "node:fs";
 import { readdir, stat } from "node:fs/promises";

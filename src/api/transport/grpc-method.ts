@@ -1,6 +1,6 @@
 /**
  * The seam between the handlers of api/v3 and whatever carries gRPC: a table of methods by full path. Handlers see whole
- * messages as bytes and never a header frame, so node:http2 can be replaced without touching one (design.md, "Edge").
+ * messages as bytes and never a header frame, so node:http2 can be replaced without touching one (api/DESIGN.md).
  */
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";

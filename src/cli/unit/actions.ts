@@ -15,7 +15,7 @@ const waiting: Readonly<Record<string, Options>> = {
   "block-attempts": {
     type: "string",
     default: "0",
-    describe: "Time to wait, in attempts of two seconds each; 0 uses --timeout",
+    describe: "Number of two-second polls before giving up; 0 uses --timeout",
   },
   timeout: {
     type: "string",

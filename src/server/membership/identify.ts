@@ -43,7 +43,7 @@ export async function identifySelf(
   // Another name and another id: rather somebody else's directory than a member that was renamed or moved.
   if (memberId !== byFlags.memberId && found.name !== name) return byFlags;
   if (memberId !== byFlags.memberId) {
-    logger.info({ name }, "member is already initialized; ignoring --initial-* flags");
+    logger.info({ name }, "using the member stored in the data directory; --initial-* flags have no effect");
   }
   return { clusterId, memberId, ...start };
 }

@@ -110,7 +110,7 @@ export class Wal {
     const fields = { path: wal.#segment.path, offset: recovered.offset, entries: state.entries.length };
     if (repaired)
       modules.logger.warn(repaired, "truncated a torn write at the end of the log; kept a backup");
-    modules.logger.info(fields, "log opened");
+    modules.logger.info(fields, "opened WAL");
     return { wal, recovered: { ...state, repaired } };
   }
 

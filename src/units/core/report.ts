@@ -64,7 +64,8 @@ export type ReportRefusal =
 /** What both sides log when that happens. */
 export const duplicateIdAdvice =
   "two hosts have the same machine ID; on one of them, remove /etc/machine-id, run " +
-  "systemd-machine-id-setup and restart the agent (after a reboot, this clears by itself within seconds)";
+  "systemd-machine-id-setup and restart the agent (after a reboot, this clears by itself within seconds); " +
+  "for several agents on one host, pass --units off to all but one";
 
 /** A new engine waits only its own TTL for a machine that it has not heard of, whose fence may fire later. */
 export const otherTtlAdvice =

@@ -245,7 +245,7 @@ export class EngineLoop {
       // If it fails, whether the claim was written is not known: nothing of the former one is left to stand on.
       if (!(await this.#claim.makeAgain())) throw new Error("another agent is the engine leader");
       table.renew(clock.now());
-      logger.info({ revision: this.#claim.revision }, "unit engine claimed the registry");
+      logger.info({ revision: this.#claim.revision }, "unit engine acquired leadership");
     } catch (error) {
       if (isStoreFull(error)) this.#waitForRoom();
       else this.#beginLater(error);

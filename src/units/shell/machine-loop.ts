@@ -301,7 +301,7 @@ export class MachineLoop {
     if (confirmed !== this.#confirmed) {
       const { logger } = this.#modules;
       const reason = answer?.confirmed === false ? answer.reason : problem;
-      if (confirmed) logger.info({}, "machine confirmed by the engine");
+      if (confirmed) logger.info({}, "machine registered with the unit engine");
       else logger.debug({ reason }, "machine not confirmed by the engine");
       this.#confirmed = confirmed;
     }

@@ -39,7 +39,12 @@ export const globalFlags: readonly Flag[] = [
   flag("insecure-discovery", "yes", "true", "Accept SRV records of servers without TLS"),
   flag("dial-timeout", "duration", "2s", "Timeout for connecting to one server"),
   flag("command-timeout", "duration", "5s", "Timeout for short-running commands"),
-  flag("keepalive-time", "duration", "2s", "Idle time after which the client pings the server; at least 6s"),
+  flag(
+    "keepalive-time",
+    "duration",
+    "2s",
+    "Idle time after which the client pings the server; values below 6s count as 6s",
+  ),
   flag(
     "keepalive-timeout",
     "duration",

@@ -24,13 +24,6 @@ export interface FirewallOptions {
 }
 
 /** What makes containers reach the outside and each other on a host where nothing was prepared. */
-export const firewallDefaults: FirewallOptions = {
-  masquerade: true,
-  randomPorts: true,
-  forward: true,
-  forwarding: true,
-  deadEnds: false,
-};
 
 export type Family = "ip" | "ip6";
 

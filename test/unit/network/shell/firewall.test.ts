@@ -1,8 +1,10 @@
 /** The loop that keeps the firewall, beside a firewall that is damaged, refuses, or is somebody else's, too. */
+
 import { test } from "tap";
 import { silent } from "../../../../src/base/ports.ts";
+import { parseFirewall } from "../../../../src/config/firewall.ts";
 import type { FirewallPort, FirewallVerdict } from "../../../../src/network/core/firewall/port.ts";
-import { firewallDefaults, type Ruleset } from "../../../../src/network/core/firewall/rules.ts";
+import type { Ruleset } from "../../../../src/network/core/firewall/rules.ts";
 import { Firewall } from "../../../../src/network/shell/firewall.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 
@@ -40,7 +42,7 @@ const networks = [{ network: "10.5.0.0/16", subnet: "10.5.34.0/24" }];
 
 function start(host: MemoryFirewall): { clock: VirtualClock; firewall: Firewall; answers: unknown[] } {
   const clock = new VirtualClock();
-  const firewall = new Firewall(firewallDefaults, { firewall: host, clock, logger: silent });
+  const firewall = new Firewall(parseFirewall({}), { firewall: host, clock, logger: silent });
   const answers: unknown[] = [];
   firewall.cover("one", { networks, changed: () => answers.push(firewall.masquerades) });
   return { clock, firewall, answers };

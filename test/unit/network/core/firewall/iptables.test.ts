@@ -1,5 +1,7 @@
 /** iptables' text, as version 1.8.9 lists it. */
+
 import { test } from "tap";
+import { parseFirewall } from "../../../../../src/config/firewall.ts";
 import {
   directGate,
   forwardGate,
@@ -7,9 +9,9 @@ import {
   repairGate,
 } from "../../../../../src/network/core/firewall/gate.ts";
 import { readIptablesGate, repairIptablesGate } from "../../../../../src/network/core/firewall/iptables.ts";
-import { desiredRules, firewallDefaults } from "../../../../../src/network/core/firewall/rules.ts";
+import { desiredRules } from "../../../../../src/network/core/firewall/rules.ts";
 
-const rules = desiredRules([{ network: "10.5.0.0/16", subnet: "10.5.34.0/24" }], firewallDefaults);
+const rules = desiredRules([{ network: "10.5.0.0/16", subnet: "10.5.34.0/24" }], parseFirewall({}));
 
 const docker = `-P INPUT ACCEPT
 -P FORWARD DROP

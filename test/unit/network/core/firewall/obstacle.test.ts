@@ -1,14 +1,16 @@
 /** Firewalls of others that do not know the overlay. */
+
 import { test } from "tap";
+import { parseFirewall } from "../../../../../src/config/firewall.ts";
 import type { NftListing } from "../../../../../src/network/core/firewall/nft-json.ts";
 import {
   dropsTheRest,
   foreignChains,
   obstacleIn,
 } from "../../../../../src/network/core/firewall/obstacle.ts";
-import { desiredRules, firewallDefaults } from "../../../../../src/network/core/firewall/rules.ts";
+import { desiredRules } from "../../../../../src/network/core/firewall/rules.ts";
 
-const { forward } = desiredRules([{ network: "10.5.0.0/16", subnet: "10.5.34.0/24" }], firewallDefaults);
+const { forward } = desiredRules([{ network: "10.5.0.0/16", subnet: "10.5.34.0/24" }], parseFirewall({}));
 const chain = { family: "inet", table: "firewalld", name: "filter_FORWARD" } as const;
 const base = { ...chain, type: "filter", hook: "forward", prio: 10 };
 const rule = (...expr: object[]): object => ({

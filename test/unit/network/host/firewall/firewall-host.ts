@@ -1,15 +1,15 @@
 /** The host of firewall.test.ts: keeps its firewall inside a namespace, until its input ends. */
 
 import { silent } from "../../../../../src/base/ports.ts";
+import { parseFirewall } from "../../../../../src/config/firewall.ts";
 import { systemClock } from "../../../../../src/host/clock.ts";
-import { firewallDefaults } from "../../../../../src/network/core/firewall/rules.ts";
 import { HostFirewall } from "../../../../../src/network/host/firewall/host-firewall.ts";
 import { openLibc } from "../../../../../src/network/host/netlink/libc.ts";
 import { Firewall } from "../../../../../src/network/shell/firewall.ts";
 
 const modules = { libc: await openLibc(), clock: systemClock };
 const firewall = new Firewall(
-  { ...firewallDefaults, deadEnds: true },
+  { ...parseFirewall({}), deadEnds: true },
   {
     firewall: new HostFirewall(modules),
     clock: systemClock,
