@@ -19,7 +19,11 @@ export function helpPage(
     wrap(command.summary, ""),
     ...(examples.length > 0 ? [`Examples:\n${examples.join("\n\n")}`] : []),
     ...(isGroup
-      ? [commandList(command.commands), `Run "${path} COMMAND --help" for help on a command.`]
+      ? [
+          commandList(command.commands),
+          ...flagSections({}, null),
+          `Run "${path} COMMAND --help" for help on a command.`,
+        ]
       : flagSections(command.options, variableOf)),
   ];
   return `${sections.join("\n\n")}\n`;
