@@ -165,7 +165,7 @@ test("what cannot be understood ends with 2", async (t) => {
   t.match(await fleetctl("--version"), { code: 0, out: "fleetctl version 1.0.0\n" });
   t.match(await fleetctl("help", "journal"), {
     code: 0,
-    out: /fleetctl journal <unit>[\s\S]*FLEETCTL_SSH_USERNAME/,
+    out: /fleetctl journal \[flags\] <unit>[\s\S]*FLEETCTL_SSH_USERNAME/,
   });
   t.match(await fleetctl("--endpoint=unix:///nowhere/fleet.sock", "list-units"), {
     code: 1,
