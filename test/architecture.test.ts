@@ -16,6 +16,7 @@ const levels = [
   ["main"],
   ["cli"],
   ["agent"],
+  ["trust"],
   ["server", "supervisor"],
   ["config"],
   ["units", "network"],

@@ -2,6 +2,7 @@
  * One agent: the list of what it is made of, in the order in which it starts. Above the ruled line nothing on the machine
  * is touched. Closing runs in reverse through the scope; a start that fails closes what it had opened.
  */
+
 import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger, Random } from "../base/ports.ts";
 import { Scope } from "../base/scope.ts";
@@ -15,6 +16,7 @@ import { assertApart, isTls } from "../config/urls.ts";
 import { loopTurn } from "../host/clock.ts";
 import { assertListenable } from "../host/port-probe.ts";
 import { type Dialing, dialing } from "../host/tls/dialing.ts";
+import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import { PeerPings } from "../network/shell/check/peer-pings.ts";
 import { openCni } from "../network/shell/cni/open.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
@@ -26,6 +28,7 @@ import { openServer } from "../server/server.ts";
 import type { Server } from "../server/server-types.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
+import { HostFiles } from "../trust/host/host-files.ts";
 import { KvElection } from "../units/shell/kv-election.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
 import { openApi } from "./api.ts";
@@ -34,7 +37,7 @@ import { accessOf } from "./gateway.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "./leader-locator.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { openMonitors, opsOf } from "./ops.ts";
-import { StatusGatherer } from "./status.ts";
+import { openAddressesOf, StatusGatherer } from "./status.ts";
 import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
 
 /** A running agent. */
@@ -74,6 +77,8 @@ const drainMs = 2000;
 /** Starts an agent. Throws AgentError, and leaves nothing open then. */
 export async function startAgent(config: AgentConfig, modules: AgentModules): Promise<Agent> {
   assertTlsUsable(config);
+  if (!config.adminSocket) new HostFiles(config.dataDir).assertUnclaimed();
+  else (await import("./secured.ts")).makeSocketDirectory(config.adminSocket);
   await assertPortsFree(config);
   // ---------------------------------------------------------------- from here on the machine is touched
   const scope = new Scope();
@@ -93,16 +98,26 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const modules = { ...given, turn };
   const metrics = new MetricsOfAgent({ scope, clock });
   const servers = dialing(config.tls.servers, modules);
-  const { kv, admin, server, uncertified } = await openStore(config, modules, scope, { metrics, servers });
+  const { dataDir, adminSocket } = config;
+  const secured = adminSocket
+    ? await (await import("./secured.ts")).prepareSecured({ dataDir, adminSocket }, { scope, clock, logger })
+    : null;
+  const { kv, admin, server, uncertified } = await openStore(config, modules, scope, {
+    metrics,
+    servers,
+    peerPolicy: secured?.peerPolicy,
+  });
   const machineId = machineIdOf(config.dataDir);
   const leader = openLeaderLocator(config, machineId, { kv, server }, modules, scope);
+  const health = opsOf({ kv, server, metrics, clock });
+  const security = (await secured?.open({ kv, server, machineId, leader, tls: servers, health })) ?? null;
 
   let units: UnitsOfAgent | null = null;
   let network: NetworkModule | null = null;
   const storePass = new StorePass({ machineId }, { kv, clock, logger });
   const status = new StatusGatherer(
-    { name: config.name, role: config.role },
-    { kv, server, pass: storePass, units: () => units, network: () => network },
+    { name: config.name, role: config.role, openAddresses: openAddressesOf(config) },
+    { kv, server, security, pass: storePass, units: () => units, network: () => network },
   );
   const pass = {
     // What servers know never ends, and needs no room in the store.
@@ -114,7 +129,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     { machineId },
     { kv, leader, pass, tls: servers, scope, clock, logger, left: () => given.left?.() },
   );
-  const tls = openClientTls(config, modules);
+  const tls = openClientTls(config, { ...modules, policy: security?.tls });
   const api = await openApi(config, {
     kv,
     admin,
@@ -124,6 +139,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     units,
     metrics,
     servers,
+    security,
     uncertified,
     tls,
     clock,
@@ -131,12 +147,11 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     logger,
   });
   scope.defer(() => api.close(drainMs));
-  scope.defer(
-    await openMonitors(config.metrics.listen, { ...opsOf({ kv, server, metrics, clock }), tls, logger }),
-  );
+  scope.defer(await openMonitors(config.metrics.listen, { ...health, tls, logger }));
   const access = accessOf(config);
-  const shared = { kv, admin, server, uncertified, units, metrics, access, tls, clock, logger };
+  const shared = { kv, admin, server, security, uncertified, units, metrics, access, tls, clock, logger };
   scope.defer(await openFleetPorts(config, shared));
+  security?.start();
   await units.start();
   network = metrics.network = await openNetworkOf(config, machineId, kv, modules, scope);
   metrics.overlay = new PeerPings({
@@ -163,7 +178,11 @@ async function openStore(
   config: AgentConfig,
   modules: AgentModules,
   scope: Scope,
-  { metrics, servers }: { metrics: MetricsOfAgent; servers: Dialing },
+  {
+    metrics,
+    servers,
+    peerPolicy,
+  }: { metrics: MetricsOfAgent; servers: Dialing; peerPolicy: TlsPolicy | undefined },
 ): Promise<{
   kv: KvClient;
   admin: AdminClient;
@@ -179,8 +198,9 @@ async function openStore(
         etcdVersion: config.etcdVersion,
         trace: config.log.level === "debug",
         advertiseClientUrls: config.advertiseClientUrls,
+        admitsLearners: Boolean(config.adminSocket),
       },
-      { ...modules, scope, meters: metrics.serverMeters() },
+      { ...modules, scope, meters: metrics.serverMeters(), peerPolicy },
     );
     metrics.observe(server);
     return { kv: server.kv, admin: server.admin, server, uncertified: null };
@@ -194,7 +214,8 @@ async function openStore(
   });
   const { servers: dial, shareServersCert } = config.tls;
   const hasCertificate = dial.tls.certFile !== undefined && store.endpoints.some(isTls);
-  if (!hasCertificate || shareServersCert) return { kv, admin: kv, server: null, uncertified: null };
+  if (!hasCertificate || shareServersCert || config.adminSocket)
+    return { kv, admin: kv, server: null, uncertified: null };
   const options = { endpoints: store.endpoints, requestTimeoutMs, dial };
   const uncertified = new UncertifiedRelay(options, { ...modules, own: kv });
   scope.defer(() => uncertified.kv.close());
@@ -237,7 +258,10 @@ async function openNetworkOf(
 
 async function assertPortsFree(config: AgentConfig): Promise<void> {
   const peer = config.store.type === "member" ? config.store.server.listenPeer : [];
-  const lists = [peer, config.listenClient, config.metrics.listen, config.fleet.listen];
+  const admin = config.adminSocket
+    ? [{ host: "", port: 0, path: config.adminSocket, flag: "admin-socket" }]
+    : [];
+  const lists = [admin, peer, config.listenClient, config.metrics.listen, config.fleet.listen];
   assertApart(lists);
   for (const address of lists.flat()) await assertListenable(address.flag, address);
 }

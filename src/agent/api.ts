@@ -23,6 +23,7 @@ import { RemoteAuthority } from "../server/auth/remote-authority.ts";
 import type { Server } from "../server/server-types.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
+import { localUser, type Security } from "../trust/security.ts";
 import { fleetRouter } from "../units/api/plugin.ts";
 import { agentApi } from "./argosy-routes.ts";
 import { certificateUserOf } from "./certificate-user.ts";
@@ -39,6 +40,7 @@ export interface ApiModules {
   readonly kv: KvClient;
   readonly admin: AdminClient;
   readonly server: Server | null;
+  readonly security: Security | null;
   readonly network: NetworkSource;
   readonly status: StatusSource;
   readonly units: UnitsOfAgent;
@@ -56,7 +58,7 @@ export interface ApiModules {
 
 /** Listens on every client address, or throws ListenError. */
 export async function openApi(config: AgentConfig, modules: ApiModules): Promise<ClientListener> {
-  const { kv, server, metrics, clock, turn } = modules;
+  const { kv, server, security, metrics, clock, turn } = modules;
   const logger = modules.logger.child({ module: "api" });
   const health = new Health();
   const uncertified = verifiesAllClients(config.tls, config.listenClient) ? null : modules.uncertified;
@@ -64,6 +66,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     kv: uncertified?.kv ?? kv,
     admin: uncertified?.kv ?? modules.admin,
     gate: server?.gate ?? uncertified ?? gateElsewhere,
+    ...security?.rpcs,
     health,
   });
   const now = config.metrics.extensive ? () => clock.now() : null;
@@ -74,7 +77,8 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     { clock, turn, logger, observer, http: http.server, closing: () => health.shutdown() },
   );
   metrics.clients = grpc;
-  if (server && config.tls.client?.namesUser) {
+  if (security) await security.install(http);
+  else if (server && config.tls.client?.namesUser) {
     http.addHook(
       "onRequest",
       refuseCertified(() => server.store.auth.table.enabled),
@@ -85,11 +89,13 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
   const { places } = config.network;
   const networkPrefix = places[0].prefix;
   const networks = new Map(places.map(({ name, prefix }) => [name, prefix]));
-  const guard = server?.httpAuthority ?? new RemoteAuthority({ ...modules, uncertified });
-  http.addHook(
-    "onRequest",
-    guardHttp({ networkPrefix, certificateUser: certificateUserOf(config.tls) }, guard),
-  );
+  if (!security) {
+    const guard = server?.httpAuthority ?? new RemoteAuthority({ ...modules, uncertified });
+    http.addHook(
+      "onRequest",
+      guardHttp({ networkPrefix, certificateUser: certificateUserOf(config.tls) }, guard),
+    );
+  }
   await http.register(opsPlugin({ ...opsOf(modules), etcdVersion: config.etcdVersion }));
   await http.register(
     agentApi({ networkPrefix, networks }, { kv, status: modules.status, network: modules.network }),
@@ -103,8 +109,11 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
       v2.close();
     },
   };
+  const local = config.adminSocket
+    ? [{ host: "", port: 0, path: config.adminSocket, flag: "admin-socket", user: localUser }]
+    : [];
   const listener = new ClientListener(
-    { listen: config.listenClient, connectionsMax: connectionsMax(ownOpenFilesMax()) },
+    { listen: [...config.listenClient, ...local], connectionsMax: connectionsMax(ownOpenFilesMax()) },
     { grpc, http: http.server, hotHttp: v2.port, streams, clock, logger, tls: modules.tls },
   );
   await listener.listen();

@@ -2,6 +2,7 @@
  * The ports that are fleet's alone: those of `--fleet-listen`, those that systemd hands over (`fleet.socket`), and the unix socket where fleetctl
  * looks. That socket's file says who may open it, so it asks for no user; the others ask for what the client port asks for.
  */
+
 import { chmodSync, chownSync } from "node:fs";
 import fastify, { type FastifyInstance } from "fastify";
 import type { Access } from "../api/gateway/access.ts";
@@ -20,6 +21,7 @@ import type { Server } from "../server/server-types.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import { readAccounts } from "../supervisor/host/accounts.ts";
+import type { Security } from "../trust/security.ts";
 import { answerAsFleet, fleetRouter } from "../units/api/plugin.ts";
 import { fleetVersion } from "../units/api/version.ts";
 import { certificateUserOf } from "./certificate-user.ts";
@@ -32,6 +34,7 @@ interface FleetPortModules {
   readonly kv: KvClient;
   readonly admin: AdminClient;
   readonly server: Server | null;
+  readonly security?: Security | null;
   readonly uncertified: UncertifiedRelay | null;
   readonly units: UnitsOfAgent;
   readonly metrics: MetricsOfAgent;
@@ -53,7 +56,8 @@ export async function openFleetPorts(
   modules: FleetPortModules,
 ): Promise<() => Promise<void>> {
   const closings: (() => Promise<void>)[] = [];
-  const handed = activatedSockets(process.env, process.pid);
+  // A secured host serves fleet's API only to root and to certificates.
+  const handed = modules.security ? [] : activatedSockets(process.env, process.pid);
   const listen = [...config.listen, ...handed.map((descriptor) => ({ host: "", port: 0, descriptor }))];
   if (listen.length > 0) closings.push(await openGuarded(listen, tls, modules));
   // A `fleet.socket` is the usual one already, unless another is asked for.
@@ -92,10 +96,12 @@ async function openSocket(
   try {
     // Takes away what a dead process left behind.
     await assertListenable("fleet-socket", { host: "", port: 0, path });
-    const group = (await readAccounts()).gid(socketGroup);
-    const close = await serve(newApp(), [{ host: "", port: 0, path }], modules);
+    const group = modules.security ? undefined : (await readAccounts()).gid(socketGroup);
+    const app = newApp();
+    modules.security?.auditLocal(app);
+    const close = await serve(app, [{ host: "", port: 0, path }], modules);
     if (group !== undefined && process.getuid?.() === 0) chownSync(path, 0, group);
-    chmodSync(path, 0o660);
+    chmodSync(path, modules.security ? 0o600 : 0o660);
     return close;
   } catch (error) {
     const fields = { path, error: messageOf(error) };

@@ -20,7 +20,7 @@ export function accessOf({
 /** Registers access rules and gateway; must come before the other plugins. Gives what has to be closed before the port. */
 export async function registerGateway(
   http: FastifyInstance,
-  config: Pick<AgentConfig, "gateway" | "store">,
+  config: Pick<AgentConfig, "gateway" | "store" | "adminSocket">,
   modules: {
     methods: GrpcMethods;
     access: Access;
@@ -35,7 +35,10 @@ export async function registerGateway(
   if (!config.gateway.enabled) return undefined;
   const { store } = config;
   const limits = store.type === "member" ? { txnOperationsMax: store.server.limits.txnOperationsMax } : {};
-  const gateway = new Gateway({ methods, ...receiveLimit(config), ...limits }, rest);
+  const gateway = new Gateway(
+    { methods, ...receiveLimit(config), ...limits, knowsUsers: Boolean(config.adminSocket) },
+    rest,
+  );
   await http.register(gatewayPlugin(gateway, access));
   return gateway;
 }

@@ -2,6 +2,7 @@
  * The cluster as `GET /argosy/v1/status` describes it: what one agent knows, on one screen. 64-bit ids are hexadecimal
  * text, since JSON numbers lose their low bits. agent/ fills it in through `StatusSource`.
  */
+import type { HostView } from "../trust/core/messages.ts";
 export interface AgentStatus {
   readonly self: {
     readonly name: string;
@@ -18,6 +19,10 @@ export interface AgentStatus {
     readonly raftIndex: number;
     readonly revision: number;
   };
+  /** Servers and workers, including those that are down. A worker of a secured cluster lists only itself. */
+  readonly hosts: readonly HostView[];
+  /** Unsafe settings of this agent. */
+  readonly warnings: readonly string[];
   readonly members: readonly MemberStatus[];
   readonly machines: readonly MachineStatus[];
   readonly units: readonly UnitStatus[];

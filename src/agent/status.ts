@@ -1,18 +1,41 @@
 /** Gathers what `agent status` shows from the parts of this agent (agent/status-document.ts says what each field means). */
 
+import { anonymous } from "../api/v3/gate.ts";
 import { hex, type MemberId } from "../base/ids.ts";
 import { agentVersion } from "../base/version.ts";
 import { storeProblem } from "../client/store-problem.ts";
+import { type AgentConfig, isLoopback } from "../config/config.ts";
+import { verifiesAllClients } from "../config/tls.ts";
+import { placeOf } from "../config/urls.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import type { StorePass } from "../server/auth/store-pass.ts";
 import type { Server } from "../server/server-types.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
+import type { Security } from "../trust/security.ts";
 import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./status-document.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 
+/** The addresses outside loopback on which this agent serves clients without asking for a certificate. */
+export function openAddressesOf({ listenClient, fleet, tls }: AgentConfig): string[] {
+  return [...listenClient, ...fleet.listen]
+    .filter(
+      (address) =>
+        address.path === undefined && !isLoopback(address.host) && !verifiesAllClients(tls, [address]),
+    )
+    .map(placeOf);
+}
+
+interface StatusOptions {
+  readonly name: string;
+  readonly role: "server" | "worker";
+  readonly openAddresses?: readonly string[];
+}
+
 export class StatusGatherer implements StatusSource {
   readonly #self: { readonly name: string; readonly role: "server" | "worker" };
+  readonly #openAddresses: readonly string[];
+  readonly #security: Security | null;
   readonly #kv: KvClient;
   readonly #server: Server | null;
   readonly #pass: Pick<StorePass, "problem"> | undefined;
@@ -21,16 +44,19 @@ export class StatusGatherer implements StatusSource {
 
   /** `units` and `network` start after the API does; null until then. */
   constructor(
-    options: { name: string; role: "server" | "worker" },
+    { name, role, openAddresses = [] }: StatusOptions,
     modules: {
       kv: KvClient;
       server: Server | null;
+      security?: Security | null;
       pass?: Pick<StorePass, "problem">;
       units: () => UnitsOfAgent | null;
       network: () => NetworkModule | null;
     },
   ) {
-    this.#self = options;
+    this.#self = { name, role };
+    this.#openAddresses = openAddresses;
+    this.#security = modules.security ?? null;
     this.#kv = modules.kv;
     this.#server = modules.server;
     this.#pass = modules.pass;
@@ -40,10 +66,16 @@ export class StatusGatherer implements StatusSource {
 
   async status(signal: AbortSignal): Promise<AgentStatus> {
     const problems: string[] = [];
-    const [cluster, units] = await Promise.all([
-      this.#cluster(signal, problems),
-      this.#unitStatus(problems),
+    const isOwnHostOnly = this.#security !== null && this.#server === null;
+    const [cluster, units, secured, warnings] = await Promise.all([
+      isOwnHostOnly ? this.#clusterIfReachable(signal, problems) : this.#cluster(signal, problems),
+      isOwnHostOnly
+        ? { machines: [], units: this.#units()?.localStatus() ?? [] }
+        : this.#unitStatus(problems),
+      this.#security?.status(),
+      this.#warnings(signal),
     ]).catch(throwExplained);
+    problems.push(...(secured?.problems ?? []));
     const passProblem = this.#pass?.problem;
     if (passProblem) problems.push(`units: ${passProblem}`);
     const network = this.#network();
@@ -57,17 +89,54 @@ export class StatusGatherer implements StatusSource {
         version: agentVersion,
       },
       ...cluster,
+      hosts: secured?.hosts ?? [],
+      warnings,
       ...units,
-      subnets: (network?.leases() ?? []).map(
-        (lease): SubnetStatus => ({
-          subnet: lease.subnet,
-          publicIp: lease.publicIp,
-          backend: lease.backend,
-          self: lease.self,
-        }),
-      ),
+      subnets: (network?.leases() ?? [])
+        .filter(({ self }) => self || !isOwnHostOnly)
+        .map(
+          (lease): SubnetStatus => ({
+            subnet: lease.subnet,
+            publicIp: lease.publicIp,
+            backend: lease.backend,
+            self: lease.self,
+          }),
+        ),
       problems: [...new Set(problems)],
     };
+  }
+
+  async #warnings(signal: AbortSignal): Promise<string[]> {
+    if (this.#openAddresses.length === 0) return [];
+    const isOpen = this.#server
+      ? !this.#server.store.auth.table.enabled
+      : await this.#servesAnonymous(signal);
+    const danger = "anyone who can connect can run commands as root on every host";
+    return isOpen
+      ? [`no authentication on ${this.#openAddresses.join(", ")}: ${danger}; see docs/guide/security.md`]
+      : [];
+  }
+
+  #servesAnonymous(signal: AbortSignal): Promise<boolean> {
+    const request = { key: Buffer.of(0), serializable: true };
+    return this.#kv.range(request, { signal, caller: { ...anonymous, isRelayed: true } }).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** A worker that is cut off still shows its own state. */
+  async #clusterIfReachable(
+    signal: AbortSignal,
+    problems: string[],
+  ): Promise<Pick<AgentStatus, "cluster" | "members">> {
+    try {
+      return await this.#cluster(AbortSignal.any([signal, AbortSignal.timeout(2000)]), problems);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      problems.push("store: no server can be reached with this host's certificate");
+      return { cluster: { id: "", leader: null, term: 0, raftIndex: 0, revision: 0 }, members: [] };
+    }
   }
 
   async #cluster(signal: AbortSignal, problems: string[]): Promise<Pick<AgentStatus, "cluster" | "members">> {

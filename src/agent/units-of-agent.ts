@@ -42,6 +42,8 @@ export interface UnitsOfAgent {
   start(): Promise<void>;
   /** Units are there without an engine too; then no machines are. Rejects with AgentError while the store does not answer. */
   status(): Promise<UnitsStatus>;
+  /** Only the units that this host has loaded. */
+  localStatus(): UnitStatus[];
 }
 
 /** The units' share of the status screen; `problem` says why nothing is known of machines. */
@@ -122,6 +124,11 @@ export async function openUnits(
       units.describe({ primaryIp: addressOf(next), metadata: next.metadata });
     },
     start: () => units.start(),
+    localStatus: () =>
+      units.localUnits().map(({ name, launched, active, sub }) => {
+        const state = launched ? "launched" : "loaded";
+        return { name, desired: state, current: state, machine: options.machineId, active, sub };
+      }),
     status: async () => statusOf(await units.units(), await stateOrNone(units)),
   };
 }

@@ -3,6 +3,7 @@
  * and without TLS, over TCP and unix sockets. The bytes that were looked at go back to the socket, so that neither side can
  * tell it was looked at.
  */
+
 import type { Server as HttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { assert } from "../base/assert.ts";
@@ -10,6 +11,7 @@ import { errnoOf, messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
 import { listenOn } from "../base/listen.ts";
 import type { Clock, Logger } from "../base/ports.ts";
+import { setConnectionUser } from "./connection-user.ts";
 import { ListenError } from "./transport/errors.ts";
 import type { GrpcServer } from "./transport/grpc-server.ts";
 
@@ -36,6 +38,8 @@ export interface ListenAddress {
   readonly tls?: "only" | "optional";
   /** The flag that named it, for errors. */
   readonly flag?: string;
+  /** For a unix socket that only its owner may open: the user that its clients act as. */
+  readonly user?: string;
 }
 
 /** What speaks TLS (host/tls/tls-port.ts): gives what takes raw connections, and hands on those that are let in. */
@@ -143,8 +147,11 @@ export class ClientListener {
 
   async #openServer(address: ListenAddress): Promise<Server> {
     const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: tcpKeepaliveMs };
-    const server = createServer(options, (socket) => this.#accept(socket, address.tls));
-    await listenOn(server, address, backlog).catch((error) => {
+    const server = createServer(options, (socket) => this.#accept(socket, address));
+    const umask = address.user === undefined ? null : process.umask(0o177);
+    const listening = listenOn(server, address, backlog);
+    if (umask !== null) process.umask(umask);
+    await listening.catch((error) => {
       throw listenError(address, error);
     });
     return server.on("error", (error) => {
@@ -160,14 +167,15 @@ export class ClientListener {
     return !full;
   }
 
-  #accept(socket: Socket, tls: ListenAddress["tls"]): void {
-    if (!this.#admits()) {
+  #accept(socket: Socket, { tls, user }: ListenAddress): void {
+    // Remote clients must not be able to lock out the local administrator.
+    if (user === undefined && !this.#admits()) {
       socket.destroy();
       return;
     }
     this.#open++;
     socket.on("close", () => this.#open--);
-    if (tls === undefined) this.#decide(socket, null);
+    if (tls === undefined) this.#decide(socket, user ?? null);
     else if (tls === "only") this.#beginTls(socket);
     else {
       this.#firstBytes(socket, (seen) => {
@@ -188,6 +196,7 @@ export class ClientListener {
 
   /** `user` is who the client's certificate says it is. */
   #decide(socket: Socket, user: string | null): void {
+    if (user !== null) setConnectionUser(socket, user);
     this.#firstBytes(socket, (seen) => {
       const protocol = protocolOf(seen);
       if (protocol === "undecided") return null;

@@ -1,7 +1,11 @@
 /** The front `agent`: the tree of its commands, and how a command's outcome becomes an exit code. */
+
 import { AgentError } from "../base/errors.ts";
-import type { Command, Group } from "./command.ts";
+import { ca, credentials, recoveryKey, token } from "./access/index.ts";
+import type { Arguments, Command, Group } from "./command.ts";
+import { connectionOptions } from "./common-options.ts";
 import { debug } from "./debug/index.ts";
+import { completeConnection } from "./default-connection.ts";
 import { leave } from "./leave/index.ts";
 import { machine } from "./machine/index.ts";
 import { member } from "./member/index.ts";
@@ -9,6 +13,7 @@ import { net } from "./net/index.ts";
 import { parse } from "./parse.ts";
 import { gateway, grpcProxy } from "./proxy/index.ts";
 import { run } from "./run/index.ts";
+import { init, join } from "./setup/index.ts";
 import { snapshot } from "./snapshot/index.ts";
 import { status } from "./status/index.ts";
 import { storeLine } from "./store-commands.ts";
@@ -17,6 +22,8 @@ import { unit } from "./unit/index.ts";
 import { version } from "./version/index.ts";
 
 const commands: readonly Command[] = [
+  init,
+  join,
   run,
   status,
   member,
@@ -25,6 +32,10 @@ const commands: readonly Command[] = [
   machine,
   leave,
   net,
+  token,
+  credentials,
+  ca,
+  recoveryKey,
   gateway,
   grpcProxy,
   debug,
@@ -36,6 +47,7 @@ export const agentCommands: Group = {
   name: "agent",
   summary: "Run and manage a cluster: key-value store, unit scheduler and overlay network.",
   examples: [
+    ["init", "Create a secured cluster on this host; add hosts with agent join"],
     ["run", "Run a one-member cluster on loopback"],
     ["status", "Show members, machines, units and subnets"],
     [
@@ -58,11 +70,19 @@ export const agentFront: Front = async (words, terminal) => {
       return 0;
     }
     const handle = await parsed.action.load();
-    return await handle(parsed.given, terminal);
+    // The store's commands also read etcdctl's variables, and complete the connection after that (store-flags.ts).
+    const connects = parsed.action.options.endpoint === connectionOptions.endpoint;
+    return await handle(connects ? withConnection(parsed.given, terminal) : parsed.given, terminal);
   } catch (error) {
     return explain(error, terminal);
   }
 };
+
+function withConnection(given: Arguments, { environment }: Terminal): Arguments {
+  if (given.maybe("tunnel")) return given;
+  const named = ["endpoint", "credentials", "cacert", "cert", "key"].map((flag) => [flag, given.maybe(flag)]);
+  return given.with({ ...completeConnection(Object.fromEntries(named), environment) });
+}
 
 /** `help unit start` is `unit start --help`; nothing at all is `--help`; `--version` is `version`. */
 function asHelp(words: readonly string[]): readonly string[] {

@@ -18,6 +18,11 @@ export const connectionOptions: Readonly<Record<string, Options>> = {
     defaultDescription: `${defaultEndpoint}; https if --cacert or --cert is set`,
     describe: "Comma-separated client URLs of agents; the first reachable one is used",
   },
+  credentials: {
+    type: "string",
+    describe: "File written by agent credentials create, which holds the endpoints, certificate and key",
+    defaultDescription: "~/.config/argosy/credentials, if it exists",
+  },
   user: {
     type: "string",
     describe:

@@ -1,7 +1,9 @@
 /** `agent member` and `agent snapshot save` are etcdctl's commands in another form, so they find the cluster as `agent get` does. */
+
 import { endpointsOf } from "./client.ts";
 import type { Arguments } from "./command.ts";
 import { connectionOptions, defaultEndpoint } from "./common-options.ts";
+import { withDefaultConnection } from "./compat/etcdctl/global-flags.ts";
 import { withAgentEnvironment } from "./store-flags.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -15,10 +17,9 @@ export function withEtcdctlVariables(
     const value = given.maybe(flag);
     if (value !== undefined) own.set(flag === "endpoint" ? "endpoints" : flag, value);
   }
-  const { values } = withAgentEnvironment(
-    { values: own, words: [], separator: undefined },
+  const { values } = withDefaultConnection(
+    withAgentEnvironment({ values: own, words: [], separator: undefined }, environment, () => {}),
     environment,
-    () => {},
   );
   const {
     endpoints = new URL(defaultEndpoint).host,

@@ -14,7 +14,14 @@ function ownName({ name }: Flag): string | undefined {
   return name === "password" || name in connectionOptions ? name : undefined;
 }
 
-export const agentFlags: readonly Flag[] = globalFlags.flatMap((flag) => {
+const credentials: Flag = {
+  name: "credentials",
+  kind: "text",
+  initial: "",
+  describe: connectionOptions.credentials!.describe!,
+};
+
+export const agentFlags: readonly Flag[] = [...globalFlags, credentials].flatMap((flag) => {
   // As the agent's other commands have it: -o, --output.
   if (flag.name === "write-out")
     return [flag, { ...flag, short: "o", alias: "output", describe: "Output format; equivalent to -w" }];

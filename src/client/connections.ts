@@ -25,7 +25,7 @@ export interface ConnectionsOptions {
 }
 
 export class Connections {
-  readonly #endpoints: readonly Endpoint[];
+  #endpoints: readonly Endpoint[];
   readonly #options: ConnectionsOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -42,6 +42,13 @@ export class Connections {
     this.#options = options;
     this.#clock = modules.clock;
     this.#logger = modules.logger;
+  }
+
+  /** For later connections; the current one stays. */
+  setEndpoints(endpoints: readonly string[]): void {
+    this.#endpoints = endpoints.map((each) => parseEndpoint(each, this.#options.tls !== undefined));
+    this.#handshakeProblems.clear();
+    this.#next = 0;
   }
 
   get count(): number {

@@ -46,6 +46,11 @@ export class RemoteKv implements KvClient, AdminClient {
     });
   }
 
+  /** Replaces the servers to connect to. Throws RemoteKvError for a malformed endpoint. */
+  setEndpoints(endpoints: readonly string[]): void {
+    this.#connections.setEndpoints(endpoints);
+  }
+
   /** True if a connection is open, or one attempt at each endpoint opens one. */
   canConnect(): Promise<boolean> {
     return this.#connections.get().then(

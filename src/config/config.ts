@@ -103,11 +103,15 @@ export interface AgentConfig {
   readonly grpc: GrpcServerOptions;
   /** The etcd version that clients are told. */
   readonly etcdVersion: string;
+  /** Set if, and only if, the host belongs to a cluster created by `agent init`. */
+  readonly adminSocket: string | null;
 }
 
 export interface NameRules {
   /** Accept any printable member name, as etcd does. */
   readonly anyName?: boolean;
+  /** The flags were derived from the files of a secured host (trust/host/run-flags.ts). */
+  readonly isSecured?: boolean;
 }
 
 /** sun_path of unix(7), with the zero byte at its end. */
@@ -149,6 +153,7 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
     v2: read(flags, "enable-v2"),
     grpc: parseGrpc(flags),
     etcdVersion: parseEtcdVersion(flags),
+    adminSocket: rules.isSecured ? read(flags, "admin-socket") : null,
   };
 }
 

@@ -29,6 +29,8 @@ interface Details {
 
 export type Flag = readonly [value: ValueType<unknown>, help: string, details?: Details];
 
+export const defaultAdminSocket = "/run/argosy/agent.sock";
+
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 export const longDurations: Range = [0, 10_000 * hourMs];
@@ -39,6 +41,7 @@ const general = {
   "data-dir": [string("data"), "Path to the data directory", { common: true }],
   role: [oneOf(["server", "worker"], "server"), "Role of this agent. A server is a raft member; a worker connects to servers", { common: true }],
   "config-file": [string(), "Path to a file of name=value lines that set these flags; reloaded on SIGHUP", { common: true }],
+  "admin-socket": [path(defaultAdminSocket), "Path to the unix socket on which root administers a cluster created by agent init"],
   "log-level": [oneOf(["debug", "info", "warn", "error"], "info"), "Minimum severity of log messages", { common: true }],
   "log-format": [oneOf(["json", "text", "etcd"], "json"), "Log format; etcd is JSON with etcd's field names", { common: true }],
   "log-outputs": [string("stderr"), "Comma-separated log destinations: stderr, stdout or files to append to"],

@@ -1,9 +1,7 @@
-/** TLS of one agent: its files are judged before anything is changed, and then kept up to date. */
-import type { Clock, Logger } from "../base/ports.ts";
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
 import { dialing } from "../host/tls/dialing.ts";
 import type { PeerTls } from "../host/tls/port-tls.ts";
-import { assertPortUsable, TlsPort } from "../host/tls/tls-port.ts";
+import { assertPortUsable, TlsPort, type TlsPortModules } from "../host/tls/tls-port.ts";
 import type { PeerSecurity } from "../peer/transport.ts";
 import type { AgentConfig } from "./config.ts";
 import { isTls, placeOf } from "./urls.ts";
@@ -22,10 +20,7 @@ export function assertTlsUsable({ tls, store }: AgentConfig): void {
 }
 
 /** Null where no address asks for it. Throws TlsFileError. */
-export function openClientTls(
-  { tls }: Pick<AgentConfig, "tls">,
-  modules: { readonly clock: Clock; readonly logger: Logger },
-): TlsPort | null {
+export function openClientTls({ tls }: Pick<AgentConfig, "tls">, modules: TlsPortModules): TlsPort | null {
   const logger = modules.logger.child({ module: "tls" });
   for (const { flag, reason } of tls.ignored)
     logger.warn({ flag, reason }, "TLS flag has no effect and does not restrict connections");
@@ -39,13 +34,10 @@ export function openClientTls(
       { flag: "client-cert-auth" },
       "client certificates are verified against the public CAs; set --trusted-ca-file to use your own CA",
     );
-  return tls.client && new TlsPort(tls.client, { clock: modules.clock, logger });
+  return tls.client && new TlsPort(tls.client, { ...modules, logger });
 }
 
 /** Throws TlsFileError. */
-export function openPeerTls(
-  { port, dial }: PeerTls,
-  modules: { readonly clock: Clock; readonly logger: Logger },
-): PeerSecurity {
+export function openPeerTls({ port, dial }: PeerTls, modules: TlsPortModules): PeerSecurity {
   return { front: port && new TlsPort(port, modules), dialing: dialing(dial, modules) };
 }

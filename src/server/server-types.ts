@@ -7,6 +7,7 @@ import type { Clock, Logger, Random } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
 import type { ServerConfig } from "../config/config.ts";
+import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { Store } from "../store/store.ts";
@@ -29,6 +30,8 @@ export interface ServerOptions extends ServerConfig {
   readonly advertiseClientUrls: readonly string[];
   /** The etcd version that clients are told, if not the default. */
   readonly etcdVersion?: string;
+  /** See LeaderOptions. */
+  readonly admitsLearners?: boolean;
   /** Entries that stay in the log behind a snapshot; 5000 unless given. */
   readonly catchUpEntries?: number;
 }
@@ -43,6 +46,7 @@ export interface ServerModules {
   /** The member was removed from the cluster and has stopped to serve; the process may end. */
   readonly removed?: () => void;
   readonly meters: ServerMeters;
+  readonly peerPolicy?: TlsPolicy | undefined;
   /** What the clients' work of one turn of the loop shares; for each kind of its own unless given. */
   readonly turn?: TurnBudget;
 }

@@ -36,7 +36,7 @@ export async function openServer(options: ServerOptions, modules: ServerModules)
   await log?.link();
   const storage = await openStorage(data, identity, modules);
   const logger = modules.logger.child({ module: "peer" });
-  const tls = options.peerTls && openPeerTls(options.peerTls, { clock, logger });
+  const tls = options.peerTls && openPeerTls(options.peerTls, { clock, logger, policy: modules.peerPolicy });
   const peers = (handlers: PeerNetworkHandlers): PeerNetwork =>
     new PeerTransport(
       { self: identity.memberId, clusterId: identity.clusterId, listen: options.listenPeer },

@@ -2,12 +2,15 @@
  * The JSON gateway (etcd.md 12): JSON to protobuf, the very methods that gRPC clients call, and back. So identity, the gate and
  * every error come from one place. It knows neither HTTP nor WebSocket; those are carriers.
  */
+
 import type { IncomingHttpHeaders } from "node:http";
+import type { Socket } from "node:net";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { statusTable } from "../../store/wire/status.ts";
+import { connectionUser } from "../connection-user.ts";
 import { grpcReceiveBytesMax } from "../transport/direct-grpc-server.ts";
 import { type GrpcMethods, type GrpcObserver, noObserver } from "../transport/grpc-method.ts";
 import { parseGrpcTimeout } from "../transport/grpc-timeout.ts";
@@ -44,13 +47,20 @@ export class Gateway implements CallContext {
   readonly logger: Logger;
   /** What all its clients send is read through here. */
   readonly input: InputTurns;
+  readonly #knowsUsers: boolean;
   readonly #methods: GrpcMethods;
   readonly #clock: Clock;
   readonly #txnElementsMax: number;
   readonly #calls = new Map<GatewayCall, (() => void) | undefined>();
 
   constructor(
-    options: { methods: GrpcMethods; receiveBytesMax?: number; txnOperationsMax?: number },
+    options: {
+      methods: GrpcMethods;
+      receiveBytesMax?: number;
+      txnOperationsMax?: number;
+      /** Identifies callers by their connection, as gRPC does. etcd's gateway does not. */
+      knowsUsers?: boolean;
+    },
     modules: {
       clock: Clock;
       /** What clients' work shares; reading has its own unless given. */
@@ -65,6 +75,7 @@ export class Gateway implements CallContext {
     this.observer = modules.observer ?? noObserver;
     this.logger = modules.logger;
     this.#methods = options.methods;
+    this.#knowsUsers = options.knowsUsers ?? false;
     this.#clock = modules.clock;
     const now = (): number => modules.clock.now();
     const turn = modules.turn ?? ownTurn(() => modules.clock.now());
@@ -72,8 +83,9 @@ export class Gateway implements CallContext {
   }
 
   /** Serves one call; the carrier is told everything from here on. */
-  open(route: Route, headers: IncomingHttpHeaders, carrier: Carrier, address?: string): void {
-    const metadata = metadataOf(headers, address);
+  open(route: Route, headers: IncomingHttpHeaders, carrier: Carrier, socket?: Socket): void {
+    const certificateUser = socket && this.#knowsUsers ? connectionUser(socket) : undefined;
+    const metadata = metadataOf(headers, { address: socket?.remoteAddress, certificateUser });
     const method = this.#methods.get(route.rpc);
     const modules = { carrier, context: this };
     if (method === undefined) {

@@ -2,9 +2,12 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Metadata } from "../transport/grpc-method.ts";
 
-export function metadataOf(headers: IncomingHttpHeaders, address?: string): Metadata {
+export function metadataOf(
+  headers: IncomingHttpHeaders,
+  client: Pick<Metadata, "address" | "certificateUser"> = {},
+): Metadata {
   return {
-    address,
+    ...client,
     get(name) {
       const value =
         (name === "authorization" ? headers.authorization : undefined) ?? headers[`grpc-metadata-${name}`];

@@ -59,7 +59,7 @@ function serve(gateway: Gateway, request: IncomingMessage, response: ServerRespo
     refuse(response, 405, GrpcCode.UNIMPLEMENTED, "Method Not Allowed");
   } else {
     const carrier = new HttpCarrier(request, response, { turns: gateway.input });
-    gateway.open(route, request.headers, carrier, request.socket.remoteAddress);
+    gateway.open(route, request.headers, carrier, request.socket);
   }
 }
 

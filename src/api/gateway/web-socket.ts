@@ -63,7 +63,7 @@ export class WebSocketCalls {
         ? { ...request.headers, authorization: `${bearer} ${token}` }
         : request.headers;
     const carrier = new WebSocketCarrier(socket, { turns: this.#gateway.input });
-    this.#gateway.open(route, headers, carrier, request.socket.remoteAddress);
+    this.#gateway.open(route, headers, carrier, request.socket);
   }
 }
 

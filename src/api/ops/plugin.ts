@@ -58,8 +58,8 @@ export function monitorPlugin(modules: MonitorModules): (app: FastifyInstance) =
   });
 }
 
-function monitorRoutes(app: FastifyInstance, modules: MonitorModules): void {
-  const health: RouteHandlerMethod = async (request, reply) => {
+function healthHandler(modules: MonitorModules): RouteHandlerMethod {
+  return async (request, reply) => {
     const serializable = queryValues(request, "serializable")[0] === "true";
     const reason = await healthReason(modules, { serializable, exclude: queryValues(request, "exclude") });
     modules.observer.health(reason === "");
@@ -67,19 +67,27 @@ function monitorRoutes(app: FastifyInstance, modules: MonitorModules): void {
     const body = JSON.stringify({ health: reason === "" ? "true" : "false", reason });
     return reason === "" ? reply.type(plainText).send(body) : goError(reply, 503, body);
   };
-  getRoute(app, "/health", health);
+}
+
+/** /health, /livez and /readyz. */
+export function healthRoutes(app: FastifyInstance, modules: MonitorModules): void {
+  getRoute(app, "/health", healthHandler(modules));
   for (const probe of Object.keys(healthChecks) as Probe[]) {
     probeRoute(app, modules, probe, `/${probe}`, (name, excluded) => !excluded.includes(name));
     for (const only of Object.keys(healthChecks[probe])) {
       probeRoute(app, modules, probe, `/${probe}/${only}`, (name) => name === only);
     }
   }
+}
+
+function monitorRoutes(app: FastifyInstance, modules: MonitorModules): void {
+  healthRoutes(app, modules);
   const { serverMetrics } = modules;
   if (!serverMetrics) {
     metricsRoute(app, modules);
     return;
   }
-  getRoute(app, "/proxy/health", health);
+  getRoute(app, "/proxy/health", healthHandler(modules));
   metricsRoute(app, modules, "/proxy/metrics");
   metricsRoute(app, modules, "/metrics", async (own) => withMissingFamilies(await serverMetrics(), own));
 }

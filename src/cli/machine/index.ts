@@ -50,6 +50,14 @@ export const machine: Group = {
     forMachines("undrain", "Resume scheduling units on a drained machine", async () => {
       return (await import("./drain.ts")).handleUndrain;
     }),
+    {
+      name: "remove",
+      positionals: "<name>",
+      summary: "Remove a host from a cluster created by agent init, and revoke its certificate at once",
+      options: connectionOptions,
+      examples: [["machine remove h4", "Remove the host named h4; its units move after the agent TTL"]],
+      load: async () => (await import("./remove.ts")).handleRemove,
+    },
     forMachines(
       "forget",
       "Declare a machine permanently lost and reschedule its units, including those with Lost=wait",

@@ -4,8 +4,11 @@ import { type Remark, runAgent } from "../../agent/run-agent.ts";
 import { type AgentConfig, parseConfig } from "../../config/config.ts";
 import { flagsOf, lineError, readConfigFile, type Setting } from "../../config/config-file.ts";
 import type { RunFlags } from "../../config/flags.ts";
+import { read } from "../../config/flags.ts";
 import { ConfigError } from "../../config/values.ts";
 import { storedPeerUrls, withPeerUrls } from "../../server/membership/later-start.ts";
+import { HostFiles } from "../../trust/host/host-files.ts";
+import { securedFlags } from "../../trust/host/run-flags.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { truthOf } from "../compat/etcdctl/flags.ts";
 import { runOptions } from "./options.ts";
@@ -43,7 +46,11 @@ function configOf(
     Object.keys(runOptions).map((flag) => [flag, given.maybe(flag) ?? filed[flag]]),
   );
   try {
-    return parseConfig(withPeerUrls(flags, stored));
+    const files = new HostFiles(read(flags, "data-dir"));
+    const host = files.settings();
+    return host
+      ? parseConfig(securedFlags(flags, files, host), { isSecured: true })
+      : parseConfig(withPeerUrls(flags, stored));
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const setting = settings.findLast(({ flag }) => flag === error.detail.flag);

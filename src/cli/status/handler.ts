@@ -7,5 +7,10 @@ import { screen } from "./screen.ts";
 export const handleStatus: Handler = async (given, terminal) => {
   const status = await (await connect(given, terminal)).get<AgentStatus>("/argosy/v1/status");
   terminal.out(given.text("output") === "json" ? `${JSON.stringify(status, null, 2)}\n` : screen(status));
-  return 0;
+  if (!given.flag("check")) return 0;
+  const down =
+    status.hosts?.filter(({ state }) => state === "down").map(({ name }) => `host ${name} is down`) ?? [];
+  const failures = [...(status.cluster.leader === null ? ["the cluster has no leader"] : []), ...down];
+  terminal.complain(...failures.map((failure) => `check failed: ${failure}`));
+  return failures.length > 0 ? 1 : 0;
 };

@@ -6,9 +6,14 @@ export const status: Action = {
   name: "status",
   positionals: "",
   summary: "Show members, machines, units and subnets",
-  options: { ...connectionOptions, ...outputOption },
+  options: {
+    ...connectionOptions,
+    ...outputOption,
+    check: { type: "boolean", describe: "Exit with code 1 if the cluster has no leader or a host is down" },
+  },
   examples: [
     ["status", "Print the status as tables"],
+    ["status --check", "Use the exit code for monitoring"],
     ["status -o json", "Print the status as JSON"],
     ["status --endpoint http://10.0.0.2:2379", "Show the status as seen by another agent"],
   ],

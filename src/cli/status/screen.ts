@@ -11,15 +11,27 @@ export function screen(status: AgentStatus): string {
   const leader = status.members.find((member) => member.leader);
   const leads = leader ? leader.name || leader.id : (cluster.leader ?? "none");
   const head = [
+    ...(status.warnings ?? []).map((warning) => `WARNING: ${warning}`),
     `${self.name} (${self.role}${self.memberId ? ` ${self.memberId}` : ""}, version ${self.version})`,
     `cluster ${cluster.id}, leader ${leads}, term ${cluster.term}, revision ${cluster.revision}`,
     ...problems.map((problem) => `problem: ${problem}`),
   ]
     .map(printable)
     .join("\n");
-  return [`${head}\n`, members(status), machines(status), units(status), subnetTable(status.subnets)].join(
-    "\n",
-  );
+  return [
+    `${head}\n`,
+    ...hosts(status),
+    members(status),
+    machines(status),
+    units(status),
+    subnetTable(status.subnets),
+  ].join("\n");
+}
+
+/** An agent of an older release sends no hosts. */
+function hosts({ hosts: list = [] }: AgentStatus): string[] {
+  const rows = list.map(({ name, role, address, state, version }) => [name, role, address, state, version]);
+  return list.length === 0 ? [] : [table(["HOST", "ROLE", "ADDRESS", "STATE", "VERSION"], rows)];
 }
 
 function members({ members: list }: AgentStatus): string {

@@ -1,5 +1,12 @@
-/** Creates X.509 certificates (RFC 5280) with ECDSA P-256 keys, for --auto-tls and for tests. */
-import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
+/** Creates X.509 certificates (RFC 5280) with ECDSA P-256 keys, for a secured cluster's CA, --auto-tls and tests. */
+import {
+  createHash,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+  X509Certificate,
+} from "node:crypto";
 import { isIP } from "node:net";
 import { loadX509, pem, type X509 } from "./x509.ts";
 
@@ -12,14 +19,19 @@ export interface CertificateOptions {
   readonly notAfter: Date;
   readonly isAuthority?: boolean;
   /** The signing CA. Without it the certificate is self-signed. */
-  readonly issuer?: Certificate;
+  readonly issuer?: Issuer;
+  /** Leaves out the serverAuth usage. */
+  readonly isClientOnly?: boolean;
 }
 
-export interface Certificate {
+export interface Certificate extends Issuer {
   readonly certificatePem: string;
   readonly keyPem: string;
-  readonly key: KeyObject;
   readonly serial: bigint;
+}
+
+export interface Issuer {
+  readonly key: KeyObject;
   /** The subject name in DER. */
   readonly subject: Buffer;
   /** The subject key identifier. */
@@ -29,15 +41,39 @@ export interface Certificate {
 const ecdsaWithSha256 = "1.2.840.10045.4.3.2";
 const attributeTypes = { organization: "2.5.4.10", commonName: "2.5.4.3" } as const;
 
+/** With a new key. */
 export function makeCertificate(options: CertificateOptions): Certificate {
+  const { privateKey: key, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const keyPem = key.export({ type: "pkcs8", format: "pem" }).toString();
+  return { ...signCertificate(options, publicKey, options.issuer?.key ?? key), key, keyPem };
+}
+
+/** The CA of a certificate that this module created. */
+export function issuerOf(certificatePem: string, key: KeyObject): Issuer {
+  const { AsnConvert, Certificate } = loadX509();
+  const { raw, publicKey } = new X509Certificate(certificatePem);
+  const { subject } = AsnConvert.parse(raw, Certificate).tbsCertificate;
+  return { key, subject: Buffer.from(AsnConvert.serialize(subject)), keyId: keyIdOf(publicKey) };
+}
+
+function keyIdOf(publicKey: KeyObject): Buffer {
+  return createHash("sha1")
+    .update(publicKey.export({ type: "spki", format: "der" }))
+    .digest();
+}
+
+export function signCertificate(
+  options: CertificateOptions,
+  publicKey: KeyObject,
+  signingKey: KeyObject,
+): Omit<Certificate, "key" | "keyPem"> {
   const x509 = loadX509();
   const { AsnConvert } = x509;
-  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   // The leading 1 keeps the DER integer positive and minimal.
   const serial = Buffer.concat([Buffer.of(1), randomBytes(15)]);
   const subject = subjectOf(options);
   const spki = publicKey.export({ type: "spki", format: "der" });
-  const keyId = createHash("sha1").update(spki).digest();
+  const keyId = keyIdOf(publicKey);
   const { issuer } = options;
   const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ecdsaWithSha256 });
   const tbsCertificate = new x509.TBSCertificate({
@@ -51,13 +87,11 @@ export function makeCertificate(options: CertificateOptions): Certificate {
     extensions: new x509.Extensions(extensionsOf(options, keyId)),
   });
   const encode = (value: object): Buffer => Buffer.from(AsnConvert.serialize(value));
-  const signature = sign("sha256", encode(tbsCertificate), issuer?.key ?? privateKey);
+  const signature = sign("sha256", encode(tbsCertificate), signingKey);
   const signatureValue = new Uint8Array(signature).buffer;
   const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
   return {
     certificatePem: pem("CERTIFICATE", encode(certificate)),
-    keyPem: privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
-    key: privateKey,
     serial: BigInt(`0x${serial.toString("hex")}`),
     subject: encode(subject),
     keyId,
@@ -94,8 +128,8 @@ function extensionsOf(options: CertificateOptions, keyId: Buffer): X509.Extensio
     const keyIdentifier = new x509.KeyIdentifier(issuer.keyId);
     add(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier }));
   }
-  if (!isAuthority)
-    add(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage([x509.id_kp_serverAuth, x509.id_kp_clientAuth]));
+  const purposes = [...(options.isClientOnly ? [] : [x509.id_kp_serverAuth]), x509.id_kp_clientAuth];
+  if (!isAuthority) add(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(purposes));
   if (hosts.length > 0) {
     const names = hosts.map((host) => new x509.GeneralName(generalName(host)));
     add(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names));

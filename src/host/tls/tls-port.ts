@@ -25,14 +25,30 @@ const handshakeMs = 10_000;
 /** Takes a connection over. `user` is the common name of its certificate, where that says who calls. */
 export type Secured = (socket: Socket, user: string | null) => void;
 
+/** Further rules for a port that requires client certificates. */
+export interface TlsPolicy {
+  /** Why a verified certificate may not connect, or null. Never rejects. */
+  admit(socket: Socket, certificate: X509Certificate): Promise<string | null>;
+  /** Takes over the connections without a certificate, which are otherwise closed. */
+  readonly anonymous?: (socket: Socket) => void;
+}
+
+export interface TlsPortModules {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly policy?: TlsPolicy | undefined;
+}
+
 export class TlsPort {
+  readonly #policy: TlsPolicy | undefined;
   readonly #options: PortTls;
   readonly #files: FreshFiles<PortSecrets>;
   readonly #clock: Clock;
   readonly #refusals: LimitedLog;
 
   /** Reads the files, or makes them. Throws TlsFileError. */
-  constructor(options: PortTls, modules: { readonly clock: Clock; readonly logger: Logger }) {
+  constructor(options: PortTls, modules: TlsPortModules) {
+    this.#policy = modules.policy;
     const { identity } = options;
     const files = identity.type === "files" ? identity : selfSignedFiles(identity);
     this.#options = options;
@@ -90,14 +106,16 @@ export class TlsPort {
     const presented = socket.authorized ? null : socket.getPeerCertificate(true);
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) {
-      this.#refuse(socket, "client did not present a certificate");
+      if (this.#policy?.anonymous) this.#policy.anonymous(socket);
+      else this.#refuse(socket, "client did not present a certificate");
       return;
     }
     const secrets = this.#files.current();
     const problem =
       (presented && verifyAgain(presented, String(socket.authorizationError), secrets)) ??
       revocationOf(certificate, secrets) ??
-      refusalOf(certificate, this.#options);
+      refusalOf(certificate, this.#options) ??
+      (this.#policy ? await this.#policy.admit(socket, certificate) : null);
     if (problem !== null) {
       this.#refuse(socket, problem);
       return;

@@ -158,6 +158,7 @@ function createClusterServices(
       self: identity.memberId,
       joined: identity.joined,
       clusterToken: options.clusterToken,
+      admitsLearners: options.admitsLearners ?? false,
       requestBytesMax,
       timeoutMs,
     },

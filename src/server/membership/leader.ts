@@ -36,6 +36,8 @@ import type { VotersPlan } from "./voters.ts";
 export interface LeaderOptions extends MembershipConfig {
   readonly self: MemberId;
   readonly clusterToken: string;
+  /** Adds a learner even if a voter is down or has only just connected. A learner cannot cost the quorum, but etcd refuses it then. */
+  readonly admitsLearners?: boolean;
   /** Of a change with the list of all members: one entry of the log has to fit a message. */
   readonly requestBytesMax: number;
   /** Who asks waits so long; a change is not begun later. */
@@ -192,7 +194,8 @@ export class MembershipLeader {
     const { voters, learnersMax, strictReconfigCheck } = this.#options;
     const voting = standing.members.filter((member) => !member.isLearner).length;
     const isLearner = asked || (voters !== null && voting >= voters);
-    if (strictReconfigCheck) checkAdd(standing.members, isLearner, this.#modules.connections);
+    if (strictReconfigCheck && !(asked && this.#options.admitsLearners))
+      checkAdd(standing.members, isLearner, this.#modules.connections);
     const added: Member = { ID: this.#freeId(peerURLs), name: "", peerURLs, clientURLs: [], isLearner };
     return planAdd(standing, added, voters === null ? learnersMax : membersPerListMax);
   }

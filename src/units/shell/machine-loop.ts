@@ -2,6 +2,7 @@
  * The shell of the machine reconciler: feeds it the registry, the driver's events and confirmations, carries its tasks
  * out, and reports to the engine: regularly, and at once when something changed.
  */
+
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
@@ -19,6 +20,7 @@ import {
   type ReportAnswer,
   reportPeriodMs,
   reportRetryMs,
+  type UnitReport,
 } from "../core/report.ts";
 import { ReportDelta } from "../core/report-delta.ts";
 import { hashOfUnitText } from "../core/unit-file.ts";
@@ -117,6 +119,11 @@ export class MachineLoop {
     const { machine } = this.#options;
     const drained = this.#modules.view.registry.metadataOf(machine)[drainingKey] === "true";
     return { ...machine, draining: this.#draining || drained };
+  }
+
+  /** The units of this machine, as it would report them now. */
+  get units(): readonly UnitReport[] {
+    return this.#machine.reports();
   }
 
   /** Units that are here, or not quite gone. */

@@ -2,6 +2,7 @@
  * The units module of one agent: the copy of the registry, the machine reconciler where there is a driver, the engine
  * while this agent leads, and the service that the API fronts use. Starts and stops as one.
  */
+
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
@@ -10,7 +11,7 @@ import type { UnitDriver } from "../core/driver.ts";
 import type { UnitExplanation } from "../core/explain.ts";
 import { presumedStates } from "../core/presumed.ts";
 import { giveUpUnit } from "../core/registry-writes.ts";
-import type { MachineDescription, MachineReport, ReportAnswer } from "../core/report.ts";
+import type { MachineDescription, MachineReport, ReportAnswer, UnitReport } from "../core/report.ts";
 import type {
   MachineView,
   MetadataChange,
@@ -188,6 +189,11 @@ export class UnitsModule implements UnitsService {
     const stored = await this.#store.read(name);
     if (!stored) return null;
     return viewOfUnit(name, stored, await this.#statesOrPresumed([name], () => this.statesOf([name])));
+  }
+
+  /** Known without the leader. */
+  localUnits(): readonly UnitReport[] {
+    return this.#machine?.units ?? [];
   }
 
   machines(): Promise<readonly MachineView[]> {

@@ -28,6 +28,8 @@ interface Common {
 export interface Action extends Common {
   /** The words that it takes, as its usage shows them: `<key> [range_end]`. */
   readonly takes: string;
+  /** It contacts no server. */
+  readonly isOffline?: true;
   load(): Promise<Handler>;
 }
 

@@ -11,7 +11,7 @@ import { CtlError, exitCode, Told } from "./exit.ts";
 import { type Found, findCommand } from "./find.ts";
 import { type Flag, FlagError, helpFlag, isYes, type Parsed, parseFlags } from "./flags.ts";
 import { Given } from "./given.ts";
-import { debugs, globalFlags, settingsOf, withEnvironment } from "./global-flags.ts";
+import { debugs, globalFlags, settingsOf, withDefaultConnection, withEnvironment } from "./global-flags.ts";
 import { withoutLoss } from "./words.ts";
 
 /** What the name brings along that the commands are called by. */
@@ -89,7 +89,8 @@ async function run(
     );
     if (debugs(parsed)) for (const setting of settingsOf(parsed)) terminal.complain(setting);
     const handle = await command.load();
-    return (await handle({ given: new Given(line.flags, parsed), terminal })) ?? 0;
+    const connected = command.isOffline ? parsed : withDefaultConnection(parsed, terminal.environment);
+    return (await handle({ given: new Given(line.flags, connected), terminal })) ?? 0;
   } catch (error) {
     if (error instanceof CtlError) {
       terminal.complain(`Error: ${error.message}`);

@@ -1,5 +1,7 @@
 /** The flags of every command: whom to ask, who asks, and the form of the answer. */
 
+import { completeConnection } from "../../default-connection.ts";
+import { CliError } from "../../errors.ts";
 import { CtlError, exitCode } from "./exit.ts";
 import { type Flag, isYes, type Parsed, problemOf } from "./flags.ts";
 
@@ -113,4 +115,29 @@ export function settingsOf(parsed: Parsed): string[] {
 
 export function debugs(parsed: Parsed): boolean {
   return isYes(parsed.values.get("debug") ?? "false");
+}
+
+/** Adds the local socket or the credentials file of a secured cluster (cli/default-connection.ts). Throws CtlError. */
+export function withDefaultConnection(
+  parsed: Parsed,
+  environment: Readonly<Record<string, string | undefined>>,
+): Parsed {
+  const values = new Map(parsed.values);
+  if (values.has("discovery-srv")) return parsed;
+  const [endpoint, credentials, cacert, cert, key] = [
+    "endpoints",
+    "credentials",
+    "cacert",
+    "cert",
+    "key",
+  ].map((name) => values.get(name));
+  try {
+    const found = completeConnection({ endpoint, credentials, cacert, cert, key }, environment);
+    for (const [name, value] of Object.entries(found))
+      if (value !== undefined) values.set(name === "endpoint" ? "endpoints" : name, value);
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    throw new CtlError(exitCode.failed, error.message);
+  }
+  return { ...parsed, values };
 }

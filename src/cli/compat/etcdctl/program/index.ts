@@ -4,6 +4,7 @@ import { type Action, type Group, text, yes } from "../command.ts";
 const shell = (name: string, example: string, root: () => Group): Action => ({
   name,
   takes: "",
+  isOffline: true,
   summary: `Print the completion script for ${name}`,
   flags: [],
   examples: [[example, "Install the completion script"]],
@@ -25,6 +26,7 @@ export const completion = (root: () => Group): Group => ({
 
 export const version: Action = {
   name: "version",
+  isOffline: true,
   takes: "",
   summary: "Print the version",
   flags: [],

@@ -1,0 +1,68 @@
+/** The parts of an agent's start that only a host of a secured cluster has (trust/DESIGN.md). */
+import { mkdirSync, rmSync, symlinkSync } from "node:fs";
+import { dirname } from "node:path";
+import { assert } from "../base/assert.ts";
+import { errnoOf } from "../base/errors.ts";
+import type { Clock, Logger } from "../base/ports.ts";
+import type { Scope } from "../base/scope.ts";
+import { RemoteKv } from "../client/remote-kv.ts";
+import { ConfigError } from "../config/values.ts";
+import type { TlsPolicy } from "../host/tls/tls-port.ts";
+import type { Server } from "../server/server-types.ts";
+import type { KvClient } from "../store/kv.ts";
+import { HostFiles } from "../trust/host/host-files.ts";
+import { secureServer } from "../trust/secured-server.ts";
+import { secureWorker } from "../trust/secured-worker.ts";
+import type { Security, SecurityModules } from "../trust/security.ts";
+import { Connections } from "../trust/shell/connections.ts";
+import { enroll } from "../trust/shell/enroll.ts";
+
+export interface SecuredStart {
+  readonly peerPolicy: TlsPolicy;
+  /** Call it once the store is open. */
+  open(
+    modules: Pick<SecurityModules, "leader" | "tls" | "health"> & {
+      kv: KvClient;
+      server: Server | null;
+      machineId: string;
+    },
+  ): Promise<Security>;
+}
+
+/** Throws ConfigError. */
+export function makeSocketDirectory(socket: string): void {
+  try {
+    mkdirSync(dirname(socket), { recursive: true, mode: 0o755 });
+  } catch (error) {
+    throw new ConfigError(
+      "admin-socket",
+      `cannot create ${dirname(socket)} (${errnoOf(error)}); run as root or choose another path`,
+    );
+  }
+}
+
+/** Call it before the store is opened. Throws TrustError. */
+export async function prepareSecured(
+  { dataDir, adminSocket }: { readonly dataDir: string; readonly adminSocket: string },
+  given: { readonly scope: Scope; readonly clock: Clock; readonly logger: Logger },
+): Promise<SecuredStart> {
+  const files = new HostFiles(dataDir);
+  const settings = files.settings();
+  assert(settings !== null, "a secured configuration comes from the host's settings");
+  const common = { ...given, logger: given.logger.child({ module: "trust" }), files, settings };
+  if (settings.role === "server") await enroll(settings, common);
+  // Commands such as `endpoint status --cluster` go from the socket on to other servers, and need this host's certificate for that.
+  const link = `${adminSocket}.tls`;
+  rmSync(link, { force: true });
+  if (settings.role === "server") symlinkSync(files.tlsDirectory, link);
+  given.scope.defer(() => rmSync(link, { force: true }));
+  const connections = new Connections();
+  return {
+    peerPolicy: { admit: (socket, certificate) => connections.admit("peer", socket, certificate) },
+    open({ kv, server, machineId, ...modules }) {
+      if (server) return secureServer({ ...common, ...modules, server, connections });
+      assert(kv instanceof RemoteKv, "a worker's store is remote");
+      return secureWorker({ ...common, ...modules, kv, machineId });
+    },
+  };
+}

@@ -1,0 +1,119 @@
+/** `agent credentials`. The private key is created here and never sent. */
+import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import type { CredentialView, Issued } from "../../trust/core/messages.ts";
+import { checkedName } from "../../trust/core/records.ts";
+import { newKeyPair } from "../../trust/host/ca.ts";
+import { writePrivateFile } from "../../trust/host/host-files.ts";
+import type { ApiClient } from "../client.ts";
+import type { Arguments, Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { credentialsText } from "../default-connection.ts";
+import { durationMs } from "../duration.ts";
+import { failure, usageError } from "../errors.ts";
+import type { Terminal } from "../terminal.ts";
+import { each } from "../unit/each.ts";
+import { printList, request, timeText } from "./request.ts";
+
+export const handleCreate: Handler = async (given, terminal) => {
+  const name = checkedName(given.text("name"));
+  const prefix = given.maybe("prefix");
+  const roles = [
+    given.maybe("role"),
+    prefix === undefined ? undefined : "application",
+    given.flag("existing-user") ? "existing" : undefined,
+  ];
+  const [role, ...others] = roles.filter((each) => each !== undefined);
+  if (role === undefined || others.length > 0)
+    throw usageError("agent credentials create: pass exactly one of --role, --prefix and --existing-user");
+  const out = outputOf(given, name, role);
+  if (filesOf(out, role).some(existsSync))
+    throw failure(`${out} already holds credentials; remove it, or choose another path with --out`);
+  await obtain({ given, terminal, client: await connect(given, terminal), out }, "/credentials", {
+    name,
+    role,
+    prefix,
+  });
+  return 0;
+};
+
+export const handleRenew: Handler = async (given, terminal) => {
+  const name = checkedName(given.text("name"));
+  const client = await connect(given, terminal);
+  const known = (await list(client)).find((each) => each.name === name);
+  if (!known) throw failure(`there are no credentials named ${name}; see agent credentials list`);
+  await obtain(
+    { given, terminal, client, out: outputOf(given, name, known.role) },
+    `/credentials/${name}/certificate`,
+    {},
+  );
+  return 0;
+};
+
+export const handleList: Handler = async (given, terminal) => {
+  printList({ given, terminal }, await list(await connect(given, terminal)), {
+    NAME: ({ name }) => name,
+    ROLE: ({ role }) => role,
+    PREFIX: ({ prefix }) => prefix ?? "",
+    EXPIRES: ({ expires }) => timeText(expires),
+  });
+  return 0;
+};
+
+export const handleRevoke: Handler = async (given, terminal) => {
+  const client = await connect(given, terminal);
+  return each(given.list("name").map(checkedName), terminal, async (name) => {
+    await request(client, "DELETE", `/credentials/${name}`);
+    return `Revoked the credentials of ${name}`;
+  });
+};
+
+async function list(client: ApiClient): Promise<CredentialView[]> {
+  return (await request<{ credentials: CredentialView[] }>(client, "GET", "/credentials")).credentials;
+}
+
+const isForApplication = (role: string): boolean => role === "application" || role === "existing";
+
+function filesOf(out: string, role: string): string[] {
+  return isForApplication(role) ? ["ca.pem", "cert.pem", "key.pem"].map((name) => join(out, name)) : [out];
+}
+
+/** Checked before the cluster is asked, since a key that cannot be saved is lost. */
+function outputOf(given: Arguments, name: string, role: string): string {
+  const out = resolve(given.maybe("out") ?? (isForApplication(role) ? name : `${name}.credentials`));
+  const found = existsSync(out) ? statSync(out) : undefined;
+  if (found && (isForApplication(role) ? !found.isDirectory() : !found.isFile()))
+    throw failure(
+      `${out} is not a ${isForApplication(role) ? "directory" : "regular file"}; choose another path with --out`,
+    );
+  const directory = found?.isDirectory() ? out : dirname(out);
+  try {
+    accessSync(directory, constants.W_OK);
+  } catch {
+    throw failure(`${directory} does not exist or is not writable; choose another path with --out`);
+  }
+  return out;
+}
+
+async function obtain(
+  { given, terminal, client, out }: { given: Arguments; terminal: Terminal; client: ApiClient; out: string },
+  path: string,
+  body: object,
+): Promise<void> {
+  const { privateKey, publicKey } = newKeyPair();
+  const ttlMs = durationMs("ttl", given.text("ttl"));
+  const issued = await request<Issued & CredentialView>(client, "POST", path, { ...body, publicKey, ttlMs });
+  const { name, role, certificate, authorities, servers, expires } = issued;
+  const paths = filesOf(out, role);
+  const texts = isForApplication(role)
+    ? [authorities.join(""), certificate, privateKey]
+    : [credentialsText(issued, privateKey)];
+  for (const [at, file] of paths.entries()) await writePrivateFile(file, texts[at]!);
+  const [ca, cert, key] = paths;
+  const usage = isForApplication(role)
+    ? `etcdctl --endpoints ${servers.join()} --cacert ${ca} --cert ${cert} --key ${key} endpoint status`
+    : `agent status --credentials ${out}`;
+  terminal.out(
+    `Wrote the credentials of ${name} (${role}) to ${out}. They expire at ${timeText(expires)}. Try:\n\n  ${usage}\n`,
+  );
+}

@@ -1,0 +1,154 @@
+/** The commands that manage access to a cluster created by `agent init`: tokens, credentials, the CA and the recovery key. */
+import type { Options } from "yargs";
+import type { Action, Group } from "../command.ts";
+import { connectionOptions, outputOption } from "../common-options.ts";
+
+function action(line: string, summary: string, load: Action["load"], more: Partial<Action> = {}): Action {
+  const [, name = "", positionals = ""] = line.split(" ");
+  const examples: Action["examples"] = [
+    [line.replace(/<(\w+)\.*>/, (_, word: string) => word.toUpperCase()), summary],
+  ];
+  return {
+    name,
+    positionals,
+    summary,
+    examples,
+    load,
+    ...more,
+    options: { ...more.options, ...connectionOptions },
+  };
+}
+
+const tokens = () => import("./token.ts");
+
+export const token: Group = {
+  name: "token",
+  summary: "Manage the tokens with which hosts join",
+  examples: [["token create --role worker", "Print a token for agent join"]],
+  commands: [
+    action("token create", "Create a join token and print it", async () => (await tokens()).handleCreate, {
+      options: {
+        role: {
+          type: "string",
+          choices: ["server", "worker"],
+          default: "worker",
+          describe:
+            "Role of the joining host. A server token works once; a worker token works for any number of hosts",
+        },
+        ttl: { type: "string", default: "1h", describe: "Time until the token expires" },
+      },
+      examples: [
+        ["token create --role server", "Create a token for one server"],
+        ["token create --role worker --ttl 24h", "Create a token that workers can use for a day"],
+      ],
+    }),
+    action(
+      "token list",
+      "List the join tokens, without their secrets",
+      async () => (await tokens()).handleList,
+      { options: outputOption },
+    ),
+    action(
+      "token revoke <token..>",
+      "Revoke join tokens, given by ID or in full",
+      async () => (await tokens()).handleRevoke,
+    ),
+  ],
+};
+
+const credentialsModule = () => import("./credentials.ts");
+const fileOptions: Readonly<Record<string, Options>> = {
+  out: {
+    type: "string",
+    describe: "File to write, or for an application the directory",
+    defaultDescription: "NAME.credentials, or NAME/ for an application",
+  },
+  ttl: { type: "string", default: "2160h", describe: "Time until the certificate expires" },
+};
+
+export const credentials: Group = {
+  name: "credentials",
+  summary: "Manage the certificates of people and applications",
+  examples: [
+    ["credentials create alice --role admin", "Write alice.credentials, for use with --credentials"],
+  ],
+  commands: [
+    action(
+      "credentials create <name>",
+      "Create a user and write its certificate and key",
+      async () => (await credentialsModule()).handleCreate,
+      {
+        options: {
+          role: {
+            type: "string",
+            choices: ["admin", "operator", "viewer"],
+            describe:
+              "Role of a person: a viewer reads the state of units and hosts, an operator also changes units, an admin may do everything",
+          },
+          prefix: { type: "string", describe: "Key prefix that an application may read and write" },
+          "existing-user": {
+            type: "boolean",
+            describe: "Issue the certificate for a user that the store already has, with that user's roles",
+          },
+          ...fileOptions,
+        },
+        examples: [
+          ["credentials create alice --role operator", "Write alice.credentials, for use with --credentials"],
+          [
+            "credentials create shop --prefix /shop/",
+            "Write shop/ca.pem, cert.pem and key.pem for any etcd client",
+          ],
+        ],
+      },
+    ),
+    action(
+      "credentials renew <name>",
+      "Write a new certificate; earlier ones stay valid until they expire",
+      async () => (await credentialsModule()).handleRenew,
+      { options: fileOptions },
+    ),
+    action("credentials list", "List the credentials", async () => (await credentialsModule()).handleList, {
+      options: outputOption,
+    }),
+    action(
+      "credentials revoke <name..>",
+      "Revoke credentials and close their connections",
+      async () => (await credentialsModule()).handleRevoke,
+    ),
+  ],
+};
+
+const authority = () => import("./ca.ts");
+
+export const ca: Group = {
+  name: "ca",
+  summary: "Manage the cluster's certificate authority",
+  examples: [["ca rotate", "Replace the CA without an outage"]],
+  commands: [
+    action(
+      "ca status",
+      "Show the CA, and what still uses the previous one",
+      async () => (await authority()).handleStatus,
+      { options: outputOption },
+    ),
+    action(
+      "ca rotate",
+      "Create a new CA and move all hosts to it",
+      async () => (await authority()).handleRotate,
+    ),
+    action(
+      "ca retire",
+      "Stop trusting the previous CA now, which invalidates its credentials and tokens",
+      async () => (await authority()).handleRetire,
+    ),
+  ],
+};
+
+export const recoveryKey: Action = {
+  name: "recovery-key",
+  positionals: "",
+  summary: "Print the key that is needed to restore a snapshot of this cluster",
+  options: connectionOptions,
+  examples: [["recovery-key > recovery.key", "Save the key; store it apart from the snapshots"]],
+  load: async () => (await authority()).handleRecoveryKey,
+};

@@ -1,0 +1,51 @@
+/** `agent token`. */
+import type { TokenView } from "../../trust/core/messages.ts";
+import { parseToken } from "../../trust/core/token.ts";
+import type { ApiClient } from "../client.ts";
+import type { Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { durationMs } from "../duration.ts";
+import { usageError } from "../errors.ts";
+import { each } from "../unit/each.ts";
+import { printList, request, timeText } from "./request.ts";
+
+export async function createToken(
+  client: ApiClient,
+  body: { role: string; ttlMs?: number },
+): Promise<string> {
+  return (await request<{ token: string }>(client, "POST", "/tokens", body)).token;
+}
+
+export const handleCreate: Handler = async (given, terminal) => {
+  const body = { role: given.text("role"), ttlMs: durationMs("ttl", given.text("ttl")) };
+  terminal.out(`${await createToken(await connect(given, terminal), body)}\n`);
+  return 0;
+};
+
+export const handleList: Handler = async (given, terminal) => {
+  const { tokens } = await request<{ tokens: TokenView[] }>(await connect(given, terminal), "GET", "/tokens");
+  printList(
+    { given, terminal },
+    tokens.toSorted((a, b) => a.expires - b.expires),
+    {
+      ID: ({ id }) => id,
+      ROLE: ({ role }) => role,
+      STATE: ({ usedBy, expires }) =>
+        usedBy ? `used by ${usedBy}` : expires <= Date.now() ? "expired" : "valid",
+      EXPIRES: ({ expires }) => timeText(expires),
+      "CREATED BY": ({ createdBy }) => createdBy,
+    },
+  );
+  return 0;
+};
+
+export const handleRevoke: Handler = async (given, terminal) => {
+  const ids = given.list("token").map((word) => (word.startsWith("argosy") ? parseToken(word).id : word));
+  if (!ids.every((id) => /^[0-9a-f]{12}$/.test(id)))
+    throw usageError("agent token revoke: pass a token, or its ID from agent token list");
+  const client = await connect(given, terminal);
+  return each(ids, terminal, async (id) => {
+    await request(client, "DELETE", `/tokens/${id}`);
+    return `Revoked token ${id}`;
+  });
+};

@@ -1,0 +1,74 @@
+/** `agent init`, `agent join` and `agent reset`: the commands that make a host part of a secured cluster, or no longer. */
+import type { Options } from "yargs";
+import type { Action } from "../command.ts";
+
+const dataDirOption: Readonly<Record<string, Options>> = {
+  "data-dir": { type: "string", default: "/var/lib/argosy", describe: "Path to the data directory" },
+};
+
+const hostOptions = (address: string): Readonly<Record<string, Options>> => ({
+  name: { type: "string", describe: "Name of this host in the cluster", defaultDescription: "the host name" },
+  advertise: {
+    type: "string",
+    describe: "IPv4 address that other hosts use to reach this one",
+    defaultDescription: address,
+  },
+  ...dataDirOption,
+  "no-service": {
+    type: "boolean",
+    describe: "Only prepare the data directory for agent run --data-dir; do not install argosy.service",
+  },
+  timeout: { type: "string", default: "60s", describe: "Time to wait for the agent to serve" },
+});
+
+export const init: Action = {
+  name: "init",
+  positionals: "",
+  summary: "Create a secured cluster with this host as its first server",
+  options: {
+    ...hostOptions("that of the default route's interface"),
+    network: {
+      type: "string",
+      describe: "Address range of the overlay network, such as 10.200.0.0/16, or off",
+      defaultDescription: "a private range that no route of this host overlaps",
+    },
+    "from-snapshot": { type: "string", describe: "Start from a snapshot of an Argosy or etcd cluster" },
+    "recovery-key-file": {
+      type: "string",
+      describe:
+        "File with the output of agent recovery-key, or - for standard input; keeps the snapshot's CA, workers and credentials",
+    },
+    "new-ca": {
+      type: "boolean",
+      describe: "Discard the snapshot's CA, hosts and credentials, and keep only its data",
+    },
+  },
+  examples: [
+    ["init", "Create a cluster and start argosy.service"],
+    [
+      "init --advertise 10.0.0.1 --network 10.200.0.0/16",
+      "Choose the host's address and the overlay's range",
+    ],
+    ["init --from-snapshot backup.db --recovery-key-file recovery.key", "Bring back a lost cluster"],
+  ],
+  load: async () => (await import("./init.ts")).handleInit,
+};
+
+export const join: Action = {
+  name: "join",
+  positionals: "[token]",
+  summary: "Join this host to a cluster created by agent init",
+  options: {
+    "token-file": {
+      type: "string",
+      describe: "Read the token from this file, or from standard input if it is -",
+    },
+    ...hostOptions("the one that reaches the servers"),
+  },
+  examples: [
+    ["join argosy1_AAEK...", "Join as a server or a worker, depending on the token"],
+    ["join --token-file token.txt", "Keep the token off the command line"],
+    ["join - < token.txt", "Read the token from standard input"],
+  ],
+  load: async () => (await import("./join.ts")).handleJoin,
+};

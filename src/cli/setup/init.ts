@@ -1,0 +1,159 @@
+/** `agent init`. */
+import { createCluster } from "../../agent/create-cluster.ts";
+import { primaryAddress } from "../../host/primary-address.ts";
+import { parseNetworkConfig } from "../../network/core/config.ts";
+import { formatPrefix, networkOf, type Prefix, parsePrefix } from "../../network/core/ipv4.ts";
+import { machineIdOf } from "../../server/identity.ts";
+import { collidingRoute, freeRange } from "../../trust/core/overlay-range.ts";
+import { parseClusterKey } from "../../trust/host/ca.ts";
+import { removeService } from "../../trust/host/service.ts";
+import {
+  assertHostFree,
+  beginAttempt,
+  deleteHostFiles,
+  endAttempt,
+  hostRoutes,
+} from "../../trust/host/setup.ts";
+import type { Founding } from "../../trust/shell/found-cluster.ts";
+import { createToken } from "../access/token.ts";
+import type { Arguments, Handler } from "../command.ts";
+import { failure, usageError } from "../errors.ts";
+import type { Terminal } from "../terminal.ts";
+import {
+  isUnfinished,
+  localAgent,
+  readSecret,
+  reportOverlay,
+  type Setup,
+  setupOf,
+  startAndWait,
+} from "./host.ts";
+
+export const handleInit: Handler = async (given, terminal) => {
+  const setup = await setupOf(given);
+  const { files } = setup;
+  const existing = files.settings();
+  // An init that was interrupted after this point may already have served, so it is resumed rather than redone.
+  const isResumed = existing?.role === "server" && existing.isFounder === true && isUnfinished(setup);
+  if (existing && !isResumed) {
+    const advice = "see agent status, or run agent reset to take it out";
+    throw failure(`this host is already in a cluster, as ${existing.role} ${existing.name}; ${advice}`);
+  }
+  if (!existing) await prepare(setup, given, terminal);
+  if (!setup.withService) {
+    await endAttempt(files);
+    terminal.out(`Start the server with:\n\n  agent run --data-dir ${files.dataDir}\n\n`);
+    terminal.out(
+      "Then add hosts with agent token create and agent join, and save the output of agent recovery-key.\n",
+    );
+    return 0;
+  }
+  try {
+    await startAndWait({ ...setup, name: existing?.name ?? setup.name }, terminal);
+  } catch (error) {
+    if (!isResumed) await undo(setup);
+    throw error;
+  }
+  await endAttempt(files);
+  await reportOverlay(terminal);
+  await printNextSteps(terminal);
+  return 0;
+};
+
+async function prepare(setup: Setup, given: Arguments, terminal: Terminal): Promise<void> {
+  const { files, name } = setup;
+  const snapshot = given.maybe("from-snapshot") ?? null;
+  const keyFile = given.maybe("recovery-key-file");
+  const newCa = given.flag("new-ca");
+  if (snapshot === null && (keyFile !== undefined || newCa))
+    throw usageError(`--${newCa ? "new-ca" : "recovery-key-file"} requires --from-snapshot`);
+  if (keyFile !== undefined && newCa)
+    throw usageError("--new-ca cannot be combined with --recovery-key-file");
+  const recoveryKey =
+    keyFile === undefined ? null : parseClusterKey(await readSecret("recovery-key-file", keyFile, terminal));
+  const networkConfig = overlayChoice(given.maybe("network"), terminal);
+  const address = given.maybe("advertise") ?? primaryAddress();
+  if (address === "127.0.0.1" && given.maybe("advertise") === undefined)
+    throw failure(
+      "this host has no IPv4 address that others could reach; configure one, or pass --advertise 127.0.0.1",
+    );
+  await assertHostFree(files, "server", address);
+
+  await beginAttempt(files);
+  try {
+    await deleteHostFiles(files);
+    const founding = {
+      name,
+      address,
+      machineId: machineIdOf(files.dataDir),
+      recoveryKey,
+      newCa,
+      networkConfig,
+    };
+    await files.writeSettings({ ...(await createCluster(files, founding, snapshot)), isFounder: true });
+  } catch (error) {
+    await undo(setup);
+    throw error;
+  }
+  terminal.complain(
+    `${snapshot === null ? "Created a cluster" : "Restored the cluster"} with server ${name} at ${address}`,
+  );
+}
+
+async function undo({ files, withService }: Setup): Promise<void> {
+  if (withService) await removeService(files.dataDir);
+  await deleteHostFiles(files);
+  await endAttempt(files);
+}
+
+/** A restored overlay is kept unless `--network` names a range. Throws `cli.usage` at once for a malformed flag. */
+function overlayChoice(flag: string | undefined, terminal: Terminal): Founding["networkConfig"] {
+  if (flag === "off") return () => null;
+  const configOf = (range: Prefix): string =>
+    JSON.stringify({ Network: formatPrefix(range), Backend: { Type: "vxlan" } });
+  if (flag === undefined) {
+    return (stored) => {
+      if (stored !== null) return null;
+      const range = freeRange(hostRoutes());
+      if (range) return configOf(range);
+      throw failure(
+        "every default overlay range overlaps a route of this host; choose one with --network CIDR, or pass --network off",
+      );
+    };
+  }
+  const range = parsePrefix(flag);
+  if (range === null || networkOf(range).address !== range.address)
+    throw usageError(`--network: "${flag}" is not an IPv4 network such as 10.200.0.0/16, nor off`);
+  const verdict = parseNetworkConfig(configOf(range));
+  if (!verdict.ok) throw usageError(`--network: ${verdict.problem}`);
+  const route = collidingRoute(range, hostRoutes());
+  if (route)
+    terminal.complain(
+      `warning: --network ${flag} overlaps this host's route to ${formatPrefix(networkOf(route))}`,
+    );
+  return () => configOf(range);
+}
+
+async function printNextSteps(terminal: Terminal): Promise<void> {
+  const [server, worker] = await Promise.all(
+    ["server", "worker"].map((role) => createToken(localAgent(), { role })),
+  );
+  terminal.out(`
+The cluster is ready. The tokens below expire in one hour.
+
+To add a server, run this on it (each server needs its own token: agent token create --role server):
+
+  agent join ${server}
+
+To add workers, run this on each:
+
+  agent join ${worker}
+
+Next steps:
+
+  agent status                           Show the cluster
+  agent unit start hello.service         Run a systemd unit on it
+  agent recovery-key                     Print the key that restoring a backup requires; keep it off the cluster
+  agent credentials create NAME --role admin    Use the cluster from another computer
+`);
+}

@@ -1,0 +1,163 @@
+/** `agent join`. */
+import { AgentError } from "../../base/errors.ts";
+import { silent } from "../../base/ports.ts";
+import { agentVersion } from "../../base/version.ts";
+import { machineIdOf } from "../../server/identity.ts";
+import { type JoinToken, parseToken } from "../../trust/core/token.ts";
+import { newKeyPair } from "../../trust/host/ca.ts";
+import { callAny } from "../../trust/host/call.ts";
+import type { HostSettings } from "../../trust/host/host-files.ts";
+import { addressTowards, type FoundCluster, findCluster, requestJoin } from "../../trust/host/join-client.ts";
+import { removeService } from "../../trust/host/service.ts";
+import { assertHostFree, beginAttempt, deleteHostFiles, endAttempt } from "../../trust/host/setup.ts";
+import type { Arguments, Handler } from "../command.ts";
+import { failure, usageError } from "../errors.ts";
+import type { Terminal } from "../terminal.ts";
+import { isUnfinished, readSecret, reportOverlay, type Setup, setupOf, startAndWait } from "./host.ts";
+
+export const handleJoin: Handler = async (given, terminal) => {
+  const token = parseToken(await tokenText(given, terminal));
+  const setup = await setupOf(given);
+  const { files } = setup;
+  const existing = files.settings();
+  const found = await findCluster(token);
+  if (existing && existing.cluster !== found.cluster)
+    throw failure(
+      `this host is ${existing.role} ${existing.name} of another cluster than the token's; run agent reset first`,
+    );
+  const isAccepted = existing !== null && (await callAsHost(setup, found, "GET"));
+  if (isAccepted && !isUnfinished(setup)) {
+    terminal.out(
+      `This host is already in the cluster, as ${existing.role} ${existing.name}. Nothing was changed.\n`,
+    );
+    return 0;
+  }
+  const isNew = existing === null || isUnfinished(setup);
+  const settings = isAccepted ? existing : await obtainIdentity({ setup, given, token, found, existing });
+  terminal.complain(`Received a ${settings.role} certificate for ${settings.name} at ${settings.address}`);
+  if (!setup.withService) {
+    await endAttempt(files);
+    terminal.out(`Finish joining by starting the agent:\n\n  agent run --data-dir ${files.dataDir}\n`);
+    return 0;
+  }
+  const status = await startAndWait({ ...setup, name: settings.name }, terminal).catch(
+    async (error: unknown) => {
+      if (isNew) await withdraw(setup, found, terminal);
+      throw error;
+    },
+  );
+  await endAttempt(files);
+  await reportOverlay(terminal);
+  const isStandby = status.members.some(({ name, isLearner }) => name === settings.name && isLearner);
+  const role = {
+    server: isStandby ? "a standby server (five servers already vote)" : "a voting server",
+    worker: "a worker",
+  };
+  terminal.out(`${settings.name} joined the cluster as ${role[settings.role]}\n`);
+  return 0;
+};
+
+async function tokenText(given: Arguments, terminal: Terminal): Promise<string> {
+  const [word, file] = [given.maybe("token"), given.maybe("token-file")];
+  if (word !== undefined && file !== undefined)
+    throw usageError("agent join: pass either a token or --token-file, not both");
+  if (word === undefined && file === undefined)
+    throw usageError("agent join: missing argument <token>; create one on a server with agent token create");
+  return word !== undefined && word !== "-" ? word : readSecret("token-file", file ?? "-", terminal);
+}
+
+/** True if a server accepted the request with this host's certificate. */
+async function callAsHost(
+  { files }: Setup,
+  { servers }: FoundCluster,
+  method: "GET" | "DELETE",
+): Promise<boolean> {
+  try {
+    await callAny(servers, { method, path: "/self", tls: files.dialing(silent), timeoutMs: 15_000 });
+    return true;
+  } catch (error) {
+    if (error instanceof AgentError) return false;
+    throw error;
+  }
+}
+
+interface Application {
+  readonly setup: Setup;
+  readonly given: Arguments;
+  readonly token: JoinToken;
+  readonly found: FoundCluster;
+  /** Of a host whose certificate the cluster no longer accepts. */
+  readonly existing: HostSettings | null;
+}
+
+/** A worker that has joined before keeps its data and its running units. Nothing is deleted until a server has accepted the token. */
+async function obtainIdentity({ setup, given, token, found, existing }: Application): Promise<HostSettings> {
+  const { files } = setup;
+  const wasUnfinished = isUnfinished(setup);
+  const isReturningWorker = existing?.role === "worker" && token.role === "worker";
+  if (existing && !isReturningWorker && (!wasUnfinished || existing.isFounder)) {
+    const advice =
+      "if it has only been off for long, start its agent, which renews the certificate; otherwise run agent reset first";
+    throw failure(
+      `this host is ${existing.role} ${existing.name}, but the cluster does not accept its certificate; ${advice}`,
+    );
+  }
+  const name = given.maybe("name") ?? existing?.name ?? setup.name;
+  const address = given.maybe("advertise") ?? existing?.address ?? (await addressTowards(found));
+  if (address !== existing?.address) await assertHostFree(files, token.role, address);
+
+  const attempt = await beginAttempt(files);
+  const { privateKey, publicKey } = newKeyPair();
+  const machineId = machineIdOf(files.dataDir);
+  const request = {
+    token: token.id,
+    secret: token.secret,
+    attempt,
+    name,
+    address,
+    machineId,
+    version: agentVersion,
+    publicKey,
+  };
+  const joined = await requestJoin(found, request).catch(async (error: unknown) => {
+    // Without a response the token may have been spent, and only this attempt can present it again.
+    const mayBeSpent =
+      token.role === "server" && error instanceof AgentError && error.code === "trust.unavailable";
+    if (!existing) await deleteHostFiles(files);
+    if (!wasUnfinished && !mayBeSpent) await endAttempt(files);
+    throw error;
+  });
+  if (!isReturningWorker) {
+    if (setup.withService) await removeService(files.dataDir);
+    await deleteHostFiles(files, { keepsMachineId: true });
+  }
+  const settings: HostSettings = {
+    format: 1,
+    cluster: joined.cluster,
+    name,
+    role: joined.role,
+    address,
+    servers: joined.servers,
+  };
+  if (joined.clusterKey) await files.writeClusterKey(joined.clusterKey);
+  await files.writeAuthorities(joined.authorities);
+  await files.writeIdentity(joined.certificate, privateKey);
+  await files.writeSettings(settings);
+  if (isReturningWorker && !wasUnfinished) await endAttempt(files);
+  return settings;
+}
+
+/** The attempt's secret stays, so that the same server token can be used again from this host. */
+async function withdraw(setup: Setup, found: FoundCluster, terminal: Terminal): Promise<void> {
+  // First, while this host can still vote if it was promoted at the last moment.
+  const isRemoved = await callAsHost(setup, found, "DELETE");
+  if (!isRemoved) {
+    terminal.complain(
+      "warning: could not withdraw this host from the cluster; repeat agent join, or run agent reset",
+    );
+    return;
+  }
+  await removeService(setup.files.dataDir);
+  await deleteHostFiles(setup.files);
+  terminal.complain("Undid the join; you can repeat it with the same token");
+}

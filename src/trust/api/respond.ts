@@ -1,0 +1,52 @@
+/** How the routes of a secured cluster report errors and write the audit log. */
+import type { FastifyInstance, FastifyReply } from "fastify";
+import { AgentError, messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/ports.ts";
+import { KvError } from "../../store/kv.ts";
+import { statusOfKvError } from "../../store/wire/status.ts";
+import { httpStatusOf, TrustError } from "../core/errors.ts";
+
+export const apiPrefix = "/argosy/v1";
+export const bodyLimit = 4096;
+
+/** Errors of the store become `trust.unavailable`, and fastify's complaints about a request `trust.invalid`. */
+export function handleErrors(app: FastifyInstance, logger: Logger): void {
+  app.setErrorHandler((error, request, reply) => {
+    if (error instanceof TrustError) return send(reply, httpStatusOf[error.code], error.code, error.message);
+    if (error instanceof AgentError) {
+      const problem = error instanceof KvError ? statusOfKvError(error).message : error.message;
+      return send(
+        reply,
+        503,
+        "trust.unavailable",
+        `the store failed (${problem}); check agent status on a server`,
+      );
+    }
+    const status = (error as { statusCode?: number }).statusCode ?? 500;
+    if (status < 500) return send(reply, status, "trust.invalid", messageOf(error));
+    logger.error({ error: messageOf(error), route: request.routeOptions.url }, "request failed");
+    return send(reply, 500, "trust.unavailable", "internal error; see the server's log");
+  });
+}
+
+/** The reason tells the command line to show the message instead of suggesting a password. */
+export function send(
+  reply: FastifyReply,
+  status: number,
+  code: string | number,
+  message: string,
+): FastifyReply {
+  return reply.code(status).send({ error: { code, message, reason: "certificate" } });
+}
+
+export interface AuditEntry {
+  /** The store's user, `root` for the local socket, or `token:ID`. */
+  readonly caller: string;
+  readonly action: string;
+  readonly address?: string | undefined;
+  readonly details?: object | undefined;
+}
+
+export function audit(logger: Logger, entry: AuditEntry): void {
+  logger.info(entry, "audit");
+}

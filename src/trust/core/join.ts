@@ -1,0 +1,109 @@
+/** Decides whether a host may join, and which records that changes. */
+import { parseIpv4 } from "../../network/core/ipv4.ts";
+import { TrustError } from "./errors.ts";
+import { checkedName, type HostRecord, hostsMax, type TokenRecord, type TrustState } from "./records.ts";
+
+/** The body of POST /argosy/v1/join. The role comes from the token's record, never from here. */
+export interface JoinRequest {
+  readonly token: string;
+  readonly secret: string;
+  /** A secret that the joining host keeps until it has joined, so that it alone can repeat the request. */
+  readonly attempt: string;
+  readonly name: string;
+  readonly address: string;
+  readonly machineId: string;
+  readonly version: string;
+  readonly publicKey: string;
+}
+
+export const clockSkewMaxMs = 60_000;
+
+const patterns = {
+  token: /^[0-9a-f]{12}$/,
+  secret: /^[0-9a-f]{32}$/,
+  attempt: /^[0-9a-f]{32}$/,
+  address: /^[\d.]{7,15}$/,
+  machineId: /^[0-9a-f]{32}$/,
+  issuer: /^[0-9a-f]{64}$/,
+  version: /^[\w.+-]{1,64}$/,
+  publicKey: /^[\s\S]{1,1000}$/,
+};
+
+/** A text field of a request body. Throws TrustError. */
+export function fieldOf(body: unknown, field: keyof typeof patterns): string {
+  const value = (body as Record<string, unknown> | null | undefined)?.[field];
+  if (typeof value === "string" && patterns[field].test(value)) return value;
+  throw new TrustError("trust.invalid", `the request field "${field}" is missing or malformed`);
+}
+
+/** Throws TrustError. */
+export function readJoinRequest(body: unknown): JoinRequest {
+  const request = {
+    token: fieldOf(body, "token"),
+    secret: fieldOf(body, "secret"),
+    attempt: fieldOf(body, "attempt"),
+    address: fieldOf(body, "address"),
+    machineId: fieldOf(body, "machineId"),
+    version: fieldOf(body, "version"),
+    publicKey: fieldOf(body, "publicKey"),
+    name: checkedName((body as { name?: unknown }).name),
+  };
+  if (parseIpv4(request.address) !== null) return request;
+  throw new TrustError("trust.invalid", `${request.address} is not an IPv4 address`);
+}
+
+const createAnother = "create a new one on a server with agent token create";
+
+/** The token's record, if the hashes of the request's secrets entitle it to join. Throws TrustError. */
+export function acceptedToken(
+  token: TokenRecord | undefined,
+  hashes: { readonly secret: string; readonly attempt: string },
+  now: number,
+): TokenRecord {
+  // Comparing hashes in variable time reveals nothing about the secret.
+  if (token?.secretHash !== hashes.secret)
+    throw new TrustError("trust.rejected", `the token has been revoked or is unknown; ${createAnother}`);
+  if (token.used && token.used.attemptHash !== hashes.attempt) {
+    const problem = `the token was already used by ${token.used.name}, and a server token works only once`;
+    throw new TrustError("trust.rejected", `${problem}; ${createAnother}`);
+  }
+  if (now >= token.expires) {
+    const at = new Date(token.expires).toISOString();
+    throw new TrustError("trust.rejected", `the token expired at ${at}; ${createAnother}`);
+  }
+  return token;
+}
+
+/**
+ * The hosts whose place the new one takes: an earlier host of its name, and the host of an earlier try with this server token.
+ * Throws TrustError if the name, address or machine ID belongs to a host that must stay.
+ */
+export function hostsToReplace(
+  { hosts }: Pick<TrustState, "hosts">,
+  request: Pick<JoinRequest, "name" | "address" | "machineId">,
+  token: TokenRecord,
+  isUp: (host: HostRecord) => boolean,
+): HostRecord[] {
+  const conflict = (message: string): TrustError => new TrustError("trust.conflict", message);
+  const isOwnTry = (host: HostRecord): boolean => token.role === "server" && host.joining?.token === token.id;
+  const replaced = hosts.filter((host) => host.name === request.name || isOwnTry(host));
+  for (const host of replaced.filter((each) => !isOwnTry(each))) {
+    const advice = `choose another name with --name, or run agent machine remove ${host.name} on a server`;
+    if (host.role === "server" && token.role === "worker")
+      throw conflict(`${host.name} is a server, and a worker token cannot replace it; ${advice}`);
+    if (isUp(host)) throw conflict(`a host named ${host.name} is running at ${host.address}; ${advice}`);
+  }
+  const others = hosts.filter((host) => !replaced.includes(host));
+  for (const { name, address, machineId } of others) {
+    const remove = `if this host replaces it, join with --name ${name} or run agent machine remove ${name} on a server`;
+    if (address === request.address)
+      throw conflict(`the address ${address} belongs to host ${name}; ${remove}`);
+    if (machineId === request.machineId) {
+      const renew = "if it is a clone, remove /etc/machine-id and run systemd-machine-id-setup";
+      throw conflict(`this host has the same machine ID as ${name}; ${renew}; ${remove}`);
+    }
+  }
+  if (others.length >= hostsMax)
+    throw conflict(`the cluster already has ${hostsMax} hosts, which is the limit`);
+  return replaced;
+}

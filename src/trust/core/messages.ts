@@ -1,0 +1,69 @@
+/** The JSON bodies of the routes of a secured cluster. Certificates and keys are PEM. */
+import type { CredentialRecord, HostRole, TokenRecord } from "./records.ts";
+
+/** Every host checks in with the leader this often, and counts as down after `hostDownMs` without. */
+export const checkInMs = 1500;
+export const hostDownMs = 5000;
+
+/** GET /argosy/v1/join. The joining host trusts none of it until a CA matches its token's pin. */
+export interface Hello {
+  readonly cluster: string;
+  readonly authorities: readonly string[];
+  readonly time: number;
+}
+
+export interface Issued {
+  /** Followed by the cross-signed CA during a rotation. */
+  readonly certificate: string;
+  /** The CAs to trust, the current one first. */
+  readonly authorities: readonly string[];
+  /** Client URLs. */
+  readonly servers: readonly string[];
+}
+
+export interface Joined extends Issued {
+  readonly cluster: string;
+  readonly role: HostRole;
+  /** Only for a server. */
+  readonly clusterKey?: string;
+}
+
+export interface CheckIn {
+  readonly version: string;
+  /** Pin of the CA that signed the host's certificate. */
+  readonly issuer: string;
+}
+
+export type CheckedIn = Pick<Issued, "authorities" | "servers"> & { readonly joined: boolean };
+
+/** POST /argosy/v1/self/member. IDs are hexadecimal. */
+export interface Enrolled {
+  readonly clusterId: string;
+  readonly memberId: string;
+  readonly members: readonly { id: string; name: string; peerUrls: readonly string[]; isLearner: boolean }[];
+}
+
+export interface HostView {
+  readonly name: string;
+  readonly role: HostRole;
+  readonly address: string;
+  readonly machineId: string;
+  readonly version: string;
+  /** `unknown` while there is no leader to ask. */
+  readonly state: "up" | "down" | "joining" | "unknown";
+  /** Milliseconds since the current leader last heard from it. */
+  readonly lastContactMs: number | null;
+}
+
+export type TokenView = Pick<TokenRecord, "id" | "role" | "expires" | "createdBy"> & {
+  readonly usedBy: string | null;
+};
+export type CredentialView = Omit<CredentialRecord, "id" | "issuer">;
+
+export interface AuthorityView {
+  readonly pin: string;
+  readonly certificate: string;
+  readonly expires: number;
+  /** Null unless the previous CA is still trusted. */
+  readonly usersOfPrevious: readonly string[] | null;
+}

@@ -1,0 +1,93 @@
+/** What a secured cluster keeps in the store, as JSON under one reserved prefix (docs/internals/format-trust.md). Times are Unix milliseconds. */
+import { TrustError } from "./errors.ts";
+
+export const trustPrefix = "/_argosy/trust/";
+export const networkPrefix = "/coreos.com/network";
+export const clientPort = 2379;
+export const peerPort = 2380;
+export const votersMax = 5;
+
+export const hostsMax = 1000;
+export const credentialsMax = 1000;
+export const tokensMax = 1000;
+
+export type HostRole = "server" | "worker";
+
+export interface AuthorityRecord {
+  readonly format: 1;
+  /** Random. Unlike the raft cluster ID, it survives a restore. */
+  readonly cluster: string;
+  readonly certificate: string;
+  /** The CA's private key, encrypted with the cluster key. */
+  readonly sealedKey: string;
+  /** Set from a rotation until nothing depends on the old CA. `cross` is the new CA signed by the old one. */
+  readonly previous?: { readonly certificate: string; readonly cross: string };
+}
+
+export interface HostRecord {
+  readonly name: string;
+  /** Random, and part of the host's certificates, so that those of an earlier host of this name stay invalid. */
+  readonly id: string;
+  readonly role: HostRole;
+  readonly address: string;
+  readonly machineId: string;
+  readonly version: string;
+  /** Pin of the CA that signed the host's current certificate. */
+  readonly issuer: string;
+  /** Present until the host has checked in and, if it is a server, has become a member. */
+  readonly joining?: { readonly token: string; readonly since: number };
+}
+
+export type CredentialRole = "admin" | "operator" | "viewer" | "application" | "existing";
+
+export interface CredentialRecord {
+  /** Also the name of the store's user. */
+  readonly name: string;
+  readonly id: string;
+  readonly role: CredentialRole;
+  /** The keys of an application. */
+  readonly prefix?: string;
+  readonly issuer: string;
+  readonly expires: number;
+}
+
+export interface TokenRecord {
+  readonly id: string;
+  readonly role: HostRole;
+  readonly secretHash: string;
+  readonly issuer: string;
+  readonly expires: number;
+  readonly createdBy: string;
+  /** The host that used a server token. Only the same attempt, known by a secret of its own, may present the token again. */
+  readonly used?: { readonly name: string; readonly attemptHash: string };
+}
+
+/** A removed server. The peer port needs a deny list, because a member that is behind does not know new servers yet. */
+export interface RevokedRecord {
+  readonly id: string;
+  readonly at: number;
+}
+
+export interface RecordKinds {
+  hosts: HostRecord;
+  credentials: CredentialRecord;
+  tokens: TokenRecord;
+  revoked: RevokedRecord;
+}
+
+/** All records at one revision. */
+export type TrustState = { readonly [Kind in keyof RecordKinds]: readonly RecordKinds[Kind][] } & {
+  readonly authority: AuthorityRecord;
+};
+
+export const clientUrlOf = (address: string): string => `https://${address}:${clientPort}`;
+export const peerUrlOf = (address: string): string => `https://${address}:${peerPort}`;
+
+/** For hosts and credentials. Throws TrustError. */
+export function checkedName(name: unknown): string {
+  if (typeof name === "string" && /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(name)) return name;
+  throw new TrustError(
+    "trust.invalid",
+    `${JSON.stringify(String(name).slice(0, 80))} is not a valid name; use up to 63 letters, digits, dots, dashes and underscores, starting with a letter or digit`,
+  );
+}

@@ -1,0 +1,39 @@
+/** The text of argosy.service. */
+import { TrustError } from "./errors.ts";
+
+export const serviceMark = "# Written by agent init or agent join.";
+
+/** Whether the path means the same in a unit file, without quoting. */
+export function isPlainPath(path: string): boolean {
+  return /^\/[\w/.@+-]*$/.test(path);
+}
+
+/** Throws TrustError. */
+export function serviceUnit(executable: string, dataDir: string): string {
+  for (const path of [executable, dataDir])
+    if (!isPlainPath(path))
+      throw new TrustError(
+        "trust.invalid",
+        `${JSON.stringify(path)} has characters that a unit file cannot hold`,
+      );
+  return `${serviceMark} Set flags as AGENT_* variables in /etc/default/argosy.
+[Unit]
+Description=Argosy agent
+After=network-online.target
+Wants=network-online.target
+StartLimitIntervalSec=0
+
+[Service]
+EnvironmentFile=-/etc/default/argosy
+WorkingDirectory=${dataDir}
+ExecStart=${executable} run --data-dir ${dataDir}
+SyslogIdentifier=argosy
+Restart=on-failure
+RestartSec=1s
+KillMode=process
+LimitNOFILE=65536
+
+[Install]
+WantedBy=multi-user.target
+`;
+}

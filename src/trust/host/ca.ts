@@ -1,0 +1,155 @@
+/** The cluster's CA: creating and rotating it, protecting its key, and issuing certificates. */
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  X509Certificate,
+} from "node:crypto";
+import { type Issuer, issuerOf, signCertificate } from "../../host/tls/certificate.ts";
+import { TrustError } from "../core/errors.ts";
+import { certificateLifetimeMs, type Identity, subjectOf, workerServerName } from "../core/identity.ts";
+import type { AuthorityRecord } from "../core/records.ts";
+
+const authorityLifetimeMs = 20 * 365 * 86_400_000;
+/** Certificates are valid from a little before they are issued, for hosts whose clocks are behind. */
+const backdateMs = 5 * 60_000;
+const clusterKeyPrefix = "argosykey1_";
+const nonceBytes = 12;
+const tagBytes = 16;
+
+export const randomHex = (bytes: number): string => randomBytes(bytes).toString("hex");
+export const sha256 = (data: string | Uint8Array): string => createHash("sha256").update(data).digest("hex");
+
+/** SHA-256 of the certificate's public key. */
+export function pinOf(certificate: string): string {
+  return sha256(new X509Certificate(certificate).publicKey.export({ type: "spki", format: "der" }));
+}
+
+export function expiryOf(certificate: string): number {
+  return Date.parse(new X509Certificate(certificate).validTo);
+}
+
+export function newKeyPair(): { readonly privateKey: string; readonly publicKey: string } {
+  return generateKeyPairSync("ec", {
+    namedCurve: "P-256",
+    publicKeyEncoding: { type: "spki", format: "pem" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+}
+
+/** The cluster key is handled in the form in which `agent recovery-key` prints it. */
+export function newClusterKey(): string {
+  return clusterKeyPrefix + randomHex(32);
+}
+
+/** Finds the key in the text of a file. Throws TrustError. */
+export function parseClusterKey(text: string): string {
+  const key = text.replace(/[\s"'`\u200b\u2018-\u201f]/g, "").toLowerCase();
+  if (new RegExp(`^${clusterKeyPrefix}[0-9a-f]{64}$`).test(key)) return key;
+  const form = `${clusterKeyPrefix} followed by 64 hexadecimal digits`;
+  throw new TrustError(
+    "trust.invalid",
+    `this is not a recovery key (${form}); use the output of agent recovery-key`,
+  );
+}
+
+/** A new CA. With `current` it is a rotation: the current CA signs the new one, so that whoever trusts it accepts both. */
+export function newAuthority(clusterKey: string, now: number, current?: AuthorityRecord): AuthorityRecord {
+  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const options = {
+    commonName: `Argosy CA ${randomHex(8)}`,
+    isAuthority: true,
+    notBefore: new Date(now - backdateMs),
+    notAfter: new Date(now + authorityLifetimeMs),
+  };
+  const record = {
+    format: 1,
+    cluster: current?.cluster ?? randomHex(16),
+    certificate: signCertificate(options, publicKey, privateKey).certificatePem,
+    sealedKey: seal(privateKey, clusterKey),
+  } as const;
+  if (current === undefined) return record;
+  const issuer = unsealIssuer(current, clusterKey);
+  const cross = signCertificate({ ...options, issuer }, publicKey, issuer.key).certificatePem;
+  return { ...record, previous: { certificate: current.certificate, cross } };
+}
+
+export function trustedCertificates({ certificate, previous }: AuthorityRecord): string[] {
+  return previous ? [certificate, previous.certificate] : [certificate];
+}
+
+export interface Order {
+  readonly identity: Identity;
+  /** The only part that the holder chooses. */
+  readonly publicKey: string;
+  /** Of a server. */
+  readonly address?: string;
+  readonly lifetimeMs?: number;
+}
+
+/** The certificate with its chain. Throws TrustError. */
+export function issue(authority: AuthorityRecord, clusterKey: string, order: Order, now: number): string {
+  const { identity, address = "", lifetimeMs = certificateLifetimeMs } = order;
+  const issuer = unsealIssuer(authority, clusterKey);
+  const hosts = { server: [address, identity.name], worker: [workerServerName(identity.id)], credential: [] };
+  const options = {
+    ...subjectOf(identity),
+    hosts: hosts[identity.kind],
+    isClientOnly: identity.kind === "credential",
+    notBefore: new Date(now - backdateMs),
+    notAfter: new Date(now + lifetimeMs),
+    issuer,
+  };
+  const { certificatePem } = signCertificate(options, readPublicKey(order.publicKey), issuer.key);
+  return certificatePem + (authority.previous?.cross ?? "");
+}
+
+function readPublicKey(text: string): KeyObject {
+  const invalid = (cause?: unknown): TrustError =>
+    new TrustError("trust.invalid", "the public key must be an ECDSA P-256 key in PEM format", cause);
+  let key: KeyObject;
+  try {
+    key = createPublicKey(text);
+  } catch (cause) {
+    throw invalid(cause);
+  }
+  if (key.asymmetricKeyDetails?.namedCurve !== "prime256v1") throw invalid();
+  return key;
+}
+
+const keyBytes = (clusterKey: string): Buffer =>
+  Buffer.from(clusterKey.slice(clusterKeyPrefix.length), "hex");
+
+/** AES-256-GCM: nonce, tag and ciphertext in base64. */
+function seal(key: KeyObject, clusterKey: string): string {
+  const nonce = randomBytes(nonceBytes);
+  const cipher = createCipheriv("aes-256-gcm", keyBytes(clusterKey), nonce);
+  const data = Buffer.concat([cipher.update(key.export({ type: "pkcs8", format: "der" })), cipher.final()]);
+  return Buffer.concat([nonce, cipher.getAuthTag(), data]).toString("base64");
+}
+
+/** Throws TrustError if the cluster key is not the one that sealed the CA's key. */
+export function unsealIssuer({ certificate, sealedKey }: AuthorityRecord, clusterKey: string): Issuer {
+  const bytes = Buffer.from(sealedKey, "base64");
+  let key: Buffer;
+  try {
+    const decipher = createDecipheriv("aes-256-gcm", keyBytes(clusterKey), bytes.subarray(0, nonceBytes), {
+      authTagLength: tagBytes,
+    });
+    decipher.setAuthTag(bytes.subarray(nonceBytes, nonceBytes + tagBytes));
+    key = Buffer.concat([decipher.update(bytes.subarray(nonceBytes + tagBytes)), decipher.final()]);
+  } catch (cause) {
+    const advice = "use the key that agent recovery-key printed on that cluster";
+    throw new TrustError(
+      "trust.rejected",
+      `the recovery key does not decrypt this cluster's CA key; ${advice}`,
+      cause,
+    );
+  }
+  return issuerOf(certificate, createPrivateKey({ key, type: "pkcs8", format: "der" }));
+}

@@ -1,0 +1,153 @@
+/** The files that make a data directory part of a secured cluster (docs/internals/format-trust.md). */
+import { X509Certificate } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { mkdir, rename, writeFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { errnoOf, messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/ports.ts";
+import { syncDirectory } from "../../host/sync-directory.ts";
+import { type Dialing, dialing } from "../../host/tls/dialing.ts";
+import { certificateBlocks } from "../../host/tls/trust.ts";
+import { TrustError } from "../core/errors.ts";
+import type { HostRole } from "../core/records.ts";
+
+export interface HostSettings {
+  readonly format: 1;
+  readonly cluster: string;
+  readonly name: string;
+  readonly role: HostRole;
+  readonly address: string;
+  /** Client URLs of the servers, as last known. */
+  readonly servers: readonly string[];
+  /** Set on the host where `agent init` ran. */
+  readonly isFounder?: true;
+}
+
+export class HostFiles {
+  readonly dataDir: string;
+  /** Written last: its presence means that the other files are complete. */
+  readonly settingsPath: string;
+  /** Exists while `agent init` or `agent join` is unfinished, and holds the secret of that attempt. */
+  readonly attemptPath: string;
+  readonly tlsDirectory: string;
+  /** Certificate and private key in one file, so that a renewal replaces both at once. */
+  readonly identityPath: string;
+  readonly authoritiesPath: string;
+  readonly clusterKeyPath: string;
+
+  constructor(dataDir: string) {
+    this.dataDir = resolve(dataDir);
+    this.settingsPath = join(this.dataDir, "host.json");
+    this.attemptPath = join(this.dataDir, "setup-attempt");
+    this.tlsDirectory = join(this.dataDir, "tls");
+    this.identityPath = join(this.tlsDirectory, "host.pem");
+    this.authoritiesPath = join(this.tlsDirectory, "ca.pem");
+    this.clusterKeyPath = join(this.dataDir, "cluster.key");
+  }
+
+  /** Null if the directory is not part of a secured cluster. Throws TrustError. */
+  settings(): HostSettings | null {
+    if (!existsSync(this.settingsPath)) return null;
+    let settings: Partial<HostSettings> | null;
+    try {
+      settings = JSON.parse(this.#read(this.settingsPath));
+    } catch (cause) {
+      if (cause instanceof TrustError) throw cause;
+      settings = null;
+    }
+    if (Number(settings?.format) > 1)
+      throw new TrustError(
+        "trust.invalid",
+        `${this.settingsPath} was written by a newer release; upgrade this host`,
+      );
+    const texts = [settings?.cluster, settings?.name, settings?.role, settings?.address];
+    if (texts.every((text) => typeof text === "string") && Array.isArray(settings?.servers))
+      return settings as HostSettings;
+    throw new TrustError(
+      "trust.invalid",
+      `${this.settingsPath} is damaged; run agent reset --force and join again`,
+    );
+  }
+
+  /** Throws TrustError if the directory is, or was about to become, part of a secured cluster: served any other way, its data would be exposed. */
+  assertUnclaimed(): void {
+    if (existsSync(this.settingsPath))
+      throw new TrustError(
+        "trust.conflict",
+        `${this.dataDir} belongs to a cluster created by agent init; start it with agent run --data-dir`,
+      );
+    if (existsSync(this.attemptPath))
+      throw new TrustError(
+        "trust.conflict",
+        `${this.dataDir} holds an unfinished agent init or agent join; repeat that command, or run agent reset`,
+      );
+  }
+
+  clusterKey(): string {
+    return this.#read(this.clusterKeyPath).trim();
+  }
+
+  certificate(): X509Certificate {
+    return new X509Certificate(this.#read(this.identityPath));
+  }
+
+  authorities(): string[] {
+    return certificateBlocks(Buffer.from(this.#read(this.authoritiesPath))).map((block) => `${block}\n`);
+  }
+
+  /** Connects as this host, with whatever the files hold at that moment. */
+  dialing(logger: Logger): Dialing {
+    const tls = { caFile: this.authoritiesPath, certFile: this.identityPath, keyFile: this.identityPath };
+    return dialing(
+      { tls, flags: { caFile: "data-dir", certFile: "data-dir", keyFile: "data-dir" } },
+      { logger },
+    );
+  }
+
+  writeSettings(settings: HostSettings): Promise<void> {
+    return writePrivateFile(this.settingsPath, `${JSON.stringify(settings, null, 2)}\n`);
+  }
+
+  writeAuthorities(authorities: readonly string[]): Promise<void> {
+    return writePrivateFile(this.authoritiesPath, authorities.join(""));
+  }
+
+  writeIdentity(certificate: string, privateKey: string): Promise<void> {
+    return writePrivateFile(this.identityPath, certificate + privateKey);
+  }
+
+  writeClusterKey(clusterKey: string): Promise<void> {
+    return writePrivateFile(this.clusterKeyPath, `${clusterKey}\n`);
+  }
+
+  #read(path: string): string {
+    try {
+      return readFileSync(path, "utf8");
+    } catch (cause) {
+      const advice =
+        errnoOf(cause) === "EACCES" ? "run as root" : "restore it, or run agent reset --force and join again";
+      throw new TrustError(
+        "trust.invalid",
+        `cannot read ${path} (${errnoOf(cause) ?? messageOf(cause)}); ${advice}`,
+        cause,
+      );
+    }
+  }
+}
+
+/** Atomic and durable, readable only by the owner. Throws TrustError. */
+export async function writePrivateFile(path: string, text: string): Promise<void> {
+  try {
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    await writeFile(`${path}.tmp`, text, { mode: 0o600, flush: true });
+    await rename(`${path}.tmp`, path);
+    await syncDirectory(dirname(path));
+  } catch (cause) {
+    const problem = `cannot write ${path} (${errnoOf(cause) ?? messageOf(cause)})`;
+    throw new TrustError(
+      "trust.unavailable",
+      `${problem}; check the permissions and the free disk space`,
+      cause,
+    );
+  }
+}

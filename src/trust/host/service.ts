@@ -1,0 +1,103 @@
+/** argosy.service, which `agent init` and `agent join` install. */
+import { execFile } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { chmod, copyFile, mkdir, rename, rm, symlink, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { isSea } from "node:sea";
+import { promisify } from "node:util";
+import { messageOf } from "../../base/errors.ts";
+import { isSystemdHost } from "../../units/systemd/probe.ts";
+import { TrustError } from "../core/errors.ts";
+import { serviceMark, serviceUnit } from "../core/service-unit.ts";
+
+const name = "argosy.service";
+const unitPath = `/etc/systemd/system/${name}`;
+/** For an executable that is run from a download or home directory. */
+const copyPath = "/usr/local/lib/argosy/agent";
+const commandPath = "/usr/local/bin/agent";
+
+/** Throws TrustError if the service cannot be installed. Changes nothing. */
+export async function assertServiceInstallable(): Promise<void> {
+  const without = "or pass --no-service and start agent run --data-dir yourself";
+  const conflict = (message: string): TrustError => new TrustError("trust.conflict", message);
+  if (process.getuid?.() !== 0)
+    throw conflict(`installing ${name} requires root; run the command with sudo, ${without}`);
+  if (!(await isSystemdHost()))
+    throw conflict(
+      "this host does not run systemd; pass --no-service and start agent run --data-dir yourself",
+    );
+  if (!isSea()) throw conflict(`${name} needs the built executable; run dist/agent, ${without}`);
+  if (existsSync(unitPath) && !isServiceInstalled())
+    throw conflict(
+      `${unitPath} exists and was not written by agent init or agent join; remove it, ${without}`,
+    );
+}
+
+/** With `dataDir`, only if the service uses that directory. */
+export function isServiceInstalled(dataDir?: string): boolean {
+  const text = existsSync(unitPath) ? readFileSync(unitPath, "utf8") : "";
+  return (
+    text.startsWith(serviceMark) &&
+    (dataDir === undefined || text.includes(`\nWorkingDirectory=${dataDir}\n`))
+  );
+}
+
+/** Installs, enables and starts it; restarts it if it is running. */
+export async function startService(dataDir: string): Promise<void> {
+  try {
+    await writeFile(`${unitPath}.tmp`, serviceUnit(await permanentExecutable(), dataDir), { flush: true });
+    await rename(`${unitPath}.tmp`, unitPath);
+  } catch (cause) {
+    throw new TrustError("trust.unavailable", `cannot install ${name}: ${messageOf(cause)}`, cause);
+  }
+  await systemctl("enable", name);
+  await systemctl("restart", name);
+}
+
+export async function removeService(dataDir: string): Promise<void> {
+  if (!isServiceInstalled(dataDir)) return;
+  await systemctl("disable", "--now", name);
+  await rm(unitPath);
+  await systemctl("daemon-reload");
+}
+
+/** The end of the agent's log if it has exited or keeps failing; null while it runs. */
+export async function serviceFailure(): Promise<string | null> {
+  const state = await systemctl("show", "--property=NRestarts,ActiveState", name);
+  if (!/^NRestarts=([2-9]|\d\d)|^ActiveState=(failed|inactive)/m.test(state)) return null;
+  const log = await run("journalctl", [
+    "--unit",
+    name,
+    "--identifier",
+    "argosy",
+    "--lines",
+    "1",
+    "--output",
+    "cat",
+  ]).catch(() => "");
+  return `${name} failed${log.trim() === "" ? "" : ` (${log.trim()})`}; see journalctl -u ${name}`;
+}
+
+async function permanentExecutable(): Promise<string> {
+  if (/^\/(usr|opt)\//.test(process.execPath)) return process.execPath;
+  await mkdir(dirname(copyPath), { recursive: true });
+  await copyFile(process.execPath, `${copyPath}.tmp`);
+  await chmod(`${copyPath}.tmp`, 0o755);
+  await rename(`${copyPath}.tmp`, copyPath);
+  // Another program of that name is left alone.
+  await symlink(copyPath, commandPath).catch(() => {});
+  return copyPath;
+}
+
+function systemctl(...words: string[]): Promise<string> {
+  return run("systemctl", words);
+}
+
+async function run(program: string, words: string[]): Promise<string> {
+  try {
+    return (await promisify(execFile)(program, words)).stdout;
+  } catch (cause) {
+    const said = (cause as { stderr?: string }).stderr?.trim() || messageOf(cause);
+    throw new TrustError("trust.unavailable", `${program} ${words.join(" ")} failed: ${said}`, cause);
+  }
+}

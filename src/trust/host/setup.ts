@@ -1,0 +1,118 @@
+/** What `agent init` and `agent join` check on a host, and how they claim and release its data directory. */
+import { existsSync, readFileSync } from "node:fs";
+import { rm, rmdir } from "node:fs/promises";
+import { createServer } from "node:net";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import { errnoOf, messageOf } from "../../base/errors.ts";
+import { listenOn } from "../../base/listen.ts";
+import { Ipv4, type Prefix, parseIpv4, parsePrefix } from "../../network/core/ipv4.ts";
+import { inspect } from "../../storage/data-dir/data-directory.ts";
+import { TrustError } from "../core/errors.ts";
+import { clientPort, type HostRole, peerPort } from "../core/records.ts";
+import { randomHex, sha256 } from "./ca.ts";
+import { type HostFiles, writePrivateFile } from "./host-files.ts";
+
+/** Where `agent init --from-snapshot` restores to, inside the data directory. */
+export const restoreDirectory = "setup-restore";
+
+/** Keeps a second setup command away from the directory until this process exits. Throws TrustError. */
+export async function lockSetup({ dataDir }: HostFiles): Promise<void> {
+  const server = createServer((socket) => socket.destroy()).unref();
+  await listenOn(server, { host: "", port: 0, path: `\0argosy-setup-${sha256(dataDir)}` }).catch(
+    (cause: unknown) => {
+      throw new TrustError(
+        "trust.conflict",
+        `another agent init, join or reset is working on ${dataDir}; wait for it to finish`,
+        cause,
+      );
+    },
+  );
+}
+
+/** Throws TrustError or DataDirError unless the directory and the ports are free. Changes nothing. */
+export async function assertHostFree(files: HostFiles, role: HostRole, address: string): Promise<void> {
+  if (!existsSync(files.attemptPath) && (await inspect(files.dataDir)) !== null) {
+    const advice =
+      "to keep its data, run agent snapshot save, move the directory away and run agent init --from-snapshot";
+    throw new TrustError(
+      "trust.conflict",
+      `${files.dataDir} holds a member started with agent run; ${advice}`,
+    );
+  }
+  if (parseIpv4(address) === null || address === "0.0.0.0")
+    throw new TrustError(
+      "trust.invalid",
+      `--advertise: ${JSON.stringify(address)} is not an IPv4 address of this host`,
+    );
+  for (const port of role === "server" ? [clientPort, peerPort] : [clientPort])
+    await assertPortFree(address, port);
+}
+
+async function assertPortFree(host: string, port: number): Promise<void> {
+  const server = createServer();
+  try {
+    await listenOn(server, { host, port });
+  } catch (cause) {
+    const problems: Readonly<Record<string, string>> = {
+      EADDRINUSE: `port ${port} on ${host} is in use; stop the program that listens there (see ss -ltnp)`,
+      EADDRNOTAVAIL: `${host} is not an address of this host; choose one with --advertise`,
+    };
+    throw new TrustError(
+      "trust.conflict",
+      problems[errnoOf(cause) ?? ""] ?? `cannot listen on ${host}:${port}: ${messageOf(cause)}`,
+      cause,
+    );
+  }
+  await new Promise((resolve) => server.close(resolve));
+}
+
+/** Marks the directory as being set up. Gives the secret of the attempt, which is the same as for an unfinished earlier one. */
+export async function beginAttempt({ attemptPath }: HostFiles): Promise<string> {
+  const earlier = existsSync(attemptPath) ? readFileSync(attemptPath, "utf8").trim() : "";
+  if (/^[0-9a-f]{32}$/.test(earlier)) return earlier;
+  const secret = randomHex(16);
+  await writePrivateFile(attemptPath, `${secret}\n`);
+  return secret;
+}
+
+/** Also removes the directory if that leaves it empty. */
+export async function endAttempt({ attemptPath, dataDir }: HostFiles): Promise<void> {
+  await rm(attemptPath, { force: true });
+  await rmdir(dataDir).catch(() => {});
+}
+
+/** Deletes what the setup and the agent have put into the data directory, except the attempt. Other files stay. */
+export async function deleteHostFiles(files: HostFiles, { keepsMachineId = false } = {}): Promise<void> {
+  const ofAgent = [
+    "member",
+    "incarnation",
+    "run",
+    "unit-logs",
+    "unit-timers",
+    restoreDirectory,
+    ...(keepsMachineId ? [] : ["machine-id"]),
+  ];
+  // The settings go first and the marker stays, so an interruption leaves an unfinished attempt, which can be repeated.
+  const paths = [
+    files.settingsPath,
+    files.clusterKeyPath,
+    files.tlsDirectory,
+    ...ofAgent.map((name) => join(files.dataDir, name)),
+  ];
+  for (const path of paths) await rm(path, { recursive: true, force: true });
+}
+
+/** The host's IPv4 routes and the subnets of its addresses. */
+export function hostRoutes(): Prefix[] {
+  const rows = readFileSync("/proc/net/route", "utf8").trim().split("\n").slice(1);
+  const number = (hex = ""): number => Buffer.from(hex, "hex").readUInt32LE();
+  const routes = rows.map((row): Prefix => {
+    const columns = row.split(/\s+/);
+    return { address: Ipv4(number(columns[1])), length: Math.clz32(~number(columns[7])) };
+  });
+  const addresses = Object.values(networkInterfaces()).flatMap((list = []) =>
+    list.flatMap(({ cidr }) => parsePrefix(cidr ?? "") ?? []),
+  );
+  return [...routes, ...addresses];
+}

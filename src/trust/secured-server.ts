@@ -1,0 +1,223 @@
+/** Puts together the security of a server of a cluster created by `agent init`. */
+import { AgentError } from "../base/errors.ts";
+import { MemberId } from "../base/ids.ts";
+import { repeat } from "../base/repeat.ts";
+import { sleep } from "../base/sleep.ts";
+import { followPrefix } from "../client/follow-prefix.ts";
+import type { Server } from "../server/server-types.ts";
+import { openAnonymous } from "./api/anonymous.ts";
+import { auditRoutes, auditRpcs, guardRoutes, guardRpcs, type RouteCheck } from "./api/guard.ts";
+import { trustRoutes } from "./api/routes.ts";
+import { TrustError } from "./core/errors.ts";
+import { hostNameOf, workerServerName } from "./core/identity.ts";
+import { checkInMs, type HostView } from "./core/messages.ts";
+import { mayUseRoute } from "./core/policy.ts";
+import { clientUrlOf, type HostRecord, trustPrefix } from "./core/records.ts";
+import { type CallerKind, callerKindOf } from "./core/roles.ts";
+import { callAny, callHost } from "./host/call.ts";
+import { localUser, type Security, type SecurityModules } from "./security.ts";
+import { Authority } from "./shell/authority.ts";
+import type { Connections } from "./shell/connections.ts";
+import { Credentials } from "./shell/credentials.ts";
+import { guardedKv } from "./shell/guarded-kv.ts";
+import { HostLink } from "./shell/host-link.ts";
+import { Hosts } from "./shell/hosts.ts";
+import { type CallLeader, leaderCalls } from "./shell/leader-calls.ts";
+import { RecordStore } from "./shell/record-store.ts";
+import { Roster } from "./shell/roster.ts";
+
+export interface SecuredServerModules extends SecurityModules {
+  readonly server: Server;
+  readonly connections: Connections;
+}
+
+const expiryWarningMs = 14 * 86_400_000;
+
+export async function secureServer(modules: SecuredServerModules): Promise<Security> {
+  const { server, connections, files, settings, scope, clock, logger } = modules;
+  const records = new RecordStore(server);
+  const authority = new Authority(
+    { clusterKey: files.clusterKey(), address: settings.address },
+    { server, records, clock },
+  );
+  const credentials = new Credentials({ admin: server.admin, records, authority, clock });
+  const hosts = new Hosts({ server, records, authority, clock });
+  const roster = new Roster({
+    server,
+    records,
+    authority,
+    hosts,
+    announce: announcer(modules),
+    clock,
+    logger,
+  });
+  const callLeader = leaderCalls(modules);
+  const listHosts = (): Promise<HostView[]> => hostsAsSeenByLeader({ server, roster, callLeader });
+  const { name } = settings;
+  const link = new HostLink(settings, {
+    ...{ files, clock, logger },
+    checkIn: (request) => callLeader("/self/check-in", request, () => roster.checkIn(name, request)),
+    renew: (publicKey) =>
+      callLeader("/self/certificate", { publicKey }, () => hosts.renew(name, publicKey, "linearizable")),
+    renewAlone: (publicKey) => hosts.renew(name, publicKey, "local"),
+  });
+  const anonymous = await openAnonymous({
+    ...modules,
+    joining: {
+      hello: () => authority.hello(),
+      join: (request) => hosts.join(request, (taken) => isRunning(taken, listHosts, modules)),
+    },
+  });
+  const kindOf = (user: string | null | undefined): CallerKind | null => {
+    // Before a joining server has received the users, root must still be able to ask for its status.
+    if (user === localUser) return "admin";
+    const roles = user ? server.store.auth.table.user(user)?.roles : undefined;
+    return roles ? callerKindOf(roles) : null;
+  };
+  connections.attach({ records, hasUser: (user) => kindOf(user) !== null });
+
+  return {
+    tls: {
+      admit: (socket, certificate) => connections.admit("client", socket, certificate),
+      anonymous: anonymous.accept,
+    },
+    rpcs: {
+      kv: guardedKv({ kv: server.kv, records, kindOf, clock, logger }),
+      admin: auditRpcs(server.admin, logger),
+      gate: guardRpcs(server.gate, kindOf),
+    },
+    async install(app) {
+      guardRoutes(app, routeCheck(kindOf, records), logger);
+      const removeHost = (removed: string): Promise<void> => remove(removed, { hosts, authority }, modules);
+      await app.register(
+        trustRoutes({ authority, credentials, hosts, roster, listHosts, removeHost, logger }),
+      );
+    },
+    auditLocal: (app) => auditRoutes(app, () => localUser, logger),
+    start() {
+      scope.defer(() => link.close());
+      link.start();
+      watchRevocations(modules);
+      keepTending(roster, modules);
+    },
+    async status() {
+      const state = await records.state("local");
+      const soon = state.credentials.filter(({ expires }) => expires < clock.wallMs() + expiryWarningMs);
+      const expiring = soon.map(({ name, expires }) => {
+        const verb = expires < clock.wallMs() ? "expired" : "expire";
+        return `credentials ${name} ${verb} at ${new Date(expires).toISOString()}; run agent credentials renew ${name}, or revoke them`;
+      });
+      return { hosts: await listHosts(), problems: [...(link.problem ? [link.problem] : []), ...expiring] };
+    },
+  };
+}
+
+function routeCheck(kindOf: (user: string) => CallerKind | null, records: RecordStore): RouteCheck {
+  return async (user, request, rule) => {
+    const kind = kindOf(user);
+    if (kind === null) return `the user ${user} of the client certificate does not exist`;
+    const { url } = request.routeOptions;
+    if (!mayUseRoute(kind, request.method, rule))
+      return `permission denied: ${user} (${kind}) may not ${request.method} ${url}`;
+    if (kind !== "worker" || !url?.endsWith("/report")) return null;
+    const host = await records.get("hosts", hostNameOf(user) ?? "", "local");
+    const isOwn = host?.machineId === (request.params as { id: string }).id;
+    return isOwn ? null : `permission denied: ${user} may report only for the machine ID that it joined with`;
+  };
+}
+
+/** Without a leader, this server still knows which other servers it is connected to. */
+async function hostsAsSeenByLeader(modules: {
+  server: Server;
+  roster: Roster;
+  callLeader: CallLeader;
+}): Promise<HostView[]> {
+  const { server, roster, callLeader } = modules;
+  const own = async (): Promise<{ hosts: HostView[] }> => ({ hosts: await roster.list() });
+  const { hosts } = await callLeader("/hosts?local", undefined, own).catch((error: unknown) => {
+    if (error instanceof AgentError) return own();
+    throw error;
+  });
+  return hosts.map((host) => {
+    const member = server.store.members.list().find(({ name }) => name === host.name);
+    if (host.state !== "unknown" || member === undefined) return host;
+    const isConnected =
+      member.ID === server.identity.memberId || server.transport.active().has(MemberId(member.ID));
+    return { ...host, state: isConnected ? "up" : "down" };
+  });
+}
+
+/** A host that went down a moment ago still counts as up, so this waits for its next check-in or for its silence to show. */
+async function isRunning(
+  name: string,
+  listHosts: () => Promise<HostView[]>,
+  { clock }: SecurityModules,
+): Promise<boolean> {
+  for (let silentMs = 0; ; await sleep(clock, checkInMs / 4)) {
+    const host = (await listHosts()).find((each) => each.name === name);
+    if (host?.state === "unknown")
+      throw new TrustError("trust.unavailable", "the servers have no leader; check agent status on a server");
+    if (host?.state !== "up") return false;
+    if (host.lastContactMs === null || host.lastContactMs < silentMs) return true;
+    silentMs = host.lastContactMs;
+  }
+}
+
+/** A server cannot finish its own removal, so it asks another one. */
+async function remove(
+  name: string,
+  { hosts, authority }: { hosts: Hosts; authority: Authority },
+  { settings, tls }: SecurityModules,
+): Promise<void> {
+  if (name !== settings.name) return hosts.remove(await hosts.find(name, "linearizable"));
+  const others = authority.serverUrls.filter((url) => url !== clientUrlOf(settings.address));
+  if (others.length === 0)
+    throw new TrustError(
+      "trust.conflict",
+      `${name} is the only server; to delete the cluster, run agent reset --force on it`,
+    );
+  await callAny(others, { method: "DELETE", path: `/hosts/${name}`, tls, timeoutMs: 20_000 });
+}
+
+/** Workers do not know the addresses of a cluster that was restored onto new hosts. */
+function announcer({
+  tls,
+  logger,
+}: SecurityModules): (worker: HostRecord, servers: readonly string[]) => Promise<void> {
+  return async ({ name, id, address }, servers) => {
+    const asWorker: typeof tls = () => ({ ...tls(), servername: workerServerName(id) });
+    const call = {
+      method: "POST",
+      path: "/announce",
+      body: { servers },
+      tls: asWorker,
+      timeoutMs: checkInMs,
+    } as const;
+    await callHost(clientUrlOf(address), call).catch((error: unknown) =>
+      logger.debug({ host: name, error }, "worker is unreachable"),
+    );
+  };
+}
+
+function watchRevocations({ server, connections, scope, clock, logger }: SecuredServerModules): void {
+  const changed = (): void => void connections.closeRevoked();
+  const following = followPrefix(
+    { prefix: trustPrefix, recovery: "list", backoffMs: { first: 100, max: 1000 } },
+    { kv: server.kv, clock, logger, follower: { reset: changed, change: changed, failed: changed } },
+  );
+  scope.defer(() => following.close());
+}
+
+function keepTending(roster: Roster, { scope, clock, logger }: SecurityModules): void {
+  let isBusy = false;
+  const tend = async (): Promise<void> => {
+    if (isBusy) return;
+    isBusy = true;
+    await roster.tend().catch((error: unknown) => {
+      if (!(error instanceof AgentError)) throw error;
+      logger.debug({ error }, "housekeeping failed; will retry");
+    });
+    isBusy = false;
+  };
+  scope.defer(repeat(clock, checkInMs, () => void tend()));
+}

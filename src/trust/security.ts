@@ -1,0 +1,42 @@
+/** What the agent of a secured cluster adds to its client port. secured-server.ts and secured-worker.ts provide it. */
+import type { FastifyInstance } from "fastify";
+import type { MonitorModules } from "../api/ops/plugin.ts";
+import type { Gate } from "../api/v3/gate.ts";
+import type { Clock, Logger } from "../base/ports.ts";
+import type { Scope } from "../base/scope.ts";
+import type { Dialing } from "../host/tls/dialing.ts";
+import type { TlsPolicy } from "../host/tls/tls-port.ts";
+import type { AdminClient } from "../store/admin.ts";
+import type { KvClient } from "../store/kv.ts";
+import type { LeaderLocator } from "../units/shell/ports.ts";
+import type { HostView } from "./core/messages.ts";
+import type { HostFiles, HostSettings } from "./host/host-files.ts";
+
+/** The user of connections to the local socket. */
+export const localUser = "root";
+
+export interface Security {
+  readonly tls: TlsPolicy;
+  /** What the v3 API serves. */
+  readonly rpcs: { readonly kv: KvClient; readonly admin: AdminClient; readonly gate: Gate };
+  /** Adds the access rules and this subsystem's routes. Call it before any other route is added. */
+  install(app: FastifyInstance): Promise<void>;
+  /** Logs the changes made through another socket that only root can open. */
+  auditLocal(app: FastifyInstance): void;
+  /** Starts the check-ins. Call it when the client port is listening. */
+  start(): void;
+  /** For `agent status`: all hosts on a server, and only this one on a worker. */
+  status(): Promise<{ readonly hosts: readonly HostView[]; readonly problems: readonly string[] }>;
+}
+
+export interface SecurityModules {
+  readonly files: HostFiles;
+  readonly settings: HostSettings;
+  readonly leader: LeaderLocator;
+  /** Connects to the client ports of servers as this host. */
+  readonly tls: Dialing;
+  readonly health: MonitorModules;
+  readonly scope: Scope;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}

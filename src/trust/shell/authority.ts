@@ -1,0 +1,141 @@
+/** The CA as a service of a server: issuing, rotation, and join tokens. */
+import type { Clock } from "../../base/ports.ts";
+import type { Server } from "../../server/server-types.ts";
+import { TrustError } from "../core/errors.ts";
+import { usersOfOldCa } from "../core/housekeeping.ts";
+import type { AuthorityView, Hello, Issued, TokenView } from "../core/messages.ts";
+import { type AuthorityRecord, clientUrlOf, type HostRole, tokensMax } from "../core/records.ts";
+import { formatToken, tokenIdBytes, tokenSecretBytes } from "../core/token.ts";
+import {
+  expiryOf,
+  issue,
+  newAuthority,
+  type Order,
+  pinOf,
+  randomHex,
+  sha256,
+  trustedCertificates,
+} from "../host/ca.ts";
+import type { RecordStore } from "./record-store.ts";
+
+export interface AuthorityModules {
+  readonly server: Pick<Server, "store">;
+  readonly records: RecordStore;
+  readonly clock: Clock;
+}
+
+export class Authority {
+  readonly clusterKey: string;
+  readonly #address: string;
+  readonly #modules: AuthorityModules;
+
+  constructor(options: { readonly clusterKey: string; readonly address: string }, modules: AuthorityModules) {
+    this.clusterKey = options.clusterKey;
+    this.#address = options.address;
+    this.#modules = modules;
+  }
+
+  /** Addresses of this server and of the others that have started. */
+  get serverAddresses(): string[] {
+    const started = this.#modules.server.store.members.list().filter(({ name }) => name !== "");
+    return [...new Set([this.#address, ...started.map(({ peerURLs }) => new URL(peerURLs[0]!).hostname)])];
+  }
+
+  get serverUrls(): string[] {
+    return this.serverAddresses.toSorted().map(clientUrlOf);
+  }
+
+  async hello(): Promise<Hello> {
+    const authority = await this.#modules.records.authority("local");
+    return {
+      cluster: authority.cluster,
+      authorities: trustedCertificates(authority),
+      time: this.#modules.clock.wallMs(),
+    };
+  }
+
+  issue(authority: AuthorityRecord, order: Order): Issued {
+    return {
+      certificate: issue(authority, this.clusterKey, order, this.#modules.clock.wallMs()),
+      authorities: trustedCertificates(authority),
+      servers: this.serverUrls,
+    };
+  }
+
+  async view(): Promise<AuthorityView> {
+    const state = await this.#modules.records.state("linearizable");
+    const { certificate, previous } = state.authority;
+    const pin = pinOf(certificate);
+    const usersOfPrevious = previous ? usersOfOldCa(state, pin, this.#modules.clock.wallMs()) : null;
+    return { pin, certificate, expires: expiryOf(certificate), usersOfPrevious };
+  }
+
+  /** Hosts renew at their next check-in. The old CA stays trusted until nothing uses it. */
+  rotate(): Promise<void> {
+    const now = this.#modules.clock.wallMs();
+    return this.#modules.records.change((state) => {
+      const users = usersOfOldCa(state, pinOf(state.authority.certificate), now);
+      if (state.authority.previous && users.length > 0) {
+        const problem = `the last rotation is not finished: the previous CA is still used by ${users.join(", ")}`;
+        throw new TrustError("trust.conflict", `${problem}; see agent ca status`);
+      }
+      return [["ca", "current", newAuthority(this.clusterKey, now, state.authority)]];
+    });
+  }
+
+  /** Stops trusting the previous CA. Refused while a host depends on it, because a server could not come back. */
+  retire({ onlyIfUnused = false } = {}): Promise<void> {
+    return this.#modules.records.change((state) => {
+      const { previous, ...authority } = state.authority;
+      const issuer = pinOf(authority.certificate);
+      if (!previous || (onlyIfUnused && usersOfOldCa(state, issuer, this.#modules.clock.wallMs()).length > 0))
+        return [];
+      const behind = state.hosts.filter((host) => host.issuer !== issuer).map(({ name }) => name);
+      if (behind.length === 0) return [["ca", "current", authority]];
+      const problem = `these hosts still use the previous CA: ${behind.join(", ")}`;
+      throw new TrustError(
+        "trust.conflict",
+        `${problem}; start them, or remove them with agent machine remove`,
+      );
+    });
+  }
+
+  async createToken(
+    role: HostRole,
+    ttlMs: number,
+    createdBy: string,
+  ): Promise<TokenView & { token: string }> {
+    const [id, secret] = [randomHex(tokenIdBytes), randomHex(tokenSecretBytes)];
+    const expires = Math.round(this.#modules.clock.wallMs() + ttlMs);
+    let pin = "";
+    await this.#modules.records.change(({ authority, tokens }) => {
+      if (tokens.length >= tokensMax)
+        throw new TrustError(
+          "trust.conflict",
+          `there are already ${tokensMax} tokens; revoke some with agent token revoke`,
+        );
+      pin = pinOf(authority.certificate);
+      return [["tokens", id, { id, role, secretHash: sha256(secret), issuer: pin, expires, createdBy }]];
+    });
+    const token = formatToken({ role, servers: this.serverAddresses, pin, id, secret });
+    return { id, role, expires, createdBy, usedBy: null, token };
+  }
+
+  async tokens(): Promise<TokenView[]> {
+    const { tokens } = await this.#modules.records.state("linearizable");
+    return tokens.map(({ id, role, expires, createdBy, used }) => ({
+      id,
+      role,
+      expires,
+      createdBy,
+      usedBy: used?.name ?? null,
+    }));
+  }
+
+  revokeToken(id: string): Promise<void> {
+    return this.#modules.records.change(({ tokens }) => {
+      if (tokens.some((token) => token.id === id)) return [["tokens", id, null]];
+      throw new TrustError("trust.not-found", `there is no token with the ID ${id}; see agent token list`);
+    });
+  }
+}

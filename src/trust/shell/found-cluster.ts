@@ -1,0 +1,112 @@
+/** Turns the store of a one-member cluster, empty or restored, into a secured cluster whose only server is this host. */
+import { utf8 } from "../../base/bytes.ts";
+import type { Clock } from "../../base/ports.ts";
+import { agentVersion } from "../../base/version.ts";
+import type { Server } from "../../server/server-types.ts";
+import { AlarmAction } from "../../store/wire/admin-messages.ts";
+import { TrustError } from "../core/errors.ts";
+import { userOf } from "../core/identity.ts";
+import { type HostRecord, networkPrefix } from "../core/records.ts";
+import { clusterPrefixes, readerRoles, roleOfHost } from "../core/roles.ts";
+import { newAuthority, newClusterKey, newKeyPair, pinOf, randomHex, unsealIssuer } from "../host/ca.ts";
+import type { HostFiles, HostSettings } from "../host/host-files.ts";
+import { localUser } from "../security.ts";
+import { addRole, addUser, deleteUser } from "./accounts.ts";
+import { Authority } from "./authority.ts";
+import { Hosts } from "./hosts.ts";
+import { RecordStore } from "./record-store.ts";
+
+export interface Founding extends Pick<HostRecord, "name" | "address" | "machineId"> {
+  /** Keeps the CA, workers and credentials of a restored store. */
+  readonly recoveryKey: string | null;
+  /** Discards them instead. */
+  readonly newCa: boolean;
+  /** The overlay's configuration, given the one in the store; null leaves the store as it is. May throw. */
+  readonly networkConfig: (stored: string | null) => string | null;
+}
+
+/** Writes all of the host's files but its settings, which it returns. Throws TrustError or KvError. */
+export async function foundCluster(
+  founding: Founding,
+  { server, files, clock }: { readonly server: Server; readonly files: HostFiles; readonly clock: Clock },
+): Promise<HostSettings> {
+  const { name, address, machineId } = founding;
+  const { kv, admin } = server;
+  const records = new RecordStore(server);
+  for (const { memberID, alarm } of server.store.alarms.list())
+    await admin.call("Alarm", { action: AlarmAction.DEACTIVATE, memberID, alarm });
+  const clusterKey = await establishAuthority(founding, { server, records, clock });
+  const authority = new Authority({ clusterKey, address }, { server, records, clock });
+  const hosts = new Hosts({ server, records, authority, clock });
+
+  const state = await records.state("linearizable");
+  const isSuperseded = (old: HostRecord): boolean =>
+    old.role === "server" || old.name === name || old.address === address || old.machineId === machineId;
+  for (const old of state.hosts.filter(isSuperseded))
+    await hosts.remove(old, { keepsSubnet: old.address === address, keepsMember: true });
+  const issuer = pinOf(state.authority.certificate);
+  const host: HostRecord = {
+    name,
+    id: randomHex(8),
+    role: "server",
+    address,
+    machineId,
+    version: agentVersion,
+    issuer,
+  };
+  await records.change(() => [["hosts", name, host]]);
+  // A token that was used or revoked after the snapshot would be valid again.
+  for (const { id } of state.tokens) await authority.revokeToken(id);
+
+  await addRole(admin, roleOfHost("server"), "READWRITE", []);
+  for (const role of readerRoles) await addRole(admin, role, "READ", clusterPrefixes);
+  for (const user of [localUser, userOf({ kind: "server", name })])
+    await addUser(admin, user, roleOfHost("server"));
+  await admin.call("AuthEnable", {});
+
+  const key = utf8.encode(`${networkPrefix}/config`);
+  const [stored] = (await kv.range({ key })).kvs;
+  const config = founding.networkConfig(stored ? utf8.decode(stored.value) : null);
+  if (config !== null) await kv.put({ key, value: utf8.encode(config) });
+
+  const { privateKey, publicKey } = newKeyPair();
+  const { certificate, authorities, servers } = hosts.certify(state.authority, host, publicKey);
+  await files.writeClusterKey(clusterKey);
+  await files.writeAuthorities(authorities);
+  await files.writeIdentity(certificate, privateKey);
+  return { format: 1, cluster: state.authority.cluster, name, role: "server", address, servers };
+}
+
+/** Gives the cluster key. */
+async function establishAuthority(
+  { recoveryKey, newCa }: Founding,
+  {
+    server,
+    records,
+    clock,
+  }: { readonly server: Server; readonly records: RecordStore; readonly clock: Clock },
+): Promise<string> {
+  const existing = await records.findAuthority("linearizable");
+  if (recoveryKey !== null) {
+    if (!existing)
+      throw new TrustError(
+        "trust.invalid",
+        "the snapshot is not from a cluster created by agent init; leave out --recovery-key-file",
+      );
+    unsealIssuer(existing, recoveryKey);
+    return recoveryKey;
+  }
+  if (existing && !newCa) {
+    const advice = "pass its key with --recovery-key-file, or pass --new-ca and join every host again";
+    throw new TrustError("trust.invalid", `the snapshot is from a secured cluster; ${advice}`);
+  }
+  if (existing) {
+    const { hosts, credentials } = await records.state("linearizable");
+    const ownUsers = credentials.filter(({ role }) => role !== "existing").map(({ name }) => name);
+    for (const user of [...hosts.map(({ role, name }) => userOf({ kind: role, name })), ...ownUsers])
+      await deleteUser(server.admin, user);
+  }
+  const clusterKey = newClusterKey();
+  await records.reset(newAuthority(clusterKey, clock.wallMs()));
+  return clusterKey;
+}

@@ -1,0 +1,160 @@
+/** This host's side of the check-in: keeps its certificate, trusted CAs and list of servers up to date. */
+import { X509Certificate } from "node:crypto";
+import { AgentError } from "../../base/errors.ts";
+import { Instant } from "../../base/ids.ts";
+import { LimitedLog } from "../../base/limited-log.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { agentVersion } from "../../base/version.ts";
+import { isSignedBy } from "../../host/tls/trust.ts";
+import { isRenewalDue } from "../core/identity.ts";
+import { type CheckedIn, type CheckIn, checkInMs, hostDownMs, type Issued } from "../core/messages.ts";
+import { newKeyPair, pinOf } from "../host/ca.ts";
+import type { HostFiles, HostSettings } from "../host/host-files.ts";
+
+export interface HostLinkModules {
+  readonly files: HostFiles;
+  /** Both go to the leader, and reject with AgentError. */
+  readonly checkIn: (request: CheckIn) => Promise<CheckedIn>;
+  readonly renew: (publicKey: string) => Promise<Issued>;
+  /** Only on a server: signs with the CA in its own store. This works without a quorum, and with an expired certificate. */
+  readonly renewAlone?: (publicKey: string) => Promise<Issued>;
+  readonly serversChanged?: (servers: readonly string[]) => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const retryFirstMs = 50;
+const knownServersMax = 10;
+/** A host whose clock is wrong finds every new certificate due again. */
+const renewalPauseMs = 60_000;
+
+export class HostLink {
+  readonly #modules: HostLinkModules;
+  readonly #failures: LimitedLog;
+  #settings: HostSettings;
+  #timer: Timer | null = null;
+  #closed = false;
+  #retryMs = retryFirstMs;
+  #contactAt: number;
+  #renewed = { at: Number.NEGATIVE_INFINITY, serial: "" };
+  #joined = false;
+  #problem: string | null = null;
+
+  constructor(settings: HostSettings, modules: HostLinkModules) {
+    this.#settings = settings;
+    this.#modules = modules;
+    this.#contactAt = modules.clock.now();
+    this.#failures = new LimitedLog(
+      { message: "failed to check in with the leader; retrying", counter: "failures" },
+      modules,
+    );
+  }
+
+  get servers(): readonly string[] {
+    return this.#settings.servers;
+  }
+
+  /** True if the last check-in succeeded, and the leader counts this host as a full member. */
+  get isJoined(): boolean {
+    return this.#joined;
+  }
+
+  get problem(): string | null {
+    const until = new Date(this.#modules.files.certificate().validTo);
+    if (until.getTime() < this.#modules.clock.wallMs() && this.#settings.role === "worker")
+      return `this host's certificate expired at ${until.toISOString()}; run agent join with a new worker token`;
+    return this.#isOutOfContact ? this.#problem : null;
+  }
+
+  get #isOutOfContact(): boolean {
+    return this.#modules.clock.now() - this.#contactAt > hostDownMs;
+  }
+
+  start(): void {
+    void this.#run();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+  }
+
+  /** A server says where the servers are. Ignored while in contact, so that a restored copy cannot take over a running cluster's workers. */
+  async announced(servers: readonly string[]): Promise<void> {
+    if (!this.#isOutOfContact) return;
+    // The known servers stay on the list until a check-in confirms the new ones.
+    await this.#setServers([...new Set([...servers, ...this.servers.slice(-knownServersMax)])]);
+  }
+
+  async #run(): Promise<void> {
+    const { clock, renewAlone } = this.#modules;
+    let pauseMs = Math.min(this.#retryMs, checkInMs);
+    this.#retryMs = pauseMs * 1.3;
+    try {
+      if (await this.#checkIn()) pauseMs = 0;
+      else if (this.#joined) [pauseMs, this.#retryMs] = [checkInMs, retryFirstMs];
+    } catch (error) {
+      if (!(error instanceof AgentError)) throw error;
+      this.#joined = false;
+      this.#problem = `no contact with the leader: ${error.message}`;
+      if (this.#isOutOfContact && !this.#closed) this.#failures.warn({ error: this.problem }, "");
+      if (renewAlone && !this.#closed && this.#isDue())
+        await this.#renew(renewAlone).catch(ignoreOperatingError);
+    }
+    if (!this.#closed) this.#timer = clock.at(Instant(clock.now() + pauseMs), () => this.start());
+  }
+
+  /** True if it renewed the certificate, which the leader should learn at once. */
+  async #checkIn(): Promise<boolean> {
+    const { files, checkIn, renew, clock } = this.#modules;
+    const certificate = files.certificate();
+    const known = files.authorities();
+    const signer = known.find((each) => isSignedBy(certificate, new X509Certificate(each)));
+    const response = await checkIn({
+      version: agentVersion,
+      issuer: signer ? pinOf(signer) : "0".repeat(64),
+    });
+    if (this.#closed) return false;
+    this.#contactAt = clock.now();
+    this.#joined = response.joined;
+    await this.#setServers(response.servers);
+    const isRotated = signer !== response.authorities[0];
+    if (isRotated || this.#isDue()) {
+      await this.#renew(renew);
+      return true;
+    }
+    if (known.join() !== response.authorities.join()) await files.writeAuthorities(response.authorities);
+    return false;
+  }
+
+  #isDue(): boolean {
+    const { files, clock } = this.#modules;
+    const { validFrom, validTo, serialNumber } = files.certificate();
+    if (serialNumber === this.#renewed.serial && clock.now() < this.#renewed.at + renewalPauseMs)
+      return false;
+    return isRenewalDue({ from: Date.parse(validFrom), until: Date.parse(validTo) }, clock.wallMs());
+  }
+
+  async #renew(sign: (publicKey: string) => Promise<Issued>): Promise<void> {
+    const { files, clock, logger } = this.#modules;
+    const { privateKey, publicKey } = newKeyPair();
+    const { certificate, authorities } = await sign(publicKey);
+    await files.writeAuthorities(authorities);
+    await files.writeIdentity(certificate, privateKey);
+    const { serialNumber, validTo } = files.certificate();
+    this.#renewed = { at: clock.now(), serial: serialNumber };
+    logger.info({ until: new Date(validTo).toISOString() }, "renewed this host's certificate");
+  }
+
+  async #setServers(servers: readonly string[]): Promise<void> {
+    if (servers.join() === this.servers.join()) return;
+    this.#settings = { ...this.#settings, servers };
+    this.#modules.serversChanged?.(servers);
+    this.#modules.logger.info({ servers }, "the list of servers changed");
+    await this.#modules.files.writeSettings(this.#settings);
+  }
+}
+
+function ignoreOperatingError(error: unknown): void {
+  if (!(error instanceof AgentError)) throw error;
+}

@@ -1,0 +1,179 @@
+/** Adding and removing hosts: their records, users, certificates and raft members. */
+import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import { hex } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import type { Server } from "../../server/server-types.ts";
+import { KvError, type Member } from "../../store/kv.ts";
+import { TrustError } from "../core/errors.ts";
+import { userOf } from "../core/identity.ts";
+import { acceptedToken, hostsToReplace, type JoinRequest } from "../core/join.ts";
+import type { Enrolled, Issued, Joined } from "../core/messages.ts";
+import { type AuthorityRecord, type HostRecord, peerUrlOf, type TrustState } from "../core/records.ts";
+import { roleOfHost } from "../core/roles.ts";
+import { isLeaseOf, subnetsPrefix } from "../core/worker-writes.ts";
+import { pinOf, randomHex, sha256 } from "../host/ca.ts";
+import { addUser, deleteUser } from "./accounts.ts";
+import type { Authority } from "./authority.ts";
+import type { Change, Consistency, RecordStore } from "./record-store.ts";
+
+export interface HostsModules {
+  readonly server: Pick<Server, "kv" | "admin" | "store">;
+  readonly records: RecordStore;
+  readonly authority: Authority;
+  readonly clock: Clock;
+}
+
+export interface Removal {
+  /** Lets the same attempt present its server token again. */
+  readonly mayRetry?: boolean;
+  /** For a host that is replaced at the same address. */
+  readonly keepsSubnet?: boolean;
+  /** For a server of a restored store: a member at its address belongs to the new cluster. */
+  readonly keepsMember?: boolean;
+}
+
+/** Removing a live voter needs the others to have been connected for five seconds. */
+const healthyAttemptsMax = 14;
+const healthyPauseMs = 500;
+
+export class Hosts {
+  readonly #modules: HostsModules;
+
+  constructor(modules: HostsModules) {
+    this.#modules = modules;
+  }
+
+  /** Changes nothing unless the token is valid. `isUp` says whether the host that has the name is still running. */
+  async join(request: JoinRequest, isUp: (name: string) => Promise<boolean>): Promise<Joined> {
+    const { server, records, authority, clock } = this.#modules;
+    const { name, address, machineId, version } = request;
+    const hashes = { secret: sha256(request.secret), attempt: sha256(request.attempt) };
+    const token = acceptedToken(
+      await records.get("tokens", request.token, "linearizable"),
+      hashes,
+      clock.wallMs(),
+    );
+    const state = await records.state("linearizable");
+    const { role } = token;
+    const joining = { token: token.id, since: clock.wallMs() };
+    const issuer = pinOf(state.authority.certificate);
+    const host: HostRecord = { name, id: randomHex(8), role, address, machineId, version, issuer, joining };
+    const issued = this.certify(state.authority, host, request.publicKey);
+
+    const isNameInUse = state.hosts.some((each) => each.name === name) && (await isUp(name));
+    for (const old of hostsToReplace(state, request, token, () => isNameInUse))
+      await this.remove(old, { mayRetry: true, keepsSubnet: old.address === address });
+    await records.change((current) => {
+      const fresh = acceptedToken(
+        current.tokens.find(({ id }) => id === token.id),
+        hashes,
+        clock.wallMs(),
+      );
+      if (hostsToReplace(current, request, fresh, () => true).length > 0)
+        throw new TrustError("trust.conflict", "another join with this token is in progress; try again");
+      const spent: Change = ["tokens", token.id, { ...fresh, used: { name, attemptHash: hashes.attempt } }];
+      return [["hosts", name, host], ...(role === "server" ? [spent] : [])];
+    });
+    await addUser(server.admin, userOf({ kind: role, name }), roleOfHost(role));
+    const secrets = role === "server" ? { clusterKey: authority.clusterKey } : {};
+    return { ...issued, ...secrets, cluster: state.authority.cluster, role };
+  }
+
+  certify(ca: AuthorityRecord, { role, name, id, address }: HostRecord, publicKey: string): Issued {
+    return this.#modules.authority.issue(ca, { identity: { kind: role, name, id }, publicKey, address });
+  }
+
+  async renew(name: string, publicKey: string, consistency: Consistency): Promise<Issued> {
+    const host = await this.find(name, consistency);
+    return this.certify(await this.#modules.records.authority(consistency), host, publicKey);
+  }
+
+  async find(name: string, consistency: Consistency): Promise<HostRecord> {
+    const host = await this.#modules.records.get("hosts", name, consistency);
+    if (host) return host;
+    throw new TrustError("trust.not-found", `the cluster has no host named ${name}; see agent status`);
+  }
+
+  memberOf({ role, address }: HostRecord): Member | undefined {
+    const members = role === "server" ? this.#modules.server.store.members.list() : [];
+    return members.find(({ peerURLs }) => peerURLs.includes(peerUrlOf(address)));
+  }
+
+  /** Adds a joining server as a learner. Its own agent asks for this, so a join that never starts one adds no member. */
+  async enroll(name: string): Promise<Enrolled> {
+    const { admin, store, kv } = this.#modules.server;
+    const host = await this.find(name, "linearizable");
+    if (!host.joining || this.memberOf(host)?.name) {
+      const problem = `server ${name} is already a member, but its data directory has lost the member's data`;
+      throw new TrustError("trust.conflict", `${problem}; run agent reset and join again`);
+    }
+    if (!this.memberOf(host))
+      await admin.call("MemberAdd", { peerURLs: [peerUrlOf(host.address)], isLearner: true });
+    await kv.barrier();
+    const member = this.memberOf(host);
+    if (!member) throw new TrustError("trust.unavailable", `the member of ${name} was removed again`);
+    return {
+      clusterId: hex(kv.header(undefined).cluster_id),
+      memberId: hex(member.ID),
+      members: store.members
+        .list()
+        .map(({ ID, name, peerURLs, isLearner }) => ({ id: hex(ID), name, peerUrls: peerURLs, isLearner })),
+    };
+  }
+
+  /** Deleting the record revokes the host's certificates; every server then closes its connections (connections.ts). */
+  async remove(
+    host: HostRecord,
+    { mayRetry = false, keepsSubnet = false, keepsMember = false }: Removal = {},
+  ): Promise<void> {
+    const { server, records, clock } = this.#modules;
+    if (!keepsMember) await this.#removeMember(host);
+    await deleteUser(server.admin, userOf({ kind: host.role, name: host.name }));
+    if (!keepsSubnet) await this.#releaseSubnet(host);
+    await records.change((state) => {
+      if (!state.hosts.some(({ id }) => id === host.id)) return [];
+      const revoked: Change[] =
+        host.role === "server" ? [["revoked", host.id, { id: host.id, at: clock.wallMs() }]] : [];
+      return [["hosts", host.name, null], ...revoked, ...(mayRetry ? [] : spendToken(state, host))];
+    });
+  }
+
+  async #removeMember(host: HostRecord): Promise<void> {
+    const { server, clock } = this.#modules;
+    for (let attempt = 1; ; attempt++) {
+      const member = this.memberOf(host);
+      if (!member) return;
+      try {
+        await server.admin.call("MemberRemove", { ID: member.ID });
+        return;
+      } catch (error) {
+        if (!(error instanceof KvError)) throw error;
+        if (error.code === "kv.member-not-found") return;
+        if (error.code !== "kv.unhealthy-cluster") throw error;
+        if (attempt === healthyAttemptsMax) {
+          const problem = `removing server ${host.name} would leave the cluster without a quorum`;
+          throw new TrustError(
+            "trust.conflict",
+            `${problem}; first start or remove the servers that are down`,
+          );
+        }
+        await sleep(clock, healthyPauseMs);
+      }
+    }
+  }
+
+  async #releaseSubnet({ address }: HostRecord): Promise<void> {
+    const { kv } = this.#modules.server;
+    const key = utf8.encode(subnetsPrefix);
+    const { kvs } = await kv.range({ key, range_end: prefixEnd(key) });
+    for (const lease of kvs)
+      if (isLeaseOf(address, utf8.decode(lease.value))) await kv.deleteRange({ key: lease.key });
+  }
+}
+
+/** After this, not even the attempt that used a server token can present it again. */
+export function spendToken({ tokens }: TrustState, { joining }: HostRecord): Change[] {
+  const token = tokens.find(({ id }) => id === joining?.token);
+  return token?.used ? [["tokens", token.id, { ...token, used: { ...token.used, attemptHash: "" } }]] : [];
+}

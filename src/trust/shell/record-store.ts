@@ -1,0 +1,113 @@
+/** Reads and changes the records of core/records.ts in the store of this server. */
+import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import type { KvClient } from "../../store/kv.ts";
+import { TrustError } from "../core/errors.ts";
+import { type AuthorityRecord, type RecordKinds, type TrustState, trustPrefix } from "../core/records.ts";
+
+/** A record to write, or with null to delete. */
+export type Change =
+  | {
+      [Kind in keyof RecordKinds]: readonly [kind: Kind, key: string, value: RecordKinds[Kind] | null];
+    }[keyof RecordKinds]
+  | readonly [kind: "ca", key: "current", value: AuthorityRecord];
+
+/** `local` reads this server's copy, which needs no quorum and may be stale. */
+export type Consistency = "linearizable" | "local";
+
+const keyOf = (kind: string, key: string): Buffer => utf8.encode(`${trustPrefix}${kind}/${key}`);
+const all = { key: utf8.encode(trustPrefix), range_end: prefixEnd(utf8.encode(trustPrefix)) };
+/** Every change rewrites this key and compares it, so changes made through different servers are serialized. */
+const versionKey = utf8.encode(`${trustPrefix}version`);
+const attemptsMax = 20;
+
+export class RecordStore {
+  readonly #kv: KvClient;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(modules: { readonly kv: KvClient }) {
+    this.#kv = modules.kv;
+  }
+
+  async get<Kind extends keyof RecordKinds>(
+    kind: Kind,
+    key: string,
+    consistency: Consistency,
+  ): Promise<RecordKinds[Kind] | undefined> {
+    return this.#get(keyOf(kind, key), consistency);
+  }
+
+  /** Undefined only in a store that has never been secured, or on a server that is still catching up. */
+  findAuthority(consistency: Consistency): Promise<AuthorityRecord | undefined> {
+    return this.#get(keyOf("ca", "current"), consistency);
+  }
+
+  async authority(consistency: Consistency): Promise<AuthorityRecord> {
+    return (await this.findAuthority(consistency)) ?? notLoaded();
+  }
+
+  async state(consistency: Consistency): Promise<TrustState> {
+    return (await this.#read(consistency)).state;
+  }
+
+  /** Applies the changes that `plan` derives from the current state, atomically. `plan` runs again if the state changed meanwhile. */
+  change(plan: (state: TrustState) => readonly Change[]): Promise<void> {
+    const done = this.#queue.then(() => this.#change(plan));
+    this.#queue = done.catch(() => {});
+    return done;
+  }
+
+  /** Replaces all records with a new CA. */
+  async reset(authority: AuthorityRecord): Promise<void> {
+    await this.#kv.deleteRange(all);
+    await this.#kv.put({ key: keyOf("ca", "current"), value: utf8.encode(JSON.stringify(authority)) });
+  }
+
+  async #change(plan: (state: TrustState) => readonly Change[]): Promise<void> {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const { state, version } = await this.#read("linearizable");
+      const operations = plan(state).map(([kind, name, record]) => {
+        const key = keyOf(kind, name);
+        return record === null
+          ? { request_delete_range: { key } }
+          : { request_put: { key, value: utf8.encode(JSON.stringify(record)) } };
+      });
+      if (operations.length === 0) return;
+      const { succeeded } = await this.#kv.txn({
+        compare: [{ key: versionKey, target: 2 /* MOD */, result: 0 /* EQUAL */, mod_revision: version }],
+        success: [...operations, { request_put: { key: versionKey } }],
+      });
+      if (succeeded) return;
+    }
+    throw new TrustError(
+      "trust.unavailable",
+      "too many concurrent changes to hosts, tokens or credentials; try again",
+    );
+  }
+
+  async #get<Value>(key: Uint8Array, consistency: Consistency): Promise<Value | undefined> {
+    const { kvs } = await this.#kv.range({ key, serializable: consistency === "local" });
+    return kvs[0] && JSON.parse(utf8.decode(kvs[0].value));
+  }
+
+  async #read(consistency: Consistency): Promise<{ state: TrustState; version: number }> {
+    const { kvs } = await this.#kv.range({ ...all, serializable: consistency === "local" });
+    const byKind = Map.groupBy(kvs, ({ key }) => utf8.decode(key).slice(trustPrefix.length).split("/")[0]);
+    const list = <Value>(kind: string): Value[] =>
+      (byKind.get(kind) ?? []).map(({ value }) => JSON.parse(utf8.decode(value)));
+    const state: TrustState = {
+      authority: list<AuthorityRecord>("ca")[0] ?? notLoaded(),
+      hosts: list("hosts"),
+      credentials: list("credentials"),
+      tokens: list("tokens"),
+      revoked: list("revoked"),
+    };
+    return { state, version: byKind.get("version")?.[0]?.mod_revision ?? 0 };
+  }
+}
+
+function notLoaded(): never {
+  throw new TrustError(
+    "trust.unavailable",
+    "this server has not received the cluster's data yet; try again shortly",
+  );
+}

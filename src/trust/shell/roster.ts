@@ -1,0 +1,183 @@
+/**
+ * The leader's view of the hosts. Every host checks in regularly; the times are kept in memory only. The leader also finishes joins,
+ * tells hosts that are out of contact where the servers are, and does the housekeeping.
+ */
+import { messageOf } from "../../base/errors.ts";
+import { MemberId } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import type { Server } from "../../server/server-types.ts";
+import { KvError } from "../../store/kv.ts";
+import { TrustError } from "../core/errors.ts";
+import { type Chore, choresOf } from "../core/housekeeping.ts";
+import { type CheckedIn, type CheckIn, checkInMs, type HostView, hostDownMs } from "../core/messages.ts";
+import { type HostRecord, votersMax } from "../core/records.ts";
+import { pinOf, trustedCertificates } from "../host/ca.ts";
+import type { Authority } from "./authority.ts";
+import { type Hosts, spendToken } from "./hosts.ts";
+import type { RecordStore } from "./record-store.ts";
+
+export interface RosterModules {
+  readonly server: Pick<Server, "admin" | "store" | "shell" | "transport">;
+  readonly records: RecordStore;
+  readonly authority: Authority;
+  readonly hosts: Hosts;
+  /** Sends a worker the servers' addresses. Never rejects. */
+  readonly announce: (worker: HostRecord, servers: readonly string[]) => Promise<void>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A new leader waits this long for check-ins before it reports a host as down. */
+const warmUpMs = 2 * checkInMs;
+/** Per round of `tend`; the others follow in later rounds. */
+const announcementsMax = 50;
+
+export class Roster {
+  readonly #modules: RosterModules;
+  /** By host ID. */
+  readonly #seenAt = new Map<string, number>();
+  readonly #unreachableSince = new Map<string, number>();
+  #leadingSince: number;
+  #promotions: Promise<unknown> = Promise.resolve();
+  #nextAnnouncement = 0;
+
+  constructor(modules: RosterModules) {
+    this.#modules = modules;
+    this.#leadingSince = modules.clock.now();
+    modules.server.shell.onLeaderChange(() => {
+      this.#leadingSince = modules.clock.now();
+      this.#unreachableSince.clear();
+    });
+  }
+
+  get isLeader(): boolean {
+    return this.#modules.server.shell.role === "leader";
+  }
+
+  async checkIn(name: string, { version, issuer }: CheckIn): Promise<CheckedIn> {
+    const { records, hosts, authority, clock } = this.#modules;
+    if (!this.isLeader) throw new TrustError("trust.unavailable", "this server is not the leader");
+    const host = await hosts.find(name, "linearizable");
+    this.#seenAt.set(host.id, clock.now());
+    const joined = !host.joining || host.role === "worker" || (await this.#promote(host));
+    if (host.version !== version || host.issuer !== issuer || (host.joining && joined)) {
+      // A full store must not keep the host from learning about the servers and the CA.
+      await this.#update(host, { version, issuer }, joined).catch(
+        this.#failed("update the record of a host"),
+      );
+    }
+    return {
+      authorities: trustedCertificates(await records.authority("local")),
+      servers: authority.serverUrls,
+      joined,
+    };
+  }
+
+  /** On any server but the leader, the state of each host is unknown. */
+  async list(): Promise<HostView[]> {
+    const { records, clock } = this.#modules;
+    const { hosts } = await records.state("local");
+    const isAwaited = (host: HostRecord): boolean => this.#stateOf(host) === "down";
+    while (clock.now() < this.#leadingSince + warmUpMs && hosts.some(isAwaited)) await sleep(clock, 100);
+    return hosts.map((host) => {
+      const { name, role, address, machineId, version } = host;
+      const seenAt = this.isLeader ? this.#seenAt.get(host.id) : undefined;
+      const lastContactMs = seenAt === undefined ? null : Math.round(clock.now() - seenAt);
+      return { name, role, address, machineId, version, state: this.#stateOf(host), lastContactMs };
+    });
+  }
+
+  /** One round of the leader's periodic work. */
+  async tend(): Promise<void> {
+    if (!this.isLeader) return;
+    const { records, authority, announce, clock } = this.#modules;
+    const state = await records.state("local");
+    const ids = new Set(state.hosts.map(({ id }) => id));
+    for (const id of this.#seenAt.keys()) if (!ids.has(id)) this.#seenAt.delete(id);
+    const facts = {
+      now: clock.wallMs(),
+      issuer: pinOf(state.authority.certificate),
+      unreachableMs: this.#stalled(state.hosts),
+    };
+    for (const chore of choresOf(state, facts)) await this.#do(chore).catch(this.#failed(chore.type));
+
+    const lost = state.hosts.filter((host) => host.role === "worker" && this.#stateOf(host) === "down");
+    const first = this.#nextAnnouncement < lost.length ? this.#nextAnnouncement : 0;
+    this.#nextAnnouncement = first + announcementsMax;
+    await Promise.all(
+      lost.slice(first, this.#nextAnnouncement).map((host) => announce(host, authority.serverUrls)),
+    );
+  }
+
+  #stateOf(host: HostRecord): HostView["state"] {
+    if (host.joining) return "joining";
+    if (!this.isLeader) return "unknown";
+    const seenAt = this.#seenAt.get(host.id) ?? Number.NEGATIVE_INFINITY;
+    return this.#modules.clock.now() - seenAt < hostDownMs ? "up" : "down";
+  }
+
+  /** True once the server votes, or stands by because enough others do. One at a time, so that the count holds. */
+  #promote(host: HostRecord): Promise<boolean> {
+    const { server, hosts } = this.#modules;
+    const promoted = this.#promotions.then(async () => {
+      const member = hosts.memberOf(host);
+      if (!member?.name) return false;
+      const voters = server.store.members.list().filter(({ isLearner }) => !isLearner);
+      if (member.isLearner && voters.length < votersMax)
+        await server.admin.call("MemberPromote", { ID: member.ID });
+      return true;
+    });
+    this.#promotions = promoted.catch(() => {});
+    return promoted.catch((error: unknown) => {
+      if (error instanceof KvError) return false;
+      throw error;
+    });
+  }
+
+  #update({ id }: HostRecord, reported: CheckIn, joined: boolean): Promise<void> {
+    return this.#modules.records.change((state) => {
+      const current = state.hosts.find((host) => host.id === id);
+      if (!current) return [];
+      const { joining: _joining, ...member } = current;
+      const record = { ...(joined ? member : current), ...reported };
+      return [["hosts", record.name, record], ...(joined ? spendToken(state, current) : [])];
+    });
+  }
+
+  #stalled(all: readonly HostRecord[]): Map<string, number> {
+    const { server, hosts, clock } = this.#modules;
+    const stalled = new Map<string, number>();
+    for (const host of all) {
+      const member = host.joining && hosts.memberOf(host);
+      if (!member) continue;
+      const isReachable = !member.isLearner || server.transport.active().has(MemberId(member.ID));
+      if (isReachable || !this.#unreachableSince.has(host.id))
+        this.#unreachableSince.set(host.id, clock.now());
+      stalled.set(host.id, clock.now() - this.#unreachableSince.get(host.id)!);
+    }
+    return stalled;
+  }
+
+  async #do(chore: Chore): Promise<void> {
+    const { records, authority, hosts, logger } = this.#modules;
+    if (chore.type === "delete") return records.change(() => [[chore.kind, chore.key, null]]);
+    if (chore.type === "retire-ca") {
+      await authority.retire({ onlyIfUnused: true });
+      logger.info({}, "the previous CA is no longer used and was retired");
+      return;
+    }
+    await hosts.remove(chore.host, { mayRetry: true });
+    logger.warn(
+      { host: chore.host.name, reason: chore.reason },
+      "removed a host that did not finish joining",
+    );
+  }
+
+  #failed(task: string): (error: unknown) => void {
+    return (error) => {
+      if (!(error instanceof KvError || error instanceof TrustError)) throw error;
+      this.#modules.logger.debug({ task, error: messageOf(error) }, "housekeeping failed; will retry");
+    };
+  }
+}
