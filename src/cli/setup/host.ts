@@ -137,6 +137,6 @@ async function statusOrProblem(): Promise<AgentStatus | string> {
     return await localAgent().get<AgentStatus>("/argosy/v1/status");
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
-    return error.code === "cli.unreachable" ? "the agent is starting" : error.message;
+    return error.code === "cli.unreachable" ? "the agent is starting" : "no contact with the leader yet";
   }
 }

@@ -1,11 +1,14 @@
 /** `agent join`. */
+
 import { AgentError } from "../../base/errors.ts";
 import { silent } from "../../base/ports.ts";
 import { agentVersion } from "../../base/version.ts";
 import { machineIdOf } from "../../server/identity.ts";
+import { TrustError } from "../../trust/core/errors.ts";
+import { votersMax } from "../../trust/core/records.ts";
 import { type JoinToken, parseToken } from "../../trust/core/token.ts";
 import { newKeyPair } from "../../trust/host/ca.ts";
-import { callAny } from "../../trust/host/call.ts";
+import { callHost, isCertificateRejected } from "../../trust/host/call.ts";
 import type { HostSettings } from "../../trust/host/host-files.ts";
 import { addressTowards, type FoundCluster, findCluster, requestJoin } from "../../trust/host/join-client.ts";
 import { removeService } from "../../trust/host/service.ts";
@@ -25,7 +28,9 @@ export const handleJoin: Handler = async (given, terminal) => {
     throw failure(
       `this host is ${existing.role} ${existing.name} of another cluster than the token's; run agent reset first`,
     );
-  const isAccepted = existing !== null && (await callAsHost(setup, found, "GET"));
+  const standing = existing && (await callAsHost(setup, found, "GET"));
+  if (standing instanceof TrustError) throw standing;
+  const isAccepted = existing !== null && standing === "done";
   if (isAccepted && !isUnfinished(setup)) {
     terminal.out(
       `This host is already in the cluster, as ${existing.role} ${existing.name}. Nothing was changed.\n`,
@@ -48,7 +53,9 @@ export const handleJoin: Handler = async (given, terminal) => {
   );
   await endAttempt(files);
   await reportOverlay(terminal);
-  const isStandby = status.members.some(({ name, isLearner }) => name === settings.name && isLearner);
+  // This server may not have applied its own promotion yet, so the other voters are counted.
+  const voters = status.members.filter(({ name, isLearner }) => name !== settings.name && !isLearner);
+  const isStandby = voters.length >= votersMax;
   const role = {
     server: isStandby ? "a standby server (five servers already vote)" : "a voting server",
     worker: "a worker",
@@ -66,19 +73,25 @@ async function tokenText(given: Arguments, terminal: Terminal): Promise<string> 
   return word !== undefined && word !== "-" ? word : readSecret("token-file", file ?? "-", terminal);
 }
 
-/** True if a server accepted the request with this host's certificate. */
+/** Makes a request with this host's certificate. A server closes the connection if it rejects that. */
 async function callAsHost(
   { files }: Setup,
   { servers }: FoundCluster,
   method: "GET" | "DELETE",
-): Promise<boolean> {
-  try {
-    await callAny(servers, { method, path: "/self", tls: files.dialing(silent), timeoutMs: 15_000 });
-    return true;
-  } catch (error) {
-    if (error instanceof AgentError) return false;
-    throw error;
+): Promise<"done" | "rejected" | TrustError> {
+  let outcome: "rejected" | TrustError = "rejected";
+  let isRejected = false;
+  for (const url of servers) {
+    try {
+      await callHost(url, { method, path: "/self", tls: files.dialing(silent), timeoutMs: 15_000 });
+      return "done";
+    } catch (error) {
+      if (!(error instanceof TrustError)) throw error;
+      isRejected ||= isCertificateRejected(error);
+      outcome = error;
+    }
   }
+  return isRejected ? "rejected" : outcome;
 }
 
 interface Application {
@@ -150,8 +163,7 @@ async function obtainIdentity({ setup, given, token, found, existing }: Applicat
 /** The attempt's secret stays, so that the same server token can be used again from this host. */
 async function withdraw(setup: Setup, found: FoundCluster, terminal: Terminal): Promise<void> {
   // First, while this host can still vote if it was promoted at the last moment.
-  const isRemoved = await callAsHost(setup, found, "DELETE");
-  if (!isRemoved) {
+  if ((await callAsHost(setup, found, "DELETE")) instanceof TrustError) {
     terminal.complain(
       "warning: could not withdraw this host from the cluster; repeat agent join, or run agent reset",
     );

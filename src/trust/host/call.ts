@@ -63,6 +63,11 @@ export async function callAny<Response>(urls: readonly string[], call: Call): Pr
   throw last;
 }
 
+/** True if the call failed because one side did not accept the other's certificate. */
+export function isCertificateRejected({ cause }: TrustError): boolean {
+  return /^(ECONNRESET|EPIPE|UNABLE_TO_)/.test(errnoOf(cause) ?? "");
+}
+
 const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ECONNRESET: "the connection was closed; the certificate may be expired or revoked",

@@ -3,6 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { AgentError } from "../../base/errors.ts";
 import { type Identity, identityOf, userOf } from "../core/identity.ts";
+import type { TrustState } from "../core/records.ts";
 import type { Consistency, RecordStore } from "./record-store.ts";
 
 export interface ConnectionsStore {
@@ -16,8 +17,9 @@ export class Connections {
   readonly #open = new Map<Socket, { readonly identity: Identity; readonly port: Port }>();
   /** Null while the server is opening: its peer port listens before the store can be read. */
   #store: ConnectionsStore | null = null;
+  /** A copy of the deny list. The peer port must not wait for the store, which a joining member receives through that port. */
+  #revoked: ReadonlySet<string> = new Set();
 
-  /** Also applies the store's revocations to the connections that came before it. */
   attach(store: ConnectionsStore): void {
     this.#store = store;
     void this.closeRevoked();
@@ -29,21 +31,16 @@ export class Connections {
     if (identity === null) return "the certificate names no host or credentials of this cluster";
     const user = userOf(identity);
     if (port === "peer" && identity.kind !== "server") return `${user} is not a server`;
-    if (socket.destroyed) return "the client closed the connection";
-    const entry = { identity, port };
-    const isValid = async (consistency: Consistency): Promise<boolean> => {
-      const valid = await this.#isValid(identity, port, consistency);
-      if (valid && !socket.destroyed) this.#open.set(socket, entry);
-      // A revocation during the first lookup did not find this connection yet.
-      return valid && (await this.#isValid(identity, port, "local"));
-    };
-    socket.once("close", () => this.#open.delete(socket));
     try {
-      const isKnown = port === "peer" || this.#store?.hasUser(user) === true;
-      if (isKnown && (await isValid("local"))) return null;
-      // This server may not have applied a new record yet.
-      if (port === "client" && (await isValid("linearizable"))) return null;
-      return `the certificate of ${user} has been revoked`;
+      const isValid = port === "peer" ? !this.#revoked.has(identity.id) : await this.#hasRecord(identity);
+      if (!isValid) return `the certificate of ${user} has been revoked`;
+      if (socket.destroyed) return "the client closed the connection";
+      this.#open.set(socket, { identity, port });
+      socket.once("close", () => this.#open.delete(socket));
+      // A revocation during the lookup did not find this connection yet.
+      if (port === "client" && !(await this.#isCurrent(identity, "local")))
+        return `the certificate of ${user} has been revoked`;
+      return null;
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
       return `cannot check the certificate of ${user}: ${error.message}`;
@@ -52,24 +49,32 @@ export class Connections {
 
   /** Call it whenever the records may have changed. */
   async closeRevoked(): Promise<void> {
-    const groups = Map.groupBy(this.#open, ([, { identity, port }]) => `${port} ${identity.id}`);
-    for (const connections of groups.values()) {
-      const [, { identity, port }] = connections[0]!;
-      const isValid = await this.#isValid(identity, port, "local").catch((error: unknown) => {
-        if (error instanceof AgentError) return true;
-        throw error;
-      });
-      if (!isValid) for (const [socket] of connections) socket.destroy();
+    // Connections that are admitted while the state is read may rest on newer records.
+    const earlier = [...this.#open];
+    let state: TrustState;
+    try {
+      state = await this.#store!.records.state("local");
+    } catch (error) {
+      if (error instanceof AgentError) return;
+      throw error;
     }
+    this.#revoked = new Set([...this.#revoked, ...state.revoked.map(({ id }) => id)]);
+    const current = new Set([...state.hosts, ...state.credentials].map(({ id }) => id));
+    for (const [socket, { identity, port }] of earlier)
+      if (port === "client" && !current.has(identity.id)) socket.destroy();
+    for (const [socket, { identity }] of this.#open) if (this.#revoked.has(identity.id)) socket.destroy();
   }
 
-  async #isValid({ kind, name, id }: Identity, port: Port, consistency: Consistency): Promise<boolean> {
-    const records = this.#store?.records;
-    if (port === "client")
-      return (
-        (await records?.get(kind === "credential" ? "credentials" : "hosts", name, consistency))?.id === id
-      );
-    // A member must reach its peers to load or repair its store, so an unreadable deny list does not lock them out.
-    return !(await records?.get("revoked", id, "local").catch(() => undefined));
+  /** On a miss this server may only be behind, so it asks again with a quorum. */
+  async #hasRecord(identity: Identity): Promise<boolean> {
+    const isKnown = this.#store!.hasUser(userOf(identity)) && (await this.#isCurrent(identity, "local"));
+    return isKnown || this.#isCurrent(identity, "linearizable");
+  }
+
+  async #isCurrent({ kind, name, id }: Identity, consistency: Consistency): Promise<boolean> {
+    return (
+      (await this.#store!.records.get(kind === "credential" ? "credentials" : "hosts", name, consistency))
+        ?.id === id
+    );
   }
 }
