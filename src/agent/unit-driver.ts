@@ -56,11 +56,11 @@ async function usesSystemd({ unitDriver }: Pick<AgentConfig, "unitDriver">): Pro
 }
 
 /** Agents with different data directories run their units side by side: none sees another's. */
-function embeddedOptions({
+export function embeddedOptions({
   dataDir,
   agentTtlMs,
   machineId,
-}: DriverConfig): Parameters<typeof probeEmbedded>[0] {
+}: Pick<DriverConfig, "dataDir" | "agentTtlMs" | "machineId">): Parameters<typeof probeEmbedded>[0] {
   const key = createHash("sha256").update(resolve(dataDir)).digest("hex").slice(0, 12);
   return {
     directories: [`/run/argosy/${key}`, resolve(dataDir, "run")],

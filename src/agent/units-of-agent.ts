@@ -104,7 +104,7 @@ export async function openUnits(
     return leaving;
   };
   const hosts: HostsService = {
-    leave: () => leave().then(modules.left),
+    leave: (how) => (how?.keepsRunning ? leave() : leave().then(modules.left)),
     forgetMachine: (id) => units.forgetMachine(id),
   };
   return {

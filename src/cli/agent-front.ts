@@ -13,7 +13,7 @@ import { net } from "./net/index.ts";
 import { parse } from "./parse.ts";
 import { gateway, grpcProxy } from "./proxy/index.ts";
 import { run } from "./run/index.ts";
-import { init, join } from "./setup/index.ts";
+import { init, join, reset } from "./setup/index.ts";
 import { snapshot } from "./snapshot/index.ts";
 import { status } from "./status/index.ts";
 import { storeLine } from "./store-commands.ts";
@@ -24,6 +24,7 @@ import { version } from "./version/index.ts";
 const commands: readonly Command[] = [
   init,
   join,
+  reset,
   run,
   status,
   member,

@@ -1,5 +1,5 @@
 /** Asks until the agent says that it has left; or is gone, which it is soon after. */
-import { endpointsOf } from "../client.ts";
+import { type ApiClient, endpointsOf } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { endpointOf } from "../common-options.ts";
 import { connect } from "../connect.ts";
@@ -10,9 +10,16 @@ export const handleLeave: Handler = async (given, terminal) => {
   if (endpointsOf(endpointOf(given)).length > 1)
     throw usageError("leave: --endpoint lists several agents; pass only the one that should leave");
   const client = await connect(given, terminal);
+  await requestLeave(client);
+  terminal.out(`The agent at ${client.endpoint} has handed over its units and is stopping\n`);
+  return 0;
+};
+
+/** Resolves when the agent has handed over its units. It then stops, unless `keepsRunning` is set. */
+export async function requestLeave(client: ApiClient, { keepsRunning = false } = {}): Promise<void> {
   for (let asked = false; ; asked = true) {
     try {
-      const answer = await client.send("POST", "/argosy/v1/leave");
+      const answer = await client.send("POST", `/argosy/v1/leave${keepsRunning ? "?keepRunning" : ""}`);
       if (answer.status !== 200) throw client.refusal(answer);
       if (client.json<{ left: boolean }>(answer).left) break;
     } catch (error) {
@@ -21,6 +28,4 @@ export const handleLeave: Handler = async (given, terminal) => {
       break;
     }
   }
-  terminal.out(`The agent at ${client.endpoint} has handed over its units and is stopping\n`);
-  return 0;
-};
+}

@@ -72,3 +72,21 @@ export const join: Action = {
   ],
   load: async () => (await import("./join.ts")).handleJoin,
 };
+
+export const reset: Action = {
+  name: "reset",
+  positionals: "",
+  summary: "Remove this host from its cluster, and undo agent init or agent join",
+  options: {
+    force: {
+      type: "boolean",
+      describe: "Clean the host even if the cluster is unreachable, or if this is its last server",
+    },
+    ...dataDirOption,
+  },
+  examples: [
+    ["reset", "Hand over the units, leave the cluster, and remove the service, overlay and data"],
+    ["reset --force", "On the last server: delete the cluster and its data"],
+  ],
+  load: async () => (await import("./reset.ts")).handleReset,
+};

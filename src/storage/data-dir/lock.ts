@@ -31,7 +31,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     const { dev, ino } = await handle.stat();
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       let server = await tryListen(path);
-      if (!server && (await answers(path))) break;
+      if (!server && (await isListening(path))) break;
       server ??= await takeDead(path, `\0argosy-lock-${dev}-${ino}`);
       if (server) return { release: () => close(server).finally(() => handle.close()) };
       await delay(attemptMs);
@@ -53,7 +53,7 @@ async function takeDead(path: string, name: string): Promise<Server | null> {
   if (turn === null) return null;
   try {
     // Who was at it before us may hold the lock by now.
-    if (await answers(path)) return null;
+    if (await isListening(path)) return null;
     await unlink(path).catch((error) => {
       if (errnoOf(error) !== "ENOENT") throw error;
     });
@@ -76,8 +76,8 @@ function tryListen(path: string): Promise<Server | null> {
   });
 }
 
-/** Whether somebody listens there. In doubt (a full backlog) yes. */
-function answers(path: string): Promise<boolean> {
+/** True if a process listens on the unix socket, or if that cannot be ruled out (a full backlog). */
+export function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createConnection(path);
     socket.once("connect", () => {

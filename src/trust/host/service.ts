@@ -89,7 +89,7 @@ async function permanentExecutable(): Promise<string> {
   return copyPath;
 }
 
-function systemctl(...words: string[]): Promise<string> {
+export function systemctl(...words: string[]): Promise<string> {
   return run("systemctl", words);
 }
 

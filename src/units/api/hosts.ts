@@ -13,11 +13,12 @@ export function hostsApi(modules: { readonly hosts: HostsService }): FastifyPlug
     await root.register(
       async (api) => {
         api.setErrorHandler((error, _request, reply) => replyThrown(reply, error));
-        api.post("/leave", async () => {
+        api.post<{ Querystring: { keepRunning?: string } }>("/leave", async ({ query }) => {
+          const leaving = hosts.leave({ keepsRunning: query.keepRunning !== undefined });
           const late = Promise.withResolvers<boolean>();
           const timer = setTimeout(() => late.resolve(false), waitMs);
           try {
-            return { left: await Promise.race([hosts.leave().then(() => true), late.promise]) };
+            return { left: await Promise.race([leaving.then(() => true), late.promise]) };
           } finally {
             clearTimeout(timer);
           }

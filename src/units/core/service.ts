@@ -53,8 +53,8 @@ export interface MetadataChange {
 
 /** What an operator asks of the hosts themselves. */
 export interface HostsService {
-  /** Hands this host's units over to others, then ends its agent. Resolves once it has no units any more; may be called again. */
-  leave(): Promise<void>;
+  /** Hands this host's units over to others, then ends its agent unless `keepsRunning` is set. Resolves once it has no units; may be called again. */
+  leave(options?: { readonly keepsRunning: boolean }): Promise<void>;
   /**
    * A machine will not come back: its units may go elsewhere at once. Resolves with how many these were, or null if the machine is not gone.
    * Rejects with `units.no-leader`, KvError.

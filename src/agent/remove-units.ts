@@ -1,0 +1,57 @@
+/** Stops and unloads the units that a stopped agent has left on this host. */
+import { existsSync } from "node:fs";
+import { rm, rmdir } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Clock, Logger } from "../base/ports.ts";
+import { machineIdOf } from "../server/identity.ts";
+import { probeEmbedded } from "../supervisor/host/probe.ts";
+import { systemctl } from "../trust/host/service.ts";
+import { fenceFiles } from "../units/systemd/fence.ts";
+import { defaultUnitsDirectory, isSystemdHost, probeSystemd } from "../units/systemd/probe.ts";
+import { type DriverProbe, embeddedOptions } from "./unit-driver.ts";
+
+export type UnitsRemoval = { readonly units: readonly string[] } | { readonly problem: string };
+
+/** Tries both drivers, because the agent's flags are unknown. Throws AgentError. */
+export async function removeUnits(
+  dataDir: string,
+  modules: { readonly clock: Clock; readonly logger: Logger },
+): Promise<UnitsRemoval> {
+  const units: string[] = [];
+  const unloadAll = async (probe: DriverProbe): Promise<string | null> => {
+    const { driver } = probe;
+    if (driver === null) return probe.reason;
+    try {
+      const names = (await driver.inventory()).map(({ name }) => name);
+      await Promise.all(names.map((name) => driver.unload(name)));
+      units.push(...names);
+      return null;
+    } finally {
+      await driver.close();
+    }
+  };
+  // The fence is never armed here, so the TTL has no effect.
+  const embedded = embeddedOptions({ dataDir, agentTtlMs: 30_000, machineId: machineIdOf(dataDir) });
+  if (embedded.directories.some((directory) => existsSync(directory))) {
+    const problem = await unloadAll(await probeEmbedded(embedded, modules));
+    if (problem !== null) return { problem };
+  }
+  if (existsSync(defaultUnitsDirectory) && process.getuid?.() === 0 && (await isSystemdHost())) {
+    const options = { unitsDirectory: defaultUnitsDirectory, withinMs: 60_000 };
+    const problem = await unloadAll(await probeSystemd(options, modules));
+    if (problem !== null) return { problem };
+    await removeFence();
+  }
+  return { units };
+}
+
+async function removeFence(): Promise<void> {
+  const names = Object.keys(fenceFiles);
+  await systemctl("stop", ...names.map((name) => name.replace("@.", "@*.")));
+  for (const name of names) await rm(join("/run/systemd/system", name), { force: true });
+  await systemctl("daemon-reload");
+  const fleet = dirname(defaultUnitsDirectory);
+  // rmdir keeps a directory that holds files of other programs.
+  for (const path of [defaultUnitsDirectory, join(fleet, "launched"), fleet])
+    await rmdir(path).catch(() => {});
+}

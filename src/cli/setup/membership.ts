@@ -1,0 +1,102 @@
+/** Finds out how a host stands with its cluster, for `agent reset`. Changes nothing. */
+import { existsSync } from "node:fs";
+import type { AgentStatus } from "../../agent/status-document.ts";
+import { AgentError, errnoOf } from "../../base/errors.ts";
+import { silent } from "../../base/ports.ts";
+import { systemClock as clock } from "../../host/clock.ts";
+import { TrustError } from "../../trust/core/errors.ts";
+import { clientUrlOf } from "../../trust/core/records.ts";
+import { callHost, isCertificateRejected } from "../../trust/host/call.ts";
+import type { HostFiles, HostSettings } from "../../trust/host/host-files.ts";
+
+export type Membership =
+  /** The host never received a certificate. */
+  | { readonly type: "none" }
+  | { readonly type: "removed" }
+  /** `server` is the URL of another server, which can remove this host. */
+  | { readonly type: "member"; readonly name: string; readonly server: string }
+  /** `problem` says why only --force may go on; `consequence` is the warning to print then. */
+  | { readonly type: "blocked"; readonly problem: string; readonly consequence: string };
+
+/** `local` is the status of this host's agent, if it runs. */
+export async function membershipOf(files: HostFiles, local: AgentStatus | null): Promise<Membership> {
+  if (!existsSync(files.settingsPath)) {
+    const hasLostSettings = existsSync(files.identityPath) && !existsSync(files.attemptPath);
+    return hasLostSettings ? stillListed(`${files.settingsPath} is missing`, "NAME") : { type: "none" };
+  }
+  try {
+    return await askServers(files, files.settings()!, local);
+  } catch (error) {
+    if (!(error instanceof AgentError)) throw error;
+    return stillListed(error.message.split(";")[0]!, "NAME");
+  }
+}
+
+async function askServers(
+  files: HostFiles,
+  { name, role, address, servers }: HostSettings,
+  local: AgentStatus | null,
+): Promise<Membership> {
+  // The settings learn of a new server only at the next check-in.
+  const known = new Set([...servers, ...(local?.members.flatMap(({ clientURLs }) => clientURLs) ?? [])]);
+  known.delete(clientUrlOf(address));
+  if (known.size === 0)
+    return {
+      type: "blocked",
+      problem: `${name} is the last server, so resetting it destroys the cluster's data; save that with agent snapshot save, then pass --force`,
+      consequence: `${name} was the last server; the cluster's data is deleted`,
+    };
+  // Servers reject an expired certificate just as they reject a revoked one.
+  if (expiryOf(files) < clock.wallMs()) return stillListed("this host's certificate has expired", name);
+
+  const call = { method: "GET", tls: files.dialing(silent), timeoutMs: 10_000 } as const;
+  const found = await Promise.any(
+    [...known].map((url) => callHost(url, { ...call, path: "/self" }).then(() => url)),
+  ).catch(({ errors }: AggregateError) => errors as Error[]);
+  if (typeof found !== "string") {
+    if (found.some(isRevocation)) return { type: "removed" };
+    const mayNeedVote = role === "server" && local === null;
+    const advice = mayNeedVote
+      ? "if the cluster needs this server's vote, start its agent and repeat"
+      : undefined;
+    return stillListed(found[0]!.message, name, advice);
+  }
+  if (role === "server") {
+    const { members } = await callHost<AgentStatus>(found, { ...call, path: "/status" });
+    const voters = members.filter((member) => !member.isLearner && member.name !== name);
+    const down = voters.filter(({ reachable }) => reachable === false).map((member) => member.name);
+    if (down.length >= voters.length / 2 && members.some((each) => each.name === name && !each.isLearner))
+      return stillListed(
+        "the remaining servers would have no quorum",
+        name,
+        `first start or remove ${down.join(", ")}`,
+      );
+  }
+  return { type: "member", name, server: found };
+}
+
+/** A server whose own certificate cannot be verified may belong to another cluster, and says nothing about this host. */
+export function isRevocation(error: unknown): boolean {
+  if (!(error instanceof TrustError)) return false;
+  const isUnverified = errnoOf(error.cause)?.startsWith("UNABLE_TO_") === true;
+  return error.code === "trust.not-found" || (isCertificateRejected(error) && !isUnverified);
+}
+
+function expiryOf(files: HostFiles): number {
+  try {
+    return Date.parse(files.certificate().validTo);
+  } catch (cause) {
+    if (cause instanceof TrustError) throw cause;
+    throw new TrustError("trust.invalid", `${files.identityPath} is damaged`, cause);
+  }
+}
+
+function stillListed(reason: string, name: string, advice?: string): Membership {
+  const remove = `run agent machine remove ${name} on a server`;
+  const force = `pass --force to clean this host anyway, then ${remove}`;
+  return {
+    type: "blocked",
+    problem: `cannot remove this host from the cluster: ${reason}; ${advice ? `${advice}, or ` : ""}${force}`,
+    consequence: `the cluster may still list this host (${reason}); ${remove}`,
+  };
+}

@@ -1,0 +1,210 @@
+/** `agent reset`. Every step can be repeated, and the data directory, which records that there is something to do, goes last. */
+import { existsSync, readdirSync } from "node:fs";
+import { rm, rmdir } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { removeUnits } from "../../agent/remove-units.ts";
+import type { AgentStatus } from "../../agent/status-document.ts";
+import { AgentError, errnoOf } from "../../base/errors.ts";
+import { silent } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import { defaultAdminSocket } from "../../config/flags.ts";
+import { systemClock as clock } from "../../host/clock.ts";
+import { removeOverlay } from "../../network/shell/remove.ts";
+import { memberDirectory } from "../../storage/data-dir/data-directory.ts";
+import { isListening } from "../../storage/data-dir/lock.ts";
+import { identityOf } from "../../trust/core/identity.ts";
+import { callHost } from "../../trust/host/call.ts";
+import { HostFiles } from "../../trust/host/host-files.ts";
+import { isServiceInstalled, removeService } from "../../trust/host/service.ts";
+import { beginAttempt, deleteHostFiles, endAttempt, lockSetup } from "../../trust/host/setup.ts";
+import { defaultSocket as cniSocket } from "../cni/local.ts";
+import type { Handler } from "../command.ts";
+import { failure } from "../errors.ts";
+import { requestLeave } from "../leave/handler.ts";
+import type { Terminal } from "../terminal.ts";
+import { localAgent } from "./host.ts";
+import { isRevocation, type Membership, membershipOf } from "./membership.ts";
+
+const stopMs = 30_000;
+/** Removing the leader causes an election, during which the remaining steps of the removal can fail. */
+const removalAttemptsMax = 3;
+
+export const handleReset: Handler = async (given, terminal) => {
+  const files = new HostFiles(given.text("data-dir"));
+  const { dataDir } = files;
+  const isForced = given.flag("force");
+  await lockSetup(files);
+  if (!isSetUp(files)) {
+    terminal.out(`${dataDir} is not part of a cluster. Nothing was changed.\n`);
+    return 0;
+  }
+  const hasService = isServiceInstalled(dataDir);
+  const local = await ownAgent(files);
+  if (!hasService && local === null && (await isMemberOpen(files)))
+    throw failure(
+      `an agent is using ${dataDir} but does not respond on ${defaultAdminSocket}; stop it first`,
+    );
+  const membership = await membershipOf(files, local?.status ?? null);
+  if (membership.type === "blocked" && !isForced) throw failure(membership.problem);
+
+  // The agent keeps running after the handover, because the cluster may need its vote to remove it.
+  if (local && membership.type === "member" && (await tryLeave({ keepsRunning: true })))
+    terminal.out("Handed over this host's units\n");
+  await leaveCluster(files, membership, isForced, terminal);
+  if (hasService) {
+    await removeService(dataDir);
+    terminal.out("Stopped and removed argosy.service\n");
+  }
+  if (local && (!hasService || (await isListening(defaultAdminSocket)))) await stopAgent(files, terminal);
+  // Only an agent that has run can have left units and an overlay.
+  if (existsSync(join(dataDir, "incarnation"))) await cleanHost(dataDir, isForced, terminal);
+  await beginAttempt(files);
+  await deleteHostFiles(files);
+  await endAttempt(files);
+  terminal.out(
+    existsSync(dataDir)
+      ? `Deleted the agent's files in ${dataDir}; other files remain\n`
+      : `Deleted ${dataDir}\n`,
+  );
+  return 0;
+};
+
+/** Throws CliError for a directory that must not, or cannot, be reset. */
+function isSetUp({ dataDir, settingsPath, attemptPath }: HostFiles): boolean {
+  const hasService = isServiceInstalled(dataDir);
+  if (hasService && process.getuid?.() !== 0)
+    throw failure("removing argosy.service requires root; run the command with sudo");
+  let names: string[] = [];
+  try {
+    names = readdirSync(dataDir);
+  } catch (error) {
+    if (errnoOf(error) !== "ENOENT")
+      throw failure(
+        `cannot read ${dataDir} (${errnoOf(error)}); check --data-dir, and run the command as root`,
+      );
+  }
+  if (hasService || existsSync(settingsPath) || existsSync(attemptPath)) return true;
+  if (names.includes("member") || names.includes("incarnation"))
+    throw failure(
+      `${dataDir} was created by agent run, not by agent init or agent join; to discard it, stop that agent and delete the directory`,
+    );
+  if (isServiceInstalled())
+    throw failure(
+      `argosy.service uses another data directory than ${dataDir}; pass it with --data-dir (see systemctl cat argosy.service)`,
+    );
+  return false;
+}
+
+/** Null unless the agent on the local socket runs from this directory. Its status is null if it cannot report one. */
+async function ownAgent(files: HostFiles): Promise<{ status: AgentStatus | null } | null> {
+  if (!existsSync(join(files.dataDir, "incarnation")) || !(await isListening(defaultAdminSocket)))
+    return null;
+  const status = await localAgent()
+    .get<AgentStatus>("/argosy/v1/status")
+    .catch((error: unknown) => {
+      if (error instanceof AgentError) return null;
+      throw error;
+    });
+  const name = certifiedName(files);
+  return status && name !== null && status.self.name !== name ? null : { status };
+}
+
+function certifiedName(files: HostFiles): string | null {
+  try {
+    return identityOf(files.certificate().subject)?.name ?? null;
+  } catch {
+    return null;
+  }
+}
+
+function isMemberOpen({ dataDir }: HostFiles): Promise<boolean> {
+  return isListening(join(memberDirectory(dataDir), "lock"));
+}
+
+/** False if the agent is gone or fails; the units that remain are stopped later. */
+function tryLeave(options: { keepsRunning: boolean }): Promise<boolean> {
+  return requestLeave(localAgent(), options).then(
+    () => true,
+    (error: unknown) => {
+      if (error instanceof AgentError) return false;
+      throw error;
+    },
+  );
+}
+
+async function leaveCluster(
+  files: HostFiles,
+  membership: Membership,
+  isForced: boolean,
+  terminal: Terminal,
+): Promise<void> {
+  if (membership.type === "removed") terminal.out("This host was already removed from the cluster\n");
+  if (membership.type === "blocked") terminal.complain(`warning: ${membership.consequence}`);
+  if (membership.type !== "member") return;
+  const { name, server } = membership;
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await callHost(server, {
+        method: "DELETE",
+        path: "/self",
+        tls: files.dialing(silent),
+        timeoutMs: 20_000,
+      });
+      break;
+    } catch (error) {
+      if (!(error instanceof AgentError)) throw error;
+      // The server closes a removed host's connections, which can overtake its response.
+      if (isRevocation(error)) break;
+      if (error.code === "trust.unavailable" && attempt < removalAttemptsMax) continue;
+      const problem = `failed to remove ${name} from the cluster: ${error.message}`;
+      if (!isForced)
+        throw failure(
+          `${problem}; repeat agent reset, or restart the agent to let this host run units again`,
+        );
+      terminal.complain(`warning: ${problem}; run agent machine remove ${name} on a server`);
+      return;
+    }
+  }
+  terminal.out(`Removed ${name} from the cluster\n`);
+}
+
+/** For an agent that argosy.service does not manage. A removed server stops by itself. */
+async function stopAgent(files: HostFiles, terminal: Terminal): Promise<void> {
+  await tryLeave({ keepsRunning: false });
+  const end = clock.now() + stopMs;
+  while ((await isListening(defaultAdminSocket)) || (await isMemberOpen(files))) {
+    if (clock.now() > end)
+      throw failure(`the agent did not stop within ${stopMs / 1000} s; stop it, then repeat agent reset`);
+    await sleep(clock, 50);
+  }
+  terminal.out("Stopped the agent\n");
+}
+
+async function cleanHost(dataDir: string, isForced: boolean, terminal: Terminal): Promise<void> {
+  if (await isListening(cniSocket)) {
+    throw failure(
+      `an agent is still running on this host (it listens on ${cniSocket}); stop it, then repeat agent reset`,
+    );
+  }
+  const failed = (task: string, problem: string): void => {
+    if (!isForced)
+      throw failure(`failed to ${task}: ${problem}; repeat agent reset, or pass --force to skip this`);
+    terminal.complain(`warning: failed to ${task}: ${problem}; reboot to finish`);
+  };
+  const asProblem = (error: unknown): { problem: string } => {
+    if (error instanceof AgentError) return { problem: error.message };
+    throw error;
+  };
+  const modules = { clock, logger: silent };
+  const units = await removeUnits(dataDir, modules).catch(asProblem);
+  if ("problem" in units) failed("unload the cluster's units", units.problem);
+  else if (units.units.length > 0) terminal.out(`Stopped and unloaded ${units.units.join(", ")}\n`);
+  const overlay = await removeOverlay(cniSocket, modules).catch(asProblem);
+  if (typeof overlay !== "string") failed("remove the overlay", overlay.problem);
+  else if (overlay === "removed") terminal.out("Removed the overlay's devices, routes and firewall rules\n");
+  // An agent that was killed leaves its sockets. Another user's cannot be removed, and are not ours.
+  if (await isListening(defaultAdminSocket)) return;
+  for (const path of [defaultAdminSocket, `${defaultAdminSocket}.tls`, cniSocket])
+    await rm(path, { force: true }).catch(() => {});
+  await rmdir(dirname(defaultAdminSocket)).catch(() => {});
+}
