@@ -28,7 +28,7 @@ export async function membershipOf(files: HostFiles, local: AgentStatus | null):
     return await askServers(files, files.settings()!, local);
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
-    return stillListed(error.message.split(";")[0]!, "NAME");
+    return stillListed(error.message, "NAME");
   }
 }
 
@@ -91,7 +91,9 @@ function expiryOf(files: HostFiles): number {
   }
 }
 
-function stillListed(reason: string, name: string, advice?: string): Membership {
+function stillListed(message: string, name: string, advice?: string): Membership {
+  // The advice after the semicolon is meant for other commands.
+  const [reason] = message.split(";");
   const remove = `run agent machine remove ${name} on a server`;
   const force = `pass --force to clean this host anyway, then ${remove}`;
   return {

@@ -44,6 +44,12 @@ export const handleReset: Handler = async (given, terminal) => {
     throw failure(
       `an agent is using ${dataDir} but does not respond on ${defaultAdminSocket}; stop it first`,
     );
+  // Only an agent that has run can have left units and an overlay.
+  const hasRun = existsSync(join(dataDir, "incarnation"));
+  if (hasRun && local === null && (await isListening(cniSocket)))
+    throw failure(
+      `the agent that listens on ${cniSocket} may be using this host's units and overlay; stop it first`,
+    );
   const membership = await membershipOf(files, local?.status ?? null);
   if (membership.type === "blocked" && !isForced) throw failure(membership.problem);
 
@@ -56,8 +62,7 @@ export const handleReset: Handler = async (given, terminal) => {
     terminal.out("Stopped and removed argosy.service\n");
   }
   if (local && (!hasService || (await isListening(defaultAdminSocket)))) await stopAgent(files, terminal);
-  // Only an agent that has run can have left units and an overlay.
-  if (existsSync(join(dataDir, "incarnation"))) await cleanHost(dataDir, isForced, terminal);
+  if (hasRun) await cleanHost(dataDir, isForced, terminal);
   await beginAttempt(files);
   await deleteHostFiles(files);
   await endAttempt(files);
@@ -181,11 +186,6 @@ async function stopAgent(files: HostFiles, terminal: Terminal): Promise<void> {
 }
 
 async function cleanHost(dataDir: string, isForced: boolean, terminal: Terminal): Promise<void> {
-  if (await isListening(cniSocket)) {
-    throw failure(
-      `an agent is still running on this host (it listens on ${cniSocket}); stop it, then repeat agent reset`,
-    );
-  }
   const failed = (task: string, problem: string): void => {
     if (!isForced)
       throw failure(`failed to ${task}: ${problem}; repeat agent reset, or pass --force to skip this`);

@@ -7,7 +7,7 @@ import { finish } from "../../base/steps.ts";
 import { Commands } from "../../host/command/commands.ts";
 import { isWithin } from "../core/address.ts";
 import { natTransaction } from "../core/cni/nat.ts";
-import { desiredRules, firewallDefaults } from "../core/firewall/rules.ts";
+import type { Ruleset } from "../core/firewall/rules.ts";
 import type { KernelPort } from "../core/kernel-port.ts";
 import type { Change, Territory } from "../core/kernel-state.ts";
 import { Nft } from "../host/nft/nft.ts";
@@ -19,6 +19,7 @@ import { leftovers } from "./leftovers.ts";
 const runDirectory = "/run/flannel";
 const bridge = "cni0";
 const nothing: Territory = { devices: [], networks: [], external: null };
+const noRules: Ruleset = { masquerade: [], forward: [], direct: [], forwarding: [], deadEnds: [] };
 
 export type OverlayRemoval = "absent" | "removed" | { readonly problem: string };
 
@@ -36,7 +37,7 @@ export async function removeOverlay(
     const [failed] = territories.flatMap((territory) =>
       kernel.apply([...finish(leftovers(kernel, territory, nothing)), ...bridgeRemoval(kernel, territory)]),
     );
-    const { problem } = failed ?? (await firewall.keep(desiredRules([], firewallDefaults)));
+    const { problem } = failed ?? (await firewall.keep(noRules));
     // A host without nft and iptables has no rules to remove.
     const commands = new Commands();
     const hasFirewall = (commands.find("nft") ?? commands.find("iptables")) !== null;
