@@ -6,8 +6,8 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { test } from "tap";
 
-/** About 90 s on two processors with nothing else to do. */
-const hours = process.env.ARGOSY_SIM_HOURS ?? "100";
+/** About a minute on two fast CPUs, and three on slow ones. */
+const hours = process.env.ARGOSY_SIM_HOURS ?? "50";
 
 function node(script: string, ...args: string[]): Promise<{ code: number | null; text: string }> {
   const path = fileURLToPath(new URL(script, import.meta.url));

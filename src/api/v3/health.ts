@@ -100,6 +100,9 @@ function withoutCredentials(gate: Gate): Gate {
   return {
     ...(gate.untilLeaderLost ? { untilLeaderLost: gate.untilLeaderLost.bind(gate) } : {}),
     admit: (path, metadata) =>
-      gate.admit(path, { get: (name) => (credentials.includes(name) ? undefined : metadata.get(name)) }),
+      gate.admit(path, {
+        certificateUser: metadata.certificateUser,
+        get: (name) => (credentials.includes(name) ? undefined : metadata.get(name)),
+      }),
   };
 }

@@ -46,7 +46,7 @@ export const rpcRules: ReadonlyMap<string, Kinds> = new Map([
   ...rpcs("v3lockpb.Lock", writers, "Lock Unlock"),
   ...rpcs("v3electionpb.Election", writers, "Campaign Proclaim Resign"),
   ...rpcs("v3electionpb.Election", users, "Leader Observe"),
-  ...rpcs("grpc.health.v1.Health", everyone, "Check Watch"),
+  ...rpcs("grpc.health.v1.Health", everyone, "Check List Watch"),
 ]);
 
 export interface RouteRule {

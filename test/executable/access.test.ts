@@ -1,0 +1,494 @@
+/** Every RPC and route, on every listener of a cluster made by `agent init`, tried by every kind of caller. */
+import { execFile } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { statSync } from "node:fs";
+import { request as httpRequest } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import { request as httpsRequest } from "node:https";
+import { connect as connectPlain } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { test } from "tap";
+import { v3Methods } from "../../src/api/v3/methods.ts";
+import { silent } from "../../src/base/ports.ts";
+import { RemoteKv } from "../../src/client/remote-kv.ts";
+import { systemClock } from "../../src/host/clock.ts";
+import { makeCertificate } from "../../src/host/tls/certificate.ts";
+import { routeRules, rpcRules } from "../../src/trust/core/policy.ts";
+import { notBuilt } from "../support/built-agent.ts";
+import { initializedCluster } from "../support/initialized.ts";
+import { until } from "../support/until.ts";
+
+/** The expected access, written apart from the policy. A = admin and server, O = operator, V = viewer, P = application, W = worker. */
+const letters = { admin: "A", server: "A", operator: "O", viewer: "V", application: "P", worker: "W" };
+
+const rpcs = [
+  ["AOVPW", /\/(Range|RangeStream|Txn|Watch|MemberList|Status|Check|List)$/],
+  ["AOVP", /\/(LeaseTimeToLive|LeaseLeases|Alarm|AuthStatus|UserGet|RoleGet|Leader|Observe)$/],
+  ["APW", /\/Lease(Grant|Revoke)$/],
+  ["AP", /\/(Put|DeleteRange|LeaseKeepAlive|Lock|Unlock|Campaign|Proclaim|Resign)$/],
+  [
+    "A",
+    /\/(Compact|Member(Add|Remove|Update|Promote)|Snapshot|Defragment|Hash|HashKV|MoveLeader|Downgrade)$/,
+  ],
+  [
+    "A",
+    /\/(AuthEnable|Authenticate|(User|Role)(Add|List|Delete)|UserChangePassword|User(Grant|Revoke)Role|Role(Grant|Revoke)Permission)$/,
+  ],
+  ["", /\/AuthDisable$/],
+];
+
+const health = /^\/(health|(livez|readyz)(\/\w+)?)$/;
+
+/** Who may read, who may write, and who may use it on a worker. */
+const routes = [
+  ["AOVPW", "", "local", health],
+  ["AOVPW", "", "local", /^\/version$/],
+  ["AOV", "", "local", /^\/metrics$|^\/argosy\/v1\/(status|network|network\/leases|network\/explain)$/],
+  ["A", "", "local", /^\/debug\/vars$/],
+  ["AOVP", "AOVP", "", /^\/v3(beta|alpha)?\/\*$/],
+  ["AOV", "AO", "", /^\/(fleet\/v1|v1-alpha)(\/discovery|\/machines|\/(state|units)(\/|\/:name)?)?$/],
+  ["AOV", "A", "", /^\/argosy\/v1\/(network|networks\/:name)\/config$/],
+  ["", "AO", "local", /^\/argosy\/v1\/(network\/check|leave)$/],
+  ["AOV", "", "", /^\/argosy\/v1\/(hosts|units\/:name\/(explain|settled))$/],
+  ["", "AO", "", /^\/argosy\/v1\/machines\/:id$/],
+  ["", "AW", "", /^\/argosy\/v1\/(machines\/:id\/report|self\/check-in)$/],
+  ["AW", "", "", /^\/argosy\/v1\/engine\/machines$/],
+  ["A", "", "", /^\/argosy\/v1\/engine\/(states|units|units\/:name\/(explanation|settled))$/],
+  [
+    "A",
+    "A",
+    "",
+    /^\/argosy\/v1\/(hosts\/:name|tokens(\/:id)?|ca(\/rotate|\/retire)?|recovery-key|self\/member)$/,
+  ],
+  ["A", "A", "", /^\/argosy\/v1\/credentials(\/:name(\/certificate)?)?$/],
+  ["AW", "AW", "", /^\/argosy\/v1\/self(\/certificate)?$/],
+  ["", "", "server", /^\/argosy\/v1\/announce$/],
+];
+
+const methods = ["GET", "POST", "PUT", "PATCH", "DELETE"];
+const allRpcs = [...v3Methods({ kv: {}, admin: {}, gate: {} }).keys()];
+
+/** The status, or "closed". The default body is not JSON, so a request that passes the access check still changes nothing. */
+function send(place, method, path, { body = method === "GET" ? null : "{", agent = false } = {}) {
+  return new Promise((resolve) => {
+    const headers =
+      body === null ? {} : { "content-type": "application/json", "content-length": Buffer.byteLength(body) };
+    const start = place.ca ? httpsRequest : httpRequest;
+    const request = start({ ...place, method, path, headers, agent }, (response) => {
+      response.resume().on("end", () => resolve(response.statusCode));
+    });
+    request.on("error", () => resolve("closed")).end(body);
+  });
+}
+
+/** The gRPC status of each RPC for a message that cannot be decoded, or "closed". */
+async function tryRpcs({ host, port, socketPath, ...tls }) {
+  const session = socketPath
+    ? connectHttp2("http://localhost", { createConnection: () => connectPlain(socketPath) })
+    : connectHttp2(`${tls.ca ? "https" : "http"}://${host}:${port}`, tls);
+  session.on("error", () => {});
+  const call = (path) =>
+    new Promise((resolve) => {
+      const stream = session.request({
+        ":method": "POST",
+        ":path": path,
+        "content-type": "application/grpc",
+        te: "trailers",
+      });
+      const look = (headers) => headers["grpc-status"] && resolve(Number(headers["grpc-status"]));
+      stream
+        .on("response", look)
+        .on("trailers", look)
+        .on("error", () => {});
+      stream
+        .on("close", () => resolve("closed"))
+        .resume()
+        .end(Buffer.of(0, 0, 0, 0, 1, 0xff));
+    });
+  const statuses = await Promise.all(allRpcs.map(call));
+  session.destroy();
+  return new Map(allRpcs.map((path, at) => [path, statuses[at]]));
+}
+
+const servedRpcs = (statuses) =>
+  [...statuses].filter(([, status]) => status !== 7 && status !== "closed").map(([path]) => path);
+
+test("every RPC and route has a rule, and an expectation here", async (t) => {
+  t.strictSame([...rpcRules.keys()].toSorted(), allRpcs.toSorted());
+  t.strictSame(
+    allRpcs.filter((path) => !rpcs.some(([, pattern]) => pattern.test(path))),
+    [],
+  );
+  // An agent does not start if it has a route that routeRules lacks.
+  t.strictSame(
+    [...routeRules.keys()].filter((route) => !routes.some((row) => row[3].test(route))),
+    [],
+  );
+});
+
+test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async (t) => {
+  const cluster = await initializedCluster(t, [
+    "--fleet-socket=DIRECTORY/fleet.sock",
+    "--listen-metrics-urls=http://ADDRESS:2381",
+  ]);
+  const { address, must, read, directory } = cluster;
+  const token = await must("token create --role worker");
+  const worker = await cluster.enter("w1", 2, token);
+  const removedWorker = await cluster.enter("w2", 3, token);
+  const removedServer = await cluster.enter("s2", 4, await must("token create --role server"));
+  await Promise.all([
+    cluster.run("w1"),
+    ...["admin", "operator", "viewer"].map((role) => must(`credentials create ${role} --role ${role}`)),
+    must("credentials create shop --prefix /shop/"),
+    must("machine remove w2"),
+    must("machine remove s2"),
+  ]);
+  const ca = read("s1/tls/ca.pem");
+  const pem = (path) => ({ cert: read(path), key: read(path) });
+  const foreign = makeCertificate({
+    organization: "argosy:server:00",
+    commonName: "host:s1",
+    notBefore: new Date(0),
+    notAfter: new Date(2e12),
+  });
+  const accepted = {
+    admin: pem("admin.credentials"),
+    server: pem("s1/tls/host.pem"),
+    operator: pem("operator.credentials"),
+    viewer: pem("viewer.credentials"),
+    application: { cert: read("shop/cert.pem"), key: read("shop/key.pem") },
+    worker: worker.tls,
+  };
+  const rejected = {
+    "removed worker": removedWorker.tls,
+    "removed server": removedServer.tls,
+    foreign: { cert: foreign.certificatePem, key: foreign.keyPem },
+  };
+  const clientPort = (tls) => ({ host: address(1), port: 2379, ca, ...tls });
+  const workerPort = (tls) => ({
+    host: address(2),
+    port: 2379,
+    ca,
+    checkServerIdentity: () => undefined,
+    ...tls,
+  });
+  const pathOf = (route) => route.replace(":id", worker.machineId).replace(/:name|\*/, "none.service");
+  const requests = [...routeRules.keys()].flatMap((route) =>
+    methods.map((method) => ({ route, method, row: routes.find((row) => row[3].test(route)) })),
+  );
+  const describe = ({ method, route }) => `${method} ${route}`;
+
+  /** The status of each request. Connections are reused where the listener keeps them. */
+  async function tryRoutes(place, list = requests, options = {}) {
+    const { Agent } = await import(place.ca ? "node:https" : "node:http");
+    const agent = new Agent({ keepAlive: true, ...place });
+    const statuses = [];
+    for (const { method, route } of list)
+      statuses.push(await send(place, method, pathOf(route), { agent, ...options }));
+    agent.destroy();
+    return statuses;
+  }
+  const passed = (statuses, list = requests) =>
+    list.filter((_, at) => ![401, 403, "closed"].includes(statuses[at])).map(describe);
+
+  // A method that a route does not have gets 404, with no access check. An application may change nothing by HTTP.
+  const probed = await tryRoutes(clientPort(accepted.application), requests, { body: null });
+  const onServer = requests.filter(({ route }, at) => route.startsWith("/v3") || probed[at] !== 404);
+  const allowedTo = (letter) =>
+    onServer.filter(({ method, row }) => row[method === "GET" ? 0 : 1].includes(letter)).map(describe);
+  const rpcsOf = (letter) =>
+    allRpcs.filter((path) => rpcs.find(([, pattern]) => pattern.test(path))[0].includes(letter));
+
+  await t.test("a server's client port", async (t) => {
+    const unserved = [...routeRules.keys()].filter((route) => !onServer.some((each) => each.route === route));
+    t.strictSame(unserved, ["/argosy/v1/announce"], "every other rule belongs to a route of the server");
+    for (const [caller, tls] of Object.entries(accepted)) {
+      t.strictSame(
+        passed(await tryRoutes(clientPort(tls), onServer), onServer),
+        allowedTo(letters[caller]),
+        `${caller}: routes`,
+      );
+      t.strictSame(servedRpcs(await tryRpcs(clientPort(tls))), rpcsOf(letters[caller]), `${caller}: RPCs`);
+    }
+    t.equal(await send(clientPort(accepted.admin), "GET", "/v2/keys"), 404, "there is no v2 API");
+    t.equal(
+      await send(clientPort(accepted.worker), "POST", `/argosy/v1/machines/${"0".repeat(32)}/report`),
+      403,
+      "a worker reports only for itself",
+    );
+  });
+
+  await t.test("anonymous clients get only health checks, on servers and workers", async (t) => {
+    const list = onServer.filter(
+      ({ method, route }) =>
+        method === "GET" || !/^\/(fleet|v1-alpha|v3|livez|readyz)/.test(route) || method === "PUT",
+    );
+    for (const place of [clientPort({}), workerPort({})]) {
+      t.strictSame(
+        passed(await tryRoutes(place, list, { body: null }), list),
+        list.filter(({ route }) => health.test(route)).map(describe),
+      );
+      t.strictSame(servedRpcs(await tryRpcs(place)), []);
+      t.equal(
+        await send({ host: place.host, port: 2379 }, "GET", "/health"),
+        "closed",
+        "nothing without TLS",
+      );
+    }
+    t.equal(await send(clientPort({}), "GET", "/health"), 200);
+    t.equal(await send(workerPort({}), "GET", "/argosy/v1/join"), 401, "a worker admits no hosts");
+  });
+
+  await t.test("revoked and foreign certificates get no connection", async (t) => {
+    for (const [caller, tls] of Object.entries(rejected)) {
+      const list = requests.filter(({ method }) => method === "GET");
+      t.strictSame([...new Set(await tryRoutes(clientPort(tls), list))], ["closed"], caller);
+      t.strictSame(servedRpcs(await tryRpcs(clientPort(tls))), [], caller);
+    }
+  });
+
+  await t.test("the peer port admits only servers", async (t) => {
+    for (const [caller, tls] of Object.entries({ ...accepted, ...rejected, anonymous: {} }))
+      t.equal(
+        await send({ ...clientPort(tls), port: 2380 }, "GET", "/version"),
+        caller === "server" ? 200 : "closed",
+        caller,
+      );
+  });
+
+  await t.test("a worker serves root its own state, servers one route, and others nothing", async (t) => {
+    const [local, remote] = [
+      await tryRoutes({ socketPath: cluster.socketOf("w1") }),
+      await tryRoutes(workerPort(accepted.server), requests, { body: null }),
+    ];
+    const onWorker = (_, at) => remote[at] !== 404;
+    const list = requests.filter(onWorker);
+    const expected = (who) => list.filter(({ row }) => row[2] === who).map(describe);
+    t.strictSame(passed(local.filter(onWorker), list), expected("local"));
+    t.strictSame(passed(remote.filter(onWorker), list), ["POST /argosy/v1/announce"]);
+    t.strictSame(servedRpcs(await tryRpcs({ socketPath: cluster.socketOf("w1") })), []);
+    t.strictSame(servedRpcs(await tryRpcs(workerPort(accepted.server))), []);
+    const { server: _server, ...others } = {
+      ...accepted,
+      foreign: rejected.foreign,
+      removed: removedWorker.tls,
+    };
+    for (const [caller, tls] of Object.entries(others))
+      t.equal(await send(workerPort(tls), "GET", "/health"), "closed", caller);
+    t.equal(
+      await send({ ...workerPort({}), checkServerIdentity: undefined }, "GET", "/health").catch(
+        () => "closed",
+      ),
+      "closed",
+      "a worker cannot pose as a server at its address",
+    );
+    t.match(await cluster.agent("get a", "w1"), { code: 1, stderr: /this host is a worker/ });
+  });
+
+  await t.test("root on a server is an admin", async (t) => {
+    const socket = { socketPath: cluster.socketOf("s1") };
+    t.strictSame(passed(await tryRoutes(socket, onServer), onServer), allowedTo("A"));
+    t.strictSame(servedRpcs(await tryRpcs(socket)), rpcsOf("A"));
+  });
+
+  const sockets = [cluster.socketOf("s1"), cluster.socketOf("w1"), join(directory, "fleet.sock")];
+  await t.test(
+    "other local users cannot open the sockets or the files",
+    { skip: process.getuid() !== 0 && "needs root to become another user" },
+    async (t) => {
+      const asNobody = (...words) =>
+        promisify(execFile)(words[0], words.slice(1), { uid: 65534, gid: 65534, cwd: "/" }).catch(
+          (error) => error,
+        );
+      for (const path of sockets)
+        t.match(
+          await asNobody("curl", "-sSv", "--unix-socket", path, "http://localhost/metrics"),
+          { stderr: /Permission denied/ },
+          path,
+        );
+      for (const path of ["s1/cluster.key", "s1/tls/host.pem", "admin.credentials", "shop/key.pem"])
+        t.match(await asNobody("cat", join(directory, path)), { stderr: /Permission denied/ }, path);
+    },
+  );
+  t.strictSame(
+    sockets.map((path) => statSync(path).mode & 0o777),
+    [0o600, 0o600, 0o600],
+  );
+
+  await t.test("a metrics address serves only metrics and health checks", async (t) => {
+    const statuses = await tryRoutes({ host: address(1), port: 2381 }, requests, { body: null });
+    const served = new Set(
+      requests.filter((_, at) => ![404, "closed"].includes(statuses[at])).map(({ route }) => route),
+    );
+    t.strictSame(
+      [...served].filter((route) => !health.test(route)),
+      ["/metrics"],
+    );
+    t.strictSame(servedRpcs(await tryRpcs({ host: address(1), port: 2381 })), []);
+  });
+
+  const storeAs = (tls) => {
+    const options = {
+      endpoints: [`https://${address(1)}:2379`],
+      requestTimeoutMs: 30_000,
+      tls: () => ({ ca, ...tls }),
+    };
+    const kv = new RemoteKv(options, { clock: systemClock, logger: silent });
+    t.teardown(() => kv.close());
+    return kv;
+  };
+  const bytes = (text) => Buffer.from(text);
+  const put = (key, value = "") => ({ success: [{ request_put: { key: bytes(key), value: bytes(value) } }] });
+  const works = (call) =>
+    call.then(
+      () => true,
+      (error) => (/permission denied|cannot be changed/.test(error.message) ? false : error),
+    );
+
+  await t.test("keys", async (t) => {
+    const keys = {
+      own: "/shop/a",
+      other: "/other",
+      unit: "/_coreos.com/fleet/job/a/object",
+      config: "/coreos.com/network/x",
+      ca: "/_argosy/trust/ca/current",
+    };
+    const expected = {
+      admin: ["own other unit config ca", "own other config"],
+      operator: ["unit config", ""],
+      viewer: ["unit config", ""],
+      worker: ["unit config", ""],
+      application: ["own", "own"],
+    };
+    for (const [caller, [reads, writes]] of Object.entries(expected)) {
+      const kv = storeAs(accepted[caller]);
+      for (const [name, key] of Object.entries(keys)) {
+        t.equal(await works(kv.range({ key: bytes(key) })), reads.includes(name), `${caller} reads ${key}`);
+        if (caller !== "admin" || name !== "unit")
+          t.equal(await works(kv.txn(put(key))), writes.includes(name), `${caller} writes ${key}`);
+      }
+    }
+    t.match(
+      await cluster.agent("del --prefix /"),
+      { code: 1, stderr: /cannot be changed directly/ },
+      "not even root deletes the CA",
+    );
+    const viaGateway = (tls, key) =>
+      send(clientPort(tls), "POST", "/v3/kv/put", { body: JSON.stringify({ key: btoa(key) }) });
+    t.strictSame(
+      [
+        await viaGateway(accepted.application, keys.own),
+        await viaGateway(accepted.application, keys.other),
+        await viaGateway(accepted.viewer, keys.own),
+        await viaGateway(accepted.admin, keys.ca),
+      ],
+      [200, 403, 403, 403],
+      "the JSON gateway has the same rules",
+    );
+  });
+
+  await t.test("a worker writes one subnet lease, its own", async (t) => {
+    const kv = storeAs(accepted.worker);
+    const lease = (name, ip) => put(`/coreos.com/network/subnets/${name}`, JSON.stringify({ PublicIP: ip }));
+    await storeAs(accepted.admin).txn(lease("10.200.1.0-24", address(1)));
+    t.equal(await works(kv.txn(lease("10.200.1.0-24", address(2)))), false, "not another's subnet");
+    t.equal(await works(kv.txn(lease("10.200.2.0-24", address(1)))), false, "not for another's address");
+    t.match(await kv.txn(lease("10.200.2.0-24", address(2))), { succeeded: true });
+    t.equal(await works(kv.txn(lease("10.200.3.0-24", address(2)))), false, "not a second one");
+    const { ID } = await storeAs(accepted.admin).leaseGrant({ TTL: 100 });
+    t.equal(await works(kv.leaseRevoke({ ID })), false, "and it revokes no lease of another");
+  });
+
+  await t.test("the server decides what a certificate says", async (t) => {
+    const { joined } = await cluster.enter("w3", 5, token, { role: "server", user: "root" });
+    const { subject, subjectAltName, validFrom, validTo } = new X509Certificate(joined.certificate);
+    t.match(subject, /^O=argosy:worker:\w+\nCN=host:w3$/);
+    t.match(subjectAltName, /^DNS:\w+\.worker\.argosy\.invalid$/);
+    t.equal(Math.round((Date.parse(validTo) - Date.parse(validFrom)) / 86_400_000), 90);
+    t.equal(joined.clusterKey, undefined);
+    await t.rejects(cluster.enter("s1", 6, token), /s1 is a server, and a worker token cannot replace it/);
+    await t.rejects(cluster.enter("w1", 6, token), /a host named w1 is running/);
+  });
+
+  await t.test(
+    "revocation closes open connections, and a new holder of the name does not revive the old certificate",
+    async (t) => {
+      for (const [tls, command] of [
+        [accepted.viewer, "credentials revoke viewer"],
+        [accepted.worker, "machine remove w1"],
+      ]) {
+        const session = connectHttp2(`https://${address(1)}:2379`, { ca, ...tls }).on("error", () => {});
+        await once(session, "remoteSettings");
+        await must(command);
+        await until("the connection is closed", () => session.closed || session.destroyed);
+        t.equal(await send(clientPort(tls), "GET", "/health"), "closed", command);
+      }
+      await must("credentials create viewer --role viewer --out second");
+      t.equal(await send(clientPort(pem("second")), "GET", "/argosy/v1/status"), 200);
+      t.equal(await send(clientPort(accepted.viewer), "GET", "/argosy/v1/status"), "closed");
+    },
+  );
+
+  await t.test("changes are logged with their caller, and without secrets", async (t) => {
+    const unit = JSON.stringify({
+      desiredState: "inactive",
+      options: [{ section: "Service", name: "ExecStart", value: "/bin/true" }],
+    });
+    t.equal(
+      await send(clientPort(accepted.operator), "PUT", "/fleet/v1/units/a.service", { body: unit }),
+      201,
+    );
+    await must("user add bob:hunter2 --credentials admin.credentials");
+    const key = await must("recovery-key");
+    const entries = () =>
+      cluster.server.log
+        .split("\n")
+        .filter((line) => line.includes('"msg":"audit"'))
+        .map((line) => JSON.parse(line));
+    await until("the log has arrived", () =>
+      entries().some(({ action }) => action.endsWith("/recovery-key")),
+    );
+    const logged = entries().map(({ caller, action }) => `${caller} ${action}`);
+    for (const line of [
+      "operator PUT /fleet/v1/units/a.service",
+      "admin UserAdd",
+      "root POST /argosy/v1/tokens",
+      "root POST /argosy/v1/credentials",
+      "root DELETE /argosy/v1/hosts/w1",
+    ])
+      t.ok(logged.includes(line), line);
+    t.ok(logged.some((line) => /^token:\w+ join$/.test(line)));
+    await must("snapshot save backup.db");
+    const secret = Buffer.from(token.slice(8), "base64url").subarray(-20, -4).toString("hex");
+    for (const text of [cluster.server.log, read("backup.db")])
+      t.strictSame(
+        [key.slice(-64), secret, "hunter2", "PRIVATE KEY"].filter((each) => text.includes(each)),
+        [],
+      );
+  });
+
+  await t.test("the join endpoint limits size and rate, and changes nothing without a token", async (t) => {
+    const revision = async () => (await storeAs(accepted.admin).range({ key: bytes("a") })).header.revision;
+    const before = await revision();
+    const post = (body) =>
+      send({ ...clientPort({}), localAddress: address(9) }, "POST", "/argosy/v1/join", { body });
+    t.ok([413, "closed"].includes(await post(JSON.stringify({ name: "x".repeat(5000) }))));
+    const hex = (digits) => "0".repeat(digits);
+    const guess = JSON.stringify({
+      token: hex(12),
+      secret: hex(32),
+      attempt: hex(32),
+      name: "x",
+      address: "10.0.0.9",
+      machineId: hex(32),
+      version: "0",
+      publicKey: "x",
+    });
+    const statuses = [await post("null"), await post("[]"), await post(guess)];
+    t.strictSame(statuses, [400, 400, 403]);
+    await until("the rate limit applies", async () => (await post(guess)) === 429);
+    t.equal(await revision(), before);
+  });
+});

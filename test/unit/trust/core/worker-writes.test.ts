@@ -1,0 +1,41 @@
+import { test } from "tap";
+import { parseNetworkConfig } from "../../../../src/network/core/config.ts";
+import { leaseTxnProblem, subnetsPrefix } from "../../../../src/trust/core/worker-writes.ts";
+
+const { config } = parseNetworkConfig('{"Network":"10.5.0.0/16"}');
+const [mine, theirs] = ["10.0.0.4", "10.0.0.1"].map((PublicIP) => JSON.stringify({ PublicIP }));
+const key = (name) => Buffer.from(name.startsWith("/") ? name : subnetsPrefix + name);
+const put = (name, value = mine) => ({ request_put: { key: key(name), value: Buffer.from(value) } });
+const remove = (name, end) => ({ request_delete_range: { key: key(name), range_end: end && key(end) } });
+const leases = new Map([
+  ["10.5.1.0-24", theirs],
+  ["10.5.4.0-24", mine],
+]);
+const problem = (txn) =>
+  leaseTxnProblem(Array.isArray(txn) ? { success: txn } : txn, { address: "10.0.0.4", config, leases });
+
+test("a worker renews or replaces its lease", async (t) => {
+  t.equal(problem([put("10.5.4.0-24")]), null);
+  t.equal(problem([remove("10.5.4.0-24"), put("10.5.9.0-24")]), null);
+});
+
+test("and does nothing else", async (t) => {
+  const own = remove("10.5.4.0-24");
+  const rows = [
+    [[put("10.5.9.0-24")], /already has a lease/],
+    [[own, put("10.5.9.0-24"), put("10.5.8.0-24")], /already has a lease/],
+    [[own, put("10.5.1.0-24")], /another host's lease/],
+    [[remove("10.5.1.0-24")], /another host's lease/],
+    [[remove("10.5.0.0-24", "10.5.9.0-24")], /another host's lease/],
+    [[put("10.5.4.0-24", theirs)], /PublicIP/],
+    [[own, put("10.5.1.0-25")], /does not fit/],
+    [[own, put("10.0.0.0-24")], /does not fit/],
+    [[own, put("x10.5.1.0-24")], /does not fit/],
+    [[put("/coreos.com/network/config")], /other keys/],
+    [[{ request_txn: { success: [put("10.5.1.0-24")] } }], /other keys/],
+    [[put("10.5.4.0-24"), { request_range: { key: key("a"), range_end: Buffer.of(0) } }], /other keys/],
+    [{ compare: [{ key: key("/secret") }], success: [put("10.5.4.0-24")] }, /compares other keys/],
+    [{ failure: [put("10.5.1.0-24")] }, /unexpected/],
+  ];
+  for (const [txn, expected] of rows) t.match(problem(txn), expected);
+});
