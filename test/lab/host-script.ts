@@ -47,8 +47,9 @@ mount -t tmpfs tmpfs dev/shm
 mount -t cgroup2 none sys/fs/cgroup
 hostname ${name}
 echo ${name} >etc/hostname
+# On the first boot only, so that services enabled on the host start after a reboot.
+grep -qs ${machineId} etc/machine-id || rm -rf etc/systemd/system/*.wants
 echo ${machineId} >etc/machine-id
-rm -rf etc/systemd/system/*.wants
 cat >etc/hosts <<'END'
 ${hosts.join("\n")}
 END
