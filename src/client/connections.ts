@@ -10,6 +10,7 @@ import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { GrpcConnection, type KeepAlive } from "./grpc-connection.ts";
 
 const connectTimeoutMs = 2_000;
+const handshakeReasonsMax = 4;
 
 export interface ConnectionsOptions {
   /** `http://host:port` each, or what else endpoint.ts reads; tried in this order. At least one. */
@@ -29,8 +30,8 @@ export class Connections {
   readonly #options: ConnectionsOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** The last one that was logged for each endpoint. */
-  readonly #handshakeProblems = new Map<Endpoint, string>();
+  /** The reasons that were last logged for each endpoint. */
+  readonly #handshakeProblems = new Map<Endpoint, readonly string[]>();
   #next = 0;
   #current: GrpcConnection | null = null;
   #pending: Promise<GrpcConnection> | null = null;
@@ -104,14 +105,16 @@ export class Connections {
     throw new KvError("kv.unavailable", `no endpoint could be reached: ${messageOf(last)}`, { cause: last });
   }
 
-  /** Logs a failed TLS handshake even if another endpoint works, once until the reason changes. An endpoint that is down is no such failure. */
+  /** Logs a failed TLS handshake even if another endpoint works, once for each reason. An endpoint that is down is no such failure. */
   #logHandshake(endpoint: Endpoint, error: unknown): void {
     const cause = error instanceof Error ? error.cause : undefined;
     const isDown = cause === undefined || /^E(?!RR_|CONNRESET|PROTO)[A-Z_]+$/.test(errnoOf(cause) ?? "");
     if (endpoint.origin.protocol !== "https:" || isDown) return;
     const reason = messageOf(cause);
-    if (this.#handshakeProblems.get(endpoint) === reason) return;
-    this.#handshakeProblems.set(endpoint, reason);
+    // One cause can show as several reasons: a rejected certificate ends in a reset or in a clean close.
+    const logged = this.#handshakeProblems.get(endpoint) ?? [];
+    if (logged.includes(reason)) return;
+    this.#handshakeProblems.set(endpoint, [reason, ...logged].slice(0, handshakeReasonsMax));
     this.#logger.warn({ endpoint: endpoint.name, reason }, "TLS handshake with the store failed");
   }
 
