@@ -52,6 +52,9 @@ export async function startService(dataDir: string): Promise<void> {
   }
   await systemctl("enable", name);
   await systemctl("restart", name);
+  // A power cut must not leave the service with a truncated executable. Done last, so that it overlaps the agent's start.
+  if (existsSync(copyPath)) await run("sync", [copyPath, dirname(copyPath)]);
+  await run("sync", [dirname(unitPath)]);
 }
 
 export async function removeService(dataDir: string): Promise<void> {
