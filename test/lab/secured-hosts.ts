@@ -1,0 +1,88 @@
+/** Commands and probes for lab hosts that are set up with `agent init` and `agent join`. */
+import { X509Certificate } from "node:crypto";
+import { dirname } from "node:path";
+import { identityOf } from "../../src/trust/core/identity.ts";
+import { trustPrefix } from "../../src/trust/core/records.ts";
+import { issue, newKeyPair } from "../../src/trust/host/ca.ts";
+import { executable } from "./cluster.ts";
+import { type Host, until } from "./hosts.ts";
+
+export const dataDir = "/var/lib/argosy";
+const identityPath = `${dataDir}/tls/host.pem`;
+const dayMs = 86_400_000;
+
+const inHome = (script: string) => `set -e; cd /root; PATH=${dirname(executable)}:$PATH\n${script}`;
+
+/** Runs a script as root in /root, with `agent` on the path. */
+export const attempt = (host: Host, script: string, input = "") => host.exec(inHome(script), { input });
+
+/** Like `attempt`, but rejects if the script fails. Returns its output, trimmed. */
+export const run = async (host: Host, script: string, input = "") =>
+  (await host.must(inHome(script), { input })).trim();
+
+/** Each probe starts a process, so probes are spaced out. */
+export const eventually = <Fact>(what: string, probe: () => Promise<Fact | null | undefined | false>) =>
+  until(what, probe, { everyMs: 300, withinMs: 120_000 });
+
+/** The output of `agent status -o json`, or null if the agent does not respond. */
+export async function statusOf(host: Host) {
+  const { code, stdout } = await attempt(host, "agent status -o json");
+  return code === 0 ? JSON.parse(stdout) : null;
+}
+
+/** Waits until `viewer` lists exactly these hosts, in these states. */
+export function hostsAre(viewer: Host, expected: Record<string, string>) {
+  const wanted = Object.entries(expected).sort().join(" ");
+  return eventually(`${viewer.name} lists ${wanted}`, async () => {
+    const status = await statusOf(viewer);
+    const listed = status?.hosts.map(({ name, state }) => [name, state]);
+    return listed?.sort().join(" ") === wanted && status;
+  });
+}
+
+/** Everything that `agent init` or `agent join` may install on a host. */
+export function footprintOf(host: Host) {
+  return run(
+    host,
+    `find ${dataDir} /etc/systemd/system /run/argosy* -path '*argosy*' -not -path '*/member/*' 2>/dev/null | sort
+    systemctl show --property=MainPID argosy.service
+    cat ${dataDir}/host.json ${identityPath} 2>/dev/null | sha256sum`,
+  );
+}
+
+/** The cluster's members and its records of hosts, tokens and credentials. */
+export function recordsOf(server: Host) {
+  return run(server, `agent member list; agent get --prefix ${trustPrefix}`);
+}
+
+export const certificateOf = (host: Host) => new X509Certificate(host.read(identityPath));
+
+/** Replaces the host's certificate with one that the cluster's CA issued `days` ago. Returns its serial number. */
+export async function backdateCertificate(host: Host, days: number, server: Host) {
+  const record = await run(server, `agent get --print-value-only ${trustPrefix}ca/current`);
+  const { privateKey, publicKey } = newKeyPair();
+  const order = { identity: identityOf(certificateOf(host).subject), publicKey, address: host.ip };
+  const key = server.read("/root/recovery.key").trim();
+  const certificate = issue(JSON.parse(record), key, order, Date.now() - days * dayMs);
+  await run(host, `umask 077; cat >host.pem; mv host.pem ${identityPath}`, certificate + privateKey);
+  return new X509Certificate(certificate).serialNumber;
+}
+
+/** Debian's etcdctl with the files that `agent credentials create --prefix` wrote to `directory`. */
+export function etcdctl(directory: string, servers: readonly Host[]) {
+  const endpoints = servers.map(({ ip }) => `https://${ip}:2379`).join();
+  return `/usr/bin/etcdctl --endpoints ${endpoints} --cacert ${directory}/ca.pem --cert ${directory}/cert.pem --key ${directory}/key.pem`;
+}
+
+/** Copies files below /root, as scp would. */
+export async function copy(from: Host, to: Host, paths: string) {
+  await run(to, "base64 -d | tar x", await run(from, `tar c ${paths} | base64`));
+}
+
+/** Waits until `from` can ping the overlay address of `to`. */
+export function overlayCarries(from: Host, to: Host) {
+  return eventually(`${from.name} pings ${to.name} through the overlay`, async () => {
+    const address = /inet ([\d.]+)/.exec((await to.exec("ip address show flannel.1")).stdout)?.[1];
+    return address !== undefined && (await from.exec(`ping -c1 -W1 -I flannel.1 ${address}`)).code === 0;
+  });
+}
