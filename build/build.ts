@@ -2,7 +2,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { buildExecutable } from "./executable.ts";
-import { archOf } from "./platform.ts";
+import { archOf, executablePathOf } from "./platform.ts";
 
 const { values } = parseArgs({
   options: {
@@ -12,7 +12,7 @@ const { values } = parseArgs({
   },
 });
 const arch = archOf(values.arch);
-const output = values.output ?? (arch === process.arch ? "dist/agent" : `dist/agent-${arch}`);
+const output = values.output ?? executablePathOf(arch);
 const start = performance.now();
 try {
   await buildExecutable({ arch, entry: values.entry, output }, (line) => {

@@ -1,7 +1,7 @@
 /**
  * Makes dist/agent: src/ as one file -> a blob with V8's code cache and the native addons -> injected into a stripped
  * copy of the pinned Node runtime. `npm run build -- --arch arm64` makes dist/agent-arm64 (without a code cache, which
- * only the target's own V8 can write); see platform.ts for what that needs.
+ * only the target's own V8 can write).
  */
 import { execFile } from "node:child_process";
 import { copyFile, mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
@@ -10,7 +10,8 @@ import process from "node:process";
 import { promisify } from "node:util";
 import { bundle } from "./bundle.ts";
 import { installEntryPoint } from "./entry-point.ts";
-import { type Arch, platform, root } from "./platform.ts";
+import { installForeignModules } from "./foreign-modules.ts";
+import { type Arch, type Platform, platform, root } from "./platform.ts";
 import { type Report, sourceDigest, writeStamp } from "./sources.ts";
 
 const run = promisify(execFile);
@@ -31,6 +32,7 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   const work = `${root}dist/build`;
   const name = options.output.split("/").at(-1);
   await mkdir(work, { recursive: true });
+  if (options.arch !== process.arch) await installForeignModules(options.arch, report);
   const digest = await sourceDigest();
 
   const config = JSON.parse(await readFile(`${root}sea-config.json`, "utf8"));
@@ -60,7 +62,7 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
 
   // Its own for each build: two at once must not write into one file.
   const next = `${work}/${name}.${process.pid}.next`;
-  await copyStripped(parts.runtime, next, report);
+  await copyStripped(parts, next, report);
   // As a program of its own: the library writes LIEF's harmless warnings straight to our standard error.
   await run(`${root}node_modules/.bin/postject`, [next, "NODE_SEA_BLOB", blob, "--sentinel-fuse", fuse]);
   await installEntryPoint(next, options.arch);
@@ -72,7 +74,7 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
 }
 
 /** A copy of the runtime without symbols (127 -> about 100 MB). The copy is kept, since the runtime rarely changes. */
-async function copyStripped(runtime: string, target: string, report: Report): Promise<void> {
+async function copyStripped({ runtime, strip }: Platform, target: string, report: Report): Promise<void> {
   const { size, mtimeMs } = await stat(runtime);
   const kept = `${root}dist/build/runtime-${size}-${Math.trunc(mtimeMs)}`;
   await rm(target, { force: true });
@@ -84,11 +86,11 @@ async function copyStripped(runtime: string, target: string, report: Report): Pr
   }
   await copyFile(runtime, target);
   try {
-    await run("strip", ["--strip-all", target]);
+    await run(strip, ["--strip-all", target]);
     report("stripped the symbols from the runtime");
   } catch {
     report(
-      "cannot strip symbols, so the executable is 27 MB larger; install `strip` for this architecture (Debian: binutils)",
+      `cannot strip symbols, so the executable is 27 MB larger; install ${strip} from binutils`,
     );
     await rm(target);
     await copyFile(runtime, target);

@@ -1,4 +1,5 @@
 /** What the executable is made of on one platform: the runtime and the two native addons, all from npm packages. */
+import process from "node:process";
 import { fileURLToPath } from "node:url";
 
 /** The repository's root, with a slash at the end. */
@@ -10,22 +11,32 @@ export interface Platform {
   readonly arch: Arch;
   /** Path of the Node binary. */
   readonly runtime: string;
+  /** Name of the binutils program that strips it. */
+  readonly strip: string;
   /** Addon name -> path of its prebuilt file for glibc. */
   readonly addons: Readonly<Record<string, string>>;
 }
 
-/**
- * The parts for Linux with glibc on `arch`. For the other architecture than the machine's, fetch its packages first:
- * `npm ci --cpu arm64 --os linux` into a copy of the repository.
- */
+/** The directory with the node_modules for `arch`. foreign-modules.ts fills the one for the other architecture. */
+export function modulesParent(arch: Arch): string {
+  return arch === process.arch ? root : `${root}dist/build/${arch}/`;
+}
+
+/** The executable for `arch`, relative to the repository. */
+export function executablePathOf(arch: Arch): string {
+  return arch === process.arch ? "dist/agent" : `dist/agent-${arch}`;
+}
+
+/** The parts for Linux with glibc on `arch`. */
 export function platform(arch: Arch): Platform {
-  const modules = `${root}node_modules/`;
+  const modules = `${modulesParent(arch)}node_modules/`;
   const level = arch === "x64" ? "linux-x64/classic-level.node" : "linux-arm64/classic-level.armv8.node";
   return {
     arch,
     runtime: `${modules}node-linux-${arch}/bin/node`,
+    strip: arch === process.arch ? "strip" : `${arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu-strip`,
     addons: {
-      "classic-level": `${modules}classic-level/prebuilds/${level}`,
+      "classic-level": `${root}node_modules/classic-level/prebuilds/${level}`,
       koffi: `${modules}@koromix/koffi-linux-${arch}/linux_${arch}/koffi.node`,
     },
   };

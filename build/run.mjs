@@ -32,6 +32,14 @@ async function install() {
   console.log("Installing the dependencies (npm ci), once; this takes up to a minute ...");
   // None of them needs its install script: their native parts come prebuilt.
   const npmArgs = ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
+  // The options of an enclosing `npm install -g` or `npm pack --dry-run` arrive through the environment.
+  npmArgs.push(
+    "--global=false",
+    "--location=project",
+    "--dry-run=false",
+    "--include=dev",
+    "--include=optional",
+  );
   const { npm_execpath: npm, npm_node_execpath: node } = process.env;
   const known = npm !== undefined && node !== undefined && existsSync(npm);
   const code = known ? await run(node, [npm, ...npmArgs]) : await run("npm", npmArgs);
@@ -45,7 +53,7 @@ async function main() {
   if (!isInstalled()) await install();
   const node = `${root}node_modules/.bin/node`;
   if (!existsSync(node))
-    throw new Error(`no pinned Node for ${process.arch}: package.json names x64 and arm64`);
+    throw new Error(`no pinned Node for ${process.arch}: only x64 and arm64 are supported`);
   const path = `${root}node_modules/.bin:${process.env.PATH ?? ""}`;
   return run(node, [script, ...args], { ...process.env, PATH: path });
 }

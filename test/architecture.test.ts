@@ -118,7 +118,7 @@ function wrongPackage(file: string, specifier: string, dependencies: readonly st
     .slice(0, specifier.startsWith("@") ? 2 : 1)
     .join("/");
   if (!dependencies.includes(name))
-    return [`${file} imports ${name}, which is not in package.json's dependencies`];
+    return [`${file} imports ${name}, which is not in build/bundled/package.json`];
   return core && !corePackages.includes(name) ? [`${file} is in a core and imports ${name}`] : [];
 }
 
@@ -140,7 +140,8 @@ function mutableState(text: string): string[] {
 }
 
 const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
-const dependencies = Object.keys(manifest.dependencies);
+const bundled = JSON.parse(await readFile(join(root, "build/bundled/package.json"), "utf8"));
+const dependencies = Object.keys(bundled.dependencies);
 const sources = new Map<string, string>();
 for await (const path of glob("src/**/*.ts", { cwd: root })) {
   sources.set(path.replaceAll(sep, "/"), await readFile(join(root, path), "utf8"));
@@ -170,7 +171,7 @@ test("a wrong import is detected, whatever its form", async (t) => {
     ["src/network/core/diff.ts", 'import { isIP } from "node:net";', /in a core/],
     ["src/host/a.ts", 'import fs from "fs";', /without node:/],
     ["src/units/core/a.ts", 'import pino from "pino";', /in a core/],
-    ["src/api/a.ts", 'import { test } from "tap";', /not in package.json's dependencies/],
+    ["src/api/a.ts", 'import { test } from "tap";', /not in build\/bundled\/package.json/],
   ];
   for (const [file, text, found] of violations)
     t.match(wrongImports(file, text, dependencies), [found], text);
@@ -238,9 +239,9 @@ test("no module keeps state that can change", async (t) => {
 test("ARCHITECTURE.md gives a reason for every dependency", async (t) => {
   const text = await readFile(join(root, "ARCHITECTURE.md"), "utf8");
   const names = Object.keys({
-    ...manifest.dependencies,
+    ...bundled.dependencies,
     ...manifest.devDependencies,
-    ...manifest.optionalDependencies,
+    ...bundled.optionalDependencies,
   });
   t.ok(names.length > 0);
   t.same(

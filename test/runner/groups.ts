@@ -25,6 +25,9 @@ export const groups: readonly Group[] = [
   group("upgrade", "data, cluster and interface compatibility with the released build", {
     needsExecutable: true,
   }),
+  group("package", "npm installs, the .deb, the arm64 build and the container image; requires root", {
+    needsExecutable: true,
+  }),
   group("lab", "multi-host tests in network namespaces; requires root", { needsExecutable: true }),
   group("chaos", "fault injection on real processes; uses the lab when run as root", {
     needsExecutable: true,

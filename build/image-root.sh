@@ -1,0 +1,15 @@
+#!/bin/sh
+# image-root.sh DIRECTORY: assembles the root file system of the container image. It holds dist/agent, nft, their shared
+# libraries, the CA bundle and a few empty directories.
+set -eu
+root=$1
+agent=$(dirname "$0")/../dist/agent
+
+mkdir -p "$root/usr/bin" "$root/data" "$root/tmp" "$root/etc" "$root/run" "$root/var"
+chmod 1777 "$root/tmp"
+ln -s ../run "$root/var/run"
+cp "$agent" "$root/usr/bin/agent"
+libraries=$(ldd "$agent" /usr/sbin/nft | grep -o '/[^ ]* (0x' | cut -d ' ' -f 1 | sort -u)
+cp -L --parents /usr/sbin/nft /etc/protocols /etc/ssl/certs/ca-certificates.crt $libraries "$root"
+printf '127.0.0.1 localhost\n::1 localhost\n' >"$root/etc/hosts"
+printf 'root:x:0:0:root:/:/usr/bin/agent\n' >"$root/etc/passwd"
