@@ -89,9 +89,7 @@ async function copyStripped({ runtime, strip }: Platform, target: string, report
     await run(strip, ["--strip-all", target]);
     report("stripped the symbols from the runtime");
   } catch {
-    report(
-      `cannot strip symbols, so the executable is 27 MB larger; install ${strip} from binutils`,
-    );
+    report(`cannot strip symbols, so the executable is 27 MB larger; install ${strip} from binutils`);
     await rm(target);
     await copyFile(runtime, target);
     return;

@@ -26,7 +26,9 @@ function restoreInstallationDirectory() {
 
 if (isGlobal || isTemporaryClone || env.npm_command === "pack") {
   // Progress goes to standard error: scripts read the tarball's name from the standard output of `npm pack`.
-  const build = spawnSync(process.execPath, [`${root}/build/run.mjs`, "up-to-date"], { stdio: ["ignore", 2, 2] });
+  const build = spawnSync(process.execPath, [`${root}/build/run.mjs`, "up-to-date"], {
+    stdio: ["ignore", 2, 2],
+  });
   if (isGlobal && isTemporaryClone) restoreInstallationDirectory();
   process.exitCode = build.status ?? 1;
 }

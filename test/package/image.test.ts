@@ -24,33 +24,49 @@ test("the image's default command publishes no open store", { skip }, async (t) 
   t.teardown(() => lab.down());
   const host = lab.host(1);
   host.write("/etc/containers/containers.conf", settings);
-  host.write("/etc/containers/storage.conf", '[storage]\ndriver = "overlay"\nrunroot = "/run/store"\ngraphroot = "/tmp/store"\n');
+  host.write(
+    "/etc/containers/storage.conf",
+    '[storage]\ndriver = "overlay"\nrunroot = "/run/store"\ngraphroot = "/tmp/store"\n',
+  );
   const dockerfile = readFileSync(`${root}Dockerfile`, "utf8");
   host.write("/tmp/context/Dockerfile", dockerfile.slice(dockerfile.indexOf("FROM scratch")));
   await host.must(`sh ${root}build/image-root.sh /tmp/build/image`);
-  await host.must("podman build --layers=false --network host --build-context build=/tmp/build -t argosy /tmp/context");
+  await host.must(
+    "podman build --layers=false --network host --build-context build=/tmp/build -t argosy /tmp/context",
+  );
 
   const shared = "--net host -v /etc/machine-id:/etc/machine-id:ro";
   const start = async (name) => {
     await host.must(`podman run -d --name ${name} ${shared} -v ${name}:/data argosy`);
-    await until(`${name} serves`, async () => {
-      const put = await host.exec(`podman exec ${name} agent put greeting hello`);
-      if (/state improper/.test(put.stderr)) throw new Error(await host.must(`podman logs ${name} 2>&1`));
-      return put.code === 0;
-    }, { everyMs: 300 });
+    await until(
+      `${name} serves`,
+      async () => {
+        const put = await host.exec(`podman exec ${name} agent put greeting hello`);
+        if (/state improper/.test(put.stderr)) throw new Error(await host.must(`podman logs ${name} 2>&1`));
+        return put.code === 0;
+      },
+      { everyMs: 300 },
+    );
   };
 
   await start("plain");
   t.match(await host.must("podman exec plain agent get greeting"), "hello");
   const listeners = (await host.must("ss -Hltn | awk '{ print $4 }'")).trim().split("\n");
   t.ok(listeners.includes("127.0.0.1:2379"));
-  t.strictSame(listeners.filter((address) => !/^(127\.|\[::1\])/.test(address)), [], "only loopback");
+  t.strictSame(
+    listeners.filter((address) => !/^(127\.|\[::1\])/.test(address)),
+    [],
+    "only loopback",
+  );
   await host.must("podman rm -f plain");
 
   const init = `init --no-service --data-dir /data --advertise ${host.ip} --network off`;
   await host.must(`podman run --rm ${shared} -v secured:/data argosy ${init}`);
   await start("secured");
-  const curl = (path, flags = "") => host.must(`curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' ${flags} https://${host.ip}:2379${path}`);
+  const curl = (path, flags = "") =>
+    host.must(
+      `curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' ${flags} https://${host.ip}:2379${path}`,
+    );
   t.equal(await curl("/health"), "200", "a prepared volume is served on the host's address");
   t.match(await curl("/v3/kv/range", `-d '{"key":"YQ=="}'`), /^40[13]$/, "anonymous clients are rejected");
 });

@@ -47,7 +47,7 @@ async function assertWorks(t, command: string): Promise<void> {
 }
 
 test("the packed tarball", { skip }, async (t) => {
-  const name = (await inDirectory(root, "npm", "pack", `--pack-destination=${scratch}`)).trim();
+  const name = (await inDirectory(root, "npm", "pack", "--silent", `--pack-destination=${scratch}`)).trim();
   t.match(name, /^argosy-\S+\.tgz$/, "npm pack prints only the file name");
   await assertWorks(t, await installGlobally("from-tarball", join(scratch, name)));
 });
@@ -68,7 +68,7 @@ test("a git clone", { skip }, async (t) => {
   const commit = "git -c user.name=test -c user.email=test@localhost commit -qm test";
   await inDirectory(clone, "sh", "-c", `git init -q && git add . && ${commit}`);
 
-  await inDirectory(clone, "npm", "ci", "--dry-run", "--offline");
+  t.match(await inDirectory(clone, "npm", "ci", "--dry-run", "--prefer-offline"), "build/prepare.mjs");
   t.notOk(existsSync(join(clone, "dist")), "the prepare script of npm ci builds nothing");
 
   const install = () => installGlobally("from-git", `git+file://${clone}`);

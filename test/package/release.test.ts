@@ -37,7 +37,8 @@ test("the .deb installs, upgrades with a unit running, and purges", { skip: noLa
   const lab = await Lab.up(1);
   t.teardown(() => lab.down());
   const host = lab.host(1);
-  const show = async (property, unit) => (await host.must(`systemctl show --value -p ${property} ${unit}`)).trim();
+  const show = async (property, unit) =>
+    (await host.must(`systemctl show --value -p ${property} ${unit}`)).trim();
   const dpkg = (words) => host.must(`PATH=/usr/sbin:/usr/bin:/sbin:/bin dpkg --force-unsafe-io ${words}`);
   // Container images forbid packages to start and stop services; an ordinary host does not.
   await host.must("rm -f /usr/sbin/policy-rc.d");
@@ -83,9 +84,17 @@ test("the .deb installs, upgrades with a unit running, and purges", { skip: noLa
 
 test("the arm64 executable keeps a key across a restart", { skip: noEmulator }, async (t) => {
   const executable = join(directory, "agent");
-  await must(["sh", "-c", 'gunzip <"$0" >"$1" && chmod +x "$1"', join(directory, compressedOf("arm64")), executable]);
+  await must([
+    "sh",
+    "-c",
+    'gunzip <"$0" >"$1" && chmod +x "$1"',
+    join(directory, compressedOf("arm64")),
+    executable,
+  ]);
   const emulated = join(directory, "emulated");
-  writeFileSync(emulated, `#!/bin/sh\nexec ${emulator} -L ${libraries} ${executable} "$@"\n`, { mode: 0o755 });
+  writeFileSync(emulated, `#!/bin/sh\nexec ${emulator} -L ${libraries} ${executable} "$@"\n`, {
+    mode: 0o755,
+  });
   const agent = await BuiltAgent.create();
   t.teardown(() => agent.close());
   const [key, value] = [base64("greeting"), base64("hello")];
