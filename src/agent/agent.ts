@@ -4,6 +4,7 @@
  */
 
 import { messageOf } from "../base/errors.ts";
+import { hex } from "../base/ids.ts";
 import type { Clock, Logger, Random } from "../base/ports.ts";
 import { Scope } from "../base/scope.ts";
 import { SharedTurn } from "../base/turn-budget.ts";
@@ -37,6 +38,7 @@ import { accessOf } from "./gateway.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "./leader-locator.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { openMonitors, opsOf } from "./ops.ts";
+import { probeServer } from "./plain-hosts.ts";
 import { openAddressesOf, StatusGatherer } from "./status.ts";
 import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
 
@@ -117,7 +119,15 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const storePass = new StorePass({ machineId }, { kv, clock, logger });
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config) },
-    { kv, server, security, pass: storePass, units: () => units, network: () => network },
+    {
+      kv,
+      server,
+      security,
+      pass: storePass,
+      probe: (urls) => probeServer(urls, servers),
+      units: () => units,
+      network: () => network,
+    },
   );
   const pass = {
     // What servers know never ends, and needs no room in the store.
@@ -126,7 +136,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   };
   units = await openUnits(
     config,
-    { machineId },
+    { machineId, memberId: server ? hex(server.identity.memberId) : "" },
     { kv, leader, pass, tls: servers, scope, clock, logger, left: () => given.left?.() },
   );
   const tls = openClientTls(config, { ...modules, policy: security?.tls });

@@ -23,6 +23,10 @@ export interface AgentStatus {
   readonly hosts: readonly HostView[];
   /** Unsafe settings of this agent. */
   readonly warnings: readonly string[];
+  /** True on a worker of a secured cluster: `machines` is empty, and `units` and `subnets` are those of this host. */
+  readonly isOwnHostOnly?: boolean;
+  /** Lists that are empty because they could not be read; `problems` says why. */
+  readonly unavailable?: readonly ("machines" | "units")[];
   readonly members: readonly MemberStatus[];
   readonly machines: readonly MachineStatus[];
   readonly units: readonly UnitStatus[];

@@ -13,8 +13,9 @@ import type { Server } from "../server/server-types.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { Security } from "../trust/security.ts";
+import { plainHosts } from "./plain-hosts.ts";
 import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./status-document.ts";
-import type { UnitsOfAgent } from "./units-of-agent.ts";
+import type { UnitsOfAgent, UnitsStatus } from "./units-of-agent.ts";
 
 /** The addresses outside loopback on which this agent serves clients without asking for a certificate. */
 export function openAddressesOf({ listenClient, fleet, tls }: AgentConfig): string[] {
@@ -32,6 +33,16 @@ interface StatusOptions {
   readonly openAddresses?: readonly string[];
 }
 
+type Probe = (clientUrls: readonly string[]) => Promise<boolean | null>;
+type UnitsPart = Omit<UnitsStatus, "problem"> & Pick<AgentStatus, "unavailable">;
+
+const unitsUnavailable: UnitsPart = {
+  machines: [],
+  reported: [],
+  units: [],
+  unavailable: ["machines", "units"],
+};
+
 export class StatusGatherer implements StatusSource {
   readonly #self: { readonly name: string; readonly role: "server" | "worker" };
   readonly #openAddresses: readonly string[];
@@ -39,6 +50,7 @@ export class StatusGatherer implements StatusSource {
   readonly #kv: KvClient;
   readonly #server: Server | null;
   readonly #pass: Pick<StorePass, "problem"> | undefined;
+  readonly #probe: Probe | undefined;
   readonly #units: () => UnitsOfAgent | null;
   readonly #network: () => NetworkModule | null;
 
@@ -50,6 +62,7 @@ export class StatusGatherer implements StatusSource {
       server: Server | null;
       security?: Security | null;
       pass?: Pick<StorePass, "problem">;
+      probe?: Probe;
       units: () => UnitsOfAgent | null;
       network: () => NetworkModule | null;
     },
@@ -60,6 +73,7 @@ export class StatusGatherer implements StatusSource {
     this.#kv = modules.kv;
     this.#server = modules.server;
     this.#pass = modules.pass;
+    this.#probe = modules.probe;
     this.#units = modules.units;
     this.#network = modules.network;
   }
@@ -67,10 +81,14 @@ export class StatusGatherer implements StatusSource {
   async status(signal: AbortSignal): Promise<AgentStatus> {
     const problems: string[] = [];
     const isOwnHostOnly = this.#security !== null && this.#server === null;
-    const [cluster, units, secured, warnings] = await Promise.all([
-      isOwnHostOnly ? this.#clusterIfReachable(signal, problems) : this.#cluster(signal, problems),
+    const reading = isOwnHostOnly
+      ? this.#clusterIfReachable(signal, problems)
+      : this.#cluster(signal, problems);
+    const [cluster, probed, { reported, ...units }, secured, warnings] = await Promise.all([
+      reading,
+      reading.then(({ members }) => (this.#security ? members : this.#probed(members))),
       isOwnHostOnly
-        ? { machines: [], units: this.#units()?.localStatus() ?? [] }
+        ? { machines: [], reported: [], units: this.#units()?.localStatus() ?? [] }
         : this.#unitStatus(problems),
       this.#security?.status(),
       this.#warnings(signal),
@@ -82,14 +100,13 @@ export class StatusGatherer implements StatusSource {
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)
         problems.push(`network${name === "default" ? "" : ` ${name}`}: ${problem}`);
+    const memberId = this.#server ? hex(this.#server.identity.memberId) : "";
+    const self = { ...this.#self, memberId, version: agentVersion };
     return {
-      self: {
-        ...this.#self,
-        memberId: this.#server ? hex(this.#server.identity.memberId) : "",
-        version: agentVersion,
-      },
+      self,
       ...cluster,
-      hosts: secured?.hosts ?? [],
+      hosts: secured?.hosts ?? plainHosts(self, probed, reported),
+      isOwnHostOnly,
       warnings,
       ...units,
       subnets: (network?.leases() ?? [])
@@ -179,17 +196,26 @@ export class StatusGatherer implements StatusSource {
     return member === this.#server.identity.memberId || this.#server.transport.active().has(member);
   }
 
-  async #unitStatus(problems: string[]): Promise<Pick<AgentStatus, "machines" | "units">> {
+  #probed(members: readonly MemberStatus[]): Promise<MemberStatus[]> {
+    return Promise.all(
+      members.map(async (member) => ({
+        ...member,
+        reachable: member.reachable ?? (await this.#probe?.(member.clientURLs)) ?? null,
+      })),
+    );
+  }
+
+  async #unitStatus(problems: string[]): Promise<UnitsPart> {
     const units = this.#units();
-    if (!units) return { machines: [], units: [] };
+    if (!units) return unitsUnavailable;
     if (units.problem) problems.push(`units: ${units.problem}`);
     try {
       const { problem, ...status } = await units.status();
       if (problem) problems.push(`units: ${problem}`);
-      return status;
+      return { ...status, unavailable: problem ? ["machines"] : [] };
     } catch (error) {
       problems.push(`units: ${reasonOf(error)}`);
-      return { machines: [], units: [] };
+      return unitsUnavailable;
     }
   }
 }

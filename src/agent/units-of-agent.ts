@@ -2,9 +2,11 @@
  * The units of this agent as its other parts see them: the module (units/shell), its HTTP fronts, and its share of the
  * status screen. An agent that has no way to run any, or `--units off`, runs none but still answers for the cluster.
  */
+
 import type { FastifyInstance } from "fastify";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
+import { agentVersion } from "../base/version.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { addressForOthers } from "../host/primary-address.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
@@ -47,12 +49,16 @@ export interface UnitsOfAgent {
 }
 
 /** The units' share of the status screen; `problem` says why nothing is known of machines. */
-export type UnitsStatus = Pick<AgentStatus, "machines" | "units"> & { readonly problem: string | null };
+export type UnitsStatus = Pick<AgentStatus, "machines" | "units"> & {
+  readonly problem: string | null;
+  /** As `machines`, and also those that are gone without having left. */
+  readonly reported: readonly MachineView[];
+};
 
 /** Looks for a way to run units; nothing runs before `start`. The module is closed with the scope. */
 export async function openUnits(
   config: AgentConfig,
-  options: { machineId: string },
+  options: { machineId: string; memberId: string },
   modules: {
     kv: KvClient;
     leader: LeaderLocator;
@@ -84,7 +90,8 @@ export async function openUnits(
   scope.defer(() => http.close());
   const units = new UnitsModule(
     {
-      machineId: options.machineId,
+      ...options,
+      version: agentVersion,
       ...incarnationOf(config.dataDir),
       name: config.name,
       primaryIp: addressOf(config),
@@ -141,7 +148,7 @@ interface KnownState {
 
 async function stateOrNone(units: UnitsModule): Promise<KnownState> {
   try {
-    const [machines, states] = await Promise.all([units.machines(), units.states()]);
+    const [machines, states] = await Promise.all([units.machines({ withLost: true }), units.states()]);
     return { machines, states, problem: null };
   } catch (error) {
     if (!(error instanceof UnitsError) || error.code !== "units.no-leader") throw error;
@@ -165,17 +172,20 @@ function statusOf(units: readonly UnitView[], cluster: KnownState): UnitsStatus 
     if (targets.get(state.name) === state.machineId) states.set(state.name, state);
   return {
     problem: cluster.problem,
-    machines: cluster.machines.map(
-      (machine): MachineStatus => ({
-        id: machine.id,
-        name: machine.name,
-        ip: machine.primaryIp,
-        metadata: machine.metadata,
-        state: machine.condition,
-        lastReportMs: machine.lastReportMs,
-        units: assigned.get(machine.id) ?? 0,
-      }),
-    ),
+    reported: cluster.machines,
+    machines: cluster.machines
+      .filter(({ condition }) => condition !== "gone")
+      .map(
+        (machine): MachineStatus => ({
+          id: machine.id,
+          name: machine.name,
+          ip: machine.primaryIp,
+          metadata: machine.metadata,
+          state: machine.condition,
+          lastReportMs: machine.lastReportMs,
+          units: assigned.get(machine.id) ?? 0,
+        }),
+      ),
     units: units.map((unit): UnitStatus => {
       const state = states.get(unit.name);
       return {

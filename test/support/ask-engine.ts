@@ -12,7 +12,7 @@ export async function askEngine(units: UnitsService, url: string): Promise<unkno
 async function answerOf(units: UnitsService, path: string, query: URLSearchParams): Promise<unknown> {
   const list = query.get("list");
   if (path === "machines") {
-    const machines = await units.ownMachines();
+    const machines = await units.ownMachines({ withLost: query.has("lost") });
     return machines && { machines };
   }
   if (path === "states")

@@ -4,8 +4,12 @@ import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
 
-/** Also of machines that are gone, but still have units. Throws `cli.failed` unless exactly one fits. */
-export async function findMachine(word: string, client: ApiClient): Promise<string> {
+/** Also finds machines that are gone but still have units and, with `withDown`, hosts that are down. Throws `cli.failed` unless exactly one fits. */
+export async function findMachine(
+  word: string,
+  client: ApiClient,
+  { withDown = false } = {},
+): Promise<string> {
   const fleet = new FleetApi(client);
   const [machines, units] = await Promise.all([fleet.machines(), fleet.units()]);
   const ids = new Set([
@@ -13,7 +17,9 @@ export async function findMachine(word: string, client: ApiClient): Promise<stri
     ...units.flatMap(({ machineID }) => machineID ?? []),
   ]);
   if (ids.has(word)) return word;
-  const named = (await namedMachines(client)).filter(({ name, ip }) => name === word || ip === word);
+  const listed = await namedMachines(client, withDown);
+  if (withDown) for (const { id } of listed) ids.add(id);
+  const named = listed.filter(({ name, ip }) => name === word || ip === word);
   // A name such as "db" may be the beginning of another machine's id, too. Neither wins.
   const fitting = new Set([...named.map(({ id }) => id), ...[...ids].filter((id) => id.startsWith(word))]);
   const [first] = fitting;
@@ -26,7 +32,13 @@ export async function findMachine(word: string, client: ApiClient): Promise<stri
 }
 
 /** None at an endpoint that serves only fleet's API, which has no names. */
-async function namedMachines(client: ApiClient): Promise<readonly MachineStatus[]> {
+async function namedMachines(
+  client: ApiClient,
+  withDown: boolean,
+): Promise<Pick<MachineStatus, "id" | "name" | "ip">[]> {
   const answer = await client.send("GET", "/argosy/v1/status");
-  return answer.status === 200 ? client.json<AgentStatus>(answer).machines : [];
+  if (answer.status !== 200) return [];
+  const { machines, hosts = [] } = client.json<AgentStatus>(answer);
+  const down = hosts.filter(({ state, machineId }) => withDown && state === "down" && machineId !== "");
+  return [...machines, ...down.map(({ machineId, name, address }) => ({ id: machineId, name, ip: address }))];
 }

@@ -7,7 +7,7 @@ import { findMachine } from "./find.ts";
 export const handleForget: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   return each(given.list("machine"), terminal, async (word) => {
-    const id = await findMachine(word, client);
+    const id = await findMachine(word, client, { withDown: true });
     const answer = await client.send("DELETE", `/argosy/v1/machines/${encodeURIComponent(id)}`);
     if (answer.status !== 200) throw client.refusal(answer);
     const { units } = client.json<{ units: number }>(answer);

@@ -11,6 +11,6 @@ export const handleStatus: Handler = async (given, terminal) => {
   const down =
     status.hosts?.filter(({ state }) => state === "down").map(({ name }) => `host ${name} is down`) ?? [];
   const failures = [...(status.cluster.leader === null ? ["the cluster has no leader"] : []), ...down];
-  terminal.complain(...failures.map((failure) => `check failed: ${failure}`));
+  for (const failure of failures) terminal.complain(`check failed: ${failure}`);
   return failures.length > 0 ? 1 : 0;
 };

@@ -22,7 +22,7 @@ export function screen(status: AgentStatus): string {
     `${head}\n`,
     ...hosts(status),
     members(status),
-    machines(status),
+    ...(status.isOwnHostOnly ? [] : [machines(status)]),
     units(status),
     subnetTable(status.subnets),
   ].join("\n");
@@ -34,8 +34,15 @@ function hosts({ hosts: list = [] }: AgentStatus): string[] {
   return list.length === 0 ? [] : [table(["HOST", "ROLE", "ADDRESS", "STATE", "VERSION"], rows)];
 }
 
-function members({ members: list }: AgentStatus): string {
-  if (list.length === 0) return "no members\n";
+/** The line in place of an empty table. */
+function none({ cluster, unavailable = [] }: AgentStatus, part: "members" | "machines" | "units"): string {
+  if (cluster.leader === null) return `${part} unavailable (no leader)\n`;
+  return unavailable.some((each) => each === part) ? `${part} unavailable\n` : `no ${part}\n`;
+}
+
+function members(status: AgentStatus): string {
+  const list = status.members;
+  if (list.length === 0) return none(status, "members");
   const rows = list.map((member) => [
     member.name,
     member.id,
@@ -47,8 +54,9 @@ function members({ members: list }: AgentStatus): string {
   return table(["MEMBER", "ID", "ROLE", "PEER URLS", "CLIENT URLS", "REACHABLE"], rows);
 }
 
-function machines({ machines: list }: AgentStatus): string {
-  if (list.length === 0) return "no machines\n";
+function machines(status: AgentStatus): string {
+  const list = status.machines;
+  if (list.length === 0) return none(status, "machines");
   const rows = list.map((machine) => [
     machine.name,
     machine.id.slice(0, 8),
@@ -61,9 +69,11 @@ function machines({ machines: list }: AgentStatus): string {
   return table(["MACHINE", "ID", "IP", "STATE", "REPORTED", "UNITS", "METADATA"], rows);
 }
 
-function units({ units: list, machines: hosts }: AgentStatus): string {
-  if (list.length === 0) return "no units\n";
-  const names = new Map(hosts.map((machine) => [machine.id, machine.name]));
+function units(status: AgentStatus): string {
+  const list = status.units;
+  if (list.length === 0) return status.isOwnHostOnly ? "no units on this host\n" : none(status, "units");
+  const names = new Map(status.machines.map(({ id, name }) => [id, name]));
+  for (const { machineId, name } of status.hosts ?? []) if (machineId) names.set(machineId, name);
   const rows = list.map((unit) => [
     unit.name,
     unit.desired,

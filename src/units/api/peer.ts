@@ -24,8 +24,9 @@ export function unitsPeerApi(modules: { readonly units: UnitsService }): Fastify
             return replyError(reply, 400, "report is malformed or does not match the machine ID in the URL");
           return units.report(report);
         });
-        api.get("/engine/machines", async (_request, reply) => {
-          const machines = await units.ownMachines();
+        api.get("/engine/machines", async (request, reply) => {
+          const { lost } = request.query as { lost?: string };
+          const machines = await units.ownMachines({ withLost: lost !== undefined });
           return machines ? { machines } : replyError(reply, 503, elsewhere);
         });
         api.get("/engine/states", async (request, reply) => {

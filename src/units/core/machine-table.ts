@@ -30,11 +30,20 @@ type Machines = Map<string, KnownMachine & { readonly units: Map<string, UnitRep
 
 /** Missing this many periods makes a machine suspect. */
 const missedReportsMax = 3;
+/** Beyond this, the machine that has been lost for longest is dropped from the list. */
+const lostMax = 1000;
+
+export interface LostMachine {
+  readonly machine: MachineDescription;
+  readonly receivedAt: Instant;
+}
 
 export class MachineTable {
   readonly #ttlMs: number;
   #since: Instant;
   readonly #machines: Machines = new Map();
+  /** Only for display: scheduling does not depend on it. */
+  readonly #lost = new Map<string, LostMachine>();
   /** By machine id, who was refused last, and whether the other one has reported since: then it is no earlier boot of the same host. */
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
 
@@ -87,6 +96,7 @@ export class MachineTable {
   take({ units, gone, ...report }: MachineReport, now: Instant): ReportChange {
     const { id } = report.machine;
     const old = this.#machines.get(id);
+    this.#lost.delete(id);
     const refused = this.#refused.get(id);
     if (refused?.incarnation === report.incarnation) this.#refused.delete(id);
     else if (refused) this.#refused.set(id, { ...refused, isOtherHost: true });
@@ -128,8 +138,20 @@ export class MachineTable {
     return Number.isFinite(next) ? Instant(next) : null;
   }
 
-  /** Forgets a machine that is gone. One without a report is gone after the first TTL anyway. */
+  /** Machines that are gone without having left, until they report again. */
+  lost(now: Instant): LostMachine[] {
+    const silent = [...this.#machines.values()]
+      .filter(({ report }) => !report.left && this.conditionOf(report.machine.id, now) === "gone")
+      .map(({ report, receivedAt }) => ({ machine: report.machine, receivedAt }));
+    return [...this.#lost.values(), ...silent];
+  }
+
+  /** Forgets the reports of a machine that is gone. One without a report is gone after the first TTL anyway. */
   forget(machine: string): void {
+    const known = this.#machines.get(machine);
+    if (known && !known.report.left)
+      this.#lost.set(machine, { machine: known.report.machine, receivedAt: known.receivedAt });
+    if (this.#lost.size > lostMax) this.#lost.delete(this.#lost.keys().next().value!);
     this.#machines.delete(machine);
     this.#refused.delete(machine);
   }

@@ -12,6 +12,10 @@ export interface MachineDescription {
   readonly metadata: Readonly<Record<string, string>>;
   /** It is leaving: it gets nothing new, and the engine takes its units away. */
   readonly draining: boolean;
+  /** The agent's version. Older releases send neither this nor `memberId`. */
+  readonly version?: string;
+  /** Hexadecimal ID of the agent's Raft member; empty on a worker. */
+  readonly memberId?: string;
 }
 
 /** The metadata with which an operator drains a machine: `true`. */
@@ -112,7 +116,8 @@ export function readReport(json: unknown): MachineReport | undefined {
   if (!isRecord(json) || !isRecord(json.machine)) return undefined;
   const { machine, incarnation, revision, ttlMs, units } = json;
   const { challenged = false, session = 0, sequence = 0, since = 0, gone = [] } = json;
-  const { draining = false } = machine;
+  const { draining = false, version = "", memberId = "" } = machine;
+  if (typeof version !== "string" || typeof memberId !== "string") return undefined;
   if (![session, sequence, since].every(isCount) || !Array.isArray(units) || !Array.isArray(gone))
     return undefined;
   if (!gone.every((name) => typeof name === "string")) return undefined;

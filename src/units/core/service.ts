@@ -27,6 +27,11 @@ export interface MachineView extends MachineDescription {
   readonly lastReportMs: number;
 }
 
+export interface MachineQuery {
+  /** Also list the machines that are gone without having left. */
+  readonly withLost?: boolean;
+}
+
 /** What the service manager of one machine says of one unit. */
 export interface UnitStateView extends UnitReport {
   readonly machineId: string;
@@ -78,8 +83,8 @@ export interface UnitsService {
   units(): Promise<UnitView[]>;
   /** One unit, read from the store. */
   unit(name: string): Promise<UnitView | null>;
-  /** Machines that are not gone, in id order. Rejects with `units.no-leader`. */
-  machines(): Promise<readonly MachineView[]>;
+  /** Machines that are not gone, in id order; then any lost ones. Rejects with `units.no-leader`. */
+  machines(query?: MachineQuery): Promise<readonly MachineView[]>;
   /** States of loaded units, by name, then machine. Rejects with `units.no-leader`. */
   states(): Promise<readonly UnitStateView[]>;
   /** States of some units, each by machine: cheap, also among very many. Rejects with `units.no-leader`. */
@@ -96,7 +101,7 @@ export interface UnitsService {
   /** A machine reports to the engine, which must be this agent for the answer to be a confirmation. */
   report(report: MachineReport): Promise<ReportAnswer>;
   /** Machines that the engine on this agent knows; null, as with all that follows, when the engine is elsewhere. */
-  ownMachines(): Promise<readonly MachineView[] | null>;
+  ownMachines(query?: MachineQuery): Promise<readonly MachineView[] | null>;
   /** Begins a list of all states, or goes on with it at `from`; null, too, if that list is not known any more. */
   ownStates(list: number | null, from: number): Promise<StatePiece | null>;
   /** The same for some units. */

@@ -52,11 +52,13 @@ export class EngineAccess {
     return this.#lastRevision;
   }
 
-  machines(): Promise<readonly MachineView[]> {
+  /** An engine of an older release ignores `withLost`. */
+  machines({ withLost = false } = {}): Promise<readonly MachineView[]> {
     return this.#patiently(async () => {
-      const own = await this.ownMachines();
+      const own = await this.ownMachines({ withLost });
       if (own) return own;
-      const answer = await this.#ask(await this.#url(), "GET", "/argosy/v1/engine/machines");
+      const path = `/argosy/v1/engine/machines${withLost ? "?lost" : ""}`;
+      const answer = await this.#ask(await this.#url(), "GET", path);
       return (answer as { machines: readonly MachineView[] }).machines;
     });
   }
@@ -138,8 +140,9 @@ export class EngineAccess {
     return states ? this.#lists.begin(states) : null;
   }
 
-  async ownMachines(): Promise<readonly MachineView[] | null> {
-    return (await this.#informed())?.machines() ?? null;
+  async ownMachines({ withLost = false } = {}): Promise<readonly MachineView[] | null> {
+    const answers = await this.#informed();
+    return answers && [...answers.machines(), ...(withLost ? answers.lostMachines() : [])];
   }
 
   async ownUnitFacts(names: readonly string[]): Promise<UnitFacts | null> {

@@ -42,6 +42,16 @@ export class EngineAnswers {
       .sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
+  /** Machines that are gone without having left. */
+  lostMachines(): MachineView[] {
+    const now = this.#modules.clock.now();
+    return this.#modules.table.lost(now).map(({ machine, receivedAt }) => ({
+      ...machine,
+      condition: "gone",
+      lastReportMs: Math.round(now - receivedAt),
+    }));
+  }
+
   /** States of all units, by name, then machine. */
   states(): Promise<readonly UnitStateView[]> {
     return runSliced(this.#stateSteps(), sliceMs, this.#modules.clock);

@@ -13,6 +13,7 @@ import { presumedStates } from "../core/presumed.ts";
 import { giveUpUnit } from "../core/registry-writes.ts";
 import type { MachineDescription, MachineReport, ReportAnswer, UnitReport } from "../core/report.ts";
 import type {
+  MachineQuery,
   MachineView,
   MetadataChange,
   StatePiece,
@@ -33,7 +34,7 @@ import { RegistryView } from "./registry-view.ts";
 import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
 
-export interface UnitsOptions {
+export interface UnitsOptions extends Pick<MachineDescription, "version" | "memberId"> {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
   readonly incarnation: string;
@@ -124,8 +125,9 @@ export class UnitsModule implements UnitsService {
   }
 
   #description(): MachineDescription {
-    const { machineId: id, name, primaryIp, metadata } = this.#options;
-    return { id, name, primaryIp, metadata, draining: false };
+    const { machineId: id, name, primaryIp, metadata, version, memberId } = this.#options;
+    const agent = { ...(version !== undefined && { version }), ...(memberId !== undefined && { memberId }) };
+    return { id, name, primaryIp, metadata, draining: false, ...agent };
   }
 
   /** Hands this machine's units over to the others; see leaveMachine. Resolves at once where none are run. */
@@ -141,12 +143,24 @@ export class UnitsModule implements UnitsService {
   }
 
   async forgetMachine(id: string): Promise<number | null> {
-    const machines = await this.machines();
-    if (machines.some((machine) => machine.id === id)) return null;
+    const known = (await this.machines({ withLost: true })).find((machine) => machine.id === id);
+    if (known && known.condition !== "gone") return null;
     await this.#view.reached(Math.max(1, this.#written));
     const units = [...this.#view.registry.assignedTo(id).keys()];
     for (const name of units) await this.#modules.kv.txn(giveUpUnit(name, id));
+    if (known) await this.#reportLeft(known);
     return units.length;
+  }
+
+  /** Sends the final report that a lost machine did not send, which takes it off the engine's list. */
+  async #reportLeft({ id, name, primaryIp }: MachineView): Promise<void> {
+    await this.#access.report({
+      machine: { id, name, primaryIp, metadata: {}, draining: true },
+      incarnation: "forgotten",
+      ttlMs: this.#options.agentTtlMs,
+      ...{ revision: 0, challenged: false, session: 0, sequence: 0, since: 0, units: [], gone: [] },
+      left: true,
+    });
   }
 
   /** Units go on running; the fence will stop those behind it if no agent comes back in time. */
@@ -196,8 +210,8 @@ export class UnitsModule implements UnitsService {
     return this.#machine?.units ?? [];
   }
 
-  machines(): Promise<readonly MachineView[]> {
-    return this.#access.machines();
+  machines(query?: MachineQuery): Promise<readonly MachineView[]> {
+    return this.#access.machines(query);
   }
 
   states(): Promise<readonly UnitStateView[]> {
@@ -220,8 +234,8 @@ export class UnitsModule implements UnitsService {
     return this.#access.ownStates(list, from);
   }
 
-  ownMachines(): Promise<readonly MachineView[] | null> {
-    return this.#access.ownMachines();
+  ownMachines(query?: MachineQuery): Promise<readonly MachineView[] | null> {
+    return this.#access.ownMachines(query);
   }
 
   ownUnitFacts(names: readonly string[]): Promise<UnitFacts | null> {

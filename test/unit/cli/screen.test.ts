@@ -27,10 +27,33 @@ SUBNET        PUBLIC IP  BACKEND  SELF
 });
 
 test("empty parts say so", async (t) => {
-  const cluster = { ...sampleStatus.cluster, leader: null };
-  const empty = { ...sampleStatus, cluster, members: [], machines: [], units: [], subnets: [], problems: [] };
-  t.match(screen(empty), /leader none/);
+  const empty = { ...sampleStatus, members: [], machines: [], units: [], subnets: [], problems: [] };
   t.match(screen(empty), /\nno members\n\nno machines\n\nno units\n\nno subnets leased \(.*\)\n$/);
+});
+
+test("parts that could not be read are not called empty", async (t) => {
+  const empty = { ...sampleStatus, members: [], machines: [], units: [] };
+  const leaderless = screen({ ...empty, cluster: { ...empty.cluster, leader: null } });
+  t.match(leaderless, /leader none/);
+  t.match(leaderless, "\nmachines unavailable (no leader)\n\nunits unavailable (no leader)\n");
+  t.match(screen({ ...empty, unavailable: ["machines"] }), "\nmachines unavailable\n\nno units\n");
+  const worker = screen({ ...empty, isOwnHostOnly: true });
+  t.match(worker, "\nno units on this host\n");
+  t.notMatch(worker, "machines");
+});
+
+test("warnings come first, and hosts before members", async (t) => {
+  const host = {
+    name: "w1",
+    role: "worker",
+    address: "10.0.0.4",
+    machineId: "",
+    lastContactMs: null,
+  } as const;
+  const hosts = [{ ...host, state: "down", version: "" } as const];
+  const text = screen({ ...sampleStatus, warnings: ["no authentication"], hosts });
+  t.match(text, /^WARNING: no authentication\nh1 \(server/);
+  t.match(text, "\n\nHOST  ROLE    ADDRESS   STATE  VERSION\nw1    worker  10.0.0.4  down   -\n\nMEMBER");
 });
 
 test("table", async (t) => {

@@ -41,7 +41,7 @@ test("the status shows units also while no engine is known", async (t) => {
     logger: silent,
     left: () => {},
   };
-  const units = await openUnits(config, { machineId: "m1" }, modules);
+  const units = await openUnits(config, { machineId: "m1", memberId: "" }, modules);
   await units.start();
   const text = "[Service]\nExecStart=/bin/true\n";
   await kv.txn(writeUnit("a.service", { hash: hashOfUnitText(text), text }, "launched", null));

@@ -177,6 +177,30 @@ test("what waits for its machine starts elsewhere when that is forgotten, but no
   t.equal(world.processes().filter((process) => process.startsWith("w")).length, 2, "the operator knows");
 });
 
+test("a lost machine stays listed until it returns or is forgotten", async (t) => {
+  const world = await worldOf(t, 14);
+  world.elect(1, () => 0);
+  await world.pass(1_000);
+  const lost = async () => {
+    const machines = await world.agents[1]!.module!.machines({ withLost: true });
+    return machines.filter(({ condition }) => condition === "gone").map(({ id }) => id);
+  };
+  const loseFirst = async () => {
+    world.cut(0, "both");
+    await world.pass(2 * ttlMs);
+    t.same(await lost(), ["m1"]);
+  };
+  await loseFirst();
+  world.cut(0, "none");
+  await world.pass(ttlMs);
+  t.same(await lost(), [], "it returned");
+  await loseFirst();
+  const forget = world.agents[2]!.module!.forgetMachine("m1");
+  await world.pass(ttlMs / 3);
+  await forget;
+  t.same(await lost(), [], "it was forgotten at a follower");
+});
+
 test("the cluster's default moves units behind the fence and out while they run", async (t) => {
   const world = await worldOf(t, 12);
   const options = world.options("run").filter(({ section }) => section !== "X-Fleet");
