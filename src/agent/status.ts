@@ -151,7 +151,9 @@ export class StatusGatherer implements StatusSource {
       return await this.#cluster(AbortSignal.any([signal, AbortSignal.timeout(2000)]), problems);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      problems.push("store: no server can be reached with this host's certificate");
+      problems.push(
+        "store: no server can be reached with this host's certificate; if this host was removed, run agent reset",
+      );
       return { cluster: { id: "", leader: null, term: 0, raftIndex: 0, revision: 0 }, members: [] };
     }
   }

@@ -203,7 +203,7 @@ export function unreachable(endpoint: string, cause: unknown): CliError {
     ? `no response within ${answerMs / 1000} s`
     : (reason ?? certificateProblem(cause) ?? errno ?? "no HTTP response");
   const reset = endpoint.startsWith("https:")
-    ? "the server may require a client certificate; pass --cert and --key"
+    ? "the server may require a client certificate; pass --cert and --key, and check that they are not expired or revoked"
     : "if the server uses TLS, use https:// in --endpoint";
   const start = 'start the agent with "agent run", or check --endpoint';
   const message = `cannot reach ${endpoint} (${why}); ${remedy ?? (certificateProblem(cause) ? "check the client and server certificates" : errno === "ECONNRESET" ? reset : start)}`;

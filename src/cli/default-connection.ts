@@ -1,9 +1,11 @@
 /** How commands reach a secured cluster without flags: through the local socket, or with a credentials file. */
+
 import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import { defaultAdminSocket } from "../config/flags.ts";
 import type { Issued } from "../trust/core/messages.ts";
+import { serviceMark } from "../trust/core/service-unit.ts";
 import { CliError } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -14,6 +16,7 @@ export interface Connection {
   readonly key?: string | undefined;
 }
 
+const enabledService = "/etc/systemd/system/multi-user.target.wants/argosy.service";
 const fileBytesMax = 64 * 1024;
 
 /** One PEM file that is valid as CA bundle, certificate and key, so that etcdctl and curl can use it too. */
@@ -41,9 +44,23 @@ export function completeConnection(
   const configHome = environment.XDG_CONFIG_HOME || (environment.HOME && join(environment.HOME, ".config"));
   const usual = configHome && join(configHome, "argosy", "credentials");
   if (usual && existsSync(usual)) return fromFile(usual);
-  if (!existsSync(socket)) return given;
+  if (!existsSync(socket)) {
+    if (socket !== defaultAdminSocket || !isServiceOurs()) return given;
+    const stopped =
+      "argosy.service is not running; start it with systemctl start argosy, and see journalctl -u argosy";
+    throw new CliError(stopped, { code: "cli.unreachable", endpoint });
+  }
   const message = `permission denied on ${socket}; run the command as root, or pass --credentials`;
   throw new CliError(message, { code: "cli.file", path: socket });
+}
+
+/** A hand-written service of that name runs plain `agent run`, which has no socket. */
+function isServiceOurs(): boolean {
+  try {
+    return readFileSync(enabledService, "utf8").startsWith(serviceMark);
+  } catch {
+    return false;
+  }
 }
 
 function isWritable(path: string): boolean {
@@ -61,6 +78,8 @@ function fromFile(path: string): Connection {
   let bytes: Buffer;
   try {
     const stats = statSync(path);
+    if (stats.isDirectory())
+      throw new Error("it is a directory; pass an application's files with --cacert, --cert and --key");
     if (!stats.isFile() || stats.size > fileBytesMax)
       throw new Error(`expected a regular file of at most ${fileBytesMax} bytes`);
     bytes = readFileSync(path);
@@ -72,5 +91,7 @@ function fromFile(path: string): Connection {
   const endpoint = /^# endpoints:(.+)$/m.exec(bytes.toString())?.[1]?.trim();
   if (!endpoint)
     throw unusable('has no "# endpoints:" line; use a file written by agent credentials create --role');
+  if (!/END PRIVATE KEY-----[\s\S]*END CERTIFICATE-----\s*$/.test(bytes.toString()))
+    throw unusable("is incomplete; copy it again");
   return { endpoint, cacert: path, cert: path, key: path };
 }

@@ -74,8 +74,6 @@ export type KvErrorCode =
   | "election.not-leader"
   | "election.no-leader"
   | "election.leader-missing"
-  /** The rules of a secured cluster forbid the request; the message says why. */
-  | "kv.forbidden"
   | "kv.unimplemented"
   | "kv.unavailable"
   | "kv.unknown";

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { statSync } from "node:fs";
+import { mkdirSync, readdirSync, statSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { request as httpsRequest } from "node:https";
@@ -398,6 +398,9 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
     t.match(await kv.txn(lease("10.200.2.0-24", address(2))), { succeeded: true });
     t.equal(await works(kv.txn(lease("10.200.3.0-24", address(2)))), false, "not a second one");
     const { ID } = await storeAs(accepted.admin).leaseGrant({ TTL: 100 });
+    const attached = lease("10.200.2.0-24", address(2));
+    attached.success[0].request_put.lease = ID;
+    t.equal(await works(kv.txn(attached)), false, "not on the lease of another");
     t.equal(await works(kv.leaseRevoke({ ID })), false, "and it revokes no lease of another");
   });
 
@@ -434,6 +437,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
   await t.test("changes are logged with their caller, and without secrets", async (t) => {
     const unit = JSON.stringify({
       desiredState: "inactive",
+      user: { toString: 1 },
       options: [{ section: "Service", name: "ExecStart", value: "/bin/true" }],
     });
     t.equal(
@@ -467,6 +471,15 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
         [key.slice(-64), secret, "hunter2", "PRIVATE KEY"].filter((each) => text.includes(each)),
         [],
       );
+  });
+
+  await t.test("init overwrites no files of others", async (t) => {
+    mkdirSync(join(directory, "taken/tls"), { recursive: true });
+    const outcome = await cluster.agent(
+      `init --no-service --name x --data-dir taken --advertise ${address(8)}`,
+    );
+    t.match(outcome, { code: 1, stderr: /tls already exists/ });
+    t.strictSame(readdirSync(join(directory, "taken")), ["tls"]);
   });
 
   await t.test("the join endpoint limits size and rate, and changes nothing without a token", async (t) => {

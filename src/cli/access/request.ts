@@ -16,7 +16,7 @@ export async function request<Response>(
   if (response.status === 200) return client.json<Response>(response);
   if (response.status === 404 && !response.text.includes('"trust.not-found"'))
     throw failure(
-      `${client.endpoint} is not a server of a cluster created by agent init; run the command on such a server`,
+      `the agent at ${client.endpoint} is a worker, or its cluster was not created by agent init; run the command on a server of such a cluster`,
     );
   throw client.refusal(response);
 }

@@ -77,7 +77,8 @@ export async function readSecret(flag: string, path: string, terminal: Terminal)
   return decodeTextFile(Buffer.concat(chunks));
 }
 
-export const localAgent = (): ApiClient => new ApiClient(`unix://${defaultAdminSocket}`);
+export const localAgent = (socket: string = defaultAdminSocket): ApiClient =>
+  new ApiClient(`unix://${socket}`);
 
 const pollMs = 40;
 /** The service's state is looked at, and the reason for waiting printed, this often. */

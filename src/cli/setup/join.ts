@@ -1,5 +1,6 @@
 /** `agent join`. */
 
+import { existsSync } from "node:fs";
 import { AgentError } from "../../base/errors.ts";
 import { silent } from "../../base/ports.ts";
 import { agentVersion } from "../../base/version.ts";
@@ -10,7 +11,13 @@ import { type JoinToken, parseToken } from "../../trust/core/token.ts";
 import { newKeyPair } from "../../trust/host/ca.ts";
 import { callHost, isCertificateRejected } from "../../trust/host/call.ts";
 import type { HostSettings } from "../../trust/host/host-files.ts";
-import { addressTowards, type FoundCluster, findCluster, requestJoin } from "../../trust/host/join-client.ts";
+import {
+  addressTowards,
+  type FoundCluster,
+  findCluster,
+  isRevokedBy,
+  requestJoin,
+} from "../../trust/host/join-client.ts";
 import { removeService } from "../../trust/host/service.ts";
 import { assertHostFree, beginAttempt, deleteHostFiles, endAttempt } from "../../trust/host/setup.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -70,6 +77,8 @@ async function tokenText(given: Arguments, terminal: Terminal): Promise<string> 
     throw usageError("agent join: pass either a token or --token-file, not both");
   if (word === undefined && file === undefined)
     throw usageError("agent join: missing argument <token>; create one on a server with agent token create");
+  if (word !== undefined && word !== "-" && existsSync(word))
+    throw usageError(`agent join: ${word} is a file; pass it with --token-file`);
   return word !== undefined && word !== "-" ? word : readSecret("token-file", file ?? "-", terminal);
 }
 
@@ -87,7 +96,8 @@ async function callAsHost(
       return "done";
     } catch (error) {
       if (!(error instanceof TrustError)) throw error;
-      isRejected ||= isCertificateRejected(error);
+      // A wrong guess at GET only leads to asking with the token; after DELETE the host's data is deleted.
+      isRejected ||= method === "GET" ? isCertificateRejected(error) : await isRevokedBy(url, files);
       outcome = error;
     }
   }

@@ -1,13 +1,14 @@
 /** Finds out how a host stands with its cluster, for `agent reset`. Changes nothing. */
+
 import { existsSync } from "node:fs";
 import type { AgentStatus } from "../../agent/status-document.ts";
-import { AgentError, errnoOf } from "../../base/errors.ts";
+import { AgentError } from "../../base/errors.ts";
 import { silent } from "../../base/ports.ts";
 import { systemClock as clock } from "../../host/clock.ts";
-import { TrustError } from "../../trust/core/errors.ts";
 import { clientUrlOf } from "../../trust/core/records.ts";
-import { callHost, isCertificateRejected } from "../../trust/host/call.ts";
+import { callHost } from "../../trust/host/call.ts";
 import type { HostFiles, HostSettings } from "../../trust/host/host-files.ts";
+import { isRevokedBy } from "../../trust/host/join-client.ts";
 
 export type Membership =
   /** The host never received a certificate. */
@@ -47,14 +48,16 @@ async function askServers(
       consequence: `${name} was the last server; the cluster's data is deleted`,
     };
   // Servers reject an expired certificate just as they reject a revoked one.
-  if (expiryOf(files) < clock.wallMs()) return stillListed("this host's certificate has expired", name);
+  if (Date.parse(files.certificate().validTo) < clock.wallMs())
+    return stillListed("this host's certificate has expired", name);
 
   const call = { method: "GET", tls: files.dialing(silent), timeoutMs: 10_000 } as const;
   const found = await Promise.any(
     [...known].map((url) => callHost(url, { ...call, path: "/self" }).then(() => url)),
   ).catch(({ errors }: AggregateError) => errors as Error[]);
   if (typeof found !== "string") {
-    if (found.some(isRevocation)) return { type: "removed" };
+    const verdicts = await Promise.all([...known].map((url) => isRevokedBy(url, files)));
+    if (verdicts.includes(true)) return { type: "removed" };
     const mayNeedVote = role === "server" && local === null;
     const advice = mayNeedVote
       ? "if the cluster needs this server's vote, start its agent and repeat"
@@ -73,22 +76,6 @@ async function askServers(
       );
   }
   return { type: "member", name, server: found };
-}
-
-/** A server whose own certificate cannot be verified may belong to another cluster, and says nothing about this host. */
-export function isRevocation(error: unknown): boolean {
-  if (!(error instanceof TrustError)) return false;
-  const isUnverified = errnoOf(error.cause)?.startsWith("UNABLE_TO_") === true;
-  return error.code === "trust.not-found" || (isCertificateRejected(error) && !isUnverified);
-}
-
-function expiryOf(files: HostFiles): number {
-  try {
-    return Date.parse(files.certificate().validTo);
-  } catch (cause) {
-    if (cause instanceof TrustError) throw cause;
-    throw new TrustError("trust.invalid", `${files.identityPath} is damaged`, cause);
-  }
 }
 
 function stillListed(message: string, name: string, advice?: string): Membership {

@@ -1,4 +1,5 @@
 /** `agent reset`. Every step can be repeated, and the data directory, which records that there is something to do, goes last. */
+
 import { existsSync, readdirSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -15,6 +16,7 @@ import { isListening } from "../../storage/data-dir/lock.ts";
 import { identityOf } from "../../trust/core/identity.ts";
 import { callHost } from "../../trust/host/call.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
+import { isRevokedBy } from "../../trust/host/join-client.ts";
 import { isServiceInstalled, removeService } from "../../trust/host/service.ts";
 import { beginAttempt, deleteHostFiles, endAttempt, lockSetup } from "../../trust/host/setup.ts";
 import { defaultSocket as cniSocket } from "../cni/local.ts";
@@ -23,7 +25,7 @@ import { failure } from "../errors.ts";
 import { requestLeave } from "../leave/handler.ts";
 import type { Terminal } from "../terminal.ts";
 import { localAgent } from "./host.ts";
-import { isRevocation, type Membership, membershipOf } from "./membership.ts";
+import { type Membership, membershipOf } from "./membership.ts";
 
 const stopMs = 30_000;
 /** Removing the leader causes an election, during which the remaining steps of the removal can fail. */
@@ -33,17 +35,16 @@ export const handleReset: Handler = async (given, terminal) => {
   const files = new HostFiles(given.text("data-dir"));
   const { dataDir } = files;
   const isForced = given.flag("force");
+  const socket = terminal.environment.AGENT_ADMIN_SOCKET || defaultAdminSocket;
   await lockSetup(files);
   if (!isSetUp(files)) {
     terminal.out(`${dataDir} is not part of a cluster. Nothing was changed.\n`);
     return 0;
   }
   const hasService = isServiceInstalled(dataDir);
-  const local = await ownAgent(files);
+  const local = await ownAgent(files, socket);
   if (!hasService && local === null && (await isMemberOpen(files)))
-    throw failure(
-      `an agent is using ${dataDir} but does not respond on ${defaultAdminSocket}; stop it first`,
-    );
+    throw failure(`an agent is using ${dataDir} but does not respond on ${socket}; stop it first`);
   // Only an agent that has run can have left units and an overlay.
   const hasRun = existsSync(join(dataDir, "incarnation"));
   if (hasRun && local === null && (await isListening(cniSocket)))
@@ -54,15 +55,15 @@ export const handleReset: Handler = async (given, terminal) => {
   if (membership.type === "blocked" && !isForced) throw failure(membership.problem);
 
   // The agent keeps running after the handover, because the cluster may need its vote to remove it.
-  if (local && membership.type === "member" && (await tryLeave({ keepsRunning: true })))
+  if (local && membership.type === "member" && (await tryLeave(socket, { keepsRunning: true })))
     terminal.out("Handed over this host's units\n");
   await leaveCluster(files, membership, isForced, terminal);
   if (hasService) {
     await removeService(dataDir);
     terminal.out("Stopped and removed argosy.service\n");
   }
-  if (local && (!hasService || (await isListening(defaultAdminSocket)))) await stopAgent(files, terminal);
-  if (hasRun) await cleanHost(dataDir, isForced, terminal);
+  if (local && (!hasService || (await isListening(socket)))) await stopAgent(files, socket, terminal);
+  if (hasRun) await cleanHost({ dataDir, socket }, isForced, terminal);
   await beginAttempt(files);
   await deleteHostFiles(files);
   await endAttempt(files);
@@ -101,10 +102,9 @@ function isSetUp({ dataDir, settingsPath, attemptPath }: HostFiles): boolean {
 }
 
 /** Null unless the agent on the local socket runs from this directory. Its status is null if it cannot report one. */
-async function ownAgent(files: HostFiles): Promise<{ status: AgentStatus | null } | null> {
-  if (!existsSync(join(files.dataDir, "incarnation")) || !(await isListening(defaultAdminSocket)))
-    return null;
-  const status = await localAgent()
+async function ownAgent(files: HostFiles, socket: string): Promise<{ status: AgentStatus | null } | null> {
+  if (!existsSync(join(files.dataDir, "incarnation")) || !(await isListening(socket))) return null;
+  const status = await localAgent(socket)
     .get<AgentStatus>("/argosy/v1/status")
     .catch((error: unknown) => {
       if (error instanceof AgentError) return null;
@@ -127,8 +127,8 @@ function isMemberOpen({ dataDir }: HostFiles): Promise<boolean> {
 }
 
 /** False if the agent is gone or fails; the units that remain are stopped later. */
-function tryLeave(options: { keepsRunning: boolean }): Promise<boolean> {
-  return requestLeave(localAgent(), options).then(
+function tryLeave(socket: string, options: { keepsRunning: boolean }): Promise<boolean> {
+  return requestLeave(localAgent(socket), options).then(
     () => true,
     (error: unknown) => {
       if (error instanceof AgentError) return false;
@@ -159,7 +159,7 @@ async function leaveCluster(
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
       // The server closes a removed host's connections, which can overtake its response.
-      if (isRevocation(error)) break;
+      if (await isRevokedBy(server, files)) break;
       if (error.code === "trust.unavailable" && attempt < removalAttemptsMax) continue;
       const problem = `failed to remove ${name} from the cluster: ${error.message}`;
       if (!isForced)
@@ -174,10 +174,10 @@ async function leaveCluster(
 }
 
 /** For an agent that argosy.service does not manage. A removed server stops by itself. */
-async function stopAgent(files: HostFiles, terminal: Terminal): Promise<void> {
-  await tryLeave({ keepsRunning: false });
+async function stopAgent(files: HostFiles, socket: string, terminal: Terminal): Promise<void> {
+  await tryLeave(socket, { keepsRunning: false });
   const end = clock.now() + stopMs;
-  while ((await isListening(defaultAdminSocket)) || (await isMemberOpen(files))) {
+  while ((await isListening(socket)) || (await isMemberOpen(files))) {
     if (clock.now() > end)
       throw failure(`the agent did not stop within ${stopMs / 1000} s; stop it, then repeat agent reset`);
     await sleep(clock, 50);
@@ -185,7 +185,11 @@ async function stopAgent(files: HostFiles, terminal: Terminal): Promise<void> {
   terminal.out("Stopped the agent\n");
 }
 
-async function cleanHost(dataDir: string, isForced: boolean, terminal: Terminal): Promise<void> {
+async function cleanHost(
+  { dataDir, socket }: { dataDir: string; socket: string },
+  isForced: boolean,
+  terminal: Terminal,
+): Promise<void> {
   const failed = (task: string, problem: string): void => {
     if (!isForced)
       throw failure(`failed to ${task}: ${problem}; repeat agent reset, or pass --force to skip this`);
@@ -203,8 +207,7 @@ async function cleanHost(dataDir: string, isForced: boolean, terminal: Terminal)
   if (typeof overlay !== "string") failed("remove the overlay", overlay.problem);
   else if (overlay === "removed") terminal.out("Removed the overlay's devices, routes and firewall rules\n");
   // An agent that was killed leaves its sockets. Another user's cannot be removed, and are not ours.
-  if (await isListening(defaultAdminSocket)) return;
-  for (const path of [defaultAdminSocket, `${defaultAdminSocket}.tls`, cniSocket])
-    await rm(path, { force: true }).catch(() => {});
-  await rmdir(dirname(defaultAdminSocket)).catch(() => {});
+  if (await isListening(socket)) return;
+  for (const path of [socket, `${socket}.tls`, cniSocket]) await rm(path, { force: true }).catch(() => {});
+  await rmdir(dirname(cniSocket)).catch(() => {});
 }

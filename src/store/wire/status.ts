@@ -168,7 +168,6 @@ export const statusTable: Readonly<Record<KvErrorCode, StatusRow>> = {
   "election.not-leader": { grpc: GrpcCode.UNKNOWN, text: "election: not leader" },
   "election.no-leader": { grpc: GrpcCode.UNKNOWN, text: "election: no leader" },
   "election.leader-missing": { grpc: GrpcCode.UNKNOWN, text: '"leader" field must be provided' },
-  "kv.forbidden": { grpc: GrpcCode.PERMISSION_DENIED, text: null },
   "kv.unimplemented": { grpc: GrpcCode.UNIMPLEMENTED, text: null },
   "kv.unavailable": { grpc: GrpcCode.UNAVAILABLE, text: null },
   "kv.unknown": { grpc: GrpcCode.UNKNOWN, text: null },

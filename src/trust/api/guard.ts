@@ -1,4 +1,5 @@
 /** Applies core/policy.ts to the authenticated HTTP routes and RPCs, and logs changes with their caller. */
+
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { connectionUser } from "../../api/connection-user.ts";
 import type { Gate } from "../../api/v3/gate.ts";
@@ -7,6 +8,8 @@ import { hex } from "../../base/ids.ts";
 import type { Logger } from "../../base/ports.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { KvError } from "../../store/kv.ts";
+import { GrpcCode } from "../../store/wire/grpc-code.ts";
+import { kvErrorOfStatus } from "../../store/wire/status.ts";
 import { isReading, type RouteRule, routeRules, rpcRules } from "../core/policy.ts";
 import type { CallerKind } from "../core/roles.ts";
 import { audit, send } from "./respond.ts";
@@ -66,12 +69,14 @@ function auditedFields(message: unknown): object {
   const fields = typeof message === "string" ? parsed(message) : message;
   if (typeof fields !== "object" || fields === null) return {};
   const entries = Object.entries(fields).filter(([name]) => auditedNames.includes(name));
-  return Object.fromEntries(
-    entries.map(([name, value]) => [
-      name,
-      typeof value === "bigint" ? hex(value) : String(value).slice(0, 1024),
-    ]),
-  );
+  return Object.fromEntries(entries.map(([name, value]) => [name, textOf(value).slice(0, 1024)]));
+}
+
+/** Never calls a method of the value, which comes from the client. */
+function textOf(value: unknown): string {
+  if (typeof value === "bigint") return hex(value);
+  if (Array.isArray(value)) return value.filter((each) => typeof each === "string").join();
+  return typeof value === "object" ? "" : String(value);
 }
 
 function parsed(text: string): unknown {
@@ -97,10 +102,10 @@ export function guardRpcs(gate: Gate, kindOf: (user: string | undefined) => Call
 /** A worker has no store, and does not pass requests on to the servers. */
 export const denyRpcs: Gate = {
   admit() {
-    throw new KvError(
-      "kv.forbidden",
-      "this host is a worker; run the command on a server, or pass --credentials",
-    );
+    throw kvErrorOfStatus({
+      code: GrpcCode.PERMISSION_DENIED,
+      message: "this host is a worker; run the command on a server, or pass --credentials",
+    });
   },
 };
 

@@ -88,11 +88,13 @@ export class HostFiles {
   }
 
   certificate(): X509Certificate {
-    return new X509Certificate(this.#read(this.identityPath));
+    return this.#parse(this.identityPath, this.#read(this.identityPath));
   }
 
   authorities(): string[] {
-    return certificateBlocks(Buffer.from(this.#read(this.authoritiesPath))).map((block) => `${block}\n`);
+    return certificateBlocks(Buffer.from(this.#read(this.authoritiesPath))).map((block) =>
+      this.#parse(this.authoritiesPath, block).toString(),
+    );
   }
 
   /** Connects as this host, with whatever the files hold at that moment. */
@@ -120,6 +122,18 @@ export class HostFiles {
     return writePrivateFile(this.clusterKeyPath, `${clusterKey}\n`);
   }
 
+  #parse(path: string, text: string): X509Certificate {
+    try {
+      return new X509Certificate(text);
+    } catch (cause) {
+      throw new TrustError(
+        "trust.invalid",
+        `${path} is damaged; restore it, or run agent reset --force and join again`,
+        cause,
+      );
+    }
+  }
+
   #read(path: string): string {
     try {
       return readFileSync(path, "utf8");
@@ -143,10 +157,12 @@ export async function writePrivateFile(path: string, text: string): Promise<void
     await rename(`${path}.tmp`, path);
     await syncDirectory(dirname(path));
   } catch (cause) {
-    const problem = `cannot write ${path} (${errnoOf(cause) ?? messageOf(cause)})`;
+    const errno = errnoOf(cause);
+    const advice =
+      errno === "EACCES" ? "run as root, or choose another directory" : "check the free disk space";
     throw new TrustError(
       "trust.unavailable",
-      `${problem}; check the permissions and the free disk space`,
+      `cannot write to ${dirname(path)} (${errno ?? messageOf(cause)}); ${advice}`,
       cause,
     );
   }

@@ -1,6 +1,8 @@
 /** The joining host's side of the join protocol. */
+
 import { X509Certificate } from "node:crypto";
 import { connect } from "node:net";
+import { silent } from "../../base/ports.ts";
 import { clientTlsOptions } from "../../host/tls/client-tls.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
 import { TrustError } from "../core/errors.ts";
@@ -9,7 +11,8 @@ import type { Hello, Joined } from "../core/messages.ts";
 import { clientPort, clientUrlOf } from "../core/records.ts";
 import type { JoinToken } from "../core/token.ts";
 import { pinOf } from "./ca.ts";
-import { callAny, callHost } from "./call.ts";
+import { callAny, callHost, isCertificateRejected } from "./call.ts";
+import type { HostFiles } from "./host-files.ts";
 
 const helloMs = 4000;
 const joinMs = 25_000;
@@ -98,4 +101,22 @@ export function addressTowards({ servers: [url] }: FoundCluster): Promise<string
     };
     socket.on("error", fail).on("timeout", fail);
   });
+}
+
+/**
+ * True if the server has revoked this host. It closes the connection then, but so it does while it restarts or is overloaded. So it must
+ * serve an anonymous request and close the host's connection, twice in turn.
+ */
+export async function isRevokedBy(url: string, files: HostFiles): Promise<boolean> {
+  const tls = files.dialing(silent);
+  const anonymous: Dialing = () => clientTlsOptions({ caFile: files.authoritiesPath });
+  const outcomeOf = (path: string, dial: Dialing): Promise<string> =>
+    callHost(url, { method: "GET", path, tls: dial, timeoutMs: helloMs }).then(
+      () => "served",
+      (error: unknown) => (error instanceof TrustError && isCertificateRejected(error) ? "closed" : "failed"),
+    );
+  for (let round = 0; round < 2; round++)
+    if ((await outcomeOf("/join", anonymous)) !== "served" || (await outcomeOf("/self", tls)) !== "closed")
+      return false;
+  return true;
 }

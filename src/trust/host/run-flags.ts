@@ -58,7 +58,7 @@ export function securedFlags(
     if (!fixed.has(flag) || value === own[flag as FlagName]) continue;
     throw new ConfigError(
       flag,
-      `cannot be set, because ${files.dataDir} belongs to a cluster created by agent init; remove the flag`,
+      `cannot be set, because ${files.dataDir} belongs to a cluster created by agent init; remove the flag or its variable`,
     );
   }
   if (/\b(https|unixs):/.test(given["listen-metrics-urls"] ?? ""))

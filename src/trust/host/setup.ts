@@ -40,6 +40,13 @@ export async function assertHostFree(files: HostFiles, role: HostRole, address: 
       `${files.dataDir} holds a member started with agent run; ${advice}`,
     );
   }
+  const isOurs = existsSync(files.attemptPath) || existsSync(files.settingsPath);
+  const taken = isOurs ? undefined : ownPaths(files).find(existsSync);
+  if (taken !== undefined) {
+    const advice =
+      "stop any agent that uses the directory and move it away, or choose another with --data-dir";
+    throw new TrustError("trust.conflict", `${taken} already exists and would be overwritten; ${advice}`);
+  }
   if (parseIpv4(address) === null || address === "0.0.0.0")
     throw new TrustError(
       "trust.invalid",
@@ -84,23 +91,22 @@ export async function endAttempt({ attemptPath, dataDir }: HostFiles): Promise<v
 
 /** Deletes what the setup and the agent have put into the data directory, except the attempt. Other files stay. */
 export async function deleteHostFiles(files: HostFiles, { keepsMachineId = false } = {}): Promise<void> {
+  // The settings go first and the marker stays, so an interruption leaves an unfinished attempt, which can be repeated.
+  for (const path of ownPaths(files))
+    if (!(keepsMachineId && path.endsWith("/machine-id"))) await rm(path, { recursive: true, force: true });
+}
+
+function ownPaths({ settingsPath, clusterKeyPath, tlsDirectory, dataDir }: HostFiles): string[] {
   const ofAgent = [
     "member",
     "incarnation",
     "run",
     "unit-logs",
     "unit-timers",
+    "machine-id",
     restoreDirectory,
-    ...(keepsMachineId ? [] : ["machine-id"]),
   ];
-  // The settings go first and the marker stays, so an interruption leaves an unfinished attempt, which can be repeated.
-  const paths = [
-    files.settingsPath,
-    files.clusterKeyPath,
-    files.tlsDirectory,
-    ...ofAgent.map((name) => join(files.dataDir, name)),
-  ];
-  for (const path of paths) await rm(path, { recursive: true, force: true });
+  return [settingsPath, clusterKeyPath, tlsDirectory, ...ofAgent.map((name) => join(dataDir, name))];
 }
 
 /** The host's IPv4 routes and the subnets of its addresses. */

@@ -1,18 +1,21 @@
 /** The store as the clients of a secured cluster see it: the records cannot be written, and a worker writes only what is its own. */
+
 import { equalBytes, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { parseNetworkConfig } from "../../network/core/config.ts";
 import { contains, intervalOf } from "../../store/interval.ts";
 import { type CallOptions, type Init, type KvClient, KvError } from "../../store/kv.ts";
+import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { TxnRequest, TxnResponse } from "../../store/wire/messages.ts";
+import { kvErrorOfStatus } from "../../store/wire/status.ts";
 import { registryPrefix } from "../../units/core/registry.ts";
 import { giveUpUnit } from "../../units/core/registry-writes.ts";
 import { hostNameOf } from "../core/identity.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { type HostRecord, hostsMax, networkPrefix, trustPrefix } from "../core/records.ts";
 import type { CallerKind } from "../core/roles.ts";
-import { leaseTxnProblem, subnetsPrefix } from "../core/worker-writes.ts";
+import { isLeaseOf, leaseTxnProblem, subnetsPrefix } from "../core/worker-writes.ts";
 import type { RecordStore } from "./record-store.ts";
 
 export interface GuardedKvModules {
@@ -92,7 +95,7 @@ function touchesRecords({
 
 function reserved(): Promise<never> {
   const message = `the keys under ${trustPrefix} hold the cluster's CA and hosts and cannot be changed directly; use a range that excludes them`;
-  return Promise.reject(new KvError("kv.forbidden", message));
+  return Promise.reject(kvErrorOfStatus({ code: GrpcCode.PERMISSION_DENIED, message }));
 }
 
 function writes({ success = [], failure = [] }: Txn, matches: typeof touchesRecords): boolean {
@@ -148,13 +151,22 @@ class WorkerWrites {
     });
     const [held = [], [stored] = []] = responses.map(({ response_range }) => response_range?.kvs ?? []);
     const verdict = stored && parseNetworkConfig(utf8.decode(stored.value));
-    const problem = leaseTxnProblem(request, {
-      address: host.address,
-      config: verdict?.ok ? verdict.config : null,
-      leases: new Map(
-        held.map(({ key, value }) => [utf8.decode(key).slice(subnetsPrefix.length), utf8.decode(value)]),
-      ),
-    });
+    // A foreign key on an application's lease would keep the application from renewing it.
+    const current = held
+      .filter(({ value }) => isLeaseOf(host.address, utf8.decode(value)))
+      .map(({ lease }) => lease);
+    const isOwn = (lease = 0n): boolean =>
+      lease === 0n || current.includes(lease) || this.owns(worker, lease);
+    const usesOwnLeases = (request.success ?? []).every(({ request_put }) => isOwn(request_put?.lease));
+    const problem = !usesOwnLeases
+      ? "it attaches a key to a lease that it did not grant"
+      : leaseTxnProblem(request, {
+          address: host.address,
+          config: verdict?.ok ? verdict.config : null,
+          leases: new Map(
+            held.map(({ key, value }) => [utf8.decode(key).slice(subnetsPrefix.length), utf8.decode(value)]),
+          ),
+        });
     if (problem !== null) {
       this.#denials.warn({ host: worker, problem }, worker);
       throw new KvError("auth.permission-denied");

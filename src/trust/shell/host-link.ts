@@ -1,6 +1,6 @@
 /** This host's side of the check-in: keeps its certificate, trusted CAs and list of servers up to date. */
 import { X509Certificate } from "node:crypto";
-import { AgentError } from "../../base/errors.ts";
+import { AgentError, messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
@@ -60,10 +60,7 @@ export class HostLink {
   }
 
   get problem(): string | null {
-    const until = new Date(this.#modules.files.certificate().validTo);
-    if (until.getTime() < this.#modules.clock.wallMs() && this.#settings.role === "worker")
-      return `this host's certificate expired at ${until.toISOString()}; run agent join with a new worker token`;
-    return this.#isOutOfContact ? this.#problem : null;
+    return this.#certificateProblem() ?? (this.#isOutOfContact ? this.#problem : null);
   }
 
   get #isOutOfContact(): boolean {
@@ -98,8 +95,7 @@ export class HostLink {
       this.#joined = false;
       this.#problem = `no contact with the leader: ${error.message}`;
       if (this.#isOutOfContact && !this.#closed) this.#failures.warn({ error: this.problem }, "");
-      if (renewAlone && !this.#closed && this.#isDue())
-        await this.#renew(renewAlone).catch(ignoreOperatingError);
+      if (renewAlone && !this.#closed) await this.#renewIfDue(renewAlone).catch(ignoreOperatingError);
     }
     if (!this.#closed) this.#timer = clock.at(Instant(clock.now() + pauseMs), () => this.start());
   }
@@ -125,6 +121,23 @@ export class HostLink {
     }
     if (known.join() !== response.authorities.join()) await files.writeAuthorities(response.authorities);
     return false;
+  }
+
+  /** What the operator has to repair; a server renews an expired certificate by itself. */
+  #certificateProblem(): string | null {
+    const { files, clock } = this.#modules;
+    try {
+      const until = new Date(files.certificate().validTo);
+      if (until.getTime() >= clock.wallMs() || this.#settings.role === "server") return null;
+      return `this host's certificate expired at ${until.toISOString()}; run agent join with a new worker token`;
+    } catch (error) {
+      ignoreOperatingError(error);
+      return messageOf(error);
+    }
+  }
+
+  async #renewIfDue(sign: (publicKey: string) => Promise<Issued>): Promise<void> {
+    if (this.#isDue()) await this.#renew(sign);
   }
 
   #isDue(): boolean {

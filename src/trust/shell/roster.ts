@@ -2,6 +2,7 @@
  * The leader's view of the hosts. Every host checks in regularly; the times are kept in memory only. The leader also finishes joins,
  * tells hosts that are out of contact where the servers are, and does the housekeeping.
  */
+
 import { messageOf } from "../../base/errors.ts";
 import { MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -11,7 +12,8 @@ import { KvError } from "../../store/kv.ts";
 import { TrustError } from "../core/errors.ts";
 import { type Chore, choresOf } from "../core/housekeeping.ts";
 import { type CheckedIn, type CheckIn, checkInMs, type HostView, hostDownMs } from "../core/messages.ts";
-import { type HostRecord, votersMax } from "../core/records.ts";
+import { RateLimit } from "../core/rate-limit.ts";
+import { type HostRecord, hostsMax, votersMax } from "../core/records.ts";
 import { pinOf, trustedCertificates } from "../host/ca.ts";
 import type { Authority } from "./authority.ts";
 import { type Hosts, spendToken } from "./hosts.ts";
@@ -38,6 +40,8 @@ export class Roster {
   /** By host ID. */
   readonly #seenAt = new Map<string, number>();
   readonly #unreachableSince = new Map<string, number>();
+  /** Each update is a write, which a host could otherwise cause at will. */
+  readonly #updates = new RateLimit({ windowMs: 60_000, perKey: 10, keysMax: hostsMax });
   #leadingSince: number;
   #promotions: Promise<unknown> = Promise.resolve();
   #nextAnnouncement = 0;
@@ -61,7 +65,8 @@ export class Roster {
     const host = await hosts.find(name, "linearizable");
     this.#seenAt.set(host.id, clock.now());
     const joined = !host.joining || host.role === "worker" || (await this.#promote(host));
-    if (host.version !== version || host.issuer !== issuer || (host.joining && joined)) {
+    const hasChanged = host.version !== version || host.issuer !== issuer;
+    if ((host.joining && joined) || (hasChanged && this.#updates.admit(host.id, clock.now()))) {
       // A full store must not keep the host from learning about the servers and the CA.
       await this.#update(host, { version, issuer }, joined).catch(
         this.#failed("update the record of a host"),

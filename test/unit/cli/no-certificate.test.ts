@@ -27,7 +27,10 @@ test("a client certificate is missing", async (t) => {
   const endpoint = `https://${agent!.endpoint}`;
   const authority = join(agent!.dataDir, "fixtures", "client", "cert.pem");
   const status = await call(`status --endpoint ${endpoint} --cacert ${authority}`);
-  t.match(status, { code: 1, err: /the server may require a client certificate; pass --cert and --key\n$/ });
+  t.match(status, {
+    code: 1,
+    err: /the server may require a client certificate; pass --cert and --key, and check that they are not expired or revoked\n$/,
+  });
 
   for (const command of ["status", "member list"]) {
     const { err } = await call(`${command} --endpoint ${endpoint}`);
