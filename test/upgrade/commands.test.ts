@@ -14,7 +14,9 @@ async function run(executable: string, [argv0, ...words]: string[], env = {}) {
 
 /** Flags and environment variables. yargs breaks a long list of aliases in the first column, so that column is joined again. */
 function namesIn(help: string): string[] {
-  const joined = help.replace(/^( +--\S+, --\S+)( {2}.*)\n {6}([a-z-]+)/gm, "$1$3$2\n");
+  // A wrapped example can start a line with a flag of another command.
+  const options = help.replace(/^Examples:\n(?:.+\n?)*/m, "");
+  const joined = options.replace(/^( +--\S+, --\S+)( {2}.*)\n {6}([a-z-]+)/gm, "$1$3$2\n");
   const declared = joined.match(/^ {2,6}-[\w-]+(?:, -[\w-]+)*/gm) ?? [];
   return [
     ...declared.flatMap((line) => line.trim().split(", ")),
