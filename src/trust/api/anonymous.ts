@@ -54,8 +54,7 @@ export async function openAnonymous(modules: {
 
   const open = new Map<Socket, string | undefined>();
   const accept = (socket: Socket): void => {
-    const fromThere = [...open.values()].filter((address) => address === socket.remoteAddress)
-      .length;
+    const fromThere = [...open.values()].filter((address) => address === socket.remoteAddress).length;
     if (open.size >= connectionsMax || fromThere >= connectionsPerAddressMax || socket.destroyed) {
       socket.destroy();
       return;
