@@ -81,7 +81,7 @@ test("with auth on, a client certificate names the user of every command", async
   t.match(await run(["unit", "list", ...server.as("viewer")]), { ok: true });
   t.match(await run(["leave", ...server.as("viewer")]), {
     ok: false,
-    text: /"viewer": only .* root/,
+    text: /"viewer": permission denied: .* root role/,
   });
   t.match(await run(["status", ...server.as("stranger")]), {
     ok: false,

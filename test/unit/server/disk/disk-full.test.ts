@@ -182,9 +182,9 @@ test("a member that starts on a full disk serves reads, and writes when there is
   );
   // The reserve file is made a little after the start.
   await until("the reserve is made", () => existsSync(join(m1.dataDir, "member/reserve")));
-  const remove = await fill(small, 0);
+  // A running member would notice the full disk and give up its reserve, which the file would then take too.
   await m1.stop();
-  await fill(small, 0);
+  const remove = await fill(small, 0);
   await m1.start();
   t.equal((await m1.agent.kv.range({ key: key("before") })).kvs.length, 1);
   t.equal(await outcome(m1.agent.kv, "probe"), "kv.no-space");
