@@ -16,7 +16,7 @@ const levels = [
   ["main"],
   ["cli"],
   ["agent"],
-  ["trust"],
+  ["services", "trust"],
   ["server", "supervisor"],
   ["config"],
   ["units", "network"],

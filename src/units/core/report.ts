@@ -3,6 +3,7 @@
  * Sent by POST every `reportPeriodMs` and at once on change; the answer says whether the fence may be moved on. A report says
  * only what changed since one that an engine has taken (units/core/report-delta); a new engine asks for everything.
  */
+import type { HostOffer } from "./replica.ts";
 import type { SystemdState } from "./state.ts";
 
 export interface MachineDescription {
@@ -16,6 +17,7 @@ export interface MachineDescription {
   readonly version?: string;
   /** Hexadecimal ID of the agent's Raft member; empty on a worker. */
   readonly memberId?: string;
+  readonly offer?: HostOffer;
 }
 
 /** The metadata with which an operator drains a machine: `true`. */

@@ -23,16 +23,43 @@ export function lostModeOf(text: string): LostMode | undefined {
   return text === "run" || text === "stop" || text === "wait" ? text : undefined;
 }
 
-/** What a service manager says of a unit, in systemd's words, passed on unchanged. */
+/**
+ * A replica's health as its host sees it. `stable` has been healthy for HealthyFor= without a restart. `unhealthy` lasts, across
+ * restarts, until the replica is healthy again. `succeeded` and `failed` are the results of a job.
+ */
+export type ReplicaHealth = "starting" | "healthy" | "stable" | "unhealthy" | "succeeded" | "failed";
+
+/** The state of a unit on its host. Older releases report only the first three fields, which are systemd's. */
 export interface SystemdState {
   readonly load: string;
   readonly active: string;
   readonly sub: string;
+  /** Restarts since the agent was asked to start it, by Restart= or after failed health checks. */
+  readonly restarts?: number;
+  /** Of the main process when it last ended: its exit code, or 128 plus the signal. */
+  readonly exitStatus?: number;
+  /** The remaining fields are for replicas only. */
+  readonly health?: ReplicaHealth;
+  /** Why it is not healthy, in one line. */
+  readonly problem?: string;
+  /** Its overlay address. */
+  readonly address?: string;
 }
 
 /** Of a unit that its service manager has not said anything about. */
 export const unknownState: SystemdState = { load: "not-found", active: "inactive", sub: "dead" };
 
+const stateFields = [
+  "load",
+  "active",
+  "sub",
+  "restarts",
+  "exitStatus",
+  "health",
+  "problem",
+  "address",
+] as const;
+
 export function sameState(one: SystemdState, other: SystemdState): boolean {
-  return one.load === other.load && one.active === other.active && one.sub === other.sub;
+  return stateFields.every((field) => one[field] === other[field]);
 }

@@ -1,0 +1,27 @@
+/** Operating errors of services, secrets and logs. */
+import { AgentError } from "../../base/errors.ts";
+
+export const statusOfServiceError = {
+  "services.invalid": 400,
+  "services.forbidden": 403,
+  "services.not-found": 404,
+  "services.conflict": 409,
+  "services.busy": 429,
+  "services.unavailable": 503,
+} as const;
+
+export type ServiceErrorCode = keyof typeof statusOfServiceError;
+
+/** The service and the field of its spec that caused an error, so that a client can name the file and line. */
+export interface SpecLocation {
+  readonly service: string;
+  readonly field: string;
+}
+
+export class ServiceError extends AgentError<{ code: ServiceErrorCode; at?: SpecLocation }> {
+  override readonly name = "ServiceError";
+
+  constructor(code: ServiceErrorCode, message: string, at?: SpecLocation) {
+    super(message, { code, ...(at && { at }) });
+  }
+}

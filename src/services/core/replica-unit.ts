@@ -1,0 +1,48 @@
+/**
+ * A replica is an ordinary unit, `SERVICE@SERIAL.service`, with an [X-Replica] section. The engine reads the placement keys
+ * (units/core/replica.ts), and the replica's host reads `Settings=`. See docs/internals/format-services.md.
+ */
+import { replicaSection } from "../../units/core/replica.ts";
+import type { UnitOption } from "../../units/core/unit-file.ts";
+import type { ServiceSpec } from "./spec.ts";
+
+/** What a host needs to run a replica, beside the unit's systemd options. */
+export interface ReplicaSettings
+  extends Pick<
+    ServiceSpec,
+    "mode" | "container" | "health" | "cpuMillis" | "memoryBytes" | "volumes" | "publish"
+  > {
+  readonly service: string;
+  readonly network: "overlay" | "host";
+  readonly healthyForMs: number;
+  readonly secrets: readonly { readonly name: string; readonly target: string; readonly version: number }[];
+}
+
+/** Code points per line. A line of a unit file has under 2048 bytes. */
+const chunkLength = 480;
+
+export function replicaName(service: string, serial: number): string {
+  return `${service}@${serial}.service`;
+}
+
+/** The service that a unit of this name would be a replica of. */
+export function serviceOfName(unit: string): string | null {
+  return /^([^@]+)@\d+\.service$/.exec(unit)?.[1] ?? null;
+}
+
+/** JSON over as many lines as it needs. The quotes protect spaces and backslashes at the ends of a line. */
+export function settingsOptions(settings: ReplicaSettings): UnitOption[] {
+  const chunks = JSON.stringify(settings).match(new RegExp(`.{1,${chunkLength}}`, "gsu")) ?? [];
+  return chunks.map((chunk) => ({ section: replicaSection, name: "Settings", value: `'${chunk}'` }));
+}
+
+/** Null for a plain unit. */
+export function settingsOf(options: readonly UnitOption[]): ReplicaSettings | null {
+  const chunks = options.filter(({ section, name }) => section === replicaSection && name === "Settings");
+  if (chunks.length === 0) return null;
+  try {
+    return JSON.parse(chunks.map(({ value }) => value.slice(1, -1)).join("")) as ReplicaSettings;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,61 @@
+/** The placement keys of [X-Replica], the section that the service controller adds to the units it creates. */
+import type { UnitOption } from "./unit-file.ts";
+
+export const replicaSection = "X-Replica";
+
+export interface ReplicaNeeds {
+  readonly service: string;
+  readonly version: number;
+  readonly cpuMillis: number;
+  readonly memoryBytes: number;
+  readonly spread: string | null;
+  /** Entries of `HostOffer.features`. */
+  readonly features: readonly string[];
+  /** What only one replica on a host can hold, such as `port 80/tcp`. */
+  readonly exclusive: readonly string[];
+  /** The machine to choose last, because the previous replica was unhealthy there. */
+  readonly avoid: string | null;
+}
+
+/** What a host offers to replicas. Hosts of older releases report none, and get no replicas. */
+export interface HostOffer {
+  readonly cpuMillis: number;
+  readonly memoryBytes: number;
+  /** `podman`, `overlay`, `systemd`. */
+  readonly features: readonly string[];
+}
+
+/** Null for a plain unit. */
+export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | null {
+  const own = options.filter(({ section }) => section === replicaSection);
+  const all = (key: string): string[] => own.filter(({ name }) => name === key).map(({ value }) => value);
+  const count = (key: string): number => Math.max(0, Number(all(key)[0]) || 0);
+  const [service] = all("Service");
+  if (service === undefined) return null;
+  return {
+    service,
+    version: count("Version"),
+    cpuMillis: count("CPU"),
+    memoryBytes: count("Memory"),
+    spread: all("Spread")[0] ?? null,
+    features: all("Needs"),
+    exclusive: all("Exclusive"),
+    avoid: all("Avoid")[0] ?? null,
+  };
+}
+
+export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
+  const entries: (readonly [string, string | number | null])[] = [
+    ["Service", needs.service],
+    ["Version", needs.version],
+    ["CPU", needs.cpuMillis],
+    ["Memory", needs.memoryBytes],
+    ["Spread", needs.spread],
+    ...needs.features.map((feature) => ["Needs", feature] as const),
+    ...needs.exclusive.map((resource) => ["Exclusive", resource] as const),
+    ["Avoid", needs.avoid],
+  ];
+  return entries.flatMap(([name, value]) =>
+    value ? [{ section: replicaSection, name, value: `${value}` }] : [],
+  );
+}
