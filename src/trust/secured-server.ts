@@ -4,9 +4,10 @@ import { MemberId } from "../base/ids.ts";
 import { repeat } from "../base/repeat.ts";
 import { sleep } from "../base/sleep.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
+import type { Dialing } from "../host/tls/dialing.ts";
 import type { Server } from "../server/server-types.ts";
 import { openAnonymous } from "./api/anonymous.ts";
-import { auditRoutes, auditRpcs, guardRoutes, guardRpcs, type RouteCheck } from "./api/guard.ts";
+import { auditRoutes, auditRpcs, callerOf, guardRoutes, guardRpcs, type RouteCheck } from "./api/guard.ts";
 import { trustRoutes } from "./api/routes.ts";
 import { TrustError } from "./core/errors.ts";
 import { hostNameOf, workerServerName } from "./core/identity.ts";
@@ -15,14 +16,14 @@ import { mayUseRoute } from "./core/policy.ts";
 import { clientUrlOf, type HostRecord, trustPrefix } from "./core/records.ts";
 import { type CallerKind, callerKindOf } from "./core/roles.ts";
 import { callAny, callHost } from "./host/call.ts";
-import { localUser, type Security, type SecurityModules } from "./security.ts";
+import { type CallLeader, localUser, type Security, type SecurityModules } from "./security.ts";
 import { Authority } from "./shell/authority.ts";
 import type { Connections } from "./shell/connections.ts";
 import { Credentials } from "./shell/credentials.ts";
 import { guardedKv } from "./shell/guarded-kv.ts";
 import { HostLink } from "./shell/host-link.ts";
 import { Hosts } from "./shell/hosts.ts";
-import { type CallLeader, leaderCalls } from "./shell/leader-calls.ts";
+import { leaderCalls } from "./shell/leader-calls.ts";
 import { RecordStore } from "./shell/record-store.ts";
 import { Roster } from "./shell/roster.ts";
 
@@ -77,6 +78,19 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
   connections.attach({ records, hasUser: (user) => kindOf(user) !== null });
 
   return {
+    clusterKey: authority.clusterKey,
+    callLeader,
+    async machineOf(request) {
+      const caller = hostNameOf(callerOf(request));
+      return caller === null ? null : ((await records.get("hosts", caller, "local"))?.machineId ?? null);
+    },
+    hostAddresses: async () =>
+      (await records.state("local")).hosts.map((host) => ({
+        name: host.name,
+        machineId: host.machineId,
+        url: clientUrlOf(host.address),
+        tls: dialingTo(host, modules.tls),
+      })),
     tls: {
       admit: (socket, certificate) => connections.admit("client", socket, certificate),
       anonymous: anonymous.accept,
@@ -179,18 +193,22 @@ async function remove(
   await callAny(others, { method: "DELETE", path: `/hosts/${name}`, tls, timeoutMs: 20_000 });
 }
 
+function dialingTo({ role, id }: HostRecord, tls: Dialing): Dialing {
+  return role === "worker" ? () => ({ ...tls(), servername: workerServerName(id) }) : tls;
+}
+
 /** Workers do not know the addresses of a cluster that was restored onto new hosts. */
 function announcer({
   tls,
   logger,
 }: SecurityModules): (worker: HostRecord, servers: readonly string[]) => Promise<void> {
-  return async ({ name, id, address }, servers) => {
-    const asWorker: typeof tls = () => ({ ...tls(), servername: workerServerName(id) });
+  return async (worker, servers) => {
+    const { name, address } = worker;
     const call = {
       method: "POST",
       path: "/announce",
       body: { servers },
-      tls: asWorker,
+      tls: dialingTo(worker, tls),
       timeoutMs: checkInMs,
     } as const;
     await callHost(clientUrlOf(address), call).catch((error: unknown) =>

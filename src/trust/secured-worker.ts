@@ -1,4 +1,4 @@
-/** Puts together the security of a worker. Its client port admits only servers, and serves them one route. */
+/** Puts together the security of a worker. Its client port admits only servers, and serves them only announcements and logs. */
 import { agentVersion } from "../base/version.ts";
 import type { RemoteKv } from "../client/remote-kv.ts";
 import { openAnonymous } from "./api/anonymous.ts";
@@ -30,6 +30,10 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
   });
   const anonymous = await openAnonymous({ ...modules, joining: null });
   return {
+    clusterKey: null,
+    callLeader,
+    machineOf: async () => null,
+    hostAddresses: async () => [],
     tls: {
       admit: async (_socket, { subject }) =>
         identityOf(subject)?.kind === "server" ? null : "only servers may connect to a worker",

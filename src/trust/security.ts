@@ -1,5 +1,5 @@
 /** What the agent of a secured cluster adds to its client port. secured-server.ts and secured-worker.ts provide it. */
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { MonitorModules } from "../api/ops/plugin.ts";
 import type { Gate } from "../api/v3/gate.ts";
 import type { Clock, Logger } from "../base/ports.ts";
@@ -15,7 +15,29 @@ import type { HostFiles, HostSettings } from "./host/host-files.ts";
 /** The user of connections to the local socket. */
 export const localUser = "root";
 
+/** Sends `body` by POST, or GETs without one. On the leader itself it runs `locally` instead. */
+export type CallLeader = <Response>(
+  path: string,
+  body?: object,
+  locally?: () => Promise<Response>,
+) => Promise<Response>;
+
+/** How this server connects to the client port of a host. */
+export interface HostAddress {
+  readonly name: string;
+  readonly machineId: string;
+  readonly url: string;
+  readonly tls: Dialing;
+}
+
 export interface Security {
+  /** Null on a worker. */
+  readonly clusterKey: string | null;
+  readonly callLeader: CallLeader;
+  /** The machine ID that the calling host joined with. Null for other clients, and on a worker. */
+  readonly machineOf: (request: FastifyRequest) => Promise<string | null>;
+  /** All hosts, at the addresses that they joined with. Empty on a worker. */
+  hostAddresses(): Promise<HostAddress[]>;
   readonly tls: TlsPolicy;
   /** What the v3 API serves. */
   readonly rpcs: { readonly kv: KvClient; readonly admin: AdminClient; readonly gate: Gate };

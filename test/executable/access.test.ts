@@ -64,6 +64,10 @@ const routes = [
   ],
   ["A", "A", "", /^\/argosy\/v1\/credentials(\/:name(\/certificate)?)?$/],
   ["AW", "AW", "", /^\/argosy\/v1\/self(\/certificate)?$/],
+  ["AOV", "AO", "", /^\/argosy\/v1\/secrets(\/:name)?$/],
+  ["AW", "", "", /^\/argosy\/v1\/self\/secrets\/:unit\/:name\/:version$/],
+  ["AO", "", "", /^\/argosy\/v1\/logs\/:name$/],
+  ["A", "", "server", /^\/argosy\/v1\/host-logs\/:name$/],
   ["", "", "server", /^\/argosy\/v1\/announce$/],
 ];
 

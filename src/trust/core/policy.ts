@@ -109,8 +109,13 @@ export const routeRules: ReadonlyMap<string, RouteRule> = new Map([
     read: admins,
     write: admins,
   }),
+  ...routes(api, "/secrets /secrets/:name", { read: viewers, write: operators }),
+  // Programs print secrets and personal data, so viewers may not read logs.
+  ...routes(api, "/logs/:name", { read: operators, write: nobody }),
+  ...routes(api, "/host-logs/:name", { read: admins, write: nobody, onWorker: "server" }),
   // These act on the host that the caller's certificate names.
   ...routes(api, "/self /self/certificate", { read: hosts, write: hosts }),
+  ...routes(api, "/self/secrets/:unit/:name/:version", { read: hosts, write: nobody }),
   ...routes(api, "/self/member", { read: nobody, write: admins }),
   ...routes(api, "/self/check-in", { read: nobody, write: hosts, routine: true }),
   ...routes(api, "/announce", { read: nobody, write: nobody, onWorker: "server", routine: true }),

@@ -2,6 +2,8 @@
 import { TrustError } from "./errors.ts";
 
 export const trustPrefix = "/_argosy/trust/";
+/** Encrypted with the cluster key by services/secrets/store.ts. */
+export const secretsPrefix = "/_argosy/secrets/";
 export const networkPrefix = "/coreos.com/network";
 export const clientPort = 2379;
 export const peerPort = 2380;

@@ -1,12 +1,12 @@
 /** Turns the store of a one-member cluster, empty or restored, into a secured cluster whose only server is this host. */
-import { utf8 } from "../../base/bytes.ts";
+import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { agentVersion } from "../../base/version.ts";
 import type { Server } from "../../server/server-types.ts";
 import { AlarmAction } from "../../store/wire/admin-messages.ts";
 import { TrustError } from "../core/errors.ts";
 import { userOf } from "../core/identity.ts";
-import { type HostRecord, networkPrefix } from "../core/records.ts";
+import { type HostRecord, networkPrefix, secretsPrefix } from "../core/records.ts";
 import { clusterPrefixes, readerRoles, roleOfHost } from "../core/roles.ts";
 import { newAuthority, newClusterKey, newKeyPair, pinOf, randomHex, unsealIssuer } from "../host/ca.ts";
 import type { HostFiles, HostSettings } from "../host/host-files.ts";
@@ -105,6 +105,9 @@ async function establishAuthority(
     const ownUsers = credentials.filter(({ role }) => role !== "existing").map(({ name }) => name);
     for (const user of [...hosts.map(({ role, name }) => userOf({ kind: role, name })), ...ownUsers])
       await deleteUser(server.admin, user);
+    // The new cluster key cannot decrypt them, and a deploy must not find them.
+    const secrets = utf8.encode(secretsPrefix);
+    await server.kv.deleteRange({ key: secrets, range_end: prefixEnd(secrets) });
   }
   const clusterKey = newClusterKey();
   await records.reset(newAuthority(clusterKey, clock.wallMs()));

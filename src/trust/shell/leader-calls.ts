@@ -2,16 +2,9 @@
 import { securePool } from "../../host/http-request.ts";
 import { TrustError } from "../core/errors.ts";
 import { callHost } from "../host/call.ts";
-import type { SecurityModules } from "../security.ts";
+import type { CallLeader, SecurityModules } from "../security.ts";
 
 const timeoutMs = 5000;
-
-/** Sends `body` by POST, or GETs without one. On the leader itself it runs `locally` instead. */
-export type CallLeader = <Response>(
-  path: string,
-  body?: object,
-  locally?: () => Promise<Response>,
-) => Promise<Response>;
 
 export function leaderCalls({
   leader,

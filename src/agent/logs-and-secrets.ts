@@ -1,0 +1,45 @@
+/** Connects logs and secrets (services/) to the store, the units and the cluster's security. */
+import type { FastifyInstance } from "fastify";
+import type { Clock } from "../base/ports.ts";
+import {
+  collectSecrets,
+  deliverSecret,
+  deliveryPath,
+  type SecretRequest,
+} from "../services/secrets/delivery.ts";
+import type { SecretUsers } from "../services/secrets/ports.ts";
+import { secretRoutes } from "../services/secrets/routes.ts";
+import { Secrets, secretsUnsupported } from "../services/secrets/store.ts";
+import type { KvClient } from "../store/kv.ts";
+import type { Security } from "../trust/security.ts";
+
+export interface SecretsOfAgent {
+  readonly store: Secrets;
+  /** The values for a replica of this host, by the name of the secret. Rejects with AgentError. */
+  fetchSecrets(unit: string): Promise<ReadonlyMap<string, Uint8Array>>;
+  routes(http: FastifyInstance, users: SecretUsers): Promise<void>;
+}
+
+export function openSecrets(
+  { machineId }: { readonly machineId: string },
+  {
+    kv,
+    security,
+    clock,
+  }: { readonly kv: KvClient; readonly security: Security | null; readonly clock: Clock },
+): SecretsOfAgent {
+  const secrets = new Secrets({ clusterKey: security?.clusterKey ?? null }, { kv, clock });
+  const fetchOne = async (request: SecretRequest): Promise<Uint8Array> => {
+    if (security === null) throw secretsUnsupported();
+    if (security.clusterKey !== null) return deliverSecret(request, machineId, { kv, secrets });
+    return Buffer.from((await security.callLeader<{ value: string }>(deliveryPath(request))).value, "base64");
+  };
+  const machineOf = security?.machineOf ?? (async () => null);
+  return {
+    store: secrets,
+    fetchSecrets: (unit) => collectSecrets(unit, kv, fetchOne),
+    async routes(http, users) {
+      await http.register(secretRoutes({ kv, secrets, users, machineOf }), { prefix: "/argosy/v1" });
+    },
+  };
+}
