@@ -16,11 +16,12 @@
 import type { Instant } from "../../base/ids.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { Custody } from "./custody.ts";
-import { type MachineVerdict, reasonOf, type UnitExplanation } from "./explain.ts";
+import { type MachineVerdict, reasonOf, type UnitExplanation, unavailability } from "./explain.ts";
 import type { MachineTable, ReportChange } from "./machine-table.ts";
 import { NameQueue } from "./name-queue.ts";
 import { byLoad, inConflict, isOpen, type PlacedMachine, type PlacedUnit, Placement } from "./placement.ts";
 import type { Registry, RegistryDelta, Unit } from "./registry.ts";
+import { type Trial, type TrialResult, tryPlacing } from "./trial.ts";
 
 interface About {
   readonly unit: string;
@@ -157,7 +158,8 @@ export class Engine {
     if (machine.metadata === null) return undefined;
     const obstacle = this.#placement.obstacle(unit, machine);
     if (obstacle !== undefined) return this.#unassign(unit, machine, obstacle);
-    if (!machine.draining) return undefined;
+    // The service controller replaces a replica before it stops it.
+    if (!machine.draining || unit.unit.requirements.replica) return undefined;
     if (this.#placement.find(unit, (other) => other !== machine))
       return this.#unassign(unit, machine, `machine ${machine.id} is draining`);
     this.#seekers.add(unit);
@@ -169,6 +171,7 @@ export class Engine {
     if (!isWanted(unit) || (unit.at && unit.at.condition !== "gone")) return undefined;
     const from = unit.at;
     if (from && this.#registry.lostOf(unit.unit!) === "wait") return undefined;
+    if (unit.unit!.requirements.replica?.once && unit.unit!.desired === "launched") return undefined;
     const machine = this.#placement.find(
       unit,
       (candidate) => !this.#custody.reasonToWait(unit.name, candidate.id),
@@ -230,10 +233,16 @@ export class Engine {
   }
 
   #obstacleNow(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
-    if (machine.metadata === null && machine.condition !== "gone") return "has not reported yet";
-    if (machine.condition !== "live") return `is ${machine.condition}`;
-    if (machine.draining) return "is draining";
-    return this.#custody.reasonToWait(unit.name, machine.id) ?? this.#placement.obstacle(unit, machine);
+    return (
+      unavailability(machine) ??
+      this.#custody.reasonToWait(unit.name, machine.id) ??
+      this.#placement.obstacle(unit, machine)
+    );
+  }
+
+  /** Where units that do not exist would go. Changes nothing. */
+  tryPlacing(trial: Trial): TrialResult[] {
+    return tryPlacing(this.#placement, trial);
   }
 
   /** Machines that report the unit, and are not gone. */
@@ -289,7 +298,12 @@ export class Engine {
     if (condition === "gone") this.#forgetReports(id);
     const known = this.#table.machines.get(id)?.report.machine;
     const metadata = known ? this.#registry.metadataOf(known) : null;
-    this.#placement.update(machine, { condition, draining: known?.draining === true, metadata });
+    this.#placement.update(machine, {
+      condition,
+      draining: known?.draining === true,
+      metadata,
+      offer: known?.offer ?? null,
+    });
     this.#refreshGlobals(machine);
     this.#wakes.push(machine.units.values());
     for (const unit of this.#custody.releasesFrom(id)) this.#wakeByName(unit);
@@ -333,7 +347,7 @@ export class Engine {
   #takeFrom(unit: PlacedUnit, machine: PlacedMachine): void {
     unit.at = null;
     if (machine.units.get(unit.name) !== unit) return;
-    const mattered = isPicky(unit) || machine.replacers.has(unit);
+    const mattered = isPicky(unit) || machine.replacers.has(unit) || reserves(unit);
     this.#placement.leave(unit, machine);
     for (const follower of this.#placement.followersOf(unit.name)) this.#wake(follower);
     if (isPicky(unit)) this.#refreshGlobals(machine);
@@ -391,4 +405,10 @@ function isWanted({ unit }: PlacedUnit): boolean {
 /** Whether the unit takes part in conflicts. */
 function isPicky({ conflicts, matching }: PlacedUnit): boolean {
   return conflicts.size > 0 || matching.size > 0;
+}
+
+/** Whether the unit takes room that another replica may be waiting for. */
+function reserves({ unit }: PlacedUnit): boolean {
+  const needs = unit?.requirements.replica;
+  return needs ? needs.cpuMillis + needs.memoryBytes + needs.exclusive.length > 0 : false;
 }

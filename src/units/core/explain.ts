@@ -1,5 +1,5 @@
 /** Why a unit is where it is, or nowhere: one sentence, and what speaks against each machine. */
-import type { PlacedUnit } from "./placement.ts";
+import type { PlacedMachine, PlacedUnit } from "./placement.ts";
 import type { DesiredState, LostMode } from "./state.ts";
 
 export interface MachineVerdict {
@@ -20,6 +20,13 @@ export interface UnitExplanation {
   readonly reason: string;
   /** In the order in which they are considered. */
   readonly machines: readonly MachineVerdict[];
+}
+
+/** Why the machine takes no unit at all. */
+export function unavailability({ metadata, condition, draining }: PlacedMachine): string | undefined {
+  if (metadata === null && condition !== "gone") return "has not reported yet";
+  if (condition !== "live") return `is ${condition}`;
+  return draining ? "is draining" : undefined;
 }
 
 /** The sentence. */

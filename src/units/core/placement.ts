@@ -8,7 +8,9 @@ import { MoveGraph } from "./move-graph.ts";
 import { MultiMap } from "./multi-map.ts";
 import { PatternIndex } from "./pattern-index.ts";
 import type { Unit } from "./registry.ts";
+import type { HostOffer } from "./replica.ts";
 import { machineFits, unmet } from "./requirements.ts";
+import { count, Reservations, type Reserved, roomObstacle } from "./reservations.ts";
 
 /** A unit in the engine's eyes. */
 export interface PlacedUnit {
@@ -33,6 +35,8 @@ export interface PlacedMachine {
   draining: boolean;
   /** Null until it has reported to this engine. */
   metadata: Readonly<Record<string, string>> | null;
+  offer: HostOffer | null;
+  readonly reserved: Reserved;
   /** Wanted units that are assigned to it, and the global ones that it runs. */
   readonly units: Map<string, PlacedUnit>;
   readonly globals: Set<PlacedUnit>;
@@ -55,6 +59,7 @@ export class Placement {
   #globalsInOrder: PlacedUnit[] | null = null;
   readonly #patterns = new PatternIndex();
   readonly #moves = new MoveGraph();
+  readonly #reservations = new Reservations();
   /** Machines that take units, least loaded first, then by id. */
   readonly #open: PlacedMachine[] = [];
   /** Open machines by `key=value`, and by the beginning of their id. */
@@ -130,6 +135,8 @@ export class Placement {
       condition: "suspect",
       draining: false,
       metadata: null,
+      offer: null,
+      reserved: { cpuMillis: 0, memoryBytes: 0, exclusive: new Map() },
       units: new Map(),
       globals: new Set(),
       replacers: new Set(),
@@ -141,7 +148,10 @@ export class Placement {
   }
 
   /** Changes what is known of a machine. */
-  update(machine: PlacedMachine, facts: Pick<PlacedMachine, "condition" | "draining" | "metadata">): void {
+  update(
+    machine: PlacedMachine,
+    facts: Pick<PlacedMachine, "condition" | "draining" | "metadata" | "offer">,
+  ): void {
     if (isOpen(machine)) {
       this.#unsort(machine);
       for (const label of labelsOf(machine)) this.#labelled.delete(label, machine);
@@ -184,6 +194,8 @@ export class Placement {
     if (unit.unit!.requirements.replaces.length > 0) machine.replacers.add(unit);
     for (const pattern of unit.matching) count(machine.matched, pattern, 1);
     for (const pattern of unit.conflicts) count(machine.patterns, pattern, 1);
+    const { replica } = unit.unit!.requirements;
+    if (replica) this.#reservations.change(replica, machine, 1);
   }
 
   leave(unit: PlacedUnit, machine: PlacedMachine): void {
@@ -194,6 +206,8 @@ export class Placement {
     machine.replacers.delete(unit);
     for (const pattern of unit.matching) count(machine.matched, pattern, -1);
     for (const pattern of unit.conflicts) count(machine.patterns, pattern, -1);
+    const replica = unit.unit?.requirements.replica;
+    if (replica) this.#reservations.change(replica, machine, -1);
   }
 
   /**
@@ -222,6 +236,7 @@ export class Placement {
   isAble(unit: PlacedUnit, machine: PlacedMachine): boolean {
     return (
       fits(unit, machine) &&
+      lacksRoom(unit, machine) === undefined &&
       unit.unit!.requirements.peers.every((peer) => machine.units.has(peer)) &&
       !this.hasConflict(unit, machine) &&
       this.replacerOf(unit, machine) === undefined
@@ -232,6 +247,8 @@ export class Placement {
   obstacle(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
     if (this.isAble(unit, machine)) return undefined;
     if (!fits(unit, machine)) return unmet(unit.unit!.requirements, machine);
+    const full = lacksRoom(unit, machine);
+    if (full !== undefined) return full;
     const missing = unit.unit!.requirements.peers.find((peer) => !machine.units.has(peer));
     if (missing !== undefined) return `peer ${missing} is not scheduled on this machine`;
     const replacer = this.replacerOf(unit, machine);
@@ -260,10 +277,13 @@ export class Placement {
     return one !== other && this.#moves.replaces(one.name, other.name);
   }
 
-  /** The least loaded open machine that can run the unit and is not excluded. */
+  /** The least loaded open machine that can run the unit and is not excluded. Replicas are spread first. */
   find(unit: PlacedUnit, allows: (machine: PlacedMachine) => boolean): PlacedMachine | undefined {
-    for (const machine of this.#candidates(unit))
-      if (isOpen(machine) && allows(machine) && this.isAble(unit, machine)) return machine;
+    const isEligible = (machine: PlacedMachine): boolean =>
+      isOpen(machine) && allows(machine) && this.isAble(unit, machine);
+    const { replica } = unit.unit!.requirements;
+    if (replica) return this.#reservations.best(replica, this.#candidates(unit), isEligible);
+    for (const machine of this.#candidates(unit)) if (isEligible(machine)) return machine;
     return undefined;
   }
 
@@ -303,6 +323,12 @@ function fits(unit: PlacedUnit, { id, metadata }: PlacedMachine): boolean {
   return metadata !== null && machineFits(unit.unit!.requirements, { id, metadata });
 }
 
+/** A replica keeps the room that it was given, even if its host offers less later. */
+function lacksRoom(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
+  const { replica } = unit.unit!.requirements;
+  return replica && unit.at !== machine ? roomObstacle(replica, machine) : undefined;
+}
+
 export function byLoad(one: PlacedMachine, other: PlacedMachine): number {
   return one.units.size - other.units.size || (one.id < other.id ? -1 : one.id > other.id ? 1 : 0);
 }
@@ -310,10 +336,4 @@ export function byLoad(one: PlacedMachine, other: PlacedMachine): number {
 /** What units may ask for. An id has no `=` in it. */
 function labelsOf({ id, metadata }: PlacedMachine): string[] {
   return [id, id.slice(0, 8), ...Object.entries(metadata ?? {}).map(([key, value]) => `${key}=${value}`)];
-}
-
-function count(counts: Map<string, number>, pattern: string, by: 1 | -1): void {
-  const now = (counts.get(pattern) ?? 0) + by;
-  if (now === 0) counts.delete(pattern);
-  else counts.set(pattern, now);
 }

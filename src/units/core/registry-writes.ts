@@ -117,21 +117,21 @@ export function writeMetadata(
   };
 }
 
-const claimed = (claim: number): Init<Compare> => unchanged(registryKeys.engineLeader(), claim);
+export const claimed = (claim: number): Init<Compare> => unchanged(registryKeys.engineLeader(), claim);
 
 /** The key's mod revision is as seen; 0 stands for absence. */
-function unchanged(key: string, modRevision: number): Init<Compare> {
+export function unchanged(key: string, modRevision: number): Init<Compare> {
   return { key: utf8.encode(key), target: 2, result: 0, mod_revision: modRevision };
 }
 
-function holds(key: string, value: string): Init<Compare> {
+export function holds(key: string, value: string): Init<Compare> {
   return { key: utf8.encode(key), target: 3, result: 0, value: utf8.encode(value) };
 }
 
-function put(key: string, value: string): Init<RequestOp> {
+export function put(key: string, value: string): Init<RequestOp> {
   return { request_put: { key: utf8.encode(key), value: utf8.encode(value) } };
 }
 
-function remove(key: string): Init<RequestOp> {
+export function remove(key: string): Init<RequestOp> {
   return { request_delete_range: { key: utf8.encode(key) } };
 }

@@ -15,6 +15,14 @@ import { unitNameProblem } from "./unit-name.ts";
 /** fleet's default; ends in a slash. */
 export const registryPrefix = "/_coreos.com/fleet/";
 
+/** The service controller's keys. They share the registry's watch, so the controller sees them and the units at one revision. */
+export const recordsPrefix: string = `${registryPrefix}services/`;
+
+export interface StoredRecord {
+  readonly value: string;
+  readonly revision: number;
+}
+
 /** A key's text relative to the prefix. */
 export const registryKeys = {
   content: (hash: string): string => `${registryPrefix}unit/${hash}`,
@@ -78,12 +86,15 @@ export interface RegistryDelta {
   readonly metadata: ReadonlySet<string>;
   /** Global units or the cluster's defaults changed: that may concern every machine. */
   readonly everywhere: boolean;
+  /** Keys of `Registry.records` that changed. */
+  readonly records: ReadonlySet<string>;
 }
 
 class Touched implements RegistryDelta {
   readonly units = new Set<string>();
   readonly machines = new Set<string>();
   readonly metadata = new Set<string>();
+  readonly records = new Set<string>();
   names = false;
   everywhere = false;
 
@@ -118,6 +129,7 @@ export class Registry {
   #lastRelease = new Map<string, number>();
   /** Dynamic metadata by machine id; an empty text hides the key. */
   #metadata = new Map<string, Map<string, string>>();
+  #records = new Map<string, StoredRecord>();
   #defaultLost: LostMode = lostModeDefault;
   #resetRevision = 0;
   #engine: { machine: string; revision: number } | null = null;
@@ -149,6 +161,11 @@ export class Registry {
 
   get releases(): ReadonlyMap<string, Release> {
     return this.#releases;
+  }
+
+  /** The values under `recordsPrefix`, unparsed, by the rest of their key. */
+  get records(): ReadonlyMap<string, StoredRecord> {
+    return this.#records;
   }
 
   /** Who claimed the engine last, and when. */
@@ -207,6 +224,8 @@ export class Registry {
       for (const machine of assigned) touched.machines.add(machine);
       for (const machine of metadata) touched.metadata.add(machine);
     }
+    for (const key of [...this.#records.keys(), ...fresh.#records.keys()]) touched.records.add(key);
+    this.#records = fresh.#records;
     this.#contents = fresh.#contents;
     this.#jobs = fresh.#jobs;
     this.#units = fresh.#units;
@@ -268,6 +287,11 @@ export class Registry {
     } else if (kind === "machines" && second === "metadata") {
       this.#takeMetadata(first, third, change.value);
       touched.metadata.add(first);
+    } else if (kind === "services") {
+      const key = change.key.slice(recordsPrefix.length);
+      if (change.value === null) this.#records.delete(key);
+      else this.#records.set(key, { value: change.value, revision: change.revision });
+      touched.records.add(key);
     } else if (change.key === registryKeys.defaultLost()) {
       this.#defaultLost = lostModeOf(change.value ?? "") ?? lostModeDefault;
       touched.everywhere = true;

@@ -15,6 +15,8 @@ export interface ReplicaNeeds {
   readonly exclusive: readonly string[];
   /** The machine to choose last, because the previous replica was unhealthy there. */
   readonly avoid: string | null;
+  /** A job: it is assigned only before it is launched, so it can never start on a second machine. */
+  readonly once: boolean;
 }
 
 /** What a host offers to replicas. Hosts of older releases report none, and get no replicas. */
@@ -41,6 +43,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     features: all("Needs"),
     exclusive: all("Exclusive"),
     avoid: all("Avoid")[0] ?? null,
+    once: all("Once")[0] === "true",
   };
 }
 
@@ -54,6 +57,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ...needs.features.map((feature) => ["Needs", feature] as const),
     ...needs.exclusive.map((resource) => ["Exclusive", resource] as const),
     ["Avoid", needs.avoid],
+    ["Once", needs.once ? "true" : null],
   ];
   return entries.flatMap(([name, value]) =>
     value ? [{ section: replicaSection, name, value: `${value}` }] : [],

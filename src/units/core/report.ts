@@ -134,9 +134,20 @@ export function readReport(json: unknown): MachineReport | undefined {
   for (const unit of units as unknown[]) {
     if (!isRecord(unit) || typeof unit.launched !== "boolean") return undefined;
     if (!hasTexts(unit, ["name", "hash", "load", "active", "sub"])) return undefined;
+    if (![unit.restarts ?? 0, unit.exitStatus ?? 0].every(isCount)) return undefined;
+    if (![unit.health, unit.problem, unit.address].every((text) => typeof (text ?? "") === "string"))
+      return undefined;
   }
+  if (machine.offer !== undefined && !isOffer(machine.offer)) return undefined;
   const whole = { ...json, machine: { ...machine, draining }, challenged, session, sequence, since, gone };
   return whole as unknown as MachineReport;
+}
+
+function isOffer(offer: unknown): boolean {
+  if (!isRecord(offer) || !Array.isArray(offer.features)) return false;
+  return (
+    [offer.cpuMillis, offer.memoryBytes].every(isCount) && offer.features.every((f) => typeof f === "string")
+  );
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

@@ -1,5 +1,6 @@
 /** What a unit asks of its machine: the options of [X-Fleet] (fleet.md 4), and whom it goes along with. */
 import { globMatches } from "./glob.ts";
+import { type ReplicaNeeds, replicaNeedsOf } from "./replica.ts";
 import { type LostMode, lostModeOf } from "./state.ts";
 import type { UnitOption } from "./unit-file.ts";
 import { unitNameParts } from "./unit-name.ts";
@@ -19,6 +20,8 @@ export interface Requirements {
   readonly lost: LostMode | null;
   /** Units with which a service manager stops this one, by its section [Unit]: a sidekick goes down with the one that it announces. */
   readonly bonds: readonly string[];
+  /** Null unless the unit is a replica of a service. */
+  readonly replica: ReplicaNeeds | null;
 }
 
 const bondOptions: ReadonlySet<string> = new Set(["BindsTo", "BindTo", "Requires", "PartOf"]);
@@ -30,7 +33,7 @@ export function requirementsOf(unit: string, options: readonly UnitOption[]): Re
     .filter(({ section, name }) => section === "Unit" && bondOptions.has(name))
     .flatMap(({ value }) => expand(value, unit).replaceAll("\\\n", " ").split(/\s+/))
     .filter(Boolean);
-  return { ...gather(read), bonds };
+  return { ...gather(read), bonds, replica: replicaNeedsOf(options) };
 }
 
 /** Why these options cannot be accepted, in fleet's words and order; undefined if they can. Specifiers stay as they are. */
@@ -111,7 +114,7 @@ export function unmet(
   return `missing metadata ${wishes.join(", ")}`;
 }
 
-function gather(read: (name: string) => string[]): Omit<Requirements, "bonds"> {
+function gather(read: (name: string) => string[]): Omit<Requirements, "bonds" | "replica"> {
   const either = (modern: string, old: string): string[] => [...read(modern), ...read(old)];
   const global = read("Global").at(-1) ?? "";
   return {

@@ -16,6 +16,7 @@ import type { RegistryDelta } from "../core/registry.ts";
 import { duplicateIdAdvice, type MachineReport, otherTtlAdvice, type ReportAnswer } from "../core/report.ts";
 import { EngineAnswers } from "./engine-answers.ts";
 import { EngineClaim, isStoreFull } from "./engine-claim.ts";
+import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { decisionsPerWrite, EngineWrites } from "./engine-writes.ts";
 import type { RegistryView } from "./registry-view.ts";
 import { Settling } from "./settling.ts";
@@ -30,6 +31,8 @@ export interface EngineLoopModules {
   readonly view: RegistryView;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Starts the service controller, which ends with this engine. */
+  readonly startController?: ((context: EngineContext) => EngineCompanion) | undefined;
 }
 
 const retryMs = 200;
@@ -61,6 +64,7 @@ export class EngineLoop {
   readonly #claim: EngineClaim;
   readonly #writes: EngineWrites;
   #running: Running | null = null;
+  #controller: EngineCompanion | null = null;
   #busy = false;
   #sliceEnd = Instant(Number.NEGATIVE_INFINITY);
   #claiming = false;
@@ -105,6 +109,7 @@ export class EngineLoop {
     this.#introductionTimer.cancel();
     this.#introductions.resolve();
     this.#settling.close();
+    this.#controller?.close();
     this.#timer?.cancel();
     this.#silenceTimer?.cancel();
   }
@@ -130,6 +135,7 @@ export class EngineLoop {
 
   registryChanged(delta: RegistryDelta): void {
     this.#running?.engine.registryChanged(delta);
+    this.#controller?.registryChanged(delta);
     this.#learnt();
   }
 
@@ -173,7 +179,9 @@ export class EngineLoop {
     const change = table.take(report, clock.now());
     engine.reported(id, change);
     this.#settling.look();
+    this.#controller?.unitsReported([...change.units, ...report.units.map(({ name }) => name)]);
     if (change.machine) {
+      this.#controller?.machinesChanged();
       this.#watchSilence();
       this.#lookWhoIsMissing(running);
     }
@@ -216,6 +224,9 @@ export class EngineLoop {
       const { registry } = view;
       const answers = new EngineAnswers({ engine, table, registry, clock, since: registry.revision });
       this.#running = { table, engine, answers, placesFrom };
+      const claim = (): number => this.#claim.revision;
+      this.#controller =
+        this.#modules.startController?.({ engine, table, view, claim, informed: this.informed }) ?? null;
       this.#lookWhoIsMissing(this.#running);
       if (isUsed) clock.at(placesFrom, () => this.#learnt());
       this.#watchSilence();
@@ -229,6 +240,8 @@ export class EngineLoop {
     if (this.#abort.signal.aborted) return;
     const { clock, logger } = this.#modules;
     this.#running = null;
+    this.#controller?.close();
+    this.#controller = null;
     logger.warn({ problem: messageOf(error) }, "failed to acquire unit engine leadership; retrying");
     this.#timer = clock.at(Instant(clock.now() + retryMs), () => void this.#begin());
   }
@@ -320,9 +333,10 @@ export class EngineLoop {
     this.#silenceTimer = clock.at(at, () => {
       // A process that stood still has heard nobody meanwhile: their silence says nothing.
       if (clock.now() - at > this.#options.ttlMs / 3) running.table.renew(clock.now());
-      for (const machine of running.engine.timePassed(clock.now()))
-        logger.warn({ machine }, "machine is gone");
+      const gone = running.engine.timePassed(clock.now());
+      for (const machine of gone) logger.warn({ machine }, "machine is gone");
       this.#work();
+      if (gone.length > 0) this.#controller?.machinesChanged();
       this.#watchSilence();
     });
   }

@@ -1,0 +1,103 @@
+/** What replicas reserve on each machine, and how evenly a service is spread. Part of the engine's placement model. */
+import type { HostOffer, ReplicaNeeds } from "./replica.ts";
+
+export interface Reserved {
+  cpuMillis: number;
+  memoryBytes: number;
+  /** Holders of each exclusive resource. */
+  readonly exclusive: Map<string, number>;
+}
+
+interface Host {
+  readonly id: string;
+  readonly metadata: Readonly<Record<string, string>> | null;
+  readonly offer: HostOffer | null;
+  readonly reserved: Reserved;
+}
+
+const missingFeature: Readonly<Record<string, string>> = {
+  podman: "podman is not installed",
+  overlay: "has no overlay network",
+  systemd: "does not run systemd, which a program with a volume needs",
+};
+
+/** Why a host could not run the replica even if it ran nothing else. */
+export function offerObstacle(needs: ReplicaNeeds, offer: HostOffer | null | undefined): string | undefined {
+  if (!offer) return "runs a release without services; upgrade it";
+  const missing = needs.features.find((feature) => !offer.features.includes(feature));
+  if (missing !== undefined) return missingFeature[missing] ?? `does not offer ${missing}`;
+  return shortage(needs, offer.cpuMillis, offer.memoryBytes);
+}
+
+/** Why a host has no room for one more replica. */
+export function roomObstacle(needs: ReplicaNeeds, { offer, reserved }: Host): string | undefined {
+  const lacking = offerObstacle(needs, offer);
+  if (lacking !== undefined) return lacking;
+  const taken = needs.exclusive.find((resource) => reserved.exclusive.has(resource));
+  if (taken !== undefined) return `${taken} is in use by another replica`;
+  return shortage(needs, offer!.cpuMillis - reserved.cpuMillis, offer!.memoryBytes - reserved.memoryBytes);
+}
+
+function shortage(needs: ReplicaNeeds, cpuMillis: number, memoryBytes: number): string | undefined {
+  const mebibytes = (bytes: number): string => `${Math.floor(Math.max(0, bytes) / 2 ** 20)}M`;
+  if (needs.cpuMillis > Math.max(0, cpuMillis))
+    return `not enough CPU: needs ${needs.cpuMillis / 1000}, has ${Math.max(0, cpuMillis) / 1000} unreserved`;
+  if (needs.memoryBytes > Math.max(0, memoryBytes))
+    return `not enough memory: needs ${mebibytes(needs.memoryBytes)}, has ${mebibytes(memoryBytes)} unreserved`;
+  return undefined;
+}
+
+export class Reservations {
+  /** Replicas on each host, by version of a service. A rollout spreads the new version without regard to the old one. */
+  readonly #groups = new Map<string, Map<Host, number>>();
+
+  change(needs: ReplicaNeeds, host: Host, by: 1 | -1): void {
+    host.reserved.cpuMillis += by * needs.cpuMillis;
+    host.reserved.memoryBytes += by * needs.memoryBytes;
+    for (const resource of needs.exclusive) count(host.reserved.exclusive, resource, by);
+    const group = this.#groups.get(groupOf(needs)) ?? new Map<Host, number>();
+    count(group, host, by);
+    if (group.size > 0) this.#groups.set(groupOf(needs), group);
+    else this.#groups.delete(groupOf(needs));
+  }
+
+  /** The host in the zone with the fewest replicas of this version, then with the fewest itself. Ties go to the earlier one. */
+  best<Candidate extends Host>(
+    needs: ReplicaNeeds,
+    hosts: Iterable<Candidate>,
+    isEligible: (host: Candidate) => boolean,
+  ): Candidate | undefined {
+    const crowding = this.#crowding(needs);
+    let best: Candidate | undefined;
+    let least = Number.POSITIVE_INFINITY;
+    for (const host of hosts) {
+      const score = crowding(host);
+      if (score >= least || !isEligible(host)) continue;
+      if (score === 0) return host;
+      [best, least] = [host, score];
+    }
+    return best;
+  }
+
+  #crowding(needs: ReplicaNeeds): (host: Host) => number {
+    const { spread, avoid } = needs;
+    const group = this.#groups.get(groupOf(needs));
+    const zones = new Map<string | undefined, number>();
+    if (spread !== null) for (const [host, n] of group ?? []) count(zones, host.metadata?.[spread], n);
+    return (host) => {
+      const inZone = spread === null ? 0 : (zones.get(host.metadata?.[spread]) ?? 0);
+      return (host.id === avoid ? 2 ** 40 : 0) + inZone * 2 ** 20 + (group?.get(host) ?? 0);
+    };
+  }
+}
+
+function groupOf({ service, version }: ReplicaNeeds): string {
+  return `${service}/${version}`;
+}
+
+/** Adds to a counter, and drops it at zero. */
+export function count<Key>(counts: Map<Key, number>, key: Key, by: number): void {
+  const now = (counts.get(key) ?? 0) + by;
+  if (now === 0) counts.delete(key);
+  else counts.set(key, now);
+}
