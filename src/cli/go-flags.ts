@@ -3,9 +3,9 @@
  * flag ends the flags. The last of equal ones counts.
  */
 import { durationOf } from "../base/duration.ts";
+import { nearest } from "../base/nearest.ts";
 import { truthOf, wholeOf } from "./compat/etcdctl/flags.ts";
 import { type CliError, usageError } from "./errors.ts";
-import { nearest } from "./nearest.ts";
 
 /** The type of a value. `number` has a sign, `count` has none, `ignored` is a switch that takes any value, and a list names the allowed words. */
 export type FlagKind =

@@ -4,11 +4,12 @@
  */
 
 import yargs, { type Argv } from "yargs";
+import { nearest } from "../base/nearest.ts";
 import { type Action, Arguments, type Command, type Group, positionalsOf } from "./command.ts";
 import { fromEnvironment, variableOf } from "./environment.ts";
 import { type CliError, usageError } from "./errors.ts";
 import { helpPage } from "./help-page.ts";
-import { meant, nearest } from "./nearest.ts";
+import { meant } from "./nearest.ts";
 import { withRepeatsJoined } from "./repeats.ts";
 import { withPlainSwitches } from "./switches.ts";
 

@@ -1,4 +1,6 @@
 /** `agent net config get`, `set` and `check`. */
+
+import { nearest } from "../../base/nearest.ts";
 import type { HostReport, LeaseReport } from "../../network/api/network.ts";
 import { type NetworkConfig, parseNetworkConfig } from "../../network/core/config.ts";
 import { addressCount, formatIpv4, formatPrefix, parsePrefix } from "../../network/core/ipv4.ts";
@@ -9,7 +11,6 @@ import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
-import { nearest } from "../nearest.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** `name` is that of one of the agent's networks; undefined: the first one. */

@@ -1,4 +1,6 @@
 /** Warnings about lines of a unit file that fleet's API accepts, but that are ignored or read differently than they were written. */
+
+import { distance, nearest } from "../../base/nearest.ts";
 import { undecodable } from "../../base/text-file.ts";
 import { serviceKeys } from "../../supervisor/core/directives/service-keys.ts";
 import { socketKeys } from "../../supervisor/core/directives/socket-keys.ts";
@@ -8,7 +10,6 @@ import { fleetOptions, requirementsOf, splitValue } from "../../units/core/requi
 import { parseUnitFile, serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
 import { unitNameProblem } from "../../units/core/unit-name.ts";
 import { isCommentLine, type LocatedOption, readUnitText, splitLines } from "../../units/core/unit-text.ts";
-import { distance, nearest } from "../nearest.ts";
 
 export interface Typo {
   readonly line: number;

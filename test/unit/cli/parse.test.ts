@@ -1,9 +1,9 @@
 /** What cannot be understood is one line that names it, and exit code 2; what can be reaches the handler. */
 import { test } from "tap";
+import { nearest } from "../../../src/base/nearest.ts";
 import { agentCommands } from "../../../src/cli/agent-front.ts";
 import { type Action, type Command, type Group, positionalsOf } from "../../../src/cli/command.ts";
 import { frontFor } from "../../../src/cli/fronts.ts";
-import { nearest } from "../../../src/cli/nearest.ts";
 import { parse } from "../../../src/cli/parse.ts";
 import { call } from "./fake-terminal.ts";
 

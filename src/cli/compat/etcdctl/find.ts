@@ -1,5 +1,5 @@
 /** Which command a line means: names may be shortened as long as they are unique, and flags may stand before them. */
-import { distance } from "../../nearest.ts";
+import { distance } from "../../../base/nearest.ts";
 import type { Command, Group } from "./command.ts";
 import { CtlError, exitCode } from "./exit.ts";
 import type { Flag } from "./flags.ts";
