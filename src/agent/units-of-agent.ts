@@ -22,7 +22,7 @@ import type { HostsService, MachineView, UnitStateView, UnitView } from "../unit
 import { incarnationOf } from "../units/shell/incarnation.ts";
 import { NodePeerHttp } from "../units/shell/peer-http.ts";
 import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
-import { UnitsModule } from "../units/shell/units.ts";
+import { UnitsModule, type UnitsModules } from "../units/shell/units.ts";
 import type { AgentStatus, MachineStatus, UnitStatus } from "./status-document.ts";
 import { type DriverProbe, openUnitDriver, unitsStopWithAgent } from "./unit-driver.ts";
 
@@ -30,6 +30,7 @@ import { type DriverProbe, openUnitDriver, unitsStopWithAgent } from "./unit-dri
 const leaveMs = 60_000;
 
 export interface UnitsOfAgent {
+  readonly module: UnitsModule;
   /** Why this host runs no units at this moment, or null. */
   readonly problem: string | null;
   /** Adds the HTTP fronts: fleet's, and that for other agents. */
@@ -59,7 +60,9 @@ export type UnitsStatus = Pick<AgentStatus, "machines" | "units"> & {
 export async function openUnits(
   config: AgentConfig,
   options: { machineId: string; memberId: string },
-  modules: {
+  modules: Pick<UnitsModules, "startController"> & {
+    /** Fetches the secrets of a replica on this host, by name. */
+    fetchSecrets?: (unit: string) => Promise<ReadonlyMap<string, Uint8Array>>;
     kv: KvClient;
     leader: LeaderLocator;
     /** What this agent shows to the others, where it has something. */
@@ -115,6 +118,7 @@ export async function openUnits(
     forgetMachine: (id) => units.forgetMachine(id),
   };
   return {
+    module: units,
     get problem() {
       return problem;
     },

@@ -25,6 +25,7 @@ import type {
 } from "../core/service.ts";
 import type { UnitOption } from "../core/unit-file.ts";
 import { EngineAccess } from "./engine-access.ts";
+import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { EngineLoop } from "./engine-loop.ts";
 import { leaveMachine } from "./leaving.ts";
 import { MachineLoop } from "./machine-loop.ts";
@@ -34,7 +35,7 @@ import { RegistryView } from "./registry-view.ts";
 import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
 
-export interface UnitsOptions extends Pick<MachineDescription, "version" | "memberId"> {
+export interface UnitsOptions extends Pick<MachineDescription, "version" | "memberId" | "offer"> {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
   readonly incarnation: string;
@@ -57,6 +58,8 @@ export interface UnitsModules {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly http: PeerHttp;
+  /** Starts the service controller, which runs for as long as this agent's engine does. */
+  readonly startController?: (context: EngineContext) => EngineCompanion;
 }
 
 /** How often the leader is looked for. */
@@ -79,7 +82,7 @@ export async function startUnits(options: UnitsOptions, modules: UnitsModules): 
 export class UnitsModule implements UnitsService {
   #options: UnitsOptions;
   readonly #modules: UnitsModules;
-  readonly #view: RegistryView;
+  readonly view: RegistryView;
   readonly #store: UnitStore;
   readonly #order: NameOrder;
   readonly #access: EngineAccess;
@@ -96,16 +99,21 @@ export class UnitsModule implements UnitsService {
     this.#modules = modules;
     const { kv, clock, logger } = modules;
     this.#driver = modules.driver;
-    this.#view = new RegistryView({ kv, clock, logger });
+    this.view = new RegistryView({ kv, clock, logger });
     this.#store = new UnitStore({ kv });
     this.#order = new NameOrder({ clock });
     this.#access = new EngineAccess(options, { ...modules, own: () => this.#engine });
   }
 
+  /** Null unless this agent is the leader. */
+  get engine(): EngineLoop | null {
+    return this.#engine;
+  }
+
   async start(): Promise<void> {
     let previous = 0;
-    this.#view.onChange((delta) => {
-      const { revision } = this.#view.registry;
+    this.view.onChange((delta) => {
+      const { revision } = this.view.registry;
       // The store was restored: lists must not wait for a write that was lost.
       if (revision < previous) this.#written = 0;
       previous = revision;
@@ -119,15 +127,15 @@ export class UnitsModule implements UnitsService {
   }
 
   /** What can change while the agent runs. */
-  describe(description: Pick<UnitsOptions, "primaryIp" | "metadata">): void {
+  describe(description: Partial<Pick<UnitsOptions, "primaryIp" | "metadata" | "offer">>): void {
     this.#options = { ...this.#options, ...description };
     this.#machine?.describe(this.#description());
   }
 
   #description(): MachineDescription {
-    const { machineId: id, name, primaryIp, metadata, version, memberId } = this.#options;
+    const { machineId: id, name, primaryIp, metadata, version, memberId, offer } = this.#options;
     const agent = { ...(version !== undefined && { version }), ...(memberId !== undefined && { memberId }) };
-    return { id, name, primaryIp, metadata, draining: false, ...agent };
+    return { id, name, primaryIp, metadata, draining: false, ...agent, ...(offer && { offer }) };
   }
 
   /** Hands this machine's units over to the others; see leaveMachine. Resolves at once where none are run. */
@@ -139,14 +147,14 @@ export class UnitsModule implements UnitsService {
     const machines = await this.machines().catch(() => null);
     const isAlone = machines?.every(({ id, condition }) => id === machineId || condition !== "live") ?? false;
     const options = { machineId, isAlone, withinMs };
-    await leaveMachine(options, { machine, view: this.#view, kv, clock, logger });
+    await leaveMachine(options, { machine, view: this.view, kv, clock, logger });
   }
 
   async forgetMachine(id: string): Promise<number | null> {
     const known = (await this.machines({ withLost: true })).find((machine) => machine.id === id);
     if (known && known.condition !== "gone") return null;
-    await this.#view.reached(Math.max(1, this.#written));
-    const units = [...this.#view.registry.assignedTo(id).keys()];
+    await this.view.reached(Math.max(1, this.#written));
+    const units = [...this.view.registry.assignedTo(id).keys()];
     for (const name of units) await this.#modules.kv.txn(giveUpUnit(name, id));
     if (known) await this.#reportLeft(known);
     return units.length;
@@ -171,13 +179,13 @@ export class UnitsModule implements UnitsService {
     this.#reopenTimer?.cancel();
     this.#machine?.close();
     this.#engine?.close();
-    this.#view.close();
+    this.view.close();
     await this.#driver?.close();
   }
 
   async units(): Promise<UnitView[]> {
     const names = await this.unitNames();
-    const { units } = this.#view.registry;
+    const { units } = this.view.registry;
     const states = await this.#statesOrPresumed(names, () => this.states());
     return listUnits(
       names.flatMap((name) => units.get(name) ?? []),
@@ -186,13 +194,13 @@ export class UnitsModule implements UnitsService {
   }
 
   async unitNames(): Promise<readonly string[]> {
-    await this.#view.reached(Math.max(1, this.#written));
-    return this.#order.sorted(() => this.#view.registry.units.keys());
+    await this.view.reached(Math.max(1, this.#written));
+    return this.#order.sorted(() => this.view.registry.units.keys());
   }
 
   async unitsNamed(names: readonly string[]): Promise<UnitView[]> {
     const states = await this.#statesOrPresumed(names, () => this.statesOf(names));
-    const { units } = this.#view.registry;
+    const { units } = this.view.registry;
     return listUnits(
       names.flatMap((name) => units.get(name) ?? []),
       states,
@@ -278,13 +286,14 @@ export class UnitsModule implements UnitsService {
   async #lookForLeader(): Promise<void> {
     const leader = await this.#modules.leader.leader().catch(() => null);
     if (this.#closed) return;
-    const { kv, clock, logger } = this.#modules;
+    const { kv, clock, logger, startController } = this.#modules;
     const leads = leader?.self === true;
     // Leadership may have gone elsewhere and come back between two looks.
     if (leads !== (this.#engine !== null) || this.#engine?.superseded) {
       this.#engine?.close();
       const options = { machineId: this.#options.machineId, ttlMs: this.#options.agentTtlMs };
-      this.#engine = leads ? new EngineLoop(options, { kv, clock, logger, view: this.#view }) : null;
+      const modules = { kv, clock, logger, view: this.view, ...(startController && { startController }) };
+      this.#engine = leads ? new EngineLoop(options, modules) : null;
     }
     // It has to hear of this machine before it can give it units, or may count on those it has.
     if (leader && leader.url !== this.#leaderSeen) this.#machine?.leaderChanged();
@@ -305,7 +314,7 @@ export class UnitsModule implements UnitsService {
       },
       {
         driver,
-        view: this.#view,
+        view: this.view,
         clock,
         logger,
         send: (report) => this.#access.report(report),
@@ -354,7 +363,7 @@ export class UnitsModule implements UnitsService {
     try {
       return await read();
     } catch {
-      const { registry } = this.#view;
+      const { registry } = this.view;
       const followedTo = Math.max(this.#access.lastRevision, registry.resetRevision);
       return names.flatMap((name) => presumedStates(registry, name, followedTo));
     }
