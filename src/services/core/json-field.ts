@@ -47,10 +47,11 @@ export class JsonField {
     return this.value === undefined || this.value === null ? null : read(this);
   }
 
-  integer(min: number, max: number, range = `a whole number from ${min} to ${max}`): number {
+  /** `range` describes the bounds in the units that users write. */
+  integer(min: number, max: number, range?: string): number {
     const { value } = this;
     if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
-    return this.#mustBe(range);
+    return range ? this.fail(`must be ${range}`) : this.#mustBe(`a whole number from ${min} to ${max}`);
   }
 
   boolean(): boolean {

@@ -16,7 +16,7 @@ import {
   type VolumeSpec,
 } from "./spec.ts";
 
-export const defaultStopGraceMs = 10_000;
+const defaultStopGraceMs = 10_000;
 
 const hourMs = 3_600_000;
 const entriesMax = 64;
@@ -27,8 +27,8 @@ export const serviceName: TextRule = [
   'at most 63 lowercase letters, digits, "-" and "_", with a letter or digit at both ends and without the prefix argosy-',
 ];
 const fileName: TextRule = [
-  /^[A-Za-z0-9][\w.-]{0,127}$/,
-  'at most 128 letters, digits, ".", "-" and "_", starting with a letter or digit',
+  /^\w[\w.-]{0,62}$/,
+  'at most 63 letters, digits, ".", "-" and "_", not starting with "." or "-"',
 ];
 const absolutePath: TextRule = [
   /^(?!.*\/\.\.(?:\/|$))\/[^\p{Cc}\u2028\u2029:,]{0,1023}$/u,
@@ -51,9 +51,7 @@ export function readSpec(spec: JsonField): ServiceSpec {
     network: field("network").optional((network) => network.oneOf("overlay", "host")),
     health: field("health").optional(readHealth),
     rollout: readRollout(field("rollout", {})),
-    cpuMillis: field("cpuMillis").optional((cpu) =>
-      cpu.integer(10, 1_024_000, "from 10 to 1024000 (0.01 to 1024 CPUs)"),
-    ),
+    cpuMillis: field("cpuMillis").optional((cpu) => cpu.integer(10, 1_024_000, "from 0.01 to 1024 CPUs")),
     memoryBytes: field("memoryBytes").optional((memory) =>
       memory.integer(4 * 2 ** 20, 2 ** 44, "from 4M to 16T"),
     ),
@@ -174,6 +172,6 @@ function readPort(port: JsonField): number {
 }
 
 function readDuration(duration: JsonField, minMs: number, maxMs: number): number {
-  const range = `from ${shortDurationText(minMs)} to ${shortDurationText(maxMs)}, in milliseconds`;
+  const range = `from ${shortDurationText(minMs)} to ${shortDurationText(maxMs)}`;
   return duration.integer(minMs, maxMs, range);
 }

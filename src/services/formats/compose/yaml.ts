@@ -1,0 +1,78 @@
+/** A YAML file as a tree with line numbers, aliases resolved and merge keys applied. Scalars stay text: `1.10` is not 1.1, nor `no` false. */
+import { isAlias, isMap, isScalar, isSeq, LineCounter, type ParsedNode, parseAllDocuments } from "yaml";
+import { fileError } from "../problems.ts";
+
+export interface YamlNode {
+  /** Of a mapping's value, the line of its key. */
+  readonly line: number;
+  readonly value: string | null | readonly YamlNode[] | Map<string, YamlNode>;
+}
+
+/** An alias counts as all the nodes that it stands for, which stops a small file from expanding without limit. */
+const nodesMax = 100_000;
+const depthMax = 64;
+
+export function parseYaml(file: string, text: string): YamlNode {
+  const fail = (line: number | null, problem: string): never => {
+    throw fileError({ file, line }, problem);
+  };
+  const disguised = text.split("\n").findIndex((line) => /^[ -]*(?:[\w.-]+: *)?\u00a0/.test(line));
+  if (disguised >= 0) fail(disguised + 1, "the line contains a no-break space (U+00A0); retype it");
+
+  const lineCounter = new LineCounter();
+  const lineAt = (offset: number): number => lineCounter.linePos(offset).line;
+  // The library's check for duplicate keys takes quadratic time.
+  const documents = parseAllDocuments(text, { lineCounter, prettyErrors: false, uniqueKeys: false });
+  for (const { errors, warnings } of documents)
+    for (const { pos, message } of [...errors, ...warnings]) fail(lineAt(pos[0]), `invalid YAML: ${message}`);
+  const [first, second] = documents.filter(({ contents }) => contents && !isNull(contents));
+  if (second) fail(lineAt(second.range[0]), "a Compose file must be one YAML document; remove the ---");
+
+  const anchors = new Map<string, { readonly value: YamlNode["value"]; readonly size: number }>();
+  let count = 0;
+
+  const convert = (node: ParsedNode | null, line: number, depth: number): YamlNode => {
+    if (depth > depthMax) fail(line, `the file is nested more than ${depthMax} levels deep`);
+    const before = count++;
+    const value = contentOf(node, line, depth + 1);
+    if (count > nodesMax)
+      fail(line, `the file has more than ${nodesMax} values once its aliases are expanded`);
+    if (node?.anchor) anchors.set(node.anchor, { value, size: count - before });
+    return { line, value };
+  };
+
+  const contentOf = (node: ParsedNode | null, line: number, depth: number): YamlNode["value"] => {
+    if (node === null || isNull(node)) return null;
+    if (isAlias(node)) {
+      const anchor =
+        anchors.get(node.source) ?? fail(line, `the alias *${node.source} has no anchor before it`);
+      count += anchor.size;
+      return anchor.value;
+    }
+    if (isSeq(node))
+      return node.items.map((item) => convert(item, lineAt(item.range?.[0] ?? node.range[0]), depth));
+    if (!isMap(node)) return node.source;
+    const own = new Map<string, YamlNode>();
+    const merged = new Map<string, YamlNode>();
+    for (const pair of node.items) {
+      const keyLine = lineAt(pair.key?.range[0] ?? node.range[0]);
+      const key = convert(pair.key, keyLine, depth).value;
+      if (typeof key !== "string") return fail(keyLine, "a key must be text; put it in quotes");
+      const entry = convert(pair.value, keyLine, depth);
+      if (own.has(key)) fail(keyLine, `the key ${key} appears twice`);
+      if (key !== "<<") own.set(key, entry);
+      else
+        for (const { value } of Array.isArray(entry.value) ? entry.value : [entry]) {
+          if (!(value instanceof Map)) return fail(keyLine, "<< must refer to a mapping");
+          for (const [name, inherited] of value) if (!merged.has(name)) merged.set(name, inherited);
+        }
+    }
+    return new Map([...merged, ...own]);
+  };
+
+  return convert(first?.contents ?? null, lineAt(first?.contents?.range[0] ?? 0), 0);
+}
+
+function isNull(node: ParsedNode): boolean {
+  return isScalar(node) && node.value === null;
+}

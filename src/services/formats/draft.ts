@@ -1,0 +1,75 @@
+/** A spec under construction. It records where each field was written, so that validation errors can name the file and line. */
+import { type Origin, type Position, reject } from "./problems.ts";
+
+/** Fields are named by the paths that validation uses, such as `health.probe`. */
+export interface SpecWriter {
+  set(field: string, value: unknown): void;
+  /** Appends to a list. */
+  add(field: string, value: unknown): void;
+  /** Sets an environment variable of the container, replacing an earlier value. */
+  setVariable(name: string, value: string): void;
+}
+
+export class Draft {
+  readonly name: string;
+  readonly position: Position;
+  readonly #values = new Map<string, unknown>();
+  readonly #origins = new Map<string, Origin>();
+
+  constructor(name: string, position: Position) {
+    this.name = name;
+    this.position = position;
+  }
+
+  /** Writes fields on behalf of one key of a file. */
+  at(origin: Origin): SpecWriter {
+    const put = (field: string, value: unknown, index = this.list(field).length): void => {
+      const items = this.list(field);
+      items[index] = value;
+      this.#values.set(field, items);
+      this.#origins.set(`${field}.${index}`, origin);
+    };
+    return {
+      set: (field, value) => {
+        const earlier = this.#origins.get(field);
+        if (earlier && JSON.stringify(this.get(field)) !== JSON.stringify(value))
+          reject(`conflicts with ${earlier.key} in line ${earlier.line}; remove one of them`);
+        this.#values.set(field, value);
+        this.#origins.set(field, origin);
+      },
+      add: (field, value) => put(field, value),
+      setVariable: (name, value) => {
+        const field = "container.environment";
+        const index = this.list<{ name: string }>(field).findIndex((each) => each.name === name);
+        put(field, { name, value }, index < 0 ? undefined : index);
+      },
+    };
+  }
+
+  get(field: string): unknown {
+    return this.#values.get(field);
+  }
+
+  list<Item>(field: string): Item[] {
+    return (this.#values.get(field) ?? []) as Item[];
+  }
+
+  /** The key that set this field, or the value that contains it, or else its first part. */
+  originOf(field: string): Origin | undefined {
+    const origins = [...this.#origins];
+    const found =
+      origins.find(([known]) => `${field}.`.startsWith(`${known}.`)) ??
+      origins.find(([known]) => known.startsWith(`${field}.`));
+    return found?.[1];
+  }
+
+  /** The input of `checkedSpecs`, which fills in the defaults. */
+  toJson(): Record<string, unknown> {
+    const json: Record<string, unknown> = { name: this.name };
+    for (const [field, value] of this.#values) {
+      const [outer = "", inner] = field.split(".");
+      json[outer] = inner === undefined ? value : { ...(json[outer] as object), [inner]: value };
+    }
+    return json;
+  }
+}

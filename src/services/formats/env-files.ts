@@ -1,0 +1,64 @@
+/** Files of environment variables. Each reader returns null if there is no such file. Errors never quote a value, which may be secret. */
+import { interpolate, type Variables } from "./interpolate.ts";
+import { fileError, Problems } from "./problems.ts";
+import { readTextFile } from "./text-files.ts";
+
+/** podman's --env-file: everything after the equals sign is the value, quotes included. */
+export function readPodmanEnvFile(file: string): Map<string, string> | null {
+  const text = readTextFile(file);
+  if (text === null) return null;
+  const found = new Map<string, string>();
+  for (const [index, line] of text.split("\n").entries()) {
+    if (/^\s*(#|$)/.test(line)) continue;
+    const [, name, value = ""] = /^\s*([\w.-]+)=(.*)$/.exec(line) ?? [];
+    if (name === undefined) throw fileError({ file, line: index + 1 }, "expected NAME=VALUE");
+    found.set(name, value);
+  }
+  return found;
+}
+
+const comment = "(?:#.*)?";
+const quotedValue = String.raw`[ \t]*(?:"((?:[^"\\]|\\[\s\S])*)"|'((?:[^'\\]|\\[\s\S])*)')[ \t]*${comment}`;
+const bareValue = String.raw`(?![ \t]*["'])(.*)`;
+const assignment = String.raw`(?:export[ \t]+)?([\w.-]+)[ \t]*(?:[=:](?:${quotedValue}|${bareValue}))?`;
+/** One line, or several if a quoted value spans them. */
+const entry = String.raw`[ \t]*(?:${assignment}|${comment})(?:\n|$)`;
+const escapes: Readonly<Record<string, string>> = {
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  $: "$$",
+  '"': '"',
+  "\\": "\\",
+};
+
+/** Compose's .env and env_file: quotes, comments, `export`, and interpolation outside single quotes. */
+export function readComposeEnvFile(file: string, outer: Variables): Map<string, string> | null {
+  const text = readTextFile(file);
+  if (text === null) return null;
+  const found = new Map<string, string>();
+  const variables: Variables = (name) => outer(name) ?? found.get(name);
+  const problems = new Problems();
+  const next = new RegExp(entry, "y");
+  for (let line = 1; next.lastIndex < text.length; ) {
+    const match = next.exec(text);
+    if (!match)
+      throw fileError({ file, line }, "expected NAME=VALUE, with any quote closed at the end of the value");
+    const [whole, name, doubleQuoted, singleQuoted, bare] = match;
+    if (name !== undefined) {
+      problems.attempt({ file, line, key: name }, () => {
+        const template =
+          doubleQuoted?.replace(/\\(.)/g, (all, letter) => escapes[letter] ?? all) ??
+          bare?.replace(/[ \t]#.*/, "").trim();
+        const value =
+          template === undefined
+            ? (singleQuoted?.replaceAll("\\'", "'") ?? outer(name))
+            : interpolate(template, variables);
+        if (value !== undefined) found.set(name, value);
+      });
+    }
+    line += whole.split("\n").length - 1;
+  }
+  problems.throwIfAny();
+  return found;
+}
