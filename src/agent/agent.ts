@@ -170,7 +170,9 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     roundTrips: metrics.overlayRoundTrips,
   });
   const { subnetFile } = config.network.places[0];
-  scope.defer(await openCni({ socket: config.cniSocket, subnetFile }, { clock, logger }));
+  scope.defer(
+    await openCni({ socket: config.cniSocket, subnetFile }, { clock, logger, opened: units.useOverlay }),
+  );
   logger.info({ name: config.name, role: config.role, client: api.addresses }, "agent started");
   return {
     kv,

@@ -4,11 +4,12 @@ import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Clock, Logger } from "../base/ports.ts";
 import { machineIdOf } from "../server/identity.ts";
+import { ReplicaDriver } from "../services/host/replica-driver.ts";
 import { probeEmbedded } from "../supervisor/host/probe.ts";
 import { systemctl } from "../trust/host/service.ts";
 import { fenceFiles } from "../units/systemd/fence.ts";
 import { defaultUnitsDirectory, isSystemdHost, probeSystemd } from "../units/systemd/probe.ts";
-import { type DriverProbe, embeddedOptions } from "./unit-driver.ts";
+import { type DriverProbe, embeddedOptions, replicaOptions } from "./unit-driver.ts";
 
 export type UnitsRemoval = { readonly units: readonly string[] } | { readonly problem: string };
 
@@ -18,13 +19,20 @@ export async function removeUnits(
   modules: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<UnitsRemoval> {
   const units: string[] = [];
-  const unloadAll = async (probe: DriverProbe): Promise<string | null> => {
-    const { driver } = probe;
-    if (driver === null) return probe.reason;
+  const unloadAll = async (probe: DriverProbe, type: "systemd" | "embedded"): Promise<string | null> => {
+    if (probe.driver === null) return probe.reason;
+    const options = replicaOptions(dataDir, type);
+    const driver = new ReplicaDriver(options, {
+      ...modules,
+      overlay: Promise.resolve(null),
+      inner: probe.driver,
+    });
     try {
       const names = (await driver.inventory()).map(({ name }) => name);
       await Promise.all(names.map((name) => driver.unload(name)));
       units.push(...names);
+      for (const path of [options.runDirectory, dirname(options.runDirectory)])
+        await rmdir(path).catch(() => {});
       return null;
     } finally {
       await driver.close();
@@ -33,12 +41,12 @@ export async function removeUnits(
   // The fence is never armed here, so the TTL has no effect.
   const embedded = embeddedOptions({ dataDir, agentTtlMs: 30_000, machineId: machineIdOf(dataDir) });
   if (embedded.directories.some((directory) => existsSync(directory))) {
-    const problem = await unloadAll(await probeEmbedded(embedded, modules));
+    const problem = await unloadAll(await probeEmbedded(embedded, modules), "embedded");
     if (problem !== null) return { problem };
   }
   if (existsSync(defaultUnitsDirectory) && process.getuid?.() === 0 && (await isSystemdHost())) {
     const options = { unitsDirectory: defaultUnitsDirectory, withinMs: 60_000 };
-    const problem = await unloadAll(await probeSystemd(options, modules));
+    const problem = await unloadAll(await probeSystemd(options, modules), "systemd");
     if (problem !== null) return { problem };
     await removeFence();
   }

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { AgentConfig } from "../config/config.ts";
+import type { ReplicaHostOptions } from "../services/host/replica-host.ts";
 import { probeEmbedded } from "../supervisor/host/probe.ts";
 import type { UnitDriver } from "../units/core/driver.ts";
 import {
@@ -51,7 +52,7 @@ export async function unitsStopWithAgent(config: Pick<AgentConfig, "unitDriver">
   return (process.pid === 1 && !(await usesSystemd(config))) || isHostStopping();
 }
 
-async function usesSystemd({ unitDriver }: Pick<AgentConfig, "unitDriver">): Promise<boolean> {
+export async function usesSystemd({ unitDriver }: Pick<AgentConfig, "unitDriver">): Promise<boolean> {
   return unitDriver === "auto" ? isSystemdHost() : unitDriver === "systemd";
 }
 
@@ -61,7 +62,7 @@ export function embeddedOptions({
   agentTtlMs,
   machineId,
 }: Pick<DriverConfig, "dataDir" | "agentTtlMs" | "machineId">): Parameters<typeof probeEmbedded>[0] {
-  const key = createHash("sha256").update(resolve(dataDir)).digest("hex").slice(0, 12);
+  const key = keyOf(dataDir);
   return {
     directories: [`/run/argosy/${key}`, resolve(dataDir, "run")],
     logDirectory: resolve(dataDir, "unit-logs"),
@@ -71,4 +72,14 @@ export function embeddedOptions({
     fenceGraceMs: agentTtlMs / 6,
     machineId,
   };
+}
+
+export function replicaOptions(dataDir: string, driver: ReplicaHostOptions["driver"]): ReplicaHostOptions {
+  const runDirectory =
+    process.geteuid?.() === 0 ? `/run/argosy-replicas/${keyOf(dataDir)}` : resolve(dataDir, "run-replicas");
+  return { dataDir: resolve(dataDir), runDirectory, driver };
+}
+
+function keyOf(dataDir: string): string {
+  return createHash("sha256").update(resolve(dataDir)).digest("hex").slice(0, 12);
 }

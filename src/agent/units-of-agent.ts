@@ -10,6 +10,9 @@ import { agentVersion } from "../base/version.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { addressForOthers } from "../host/primary-address.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
+import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
+import { watchOffer } from "../services/host/offer.ts";
+import { ReplicaDriver } from "../services/host/replica-driver.ts";
 import type { KvClient } from "../store/kv.ts";
 import { hostsApi } from "../units/api/hosts.ts";
 import { unitsPeerApi } from "../units/api/peer.ts";
@@ -24,7 +27,13 @@ import { NodePeerHttp } from "../units/shell/peer-http.ts";
 import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
 import { UnitsModule, type UnitsModules } from "../units/shell/units.ts";
 import type { AgentStatus, MachineStatus, UnitStatus } from "./status-document.ts";
-import { type DriverProbe, openUnitDriver, unitsStopWithAgent } from "./unit-driver.ts";
+import {
+  type DriverProbe,
+  openUnitDriver,
+  replicaOptions,
+  unitsStopWithAgent,
+  usesSystemd,
+} from "./unit-driver.ts";
 
 /** Systemd gives a service 90 s to stop, unless it is told otherwise. */
 const leaveMs = 60_000;
@@ -41,6 +50,8 @@ export interface UnitsOfAgent {
   beforeStop(): Promise<void>;
   /** Takes over what of another configuration can change while units run: metadata and this machine's address. */
   reconfigure(config: AgentConfig): void;
+  /** Call it once, when the network has started. Replicas on the overlay wait for it. */
+  readonly useOverlay: (attacher: OverlayAttacher | null) => void;
   /** Begins to report and to run units, and the engine where it leads; call it when the fronts are reachable. */
   start(): Promise<void>;
   /** Units are there without an engine too; then no machines are. Rejects with AgentError while the store does not answer. */
@@ -78,8 +89,15 @@ export async function openUnits(
 ): Promise<UnitsOfAgent> {
   const { scope, clock } = modules;
   const logger = modules.logger.child({ module: "units" });
-  const openDriver = (isFirst: boolean): Promise<DriverProbe> =>
-    openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });
+  const { fetchSecrets } = modules;
+  const overlay = Promise.withResolvers<OverlayAttacher | null>();
+  const replicas = replicaOptions(config.dataDir, (await usesSystemd(config)) ? "systemd" : "embedded");
+  const replicaModules = { clock, logger, overlay: overlay.promise, ...(fetchSecrets && { fetchSecrets }) };
+  const openDriver = async (isFirst: boolean): Promise<DriverProbe> => {
+    const opened = await openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });
+    if (!opened.driver) return opened;
+    return { driver: new ReplicaDriver(replicas, { ...replicaModules, inner: opened.driver }) };
+  };
   const probe = await openDriver(true);
   let problem = probe.driver === null && config.units !== "off" ? probe.reason : null;
   if (problem !== null) logger.warn({ problem }, "cannot run units on this host");
@@ -104,6 +122,7 @@ export async function openUnits(
     { ...modules, driver: probe.driver, ...(mayHaveDriver && { reopenDriver }), logger, http },
   );
   scope.defer(() => units.close());
+  if (mayHaveDriver) scope.defer(watchOffer(replicas, replicaModules, (offer) => units.describe({ offer })));
   const fleetRoutes = async (app: FastifyInstance): Promise<void> => {
     await app.register(fleetApi({ version: fleetVersion }, { units }));
     await app.register(unitQuestionsApi({ units }));
@@ -119,6 +138,7 @@ export async function openUnits(
   };
   return {
     module: units,
+    useOverlay: overlay.resolve,
     get problem() {
       return problem;
     },

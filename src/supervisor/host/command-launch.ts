@@ -62,6 +62,7 @@ export async function launchOf(context: CommandContext): Promise<Launch> {
     identity: null,
     workingDirectory: exec.workingDirectory,
     rootDirectory: context.rooted && !full ? exec.rootDirectory : null,
+    networkNamespace: exec.networkNamespacePath ?? undefined,
     umask: exec.umask,
     nice: exec.nice,
     oomScoreAdjust: exec.oomScoreAdjust,

@@ -40,6 +40,7 @@ export const exitStatus = {
   user: 217,
   cgroup: 219,
   stderr: 222,
+  network: 225,
   noNewPrivileges: 227,
   runtimeDirectory: 233,
   stateDirectory: 238,
@@ -80,6 +81,8 @@ export interface Launch {
   readonly identity: Identity | null;
   readonly workingDirectory: { readonly path: string; readonly optional: boolean };
   readonly rootDirectory: string | null;
+  /** Path of the network namespace to join. */
+  readonly networkNamespace?: string | undefined;
   readonly umask: number;
   readonly nice: number | null;
   readonly oomScoreAdjust: number | null;
@@ -100,6 +103,8 @@ export interface Launch {
 const currentDirectory = -100;
 const closeOnExec = 0o2000000;
 const writeOnly = 1;
+/** CLONE_NEWNET */
+const networkNamespace = 0x40000000;
 const create = 0o100;
 const openMode = { append: 0o2000, truncate: 0o1000, overwrite: 0 } as const;
 /** CLONE_VFORK | SIGCHLD: the keeper goes on only after exec, so that "started" is true when it is written. */
@@ -197,6 +202,7 @@ function command(launch: Launch): Step[] {
   steps.add("close", [pipe.read]);
   steps.add("close", [pipe.write]);
   const environment = [...launch.environment, ...takeSockets(launch.sockets, steps)];
+  if (launch.networkNamespace) steps.joinNetwork(launch.networkNamespace);
   privileges(launch, steps);
   steps.must("execve", [text(launch.path), texts(launch.argv), texts(environment)], exitStatus.exec);
   return steps.end(exitStatus.exec);
@@ -273,6 +279,15 @@ class CommandSteps {
     const args = [currentDirectory, text(path), writeOnly | closeOnExec, 0];
     this.must("openat", args, status, { step: write, argument: 0 });
     this.#steps.push(write);
+  }
+
+  joinNetwork(path: string): void {
+    const join = new Step("setns", [0, networkNamespace], { error: this.#end(exitStatus.network)[0]! });
+    this.must("openat", [currentDirectory, text(path), closeOnExec, 0], exitStatus.network, {
+      step: join,
+      argument: 0,
+    });
+    this.#steps.push(join);
   }
 
   /** All steps; those that nothing has ended end with `status`. */

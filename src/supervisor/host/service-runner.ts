@@ -1,10 +1,13 @@
 /** The shell of one service's state machine (supervisor/core/service): runs its commands, signals its processes, keeps its timers and its memory. */
+
 import { randomBytes } from "node:crypto";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { historyOf } from "../../units/core/state.ts";
 import type { Command } from "../core/directives/command.ts";
 import { sigcont, sighup, sigkill, signalName } from "../core/directives/signals.ts";
+import { exitStatusOf } from "../core/service/process-end.ts";
 import { Service } from "../core/service/service.ts";
 import { activeStateOf, freshService, type Run } from "../core/service/service-data.ts";
 import type { ServiceEffect, ServiceEvent } from "../core/service/service-event.ts";
@@ -88,9 +91,10 @@ export class ServiceRunner implements UnitRunner {
     this.#invocation = life?.invocation ?? "";
   }
 
-  get state(): { active: string; sub: string } {
-    const { phase } = this.#service.data;
-    return { active: activeStateOf[phase], sub: phase };
+  get state(): UnitRunner["state"] {
+    const { phase, restarts, lastEnd } = this.#service.data;
+    const exitStatus = lastEnd ? exitStatusOf(lastEnd) : undefined;
+    return { active: activeStateOf[phase], sub: phase, ...historyOf({ restarts, exitStatus }) };
   }
 
   get canReload(): boolean {

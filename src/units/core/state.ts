@@ -49,6 +49,16 @@ export interface SystemdState {
 /** Of a unit that its service manager has not said anything about. */
 export const unknownState: SystemdState = { load: "not-found", active: "inactive", sub: "dead" };
 
+export type UnitHistory = Pick<SystemdState, "restarts" | "exitStatus">;
+
+/** The restart count and exit status of a state, without those that say nothing. */
+export function historyOf(
+  state: { readonly restarts?: number | undefined; readonly exitStatus?: number | undefined } | undefined,
+): UnitHistory {
+  const { restarts, exitStatus } = state ?? {};
+  return { ...(restarts ? { restarts } : {}), ...(exitStatus !== undefined && { exitStatus }) };
+}
+
 const stateFields = [
   "load",
   "active",

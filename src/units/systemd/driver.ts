@@ -97,6 +97,7 @@ export class SystemdDriver implements UnitDriver {
       const behind = await Promise.all(found.map(({ name }) => this.#files.isFenced(name)));
       const names = found.map(({ name }) => name);
       for (const [i, name] of names.entries()) this.#follow(name, behind[i]!);
+      for (const name of names) await this.#manager.readHistory(name);
       const { states, fence } = await this.#statesUnderOneFence(names);
       return found.map(({ name, text }, i) => {
         const state = states.get(name) ?? unknownState;
@@ -210,6 +211,7 @@ export class SystemdDriver implements UnitDriver {
       try {
         // Neither is a former failure to be taken for one of this start, nor are former attempts to count against it.
         await unlessMissing(this.#manager.resetFailed(unit));
+        this.#manager.forgetHistory(unit);
         await this.#manager.start(unit);
       } catch (error) {
         // Its file may have vanished, which systemd tells nobody.

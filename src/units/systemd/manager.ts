@@ -1,6 +1,6 @@
 /** systemd's manager object over D-Bus (fleet.md 9): the few calls that we make, typed; jobs awaited by their signal. */
 
-import type { SystemdState } from "../core/state.ts";
+import { historyOf, type SystemdState, type UnitHistory } from "../core/state.ts";
 import type { DbusConnection, DbusTarget } from "./dbus/connection.ts";
 import { DbusError } from "./dbus/errors.ts";
 import type { DbusMessage } from "./dbus/message.ts";
@@ -14,6 +14,10 @@ const managerTarget: DbusTarget = {
 };
 const propertiesInterface = "org.freedesktop.DBus.Properties";
 const unitInterface = "org.freedesktop.systemd1.Unit";
+const serviceInterface = "org.freedesktop.systemd1.Service";
+const historyProperties = ["NRestarts", "ExecMainCode", "ExecMainStatus"];
+/** CLD_EXITED. The other codes mean that the status is a signal. */
+const exitedCode = 1;
 const unitPathPrefix = "/org/freedesktop/systemd1/unit/";
 
 /** How a job ended: done, canceled, timeout, failed, dependency, skipped ... (org.freedesktop.systemd1(5)). */
@@ -38,6 +42,8 @@ export class SystemdManager {
   /** Results of jobs that ended before the answer that named them was looked at. */
   readonly #ended = new Map<string, JobResult>();
   readonly #pathToUnit = new Map<string, string>();
+  /** Kept here because systemd clears the exit status at each restart, and everything when it unloads an inactive unit. */
+  readonly #histories = new Map<string, UnitHistory>();
   #callsForJobs = 0;
 
   constructor(modules: { connection: DbusConnection; listener: ManagerListener }) {
@@ -63,6 +69,26 @@ export class SystemdManager {
 
   unfollow(unit: string): void {
     this.#pathToUnit.delete(unitPathPrefix + escapePathPart(unit));
+    this.forgetHistory(unit);
+  }
+
+  forgetHistory(unit: string): void {
+    this.#histories.delete(unit);
+  }
+
+  /** Reads the restart count and exit status of a service that ran before it was followed. Signals keep them up to date. */
+  async readHistory(unit: string): Promise<void> {
+    if (!unit.endsWith(".service")) return;
+    // Old versions of systemd lack NRestarts.
+    const read = (name: string): Promise<DbusValue> =>
+      this.unitProperty(unit, name, serviceInterface).catch(() => 0);
+    this.#noteHistory(unit, await Promise.all(historyProperties.map(read)));
+  }
+
+  #noteHistory(unit: string, [restarts, code, status]: readonly (DbusValue | undefined)[]): void {
+    const known = this.#histories.get(unit);
+    const exitStatus = code ? Number(status) + (code === exitedCode ? 0 : 128) : known?.exitStatus;
+    this.#histories.set(unit, historyOf({ restarts: Number(restarts ?? 0), exitStatus }));
   }
 
   /** When this systemd began, on CLOCK_MONOTONIC in microseconds: what OnStartupSec= counts from. */
@@ -73,17 +99,22 @@ export class SystemdManager {
   }
 
   /** A property of any unit; systemd loads the unit for this if it has to. */
-  async unitProperty(unit: string, name: string): Promise<DbusValue> {
+  async unitProperty(unit: string, name: string, owner: string = unitInterface): Promise<DbusValue> {
     const path = unitPathPrefix + escapePathPart(unit);
     const target = { destination, path, interface: propertiesInterface };
-    const [value] = await this.#connection.call(target, "Get", "ss", [unitInterface, name]);
+    const [value] = await this.#connection.call(target, "Get", "ss", [owner, name]);
     if (!(value instanceof Variant)) throw unexpected(name);
     return value.value;
   }
 
   async states(units: readonly string[]): Promise<Map<string, SystemdState>> {
     const [list] = await this.#call("ListUnitsByNames", "as", [units]);
-    return new Map(unitRows(list).map(([name, , load, active, sub]) => [name, { load, active, sub }]));
+    return new Map(
+      unitRows(list).map(([name, , load, active, sub]) => [
+        name,
+        { load, active, sub, ...this.#histories.get(name) },
+      ]),
+    );
   }
 
   /** Names of loaded units that match a pattern. */
@@ -141,7 +172,15 @@ export class SystemdManager {
   #signal(signal: DbusMessage, listener: ManagerListener): void {
     if (signal.member === "PropertiesChanged") {
       const unit = this.#pathToUnit.get(signal.path);
-      if (unit !== undefined) listener.unitChanged(unit);
+      if (unit === undefined) return;
+      if (signal.body[0] === serviceInterface) {
+        const changed = new Map(signal.body[1] as readonly [string, Variant][]);
+        this.#noteHistory(
+          unit,
+          historyProperties.map((name) => changed.get(name)?.value),
+        );
+      }
+      listener.unitChanged(unit);
     } else if (signal.member === "JobRemoved") {
       const [, job, unit, result] = signal.body as [number, string, string, string];
       this.#jobEnded(job, result);

@@ -12,6 +12,7 @@ import { ContainerNat } from "../../host/netns/container-nat.ts";
 import { onTableChange } from "../../host/netns/table-news.ts";
 import { NetworkThread } from "../../host/netns/thread.ts";
 import { Nft } from "../../host/nft/nft.ts";
+import { OverlayAttacher } from "./attacher.ts";
 import { Delegation } from "./delegation.ts";
 import { CniPlugin } from "./plugin.ts";
 
@@ -25,13 +26,23 @@ export interface CniOptions {
   readonly subnetFile: string;
 }
 
+export interface CniModules {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Called once; with null if the plugin is not served. */
+  readonly opened?: (attacher: OverlayAttacher | null) => void;
+}
+
 /** Serves the plugin until the returned function is called. Never rejects: the rest of the agent does not need it. */
 export async function openCni(
   { socket, subnetFile }: CniOptions,
-  { clock, logger }: { clock: Clock; logger: Logger },
+  { clock, logger, opened }: CniModules,
 ): Promise<() => Promise<void>> {
   // Only root can attach containers; the overlay's own message says so already.
-  if (socket === null || process.geteuid?.() !== 0) return async () => {};
+  if (socket === null || process.geteuid?.() !== 0) {
+    opened?.(null);
+    return async () => {};
+  }
   const scope = new Scope();
   const log = logger.child({ module: "cni" });
   const commands = new Commands();
@@ -59,7 +70,9 @@ export async function openCni(
     const news = onTableChange(natTable.name, () => void mend(), { libc: await openLibc(), clock });
     scope.defer(() => news.close());
     await mend();
+    opened?.(new OverlayAttacher({ subnetFile }, { plugin }));
   } catch (error) {
+    opened?.(null);
     log.warn({ path: socket, problem: messageOf(error) }, "failed to start CNI server");
   }
   return () => scope.close();

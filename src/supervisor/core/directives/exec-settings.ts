@@ -67,6 +67,7 @@ export interface ExecSettings {
   /** `~` is the user's home. */
   readonly workingDirectory: FileSetting;
   readonly rootDirectory: string | null;
+  readonly networkNamespacePath: string | null;
   readonly umask: number;
 
   readonly environment: readonly Assignment[];

@@ -39,6 +39,12 @@ export function resultOf(
   return end.core ? "core-dump" : "signal";
 }
 
+/** The exit code, or 128 plus the signal. */
+export function exitStatusOf(end: ProcessEnd): number | undefined {
+  if (end.type === "unknown") return undefined;
+  return end.type === "code" ? end.code : 128 + end.signal;
+}
+
 export function contains(set: ExitStatusSet, end: ProcessEnd): boolean {
   if (end.type === "code") return set.codes.includes(end.code);
   return end.type === "signal" && set.signals.includes(end.signal);

@@ -90,6 +90,8 @@ export interface ServiceData {
   control: Watched | null;
   /** How the main process ended last. */
   mainEnd: ProcessEnd | null;
+  /** As `mainEnd`, but kept across automatic restarts. */
+  lastEnd?: ProcessEnd | null;
   /** Runs with processes left, in the order of their start. */
   runs: Run[];
   runsSoFar: number;

@@ -110,7 +110,7 @@ export class Service {
   #askedToStart(): void {
     const { data } = this;
     if (stoppingPhases.includes(data.phase)) data.startAsked = true;
-    if (data.phase === "dead" || data.phase === "failed") data.restarts = 0;
+    if (data.phase === "dead" || data.phase === "failed") Object.assign(data, { restarts: 0, lastEnd: null });
     else if (data.phase !== "auto-restart") return;
     this.#activate();
   }
@@ -311,6 +311,7 @@ export class Service {
     const oneshot = this.#settings.type === "oneshot";
     data.main = null;
     data.mainEnd = end;
+    data.lastEnd = end;
     const command = this.#settings.commands.start[main.index];
     const result = command?.ignoreFailure ? "success" : this.#resultOf(end, !oneshot);
     this.#note(result);

@@ -54,6 +54,7 @@ export function serviceSettings({ commands = {}, kill, ...others }: ServiceText)
       supplementaryGroups: [],
       workingDirectory: { path: "/", optional: false },
       rootDirectory: null,
+      networkNamespacePath: null,
       umask: 0o22,
       environment: [],
       environmentFiles: [],

@@ -1,0 +1,49 @@
+/** Attaches the agent's own network namespaces to the overlay, by calling the CNI plugin in this process. */
+import { existsSync } from "node:fs";
+import { baseOf } from "../../core/address.ts";
+import { problemOf } from "../../core/cni/reply.ts";
+import type { CniPlugin } from "./plugin.ts";
+
+interface PublishedPort {
+  readonly hostPort: number;
+  readonly port: number;
+  readonly protocol: string;
+}
+
+export class OverlayAttacher {
+  readonly #subnetFile: string;
+  readonly #plugin: Pick<CniPlugin, "answer">;
+
+  constructor(options: { subnetFile: string }, modules: { plugin: Pick<CniPlugin, "answer"> }) {
+    this.#subnetFile = options.subnetFile;
+    this.#plugin = modules.plugin;
+  }
+
+  hasSubnet(): boolean {
+    return existsSync(this.#subnetFile);
+  }
+
+  /** Returns the namespace's address, IPv4 if it has one. Throws with the plugin's message. */
+  async attach(id: string, netns: string, ports: readonly PublishedPort[]): Promise<string> {
+    const portMappings = ports.map(({ port, ...rest }) => ({ ...rest, containerPort: port }));
+    await this.#call("ADD", id, netns, { type: "loopback" });
+    const output = await this.#call("ADD", id, netns, { runtimeConfig: { portMappings } });
+    return baseOf((JSON.parse(output) as { ips: { address: string }[] }).ips[0]!.address);
+  }
+
+  /** Succeeds also if the namespace is gone or was never attached. */
+  async detach(id: string, netns: string): Promise<void> {
+    await this.#call("DEL", id, netns, {});
+  }
+
+  async #call(command: string, id: string, netns: string, config: object): Promise<string> {
+    const { exitCode, output } = await this.#plugin.answer({
+      environment: { CNI_COMMAND: command, CNI_CONTAINERID: id, CNI_NETNS: netns, CNI_IFNAME: "eth0" },
+      // A network of its own, so that a runtime's garbage collection leaves these addresses alone.
+      input: JSON.stringify({ cniVersion: "1.0.0", name: "argosy-replicas", type: "argosy", ...config }),
+      pid: null,
+    });
+    if (exitCode !== 0) throw new Error(`failed to set up the overlay network: ${problemOf(output)}`);
+    return output;
+  }
+}
