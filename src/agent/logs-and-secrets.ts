@@ -1,6 +1,10 @@
 /** Connects logs and secrets (services/) to the store, the units and the cluster's security. */
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../base/ports.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { logRoutes } from "../services/logs/routes.ts";
+import type { LogStreams } from "../services/logs/streams.ts";
+import type { LogsModules } from "./log-streams.ts";
 import {
   collectSecrets,
   deliverSecret,
@@ -42,4 +46,14 @@ export function openSecrets(
       await http.register(secretRoutes({ kv, secrets, users, machineOf }), { prefix: "/argosy/v1" });
     },
   };
+}
+
+/** Adds the log routes. */
+export async function registerLogs(http: FastifyInstance, config: AgentConfig & { readonly machineId: string }, modules: LogsModules): Promise<void> {
+  let streams: Promise<LogStreams> | null = null;
+  const load = (): Promise<LogStreams> => {
+    streams ??= import("./log-streams.ts").then(({ openLogStreams }) => openLogStreams(config, modules));
+    return streams;
+  };
+  await http.register(logRoutes(load), { prefix: "/argosy/v1" });
 }

@@ -6,6 +6,7 @@
  *   health, metrics, version, debug variables    open, as with etcd
  *   JSON gateway, v2 API                         know their callers themselves
  *   POST /argosy/v1/machines/ID/report           for agents: who reports gets units, with all that is in their files
+ *   GET /argosy/v1/host-logs/NAME                for agents, which merge the logs of all hosts
  *   GET /argosy/v1/engine/                       asked by agents of each other, too; both have a pass for it
  */
 
@@ -62,6 +63,7 @@ export function needs(options: {
     ["/argosy/v1/engine/units", read([fleet], true)],
     ["/argosy/v1/engine/units/:name/explanation", read([fleet], true)],
     ["/argosy/v1/engine/units/:name/settled", read([fleet], true)],
+    ["/argosy/v1/host-logs/:name", { type: "agent" }],
     ["/argosy/v1/units/:name/explain", read([fleet])],
     ["/argosy/v1/units/:name/settled", read([fleet])],
   ]);

@@ -7,6 +7,8 @@ import { connectionOptions } from "./common-options.ts";
 import { debug } from "./debug/index.ts";
 import { completeConnection } from "./default-connection.ts";
 import { leave } from "./leave/index.ts";
+import { logs } from "./logs/index.ts";
+import { secret } from "./secret/index.ts";
 import { machine } from "./machine/index.ts";
 import { member } from "./member/index.ts";
 import { net } from "./net/index.ts";
@@ -29,6 +31,8 @@ const commands: readonly Command[] = [
   status,
   member,
   snapshot,
+  logs,
+  secret,
   unit,
   machine,
   leave,

@@ -75,9 +75,27 @@ export class ApiClient {
    * `agent` keeps one.
    */
   async send(method: string, path: string, body?: string, agent?: Agent): Promise<Answer> {
+    return this.#firstReachable(async () => {
+      const signal = AbortSignal.timeout(answerMs);
+      const response = await this.#ask(method, path, { body, agent, signal });
+      return { status: response.statusCode ?? 0, text: await readText(response) };
+    });
+  }
+
+  /** A GET whose body the caller reads as a stream. The usual timeout applies only until the headers arrive. */
+  open(path: string, signal?: AbortSignal): Promise<IncomingMessage> {
+    return this.#firstReachable(() => {
+      const late = new AbortController();
+      const timer = setTimeout(() => late.abort(), answerMs);
+      const either = AbortSignal.any(signal ? [late.signal, signal] : [late.signal]);
+      return this.#ask("GET", path, { signal: either }).finally(() => clearTimeout(timer));
+    });
+  }
+
+  async #firstReachable<Result>(attempt: () => Promise<Result>): Promise<Result> {
     for (let left = this.#places.length; ; left--) {
       try {
-        return await this.#ask(method, path, body, agent);
+        return await attempt();
       } catch (error) {
         if (left === 1 || !unheard.has(errnoOf(error))) throw unreachable(this.endpoint, error);
         const [away, ...others] = this.#places;
@@ -90,15 +108,14 @@ export class ApiClient {
   async #ask(
     method: string,
     path: string,
-    body: string | undefined,
-    agent: Agent | undefined,
-  ): Promise<Answer> {
+    { body, agent, signal }: { body?: string | undefined; agent?: Agent | undefined; signal: AbortSignal },
+  ): Promise<IncomingMessage> {
     const { url, socketPath } = this.#places[0]!;
     const isSecure = url.protocol === "https:";
     let request: ClientRequest | undefined;
     try {
       const start = isSecure ? (await import("node:https")).request : httpRequest;
-      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      return await new Promise<IncomingMessage>((resolve, reject) => {
         const headers = {
           ...(body === undefined ? {} : { "content-type": "application/json" }),
           ...authorizationOf(this.#credentials),
@@ -109,11 +126,10 @@ export class ApiClient {
           method,
           headers,
           agent: isSecure ? false : (agent ?? false),
-          signal: AbortSignal.timeout(answerMs),
+          signal,
         });
         request.on("response", resolve).on("error", reject).end(body);
       });
-      return { status: response.statusCode ?? 0, text: await readText(response) };
     } catch (error) {
       request?.destroy();
       throw error;

@@ -1,10 +1,10 @@
 /** The routes of secrets. Only the delivery to hosts returns a value. */
 import type { FastifyPluginAsync, FastifyRequest } from "fastify";
-import { replyWithError } from "../../api/argosy-errors.ts";
 import { AgentError } from "../../base/errors.ts";
 import type { KvClient } from "../../store/kv.ts";
-import { ServiceError, statusOfServiceError } from "../core/errors.ts";
+import { ServiceError } from "../core/errors.ts";
 import { checkedSecretName, type SecretUpdate, secretLimits, secretTooLarge } from "../core/secrets/model.ts";
+import { replyWithServiceError } from "../error-reply.ts";
 import { deliverSecret } from "./delivery.ts";
 import type { SecretUsers } from "./ports.ts";
 import type { Secrets } from "./store.ts";
@@ -28,12 +28,7 @@ const bodyLimit = 2 * secretLimits.valueBytes;
 export function secretRoutes(modules: SecretRoutesModules): FastifyPluginAsync {
   const { secrets, users } = modules;
   return async (api) => {
-    api.setErrorHandler((thrown, _request, reply) => {
-      const error = withoutBody(thrown);
-      if (!(error instanceof ServiceError)) return replyWithError(reply, error);
-      const { code } = error.detail;
-      return reply.code(statusOfServiceError[code]).send({ error: { code, message: error.message } });
-    });
+    api.setErrorHandler((error, _request, reply) => replyWithServiceError(reply, withoutBody(error)));
     api.get("/secrets", async () => ({ secrets: await secrets.list() }));
     api.post<Named>("/secrets", { bodyLimit }, async ({ body }) =>
       secrets.create(checkedSecretName(body?.name), decoded(body?.value)),

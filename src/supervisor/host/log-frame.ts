@@ -20,23 +20,39 @@ const lineBytesMax = 64 * 1024;
 
 /** The lines of a log; a line has the time of its first piece. Reading may begin at any frame. */
 export function logLines(log: Buffer): LogLine[] {
-  const lines: LogLine[] = [];
-  // Beginnings of lines, by pid: commands of a unit may speak at the same time.
-  const begun = new Map<number, { wallMs: number; bytes: Buffer }>();
-  for (const { wallMs, pid, bytes } of frames(log)) {
-    const before = begun.get(pid);
-    const whole = before ? Buffer.concat([before.bytes, bytes]) : bytes;
-    const end = whole.length > lineBytesMax && !bytes.includes(10) ? whole.length : whole.lastIndexOf(10);
-    const first = before?.wallMs ?? wallMs;
-    if (end >= 0)
-      for (const [i, text] of whole.toString("utf8", 0, end).split("\n").entries())
-        lines.push({ wallMs: i === 0 ? first : wallMs, pid, text });
-    const rest = whole.subarray(end + 1);
-    if (rest.length > 0) begun.set(pid, { wallMs: end < 0 ? first : wallMs, bytes: rest });
-    else begun.delete(pid);
+  const decoder = new LineDecoder();
+  return decoder.push(log).concat(decoder.flush());
+}
+
+/** Decodes a log that is read in chunks of whole frames. */
+export class LineDecoder {
+  /** Unfinished lines by PID, because several commands of a unit may write at the same time. */
+  readonly #begun = new Map<number, { wallMs: number; bytes: Buffer }>();
+
+  /** The lines that end in this chunk. The caller may reuse the buffer. */
+  push(log: Buffer): LogLine[] {
+    const lines: LogLine[] = [];
+    for (const { wallMs, pid, bytes } of frames(log)) {
+      const before = this.#begun.get(pid);
+      const whole = before ? Buffer.concat([before.bytes, bytes]) : bytes;
+      const end = whole.length > lineBytesMax && !bytes.includes(10) ? whole.length : whole.lastIndexOf(10);
+      const first = before?.wallMs ?? wallMs;
+      if (end >= 0)
+        for (const [i, text] of whole.toString("utf8", 0, end).split("\n").entries())
+          lines.push({ wallMs: i === 0 ? first : wallMs, pid, text });
+      const rest = whole.subarray(end + 1);
+      if (rest.length > 0) this.#begun.set(pid, { wallMs: end < 0 ? first : wallMs, bytes: Buffer.from(rest) });
+      else this.#begun.delete(pid);
+    }
+    return lines;
   }
-  for (const [pid, { wallMs, bytes }] of begun) lines.push({ wallMs, pid, text: bytes.toString("utf8") });
-  return lines;
+
+  /** Ends the unfinished lines. */
+  flush(): LogLine[] {
+    const lines = [...this.#begun].map(([pid, { wallMs, bytes }]) => ({ wallMs, pid, text: bytes.toString("utf8") }));
+    this.#begun.clear();
+    return lines;
+  }
 }
 
 /** How many bytes whole frames take: what follows is still being written, or was cut off. */

@@ -1,0 +1,40 @@
+/** Reads GET /argosy/v1/logs/NAME. */
+import { text as readText } from "node:stream/consumers";
+import { AgentError } from "../../base/errors.ts";
+import { printable } from "../../base/printable.ts";
+import { LineSplitter, type LogQuery, type LogRecord, queryText } from "../../services/core/logs/records.ts";
+import type { ApiClient } from "../client.ts";
+import { failure } from "../errors.ts";
+
+/** The agent sends a heartbeat every 2 s. */
+const silenceMs = 15_000;
+
+/** Yields the records of each chunk. Throws AgentError. */
+export async function* readLogs(client: ApiClient, name: string, query: LogQuery, signal?: AbortSignal): AsyncGenerator<LogRecord[]> {
+  const response = await client.open(`/argosy/v1/logs/${encodeURIComponent(name)}?${queryText(query)}`, signal);
+  const watchSilence = (): NodeJS.Timeout => setTimeout(() => response.destroy(new Error("timeout")), silenceMs);
+  let timer = watchSilence();
+  try {
+    if (response.statusCode !== 200) {
+      const answer = { status: response.statusCode ?? 0, text: await readText(response) };
+      if (answer.status !== 404 || answer.text.includes('"services.not-found"')) throw client.refusal(answer);
+      throw failure(`the agent at ${client.endpoint} is too old to serve logs; upgrade it`);
+    }
+    const splitter = new LineSplitter();
+    for await (const chunk of response.setEncoding("utf8")) {
+      clearTimeout(timer);
+      yield splitter.push(chunk).map((line) => JSON.parse(line));
+      timer = watchSilence();
+    }
+  } catch (error) {
+    throw error instanceof AgentError ? error : failure(`lost the connection to ${client.endpoint}; run the command again`);
+  } finally {
+    clearTimeout(timer);
+    response.destroy();
+  }
+}
+
+/** Keeps tabs, which indent stack traces. */
+export function printableLogText(text: string): string {
+  return text.replace(/\r$/, "").split("\t").map(printable).join("\t");
+}
