@@ -36,6 +36,7 @@ import { openApi } from "./api.ts";
 import { openFleetPorts } from "./fleet-ports.ts";
 import { accessOf } from "./gateway.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "./leader-locator.ts";
+import { openSecrets, registerLogs } from "./logs-and-secrets.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { openMonitors, opsOf } from "./ops.ts";
 import { probeServer } from "./plain-hosts.ts";
@@ -134,12 +135,15 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     header: () => server?.httpAuthority.agentPass() ?? storePass.header(),
     renew: () => storePass.renew(),
   };
+  const secrets = openSecrets({ machineId }, { kv, security, clock });
+  const { fetchSecrets } = secrets;
   units = await openUnits(
     config,
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
-    { kv, leader, pass, tls: servers, scope, clock, logger, left: () => given.left?.() },
+    { kv, leader, pass, fetchSecrets, tls: servers, scope, clock, logger, left: () => given.left?.() },
   );
   const tls = openClientTls(config, { ...modules, policy: security?.tls });
+  const logs = { units: units.module, security, pass: storePass, tls: servers, scope, clock };
   const api = await openApi(config, {
     kv,
     admin,
@@ -147,6 +151,10 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     status,
     network: new NetworkOperator({ network: () => network, clock, random: given.random }),
     units,
+    async serviceRoutes(http) {
+      await secrets.routes(http, { usersOf: async () => [], roll: async () => [] });
+      await registerLogs(http, { ...config, machineId }, logs);
+    },
     metrics,
     servers,
     security,

@@ -1,5 +1,6 @@
 /** The client port of this agent: gRPC and HTTP fronts over whatever store it has. */
 
+import type { FastifyInstance } from "fastify";
 import { clientHttp } from "../api/client-http.ts";
 import { ClientListener } from "../api/listener.ts";
 import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
@@ -44,6 +45,8 @@ export interface ApiModules {
   readonly network: NetworkSource;
   readonly status: StatusSource;
   readonly units: UnitsOfAgent;
+  /** Adds the routes of services, secrets and logs. */
+  readonly serviceRoutes: (http: FastifyInstance) => Promise<void>;
   readonly metrics: MetricsOfAgent;
   /** How to reach the servers of an agent that is none. */
   readonly servers: Dialing;
@@ -101,6 +104,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     agentApi({ networkPrefix, networks }, { kv, status: modules.status, network: modules.network }),
   );
   await modules.units.routes(http);
+  await modules.serviceRoutes(http);
   const v2 = await openV2(http, config, { ...modules, uncertified, access, logger });
   await http.ready();
   const streams = {

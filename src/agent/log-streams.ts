@@ -35,7 +35,10 @@ export async function openLogStreams(config: LogsConfig, modules: LogsModules): 
     openReader: await readerOf(config, { loadedUnits, clock }),
     hosts: () => hostsOf(config, modules),
     hasUnit: (name) => view.reached(1).then(() => view.registry.units.has(name)),
-    hasService: (name) => view.reached(1).then(() => view.registry.records.has(SERVICEKEY)),
+    hasService: (name) =>
+      view
+        .reached(1)
+        .then(() => [...view.registry.records.keys()].some((key) => key.split("/").includes(name))),
   });
 }
 
@@ -65,10 +68,18 @@ async function hostsOf(
   try {
     const hosts = security
       ? await security.hostAddresses()
-      : (await units.machines({ withLost: true })).map(({ id, name, clientUrl }) => ({ name, machineId: id, url: clientUrl, tls }));
+      : (await units.machines({ withLost: true })).map(({ id, name, clientUrl }) => ({
+          name,
+          machineId: id,
+          url: clientUrl,
+          tls,
+        }));
     return { hosts, problem: null };
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
-    return { hosts: [own], problem: `cannot list the hosts (${error.message}); showing only the logs of ${name}` };
+    return {
+      hosts: [own],
+      problem: `cannot list the hosts (${error.message}); showing only the logs of ${name}`,
+    };
   }
 }

@@ -4,7 +4,6 @@ import type { Clock } from "../base/ports.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { logRoutes } from "../services/logs/routes.ts";
 import type { LogStreams } from "../services/logs/streams.ts";
-import type { LogsModules } from "./log-streams.ts";
 import {
   collectSecrets,
   deliverSecret,
@@ -16,6 +15,7 @@ import { secretRoutes } from "../services/secrets/routes.ts";
 import { Secrets, secretsUnsupported } from "../services/secrets/store.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { Security } from "../trust/security.ts";
+import type { LogsModules } from "./log-streams.ts";
 
 export interface SecretsOfAgent {
   readonly store: Secrets;
@@ -49,7 +49,11 @@ export function openSecrets(
 }
 
 /** Adds the log routes. */
-export async function registerLogs(http: FastifyInstance, config: AgentConfig & { readonly machineId: string }, modules: LogsModules): Promise<void> {
+export async function registerLogs(
+  http: FastifyInstance,
+  config: AgentConfig & { readonly machineId: string },
+  modules: LogsModules,
+): Promise<void> {
   let streams: Promise<LogStreams> | null = null;
   const load = (): Promise<LogStreams> => {
     streams ??= import("./log-streams.ts").then(({ openLogStreams }) => openLogStreams(config, modules));

@@ -113,6 +113,7 @@ export async function openUnits(
     {
       ...options,
       version: agentVersion,
+      clientUrl: config.advertiseClientUrls[0]!,
       ...incarnationOf(config.dataDir),
       name: config.name,
       primaryIp: addressOf(config),

@@ -262,7 +262,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       );
   });
 
-  await t.test("a worker serves root its own state, servers one route, and others nothing", async (t) => {
+  await t.test("a worker serves root its own state, servers two routes, and others nothing", async (t) => {
     const [local, remote] = [
       await tryRoutes({ socketPath: cluster.socketOf("w1") }),
       await tryRoutes(workerPort(accepted.server), requests, { body: null }),
@@ -271,7 +271,10 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
     const list = requests.filter(onWorker);
     const expected = (who) => list.filter(({ row }) => row[2] === who).map(describe);
     t.strictSame(passed(local.filter(onWorker), list), expected("local"));
-    t.strictSame(passed(remote.filter(onWorker), list), ["POST /argosy/v1/announce"]);
+    t.strictSame(passed(remote.filter(onWorker), list), [
+      "GET /argosy/v1/host-logs/:name",
+      "POST /argosy/v1/announce",
+    ]);
     t.strictSame(servedRpcs(await tryRpcs({ socketPath: cluster.socketOf("w1") })), []);
     t.strictSame(servedRpcs(await tryRpcs(workerPort(accepted.server))), []);
     const { server: _server, ...others } = {

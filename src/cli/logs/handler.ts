@@ -20,7 +20,8 @@ export const handleLogs: Handler = async (given, terminal) => {
     count += records.filter((record) => "text" in record).length;
     await terminal.flushed();
   }
-  if (query.follow) throw failure(`the agent at ${client.endpoint} closed the log stream; run the command again`);
+  if (query.follow)
+    throw failure(`the agent at ${client.endpoint} closed the log stream; run the command again`);
   if (count === logLimits.lines && given.maybe("lines") === undefined)
     terminal.complain(`agent: warning: only the last ${count} lines are shown`);
   return 0;
@@ -37,13 +38,23 @@ export function queryOf(given: Arguments, now: number): LogQuery {
   const lines = given.maybe("lines") ?? `${since === undefined ? defaultLines : logLimits.lines}`;
   if (!/^\d+$/.test(lines) || Number(lines) > logLimits.lines)
     throw usageError(`--lines: "${lines}" is not a number from 0 to ${logLimits.lines}`);
-  return { lines: Number(lines), since: since === undefined ? 0 : timeOf(since, now), follow: given.flag("follow") };
+  return {
+    lines: Number(lines),
+    since: since === undefined ? 0 : timeOf(since, now),
+    follow: given.flag("follow"),
+  };
 }
 
 function timeOf(text: string, now: number): number {
   const { ms, problem } = durationOf(text);
-  const time = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : problem === undefined && ms >= 0 ? now - ms : Number.NaN;
+  const time = /^\d{4}-\d\d-\d\d/.test(text)
+    ? Date.parse(text)
+    : problem === undefined && ms >= 0
+      ? now - ms
+      : Number.NaN;
   if (Number.isNaN(time))
-    throw usageError(`--since: "${text}" is not a duration such as 10m or a time such as 2026-03-01T12:00:00Z`);
+    throw usageError(
+      `--since: "${text}" is not a duration such as 10m or a time such as 2026-03-01T12:00:00Z`,
+    );
   return Math.max(0, Math.floor(time));
 }

@@ -16,7 +16,8 @@ export const logs: Action = {
     },
     since: {
       type: "string",
-      describe: "Show only lines after a time such as 2026-03-01T12:00:00Z, or from the last duration such as 10m",
+      describe:
+        "Show only lines after a time such as 2026-03-01T12:00:00Z, or from the last duration such as 10m",
     },
     ...outputOption,
     ...connectionOptions,

@@ -10,9 +10,18 @@ import { failure } from "../errors.ts";
 const silenceMs = 15_000;
 
 /** Yields the records of each chunk. Throws AgentError. */
-export async function* readLogs(client: ApiClient, name: string, query: LogQuery, signal?: AbortSignal): AsyncGenerator<LogRecord[]> {
-  const response = await client.open(`/argosy/v1/logs/${encodeURIComponent(name)}?${queryText(query)}`, signal);
-  const watchSilence = (): NodeJS.Timeout => setTimeout(() => response.destroy(new Error("timeout")), silenceMs);
+export async function* readLogs(
+  client: ApiClient,
+  name: string,
+  query: LogQuery,
+  signal?: AbortSignal,
+): AsyncGenerator<LogRecord[]> {
+  const response = await client.open(
+    `/argosy/v1/logs/${encodeURIComponent(name)}?${queryText(query)}`,
+    signal,
+  );
+  const watchSilence = (): NodeJS.Timeout =>
+    setTimeout(() => response.destroy(new Error("timeout")), silenceMs);
   let timer = watchSilence();
   try {
     if (response.statusCode !== 200) {
@@ -27,7 +36,9 @@ export async function* readLogs(client: ApiClient, name: string, query: LogQuery
       timer = watchSilence();
     }
   } catch (error) {
-    throw error instanceof AgentError ? error : failure(`lost the connection to ${client.endpoint}; run the command again`);
+    throw error instanceof AgentError
+      ? error
+      : failure(`lost the connection to ${client.endpoint}; run the command again`);
   } finally {
     clearTimeout(timer);
     response.destroy();

@@ -22,7 +22,11 @@ export const backlogCutWarning: string = `older lines were left out, because a r
 
 /** Reads the next batch only after the previous one was sent, so a slow client costs no memory. Errors become warnings. */
 export async function streamHostLogs(
-  { target, query, signal }: { readonly target: LogTarget; readonly query: LogQuery; readonly signal: AbortSignal },
+  {
+    target,
+    query,
+    signal,
+  }: { readonly target: LogTarget; readonly query: LogQuery; readonly signal: AbortSignal },
   emit: Emit<HostRecord>,
   { openReader, loadedUnits, clock }: HostLogsModules,
 ): Promise<void> {
@@ -31,7 +35,8 @@ export async function streamHostLogs(
   const sendBatch = async (limits: { lines: number; bytes: number }, isBacklog: boolean): Promise<void> => {
     try {
       const { lines = [], isCut = false } = (await reader?.read(limits)) ?? {};
-      if (isCut && !isBacklog) await emit({ warning: "lines were skipped, because they are written faster than they can be sent" });
+      if (isCut && !isBacklog)
+        await emit({ warning: "lines were skipped, because they are written faster than they can be sent" });
       else if (isCut && lines.length < limits.lines) await emit({ warning: backlogCutWarning });
       for (const line of lines) await emit(line);
     } catch (error) {

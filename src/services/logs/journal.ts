@@ -28,7 +28,10 @@ export class JournalReader implements LogReader {
   /** Of the newest entry that was read. Several entries can have the same time. */
   #cursor: string | null = null;
 
-  constructor({ target, since }: { readonly target: LogTarget; readonly since: number }, modules: JournalModules) {
+  constructor(
+    { target, since }: { readonly target: LogTarget; readonly since: number },
+    modules: JournalModules,
+  ) {
     this.#target = target;
     this.#since = since;
     this.#modules = modules;
@@ -45,7 +48,9 @@ export class JournalReader implements LogReader {
     // The output is newest first, so the size limit drops the oldest entries. JSON about doubles their size.
     const bytes = 2 * limits.bytes;
     const script = `journalctl "$@" | head -c ${bytes}`;
-    const { output, errors } = await this.#modules.commands.run("sh", ["-c", script, "sh", ...flags], { timeoutMs });
+    const { output, errors } = await this.#modules.commands.run("sh", ["-c", script, "sh", ...flags], {
+      timeoutMs,
+    });
     // A pattern that matches no unit is ENODATA.
     if (output === "" && errors !== "" && !errors.includes("No data available"))
       throw new ServiceError("services.unavailable", `journalctl failed: ${errors.trim().slice(0, 200)}`);
@@ -78,13 +83,22 @@ export class JournalReader implements LogReader {
 
 /** systemd prefers these to the agent's unit files (systemd.unit(5)). */
 const overridingDirectories = ["/etc/systemd/system", "/run/systemd/transient"];
-const vendorDirectories = ["/run/systemd/generator", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
+const vendorDirectories = [
+  "/run/systemd/generator",
+  "/usr/local/lib/systemd/system",
+  "/usr/lib/systemd/system",
+  "/lib/systemd/system",
+];
 
 /**
  * True if the journal has the host's own unit under this name. Submitting a unit named ssh.service, or a service named user, must
  * not reveal such a log. `isLoaded`: the agent has loaded a unit of this name.
  */
-export function isHostUnit(unit: string, isLoaded: boolean, exists: (path: string) => boolean = existsSync): boolean {
+export function isHostUnit(
+  unit: string,
+  isLoaded: boolean,
+  exists: (path: string) => boolean = existsSync,
+): boolean {
   const files = [unit, unit.replace(/@.*\./, "@.")];
   const directories = isLoaded ? overridingDirectories : [...overridingDirectories, ...vendorDirectories];
   return directories.some((directory) => files.some((file) => exists(`${directory}/${file}`)));

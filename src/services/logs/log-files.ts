@@ -29,7 +29,9 @@ export class LogFilesReader implements LogReader {
     let hasSkipped = false;
     try {
       const units = await this.#units();
-      this.#logs = new Map(units.map((unit) => [unit, this.#logs.get(unit) ?? new UnitLog(join(directory, unit))]));
+      this.#logs = new Map(
+        units.map((unit) => [unit, this.#logs.get(unit) ?? new UnitLog(join(directory, unit))]),
+      );
       for (const [unit, log] of this.#logs) {
         const skippedUntil = await log.read(limits.bytes, (lines) => {
           const wanted = lines.filter(({ wallMs }) => wallMs >= since);
@@ -41,7 +43,10 @@ export class LogFilesReader implements LogReader {
       }
     } catch (error) {
       if (errnoOf(error) === undefined) throw error;
-      throw new ServiceError("services.unavailable", `cannot read the logs in ${directory}: ${messageOf(error)}`);
+      throw new ServiceError(
+        "services.unavailable",
+        `cannot read the logs in ${directory}: ${messageOf(error)}`,
+      );
     }
     const lines = tail.lines();
     return { lines, isCut: hasSkipped || count > lines.length };
@@ -50,7 +55,9 @@ export class LogFilesReader implements LogReader {
   async #units(): Promise<string[]> {
     const { directory, target } = this.#options;
     const files = (await readdir(directory).catch(nullIfMissing)) ?? [];
-    const units = new Set(files.map((file) => file.replace(/\.1$/, "")).filter((unit) => covers(target, unit)));
+    const units = new Set(
+      files.map((file) => file.replace(/\.1$/, "")).filter((unit) => covers(target, unit)),
+    );
     return [...units].sort((a, b) => a.length - b.length || (a < b ? -1 : 1)).slice(-unitsMax);
   }
 }
@@ -94,7 +101,11 @@ class UnitLog {
     }
   }
 
-  async #readFiles(files: readonly OpenFile[], bytes: number, take: (lines: readonly FileLine[]) => void): Promise<number | null> {
+  async #readFiles(
+    files: readonly OpenFile[],
+    bytes: number,
+    take: (lines: readonly FileLine[]) => void,
+  ): Promise<number | null> {
     const known = files.findIndex(({ inode, size }) => inode === this.#inode && size >= this.#offset);
     if (known < 0 && files.length > 0) this.#offset = 0;
     const unread = files.slice(Math.max(0, known));

@@ -3,7 +3,13 @@ import { AgentError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { within } from "../../base/within.ts";
-import { type HostRecord, type LogLine, type LogQuery, type LogRecord, logLimits } from "../core/logs/records.ts";
+import {
+  type HostRecord,
+  type LogLine,
+  type LogQuery,
+  type LogRecord,
+  logLimits,
+} from "../core/logs/records.ts";
 import { Tail } from "../core/logs/tail.ts";
 import { covers, type LogTarget } from "../core/logs/target.ts";
 import { backlogCutWarning } from "./host-logs.ts";
@@ -13,7 +19,12 @@ export interface MergeModules {
   /** With `problem`, the list is incomplete. */
   readonly hosts: () => Promise<{ readonly hosts: readonly LogHost[]; readonly problem: string | null }>;
   /** Rejects with AgentError, and ends when its signal is aborted. */
-  readonly streamOf: (host: LogHost, query: LogQuery, signal: AbortSignal, emit: Emit<HostRecord>) => Promise<void>;
+  readonly streamOf: (
+    host: LogHost,
+    query: LogQuery,
+    signal: AbortSignal,
+    emit: Emit<HostRecord>,
+  ) => Promise<void>;
   readonly clock: Clock;
 }
 

@@ -4,7 +4,14 @@ import { errnoOf, messageOf } from "../../base/errors.ts";
 import { startRequest } from "../../host/http-request.ts";
 import type { PassHolder } from "../../units/shell/ports.ts";
 import { ServiceError } from "../core/errors.ts";
-import { type HostRecord, jsonObjectOf, LineSplitter, type LogQuery, parseHostRecord, queryText } from "../core/logs/records.ts";
+import {
+  type HostRecord,
+  jsonObjectOf,
+  LineSplitter,
+  type LogQuery,
+  parseHostRecord,
+  queryText,
+} from "../core/logs/records.ts";
 import type { Emit, LogHost } from "./ports.ts";
 
 /** Longer than two heartbeats. */
@@ -48,7 +55,9 @@ export class RemoteLogs {
       if (response.statusCode !== 200) throw rejection(response.statusCode, "");
     } catch (error) {
       if (error instanceof ServiceError) throw error;
-      const reason = silence.signal.aborted ? `no response within ${silenceMs / 1000} s` : (errnoOf(error) ?? messageOf(error));
+      const reason = silence.signal.aborted
+        ? `no response within ${silenceMs / 1000} s`
+        : (errnoOf(error) ?? messageOf(error));
       throw unavailable(`cannot reach ${url} (${reason})`);
     } finally {
       clearTimeout(timer);
@@ -69,18 +78,26 @@ export class RemoteLogs {
   }
 }
 
-function get(url: string, { host, name, query, signal }: RemoteRequest, authorization: string | undefined): Promise<IncomingMessage> {
+function get(
+  url: string,
+  { host, name, query, signal }: RemoteRequest,
+  authorization: string | undefined,
+): Promise<IncomingMessage> {
   const path = `/argosy/v1/host-logs/${encodeURIComponent(name)}?${queryText(query)}&machine=${encodeURIComponent(host.machineId)}`;
   const headers = authorization === undefined ? {} : { authorization };
   return new Promise((resolve, reject) => {
-    startRequest(url, { path, headers, signal, tls: host.tls, agent: false }, resolve).on("error", reject).end();
+    startRequest(url, { path, headers, signal, tls: host.tls, agent: false }, resolve)
+      .on("error", reject)
+      .end();
   });
 }
 
 function rejection(status: number | undefined, body: string): ServiceError {
   const { code, message } = (jsonObjectOf(body).error ?? {}) as { code?: unknown; message?: unknown };
   if (status === 404 && code !== "services.not-found") return unavailable(tooOld);
-  return unavailable(typeof message === "string" ? message.slice(0, 512) : `it responded with status ${status}`);
+  return unavailable(
+    typeof message === "string" ? message.slice(0, 512) : `it responded with status ${status}`,
+  );
 }
 
 function unavailable(message: string): ServiceError {

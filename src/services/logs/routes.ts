@@ -7,7 +7,10 @@ import type { LogStreams } from "./streams.ts";
 export function logRoutes(streams: () => Promise<LogStreams>): FastifyPluginAsync {
   return async (api) => {
     api.setErrorHandler((error, _request, reply) => replyWithServiceError(reply, error));
-    for (const [path, method] of [["/logs/:name", "ofCluster"], ["/host-logs/:name", "ofHost"]] as const)
+    for (const [path, method] of [
+      ["/logs/:name", "ofCluster"],
+      ["/host-logs/:name", "ofHost"],
+    ] as const)
       api.get<{ Params: { name: string }; Querystring: Record<string, unknown> }>(
         path,
         { exposeHeadRoute: false },

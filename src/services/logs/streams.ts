@@ -51,7 +51,10 @@ export class LogStreams {
   async ofHost(name: string, given: Query): Promise<Readable> {
     // A host that advertises a loopback address would otherwise duplicate the caller's own lines.
     if (given.machine !== undefined && given.machine !== this.#machineId)
-      throw new ServiceError("services.conflict", "its client URL leads to another host; set --advertise-client-urls on it");
+      throw new ServiceError(
+        "services.conflict",
+        "its client URL leads to another host; set --advertise-client-urls on it",
+      );
     const request = { query: parseLogQuery(given), target: await this.#resolve(name) };
     return this.#serve("host", (emit, signal) => streamHostLogs({ ...request, signal }, emit, this.#modules));
   }
@@ -70,9 +73,15 @@ export class LogStreams {
     );
   }
 
-  #serve(route: "cluster" | "host", produce: (emit: Emit<object>, signal: AbortSignal) => Promise<void>): Readable {
+  #serve(
+    route: "cluster" | "host",
+    produce: (emit: Emit<object>, signal: AbortSignal) => Promise<void>,
+  ): Readable {
     if (this.#open[route] >= logLimits.streams)
-      throw new ServiceError("services.busy", `the agent already serves ${logLimits.streams} log streams; close one and try again`);
+      throw new ServiceError(
+        "services.busy",
+        `the agent already serves ${logLimits.streams} log streams; close one and try again`,
+      );
     this.#open[route]++;
     const body = new PassThrough();
     const ended = new AbortController();

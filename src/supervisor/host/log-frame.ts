@@ -41,7 +41,8 @@ export class LineDecoder {
         for (const [i, text] of whole.toString("utf8", 0, end).split("\n").entries())
           lines.push({ wallMs: i === 0 ? first : wallMs, pid, text });
       const rest = whole.subarray(end + 1);
-      if (rest.length > 0) this.#begun.set(pid, { wallMs: end < 0 ? first : wallMs, bytes: Buffer.from(rest) });
+      if (rest.length > 0)
+        this.#begun.set(pid, { wallMs: end < 0 ? first : wallMs, bytes: Buffer.from(rest) });
       else this.#begun.delete(pid);
     }
     return lines;
@@ -49,7 +50,11 @@ export class LineDecoder {
 
   /** Ends the unfinished lines. */
   flush(): LogLine[] {
-    const lines = [...this.#begun].map(([pid, { wallMs, bytes }]) => ({ wallMs, pid, text: bytes.toString("utf8") }));
+    const lines = [...this.#begun].map(([pid, { wallMs, bytes }]) => ({
+      wallMs,
+      pid,
+      text: bytes.toString("utf8"),
+    }));
     this.#begun.clear();
     return lines;
   }

@@ -17,6 +17,8 @@ export interface MachineDescription {
   readonly version?: string;
   /** Hexadecimal ID of the agent's Raft member; empty on a worker. */
   readonly memberId?: string;
+  /** Where other agents reach this one. Older releases send none. */
+  readonly clientUrl?: string;
   readonly offer?: HostOffer;
 }
 
@@ -118,8 +120,8 @@ export function readReport(json: unknown): MachineReport | undefined {
   if (!isRecord(json) || !isRecord(json.machine)) return undefined;
   const { machine, incarnation, revision, ttlMs, units } = json;
   const { challenged = false, session = 0, sequence = 0, since = 0, gone = [] } = json;
-  const { draining = false, version = "", memberId = "" } = machine;
-  if (typeof version !== "string" || typeof memberId !== "string") return undefined;
+  const { draining = false, version = "", memberId = "", clientUrl = "" } = machine;
+  if (![version, memberId, clientUrl].every((text) => typeof text === "string")) return undefined;
   if (![session, sequence, since].every(isCount) || !Array.isArray(units) || !Array.isArray(gone))
     return undefined;
   if (!gone.every((name) => typeof name === "string")) return undefined;

@@ -35,7 +35,8 @@ import { RegistryView } from "./registry-view.ts";
 import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
 
-export interface UnitsOptions extends Pick<MachineDescription, "version" | "memberId" | "offer"> {
+export interface UnitsOptions
+  extends Pick<MachineDescription, "version" | "memberId" | "clientUrl" | "offer"> {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
   readonly incarnation: string;
@@ -133,8 +134,12 @@ export class UnitsModule implements UnitsService {
   }
 
   #description(): MachineDescription {
-    const { machineId: id, name, primaryIp, metadata, version, memberId, offer } = this.#options;
-    const agent = { ...(version !== undefined && { version }), ...(memberId !== undefined && { memberId }) };
+    const { machineId: id, name, primaryIp, metadata, version, memberId, clientUrl, offer } = this.#options;
+    const agent = {
+      ...(version !== undefined && { version }),
+      ...(memberId !== undefined && { memberId }),
+      ...(clientUrl && { clientUrl }),
+    };
     return { id, name, primaryIp, metadata, draining: false, ...agent, ...(offer && { offer }) };
   }
 

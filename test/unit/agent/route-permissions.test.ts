@@ -5,6 +5,7 @@ import { agentApi } from "../../../src/agent/argosy-routes.ts";
 import { guardHttp, needs } from "../../../src/agent/route-permissions.ts";
 import type { HttpKeys, HttpNeed } from "../../../src/api/http-guard.ts";
 import { opsPlugin } from "../../../src/api/ops/plugin.ts";
+import { logRoutes } from "../../../src/services/logs/routes.ts";
 import { unitsPeerApi } from "../../../src/units/api/peer.ts";
 import { fleetApi } from "../../../src/units/api/plugin.ts";
 import { unitQuestionsApi } from "../../../src/units/api/questions.ts";
@@ -36,6 +37,8 @@ const expected: Record<string, readonly [read: string, change: string]> = {
   "/argosy/v1/network/explain": [network, "root"],
   "/argosy/v1/network/check": ["root", "probe"],
   "/argosy/v1/machines/:id/report": ["agent", "agent"],
+  "/argosy/v1/logs/:name": ["root", "root"],
+  "/argosy/v1/host-logs/:name": ["agent", "root"],
   "/argosy/v1/engine/machines": [`${fleet} or agent`, "root"],
   "/argosy/v1/engine/states": [`${fleet} or agent`, "root"],
   "/argosy/v1/engine/units": [`${fleet} or agent`, "root"],
@@ -71,6 +74,7 @@ test("every route has a rule", async (t) => {
   await app.register(agentApi({ networkPrefix }, nothing));
   await app.register(fleetApi({ version: "1" }, nothing));
   await app.register(unitsPeerApi(nothing));
+  await app.register(logRoutes(nothing), { prefix: "/argosy/v1" });
   await app.register(unitQuestionsApi(nothing));
   await app.ready();
   const needOf = needs({ networkPrefix });

@@ -19,10 +19,10 @@ export interface SecretUpdate extends SecretView {
 
 /** Throws ServiceError. The message leaves the input out, because it may be a value in the wrong place. */
 export function checkedSecretName(name: unknown): string {
-  if (typeof name === "string" && /^[A-Za-z0-9_][A-Za-z0-9._-]{0,62}$/.test(name)) return name;
+  if (typeof name === "string" && /^[A-Za-z0-9][\w.-]{0,127}$/.test(name)) return name;
   throw new ServiceError(
     "services.invalid",
-    "invalid secret name; use up to 63 letters, digits, dots, dashes and underscores, not starting with a dot or dash",
+    "invalid secret name; use up to 128 letters, digits, dots, dashes and underscores, starting with a letter or digit",
   );
 }
 
