@@ -178,7 +178,10 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
     checkServerIdentity: () => undefined,
     ...tls,
   });
-  const pathOf = (route) => route.replace(":id", worker.machineId).replace(/:name|\*/, "none.service");
+  // A log route responds with 404 for an unknown unit, like a missing route, but with 400 for a bad query.
+  const pathOf = (route) =>
+    route.replace(":id", worker.machineId).replace(/:name|\*/, "none.service") +
+    (route.includes("logs/") ? "?lines=x" : "");
   const requests = [...routeRules.keys()].flatMap((route) =>
     methods.map((method) => ({ route, method, row: routes.find((row) => row[3].test(route)) })),
   );

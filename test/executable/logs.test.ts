@@ -11,7 +11,7 @@ import { until } from "../support/until.ts";
 test("the logs of a unit", { skip: notBuilt }, async (t) => {
   const agent = await BuiltAgent.create();
   t.teardown(() => agent.close());
-  await agent.start({ units: "on", "unit-driver": "embedded" });
+  await agent.start({ units: "auto", "unit-driver": "embedded" });
   const endpoint = `http://${agent.endpoint}`;
   const client = new ApiClient(endpoint);
   const start = async (name: string, script: string): Promise<void> => {
