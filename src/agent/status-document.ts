@@ -67,6 +67,10 @@ export interface UnitStatus {
   readonly machine: string;
   readonly active: string;
   readonly sub: string;
+  /** Absent if there were none. */
+  readonly restarts?: number;
+  /** Absent until the main process has ended. */
+  readonly exitStatus?: number;
 }
 
 export interface SubnetStatus {

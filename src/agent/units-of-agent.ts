@@ -22,6 +22,7 @@ import { fleetVersion } from "../units/api/version.ts";
 import type { UnitDriver } from "../units/core/driver.ts";
 import { UnitsError } from "../units/core/errors.ts";
 import type { HostsService, MachineView, UnitStateView, UnitView } from "../units/core/service.ts";
+import { historyOf } from "../units/core/state.ts";
 import { incarnationOf } from "../units/shell/incarnation.ts";
 import { NodePeerHttp } from "../units/shell/peer-http.ts";
 import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
@@ -157,9 +158,17 @@ export async function openUnits(
     },
     start: () => units.start(),
     localStatus: () =>
-      units.localUnits().map(({ name, launched, active, sub }) => {
+      units.localUnits().map(({ name, launched, active, sub, ...rest }) => {
         const state = launched ? "launched" : "loaded";
-        return { name, desired: state, current: state, machine: options.machineId, active, sub };
+        return {
+          name,
+          desired: state,
+          current: state,
+          machine: options.machineId,
+          active,
+          sub,
+          ...historyOf(rest),
+        };
       }),
     status: async () => statusOf(await units.units(), await stateOrNone(units)),
   };
@@ -220,6 +229,7 @@ function statusOf(units: readonly UnitView[], cluster: KnownState): UnitsStatus 
         machine: unit.machineId ?? "",
         active: state?.active ?? "",
         sub: state?.sub ?? "",
+        ...historyOf(state),
       };
     }),
   };

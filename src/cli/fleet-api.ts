@@ -21,6 +21,8 @@ export interface FleetUnitState {
   readonly systemdLoadState?: string;
   readonly systemdActiveState?: string;
   readonly systemdSubState?: string;
+  readonly restarts?: number;
+  readonly exitStatus?: number;
 }
 
 export interface FleetMachine {

@@ -4,6 +4,7 @@ import type { AgentStatus, SubnetStatus } from "../../agent/status-document.ts";
 import { printable } from "../../base/printable.ts";
 import { metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
+import { historyCells, historyHeader } from "../unit/history.ts";
 
 /** A paragraph about the cluster, then one table each; a part that has nothing says so in one line. */
 export function screen(status: AgentStatus): string {
@@ -81,8 +82,9 @@ function units(status: AgentStatus): string {
     names.get(unit.machine) ?? unit.machine.slice(0, 8),
     unit.active,
     unit.sub,
+    ...historyCells(unit),
   ]);
-  return table(["UNIT", "DESIRED", "CURRENT", "MACHINE", "ACTIVE", "SUB"], rows);
+  return table(["UNIT", "DESIRED", "CURRENT", "MACHINE", "ACTIVE", "SUB", ...historyHeader], rows);
 }
 
 /** The subnet leases; this host's own is marked. */

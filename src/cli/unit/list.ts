@@ -1,13 +1,15 @@
 /** `agent unit list`: what is wanted of each unit, where it is, and what its machine reports. */
+import { historyOf, type UnitHistory } from "../../units/core/state.ts";
 import type { Handler } from "../command.ts";
 import { failure } from "../errors.ts";
 import { type FleetUnit, type FleetUnitState, isGlobal } from "../fleet-api.ts";
 import { connectFleet } from "../fleet-connect.ts";
 import { table } from "../table.ts";
+import { historyCells, historyHeader } from "./history.ts";
 import { unitWord } from "./unit-name.ts";
 
 /** One line of the list; a global unit has one for each machine that reports it. */
-interface Line {
+interface Line extends UnitHistory {
   readonly name: string;
   readonly desired: string;
   readonly current: string;
@@ -30,6 +32,7 @@ function lines(units: readonly FleetUnit[], states: readonly FleetUnitState[]): 
       load: state?.systemdLoadState ?? "",
       active: state?.systemdActiveState ?? "",
       sub: state?.systemdSubState ?? "",
+      ...historyOf(state),
     }));
   });
 }
@@ -43,8 +46,9 @@ function print(list: readonly Line[], output: string): string {
     line.machine.slice(0, 8),
     line.active,
     line.sub,
+    ...historyCells(line),
   ]);
-  return table(["UNIT", "DESIRED", "CURRENT", "MACHINE", "ACTIVE", "SUB"], rows);
+  return table(["UNIT", "DESIRED", "CURRENT", "MACHINE", "ACTIVE", "SUB", ...historyHeader], rows);
 }
 
 /** All units, or those that are named. */

@@ -5,6 +5,7 @@ import { type FleetApi, isGlobal } from "../fleet-api.ts";
 import { connectFleet } from "../fleet-connect.ts";
 import { machineById, machineOfUnit } from "../ssh/locate.ts";
 import { runOnMachine } from "../ssh/run.ts";
+import { historyLine } from "./history.ts";
 import { unitWord } from "./unit-name.ts";
 
 export const handleStatus: Handler = async (given, terminal) => {
@@ -13,6 +14,8 @@ export const handleStatus: Handler = async (given, terminal) => {
   let code = 0;
   for (const [at, word] of given.list("unit").entries()) {
     const { name } = unitWord(word);
+    // fleetctl prints only the output of systemctl.
+    const states = given.program === "fleetctl" ? [] : await fleet.states(name).catch(() => []);
     for (const id of await machinesOf(fleet, name)) {
       // A blank line between units, as systemctl has it.
       if (at > 0) terminal.out("\n");
@@ -26,6 +29,7 @@ export const handleStatus: Handler = async (given, terminal) => {
         name,
       ] as const;
       code = (await runOnMachine(given, terminal, machineById(machines, id), [...words])) || code;
+      terminal.out(historyLine(states.find(({ machineID }) => machineID === id) ?? {}));
     }
   }
   return code;

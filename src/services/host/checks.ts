@@ -89,7 +89,7 @@ async function checkCommand(
   timeoutMs: number,
   host: ReplicaHost,
 ): Promise<string | null> {
-  const mark = randomUUID();
+  const mark = `${host.runDirectory}/${randomUUID()}`;
   const inContainer = ["exec", `--env=${markVariable}=${mark}`, "--", containerNameOf(unit.name), ...command];
   try {
     const { status, output, errors } = unit.settings.container
@@ -100,7 +100,7 @@ async function checkCommand(
     return `${status === null ? "killed by a signal" : `exited with status ${status}`}${detail && `: ${detail}`}`;
   } catch (error) {
     if (!(error instanceof CommandError) || error.code !== "command.timeout") throw error;
-    await killMarked(`${markVariable}=${mark}`);
+    await killChecks(mark);
     return timedOut(timeoutMs);
   }
 }
@@ -133,12 +133,13 @@ async function runLikeUnit(
   return commands.run(words[0]!, words.slice(1), { environment: variables, timeoutMs });
 }
 
-/** Killing `podman exec` or a shell does not end the processes that it started. */
-async function killMarked(assignment: string): Promise<void> {
+/** Killing `podman exec` or a shell does not end the processes that it started. A mark begins with the run directory. */
+export async function killChecks(markPrefix: string): Promise<void> {
   for (const pid of (await readdir("/proc")).filter((name) => /^\d+$/.test(name))) {
     try {
       const environment = await readFile(`/proc/${pid}/environ`, "latin1");
-      if (environment.split("\0").includes(assignment)) process.kill(Number(pid), "SIGKILL");
+      if (`\0${environment}`.includes(`\0${markVariable}=${markPrefix}`))
+        process.kill(Number(pid), "SIGKILL");
     } catch {
       // The process has ended, or belongs to another user.
     }

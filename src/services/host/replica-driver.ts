@@ -53,6 +53,9 @@ export class ReplicaDriver implements UnitDriver {
         if (replica) await replica.recall(record);
         else await records.remove(name);
       }
+      // The previous agent may have stopped during a check that hangs.
+      if ([...this.#replicas.values()].some(({ hasExecCheck }) => hasExecCheck))
+        await (await import("./checks.ts")).killChecks(`${this.#host.runDirectory}/`);
       this.#deferred = [];
       const found = await this.#inner.inventory();
       const byName = new Map(found.map((unit) => [unit.name, unit]));

@@ -40,6 +40,10 @@ export class Replica {
     this.#monitor = new ReplicaMonitor({ isJob: mode === "job", health, healthyForMs, restartsEnded });
   }
 
+  get hasExecCheck(): boolean {
+    return this.#unit.settings.health?.probe.type === "exec";
+  }
+
   get found(): FoundUnit {
     const { name } = this.#unit;
     const launched = !this.#monitor.isStopped;

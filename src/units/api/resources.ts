@@ -1,5 +1,6 @@
 /** Units, machines and states in fleet's JSON (fleet.md 1.3): empty strings, lists and maps are left out. */
 import type { MachineView, UnitStateView, UnitView } from "../core/service.ts";
+import { historyOf } from "../core/state.ts";
 
 export function unitResource(unit: UnitView): object {
   return present({
@@ -16,7 +17,7 @@ export function machineResource(machine: MachineView): object {
 }
 
 export function stateResource(state: UnitStateView): object {
-  return present({
+  const fields = present({
     name: state.name,
     hash: state.hash,
     machineID: state.machineId,
@@ -24,6 +25,8 @@ export function stateResource(state: UnitStateView): object {
     systemdActiveState: state.active,
     systemdSubState: state.sub,
   });
+  // fleet has no such fields, and its clients ignore them.
+  return { ...fields, ...historyOf(state) };
 }
 
 function present(fields: Record<string, string | readonly object[] | object | null>): object {

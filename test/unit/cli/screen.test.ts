@@ -16,8 +16,8 @@ h2      91bc3c398fb3c146  leader    http://10.0.0.2:2380  -                     
 MACHINE  ID        IP        STATE  REPORTED  UNITS  METADATA
 h1       01234567  10.0.0.1  live   0.3s ago  1      disk=ssd,zone=b
 
-UNIT           DESIRED   CURRENT   MACHINE  ACTIVE  SUB
-hello.service  launched  launched  h1       active  running
+UNIT           DESIRED   CURRENT   MACHINE  ACTIVE  SUB      RESTARTS  EXIT
+hello.service  launched  launched  h1       active  running  0         -
 
 SUBNET        PUBLIC IP  BACKEND  SELF
 10.5.34.0/24  10.0.0.1   vxlan    this host

@@ -256,7 +256,7 @@ test("stop, unload, destroy", async (t) => {
 
 test("list, cat", async (t) => {
   const { fleet, unit } = await world(t);
-  t.equal((await unit("list")).out, "UNIT  DESIRED  CURRENT  MACHINE  ACTIVE  SUB\n");
+  t.equal((await unit("list")).out, "UNIT  DESIRED  CURRENT  MACHINE  ACTIVE  SUB  RESTARTS  EXIT\n");
   for (const name of ["a", "b", "c", "d", "e"]) fleet.add(`${name}.service`, "launched", options);
   fleet.add("z.service", "inactive", options);
   const { out } = await unit("list");
