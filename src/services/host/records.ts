@@ -9,6 +9,8 @@ export interface ReplicaRecord {
   /** The unit as the registry has it. */
   readonly text: string;
   readonly earlierRestarts: number;
+  /** Jobs only: the order that this unit was started for. A job record of another order belongs to a former unit of this name. */
+  readonly jobOrder?: number;
 }
 
 /** Written before a job starts. It outlives the unit, which may be unloaded at shutdown and loaded again. */

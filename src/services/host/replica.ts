@@ -61,7 +61,7 @@ export class Replica {
   async recall(record: ReplicaRecord): Promise<void> {
     this.#record = record;
     this.#address = await readAddress(this.#unit);
-    if (this.#unit.settings.mode === "job") this.#job = await this.#host.jobs.read(this.#unit.name);
+    if (record.jobOrder !== undefined) this.#job = await this.#readJob(record.jobOrder);
   }
 
   /** `found` is what the service manager knows of the unit. */
@@ -96,11 +96,14 @@ export class Replica {
   /** Resolves before the launch, whose problems appear in the state. */
   async start(order: number): Promise<void> {
     if (!this.#monitor.isStopped && order === this.#order) return;
-    const { jobs, clock } = this.#host;
-    if (this.#unit.settings.mode === "job") this.#job = await this.#step(() => jobs.read(this.#unit.name));
+    if (this.#unit.settings.mode === "job")
+      await this.#step(async () => {
+        await this.#save({ ...this.#record, jobOrder: order });
+        this.#job = await this.#readJob(order);
+      });
     this.#order = order;
-    if (this.#job?.order === order) this.#monitor.finish(this.#job.result ?? interrupted);
-    else this.#monitor.start(clock.now());
+    if (this.#job) this.#monitor.finish(this.#job.result ?? interrupted);
+    else this.#monitor.start(this.#host.clock.now());
     this.#advance();
   }
 
@@ -154,8 +157,7 @@ export class Replica {
     this.#timer?.cancel();
     const { wakeAt, run, result } = this.#monitor;
     this.#timer = Number.isFinite(wakeAt) ? clock.at(Instant(wakeAt), () => this.#advance()) : null;
-    if (result && !(this.#job?.order === this.#order && this.#job.result))
-      this.#finishJob({ order: this.#order, result });
+    if (result && !this.#job?.result) this.#finishJob({ order: this.#order, result });
     this.#report();
     const isCurrent = (): boolean => !this.#closed && this.#monitor.run === run;
     if (action === "launch") void this.#launch(isCurrent);
@@ -254,6 +256,11 @@ export class Replica {
     if (this.#unit.settings.network === "overlay") await detach(this.#unit, this.#host);
     this.#address = null;
     await removeRunFiles(this.#unit);
+  }
+
+  async #readJob(order: number): Promise<JobRecord | null> {
+    const job = await this.#host.jobs.read(this.#unit.name);
+    return job?.order === order ? job : null;
   }
 
   async #save(record: ReplicaRecord): Promise<void> {
