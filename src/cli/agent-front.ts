@@ -6,6 +6,8 @@ import type { Arguments, Command, Group } from "./command.ts";
 import { connectionOptions } from "./common-options.ts";
 import { debug } from "./debug/index.ts";
 import { completeConnection } from "./default-connection.ts";
+import { deploy } from "./deploy/index.ts";
+import { events } from "./events/index.ts";
 import { leave } from "./leave/index.ts";
 import { logs } from "./logs/index.ts";
 import { machine } from "./machine/index.ts";
@@ -15,6 +17,7 @@ import { parse } from "./parse.ts";
 import { gateway, grpcProxy } from "./proxy/index.ts";
 import { run } from "./run/index.ts";
 import { secret } from "./secret/index.ts";
+import { service } from "./service/index.ts";
 import { init, join, reset } from "./setup/index.ts";
 import { snapshot } from "./snapshot/index.ts";
 import { status } from "./status/index.ts";
@@ -29,6 +32,9 @@ const commands: readonly Command[] = [
   reset,
   run,
   status,
+  deploy,
+  service,
+  events,
   member,
   snapshot,
   logs,

@@ -44,9 +44,23 @@ export const machine: Group = {
       ],
       load: async () => (await import("./metadata.ts")).handleMetadata,
     },
-    forMachines("drain", "Move a machine's units elsewhere and stop scheduling units on it", async () => {
-      return (await import("./drain.ts")).handleDrain;
-    }),
+    {
+      ...forMachines(
+        "drain",
+        "Move a machine's units elsewhere and stop scheduling units on it",
+        async () => {
+          return (await import("./drain.ts")).handleDrain;
+        },
+      ),
+      options: {
+        wait: {
+          type: "boolean",
+          describe: "Wait until everything that can move has moved, and list what stays",
+        },
+        timeout: { type: "string", default: "10m", describe: "Time limit for --wait; 0 waits indefinitely" },
+        ...connectionOptions,
+      },
+    },
     forMachines("undrain", "Resume scheduling units on a drained machine", async () => {
       return (await import("./drain.ts")).handleUndrain;
     }),

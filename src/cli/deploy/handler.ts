@@ -1,0 +1,44 @@
+/** `agent deploy`: translates the files here, so that errors can name their lines, and sends the specs. */
+import { escaping } from "../../base/printable.ts";
+import type { DeployRequest, DeployResponse, ServiceChange } from "../../services/core/views.ts";
+import { ServiceFileError } from "../../services/formats/problems.ts";
+import { readServiceFiles } from "../../services/formats/read.ts";
+import type { Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { ServiceApi } from "../service/api.ts";
+import { changeText, followChanges } from "../service/follow.ts";
+import { show } from "../service/output.ts";
+
+export const handleDeploy: Handler = async (given, terminal) => {
+  try {
+    const { environment } = terminal;
+    const files = await readServiceFiles(given.list("file"), {
+      environment,
+      envFile: given.maybe("env-file"),
+    });
+    const api = new ServiceApi(await connect(given, terminal), files.locate);
+    const request: DeployRequest = { services: files.specs, dryRun: given.flag("dry-run") };
+    const response = await api.request<DeployResponse>("POST", "/deploys", request);
+    if (!request.dryRun) return await followChanges(response.changes, api, given, terminal);
+    return show(
+      given,
+      terminal,
+      response,
+      () => `${response.changes.map(previewText).join("")}Dry run: nothing was changed.\n`,
+    );
+  } catch (error) {
+    if (!(error instanceof ServiceFileError)) throw error;
+    terminal.complain(...error.detail.problems.map((problem) => `agent: ${problem}`));
+    return 1;
+  }
+};
+
+function previewText(change: ServiceChange): string {
+  const counts = new Map<string, number>();
+  for (const { host, problem } of change.placement) {
+    const place = host === null ? `cannot be placed: ${problem}` : `on ${host}`;
+    counts.set(place, (counts.get(place) ?? 0) + 1);
+  }
+  const placement = [...counts].map(([place, count]) => `${count} replica${count === 1 ? "" : "s"} ${place}`);
+  return changeText(change) + [...change.diff, ...placement].map((line) => escaping`  ${line}\n`).join("");
+}

@@ -1,0 +1,24 @@
+/** `agent deploy`. */
+import type { Action } from "../command.ts";
+import { rolloutOptions } from "../service/index.ts";
+
+export const deploy: Action = {
+  name: "deploy",
+  positionals: "<file..>",
+  summary: "Deploy services from unit, Quadlet or Compose files, and wait until they are healthy",
+  options: {
+    "dry-run": { type: "boolean", describe: "Show the changes and the placement without deploying" },
+    "env-file": {
+      type: "string",
+      describe: "File of variables for Compose files",
+      defaultDescription: ".env beside the Compose file",
+    },
+    ...rolloutOptions,
+  },
+  examples: [
+    ["deploy web.service", "Deploy a program; a failed rollout is rolled back"],
+    ["deploy web.container db.container", "Deploy two containers, which succeed or roll back together"],
+    ["deploy compose.yaml --dry-run", "Show what would change"],
+  ],
+  load: async () => (await import("./handler.ts")).handleDeploy,
+};

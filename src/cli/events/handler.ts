@@ -1,0 +1,29 @@
+/** `agent events`: long-polls for the events after a cursor. */
+import { escaping } from "../../base/printable.ts";
+import type { EventPage, ServiceEvent } from "../../services/core/views.ts";
+import type { Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { ServiceApi, serviceName } from "../service/api.ts";
+import { timeText, wantsJson } from "../service/output.ts";
+
+/** Below the client's timeout for a response. */
+const waitMs = 5000;
+
+export const handleEvents: Handler = async (given, terminal) => {
+  const api = new ServiceApi(await connect(given, terminal));
+  const service = given.maybe("service");
+  const query = new URLSearchParams(service === undefined ? {} : { service: serviceName(service) });
+  const lineOf = (event: ServiceEvent): string =>
+    wantsJson(given)
+      ? `${JSON.stringify(event)}\n`
+      : escaping`${timeText(event.time)}  ${event.service}  ${event.message}\n`;
+  let page = await api.request<EventPage>("GET", `/events?${query}`);
+  for (;;) {
+    terminal.out(page.events.map(lineOf).join(""));
+    if (!given.flag("follow")) return 0;
+    await terminal.flushed();
+    query.set("after", `${page.cursor}`);
+    query.set("wait", `${waitMs}`);
+    page = await api.poll<EventPage>(`/events?${query}`);
+  }
+};

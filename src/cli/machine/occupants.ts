@@ -1,0 +1,47 @@
+/** The units on a draining machine, and which of them will stay. */
+import type { MachineReplica } from "../../services/core/views.ts";
+import type { UnitExplanation } from "../../units/core/explain.ts";
+import type { ApiClient } from "../client.ts";
+import { FleetApi, type FleetUnit, isGlobal } from "../fleet-api.ts";
+
+export interface Occupant {
+  readonly unit: string;
+  /** Null for a unit that will move, or is stopping. */
+  readonly staysBecause: string | null;
+}
+
+/** None at a server of a release without services. */
+export async function replicasOn(machine: string, client: ApiClient): Promise<Occupant[]> {
+  const response = await client.send("GET", `/argosy/v1/machines/${encodeURIComponent(machine)}/replicas`);
+  if (response.status === 404) return [];
+  if (response.status !== 200) throw client.refusal(response);
+  const { replicas } = client.json<{ replicas: MachineReplica[] }>(response);
+  return replicas.map(({ unit, tiedBy }) => ({ unit, staysBecause: tiedBy }));
+}
+
+export async function occupantsOf(machine: string, client: ApiClient): Promise<Occupant[]> {
+  const fleet = new FleetApi(client);
+  const [replicas, units, states] = await Promise.all([
+    replicasOn(machine, client),
+    fleet.units(),
+    fleet.states(),
+  ]);
+  const occupants = new Map(replicas.map((replica) => [replica.unit, replica]));
+  const reported = new Set(states.filter(({ machineID }) => machineID === machine).map(({ name }) => name));
+  for (const unit of units) {
+    if (occupants.has(unit.name) || !(unit.machineID === machine || reported.has(unit.name))) continue;
+    occupants.set(unit.name, { unit: unit.name, staysBecause: await reasonToStay(unit, machine, client) });
+  }
+  for (const unit of reported) if (!occupants.has(unit)) occupants.set(unit, { unit, staysBecause: null });
+  return [...occupants.values()];
+}
+
+async function reasonToStay(unit: FleetUnit, machine: string, client: ApiClient): Promise<string | null> {
+  if (isGlobal(unit)) return "it is a global unit";
+  if (unit.machineID !== machine) return null;
+  const response = await client.send("GET", `/argosy/v1/units/${encodeURIComponent(unit.name)}/explain`);
+  if (response.status !== 200) return null;
+  const { machines } = client.json<UnitExplanation>(response);
+  const fitsElsewhere = machines.some(({ id, obstacle }) => id !== machine && obstacle === null);
+  return fitsElsewhere ? null : "no other machine is eligible";
+}

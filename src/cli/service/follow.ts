@@ -1,0 +1,123 @@
+/** Follows rollouts to their end. The controller does the work, so interrupting this command changes nothing. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { shortDurationText } from "../../base/duration.ts";
+import { escaping } from "../../base/printable.ts";
+import { defaultRollout } from "../../services/core/spec.ts";
+import type { ServiceChange, ServiceStatus, VersionView } from "../../services/core/views.ts";
+import type { Arguments } from "../command.ts";
+import { CliError } from "../errors.ts";
+import { lastLogLines } from "../logs/last-lines.ts";
+import type { Terminal } from "../terminal.ts";
+import { type ServiceApi, servicePath } from "./api.ts";
+import { show, wantsJson } from "./output.ts";
+import { verdictOf } from "./verdict.ts";
+
+const pollMs = { first: 100, max: 500 } as const;
+
+interface Result {
+  readonly name: string;
+  /** Null if it could not be read. */
+  readonly status: ServiceStatus | null;
+  readonly failure: {
+    readonly reason: string;
+    readonly unit: string | null;
+    readonly log: readonly string[];
+  } | null;
+}
+
+export function changeText({ name, action, version }: ServiceChange): string {
+  const texts = {
+    create: `new service, version ${version}`,
+    update: `update to version ${version}`,
+    scale: `scale version ${version}`,
+    none: `no changes to version ${version}`,
+  };
+  return escaping`${name}: ${texts[action]}\n`;
+}
+
+/** Returns the exit code. */
+export async function followChanges(
+  changes: readonly ServiceChange[],
+  api: ServiceApi,
+  given: Arguments,
+  terminal: Terminal,
+): Promise<number> {
+  if (given.flag("detach")) return show(given, terminal, { changes }, () => changes.map(changeText).join(""));
+  const print = wantsJson(given) ? () => {} : (text: string) => terminal.out(text);
+  print(changes.map(changeText).join(""));
+  const results = await Promise.all(changes.map((change) => follow(change, api, print)));
+  show(given, terminal, { changes, results }, () => "");
+  for (const { name, failure } of results) {
+    if (!failure) continue;
+    terminal.complain(`agent: ${name}: ${failure.reason}`);
+    if (failure.log.length > 0)
+      terminal.complain(`Last log lines of ${failure.unit}:`, ...failure.log.map((line) => `  ${line}`));
+  }
+  return results.some(({ failure }) => failure) ? 1 : 0;
+}
+
+async function follow(
+  change: ServiceChange,
+  api: ServiceApi,
+  print: (text: string) => void,
+): Promise<Result> {
+  const { name } = change;
+  const start = performance.now();
+  let status: ServiceStatus | null = null;
+  let deadlineMs: number | undefined;
+  const failed = async (reason: string, unit: string | null): Promise<Result> => {
+    const log = unit === null ? [] : await lastLogLines(api.client, unit);
+    return { name, status, failure: { reason, unit, log } };
+  };
+  try {
+    for (let shown = new Set<string>(); ; ) {
+      status = await api.poll<ServiceStatus>(servicePath(name));
+      const verdict = verdictOf(change, status);
+      if (verdict.type === "failed") return await failed(verdict.reason, verdict.unit);
+      if (verdict.type === "succeeded") {
+        print(escaping`${name}: version ${change.version} is deployed, ${healthText(status)}\n`);
+        return { name, status, failure: null };
+      }
+      const lines = progressLines(status);
+      for (const line of lines) if (!shown.has(line)) print(escaping`${name}: ${line}\n`);
+      shown = new Set(lines);
+
+      const elapsedMs = performance.now() - start;
+      if (verdict.type === "converging") {
+        deadlineMs ??= await deadlineOf(change, api);
+        const unhealthy = status.replicas.find(({ health }) => health !== "stable" && health !== "healthy");
+        const cause = unhealthy?.problem ? `; ${unhealthy.unit}: ${unhealthy.problem}` : "";
+        if (elapsedMs > deadlineMs)
+          return await failed(
+            `${healthText(status)} after ${shortDurationText(deadlineMs)}${cause}`,
+            unhealthy?.unit ?? null,
+          );
+      }
+      await sleep(Math.min(pollMs.max, Math.max(pollMs.first, elapsedMs / 100)));
+    }
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    return failed(`cannot follow the rollout: ${error.message}`, null);
+  }
+}
+
+async function deadlineOf({ name, version }: ServiceChange, api: ServiceApi): Promise<number> {
+  const { versions } = await api.poll<{ versions: VersionView[] }>(`${servicePath(name)}/history`);
+  return (versions.find((each) => each.version === version)?.spec.rollout ?? defaultRollout).deadlineMs;
+}
+
+function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {
+  return mode === "job" ? status : `${healthy} of ${wanted} replicas healthy`;
+}
+
+function progressLines(status: ServiceStatus): string[] {
+  const { rollout, replicas, mode, updated } = status;
+  const phases: Partial<Record<typeof rollout.phase, string>> = {
+    waiting: "waiting for its dependencies",
+    ready: "ready; waiting for the other services",
+    "rolling-back": `rolling back: ${rollout.failure?.reason}`,
+  };
+  const counts = mode === "job" ? "running the job" : `${healthText(status)}, ${updated} updated`;
+  const problems = replicas.filter(({ problem }) => problem !== null).slice(0, 5);
+  return [phases[rollout.phase] ?? counts, ...problems.map(({ unit, problem }) => `${unit}: ${problem}`)];
+}

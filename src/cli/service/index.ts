@@ -1,0 +1,132 @@
+/** `agent service`: inspect and change deployed services. */
+import type { Action, Group } from "../command.ts";
+import { connectionOptions, outputOption } from "../common-options.ts";
+
+const options: Action["options"] = { ...outputOption, ...connectionOptions };
+
+/** For commands that start a rollout. */
+export const rolloutOptions: Action["options"] = {
+  detach: {
+    type: "boolean",
+    alias: "d",
+    describe: "Return once the change is accepted, without waiting for the rollout",
+  },
+  ...options,
+};
+
+export const service: Group = {
+  name: "service",
+  summary: "Inspect, scale, restart, roll back and remove services",
+  examples: [
+    ["service list", "List the services and their health"],
+    ["service scale web 5", "Run five replicas"],
+    ["service rollback web", "Return to the previous version"],
+  ],
+  commands: [
+    {
+      name: "list",
+      positionals: "",
+      summary: "List the services",
+      options,
+      examples: [
+        ["service list", "Print the services as a table"],
+        ["service list -o json", "Print the services as JSON"],
+      ],
+      load: async () => (await import("./inspect.ts")).handleList,
+    },
+    {
+      name: "status",
+      positionals: "<service>",
+      summary: "Show a service's rollout and replicas, or a job's recent runs",
+      options,
+      examples: [
+        ["service status web", "Show the replicas of web"],
+        ["service status web -o json", "Print the same as JSON"],
+      ],
+      load: async () => (await import("./inspect.ts")).handleStatus,
+    },
+    {
+      name: "scale",
+      positionals: "<service> <replicas>",
+      summary: "Change the number of replicas",
+      options: rolloutOptions,
+      examples: [
+        ["service scale web 5", "Run five replicas"],
+        ["service scale web 0", "Stop all replicas and keep the service"],
+      ],
+      load: async () => (await import("./change.ts")).handleScale,
+    },
+    {
+      name: "restart",
+      positionals: "<service>",
+      summary: "Replace every replica in a rollout, or run a job again",
+      options: rolloutOptions,
+      examples: [
+        ["service restart web", "Replace the replicas and wait"],
+        ["service restart web --detach", "Start the rollout and return"],
+      ],
+      load: async () => (await import("./change.ts")).handleRestart,
+    },
+    {
+      name: "history",
+      positionals: "<service>",
+      summary: "List the versions of a service",
+      options,
+      examples: [
+        ["service history web", "List the versions"],
+        ["service history web -o json", "Include each version's definition"],
+      ],
+      load: async () => (await import("./inspect.ts")).handleHistory,
+    },
+    {
+      name: "rollback",
+      positionals: "<service> [version]",
+      summary: "Abort a rollout, or return to an earlier version",
+      options: rolloutOptions,
+      examples: [
+        ["service rollback web", "Return to the previous version"],
+        ["service rollback web 3", "Deploy version 3 again"],
+      ],
+      load: async () => (await import("./change.ts")).handleRollback,
+    },
+    {
+      name: "remove",
+      positionals: "<service..>",
+      summary: "Stop and delete services; their volumes stay",
+      options: {
+        ...rolloutOptions,
+        detach: {
+          ...rolloutOptions.detach,
+          describe: "Return without waiting for the replicas to be removed",
+        },
+      },
+      examples: [
+        ["service remove web", "Remove one service"],
+        ["service remove web db", "Remove two services"],
+      ],
+      load: async () => (await import("./change.ts")).handleRemove,
+    },
+    {
+      name: "explain",
+      positionals: "<service>",
+      summary: "Explain where each replica is, and which hosts could run another",
+      options,
+      examples: [
+        ["service explain web", "Find out why a replica has no host"],
+        ["service explain web -o json", "Print the same as JSON"],
+      ],
+      load: async () => (await import("./inspect.ts")).handleExplain,
+    },
+    {
+      name: "rebalance",
+      positionals: "[service..]",
+      summary: "Move replicas so that they are spread evenly again",
+      options,
+      examples: [
+        ["service rebalance", "Rebalance all services"],
+        ["service rebalance web", "Rebalance one service"],
+      ],
+      load: async () => (await import("./change.ts")).handleRebalance,
+    },
+  ],
+};

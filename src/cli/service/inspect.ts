@@ -1,0 +1,125 @@
+/** `agent service list`, `status`, `history` and `explain`. */
+import { escaping } from "../../base/printable.ts";
+import type {
+  ServiceExplanation,
+  ServiceStatus,
+  ServiceSummary,
+  VersionView,
+} from "../../services/core/views.ts";
+import type { Arguments, Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { table } from "../table.ts";
+import { ServiceApi, servicePath } from "./api.ts";
+import { show, timeText } from "./output.ts";
+
+type Cell = string | number | null;
+
+function reading<Body extends object>(
+  pathOf: (given: Arguments) => string,
+  textOf: (body: Body) => string,
+): Handler {
+  return async (given, terminal) => {
+    const body = await new ServiceApi(await connect(given, terminal)).request<Body>("GET", pathOf(given));
+    return show(given, terminal, body, () => textOf(body));
+  };
+}
+
+function ofService(suffix: string): (given: Arguments) => string {
+  return (given) => servicePath(given.text("service")) + suffix;
+}
+
+function columns<Row>(rows: readonly Row[], cells: Readonly<Record<string, (row: Row) => Cell>>): string {
+  const texts = rows.map((row) => Object.values(cells).map((cell) => String(cell(row) ?? "")));
+  return table(Object.keys(cells), texts);
+}
+
+export const handleList: Handler = reading<{ services: ServiceSummary[] }>(
+  () => "/services",
+  ({ services }) =>
+    columns(services, {
+      SERVICE: ({ name }) => name,
+      VERSION: ({ version }) => version,
+      STATUS: ({ status }) => status,
+      HEALTHY: ({ mode, healthy, wanted }) => (mode === "job" ? null : `${healthy}/${wanted}`),
+      RESTARTS: ({ restarts }) => restarts,
+      EXIT: ({ exitStatus }) => exitStatus,
+      IMAGE: ({ image }) => image,
+    }),
+);
+
+export const handleStatus: Handler = reading<ServiceStatus>(ofService(""), (service) => {
+  const { name, mode, status, version, image, healthy, wanted, rollout, replicas, runs, nextRunAt } = service;
+  const facts: [label: string, value: Cell][] = [
+    [mode === "job" ? "Job" : "Service", name],
+    ["Status", mode === "job" ? status : `${status}, ${healthy} of ${wanted} replicas healthy`],
+    ["Version", version ?? "none"],
+    ["Image", image],
+    ["Rollout", `version ${rollout.version}, ${rollout.phase}, started ${timeText(rollout.startedAt)}`],
+    ["Failure", rollout.failure?.reason ?? null],
+    ["Next run", timeText(nextRunAt) || null],
+  ];
+  const parts = [
+    facts
+      .map(([label, value]) => (value === null ? "" : escaping`${`${label}:`.padEnd(10)}${value}\n`))
+      .join(""),
+  ];
+  if (replicas.length > 0)
+    parts.push(
+      columns(replicas, {
+        REPLICA: ({ unit }) => unit,
+        VERSION: ({ version }) => version,
+        HOST: ({ host }) => host,
+        ADDRESS: ({ address }) => address,
+        HEALTH: ({ health }) => health,
+        RESTARTS: ({ restarts }) => restarts,
+        EXIT: ({ exitStatus }) => exitStatus,
+        PROBLEM: ({ problem }) => problem,
+      }),
+    );
+  if (runs.length > 0)
+    parts.push(
+      columns(runs, {
+        RUN: ({ unit }) => unit,
+        VERSION: ({ version }) => version,
+        ATTEMPT: ({ attempt }) => attempt,
+        HOST: ({ host }) => host,
+        STATE: ({ state }) => state,
+        EXIT: ({ exitStatus }) => exitStatus,
+        STARTED: ({ startedAt }) => timeText(startedAt),
+        FINISHED: ({ finishedAt }) => timeText(finishedAt),
+      }),
+    );
+  return parts.join("\n");
+});
+
+export const handleHistory: Handler = reading<{ versions: VersionView[] }>(
+  ofService("/history"),
+  ({ versions }) =>
+    columns(versions, {
+      VERSION: ({ version }) => version,
+      CREATED: ({ createdAt }) => timeText(createdAt),
+      OUTCOME: ({ outcome }) => outcome,
+      CAUSE: ({ cause }) => cause,
+      RUNS: ({ spec }) =>
+        spec.container?.image ??
+        spec.unit.findLast(({ name }) => name === "ExecStart")?.value.slice(0, 60) ??
+        null,
+    }),
+);
+
+export const handleExplain: Handler = reading<ServiceExplanation>(
+  ofService("/explain"),
+  ({ replicas, hosts }) =>
+    [
+      columns(replicas, {
+        REPLICA: ({ unit }) => unit,
+        HOST: ({ host }) => host,
+        REASON: ({ reason }) => reason,
+      }),
+      columns(hosts, {
+        MACHINE: ({ id }) => id.slice(0, 8),
+        HOST: ({ name }) => name,
+        "ANOTHER REPLICA": ({ obstacle }) => obstacle ?? "eligible",
+      }),
+    ].join("\n"),
+);
