@@ -40,7 +40,7 @@ export const init: Action = {
     },
     "new-ca": {
       type: "boolean",
-      describe: "Discard the snapshot's CA, hosts and credentials, and keep only its data",
+      describe: "Discard the snapshot's CA, hosts, credentials and secrets, and keep its other data",
     },
   },
   examples: [

@@ -97,7 +97,8 @@ async function establishAuthority(
     return recoveryKey;
   }
   if (existing && !newCa) {
-    const advice = "pass its key with --recovery-key-file, or pass --new-ca and join every host again";
+    const advice =
+      "pass its key with --recovery-key-file, or pass --new-ca, which deletes the secrets, and join every host again";
     throw new TrustError("trust.invalid", `the snapshot is from a secured cluster; ${advice}`);
   }
   if (existing) {
