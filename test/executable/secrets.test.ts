@@ -16,7 +16,7 @@ test("secrets", { skip: notBuilt, timeout: 120_000 }, async (t) => {
   writeFileSync(join(directory, "value"), value);
   t.equal(await must("secret create db --file value"), "Created secret db");
   t.match(await agent("secret create big --file /dev/zero"), { code: 1, stderr: /limit of 64 KiB/ });
-  t.match(JSON.parse(await must("secret update db --file value -o json")), { name: "db", version: 2 });
+  t.equal(await must("secret update db --file value"), "Updated secret db");
   t.match(await must("secret list"), /^NAME +VERSION +CREATED +UPDATED\ndb +2 /);
 
   const admin = (host: string) => new ApiClient(`unix://${cluster.socketOf(host)}`);

@@ -14,6 +14,9 @@ import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
+import { ServiceApi } from "../service/api.ts";
+import { followChanges } from "../service/follow.ts";
+import { show, wantsJson } from "../service/output.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** The prompt drops what is typed beyond this length. */
@@ -24,18 +27,16 @@ export const handleCreate: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const value = await readValue(name, given, terminal);
   const created = await request<SecretView>(client, "POST", "", { name, value });
-  print({ given, terminal }, created, `Created secret ${name}`);
-  return 0;
+  return show(given, terminal, created, () => `Created secret ${name}\n`);
 };
 
 export const handleUpdate: Handler = async (given, terminal) => {
   const name = checkedSecretName(given.text("name"));
   const client = await connect(given, terminal);
   const value = await readValue(name, given, terminal);
-  const updated = await request<SecretUpdate>(client, "PUT", `/${name}`, { value });
-  const services = updated.changes.map((change) => change.name).join(", ");
-  print({ given, terminal }, updated, `Updated secret ${name}${services && `; rolling out ${services}`}`);
-  return 0;
+  const { changes } = await request<SecretUpdate>(client, "PUT", `/${name}`, { value });
+  if (!wantsJson(given)) terminal.out(`Updated secret ${name}\n`);
+  return followChanges(changes, new ServiceApi(client), given, terminal);
 };
 
 export const handleList: Handler = async (given, terminal) => {
@@ -52,17 +53,8 @@ export const handleList: Handler = async (given, terminal) => {
 export const handleRemove: Handler = async (given, terminal) => {
   const name = checkedSecretName(given.text("name"));
   await request(await connect(given, terminal), "DELETE", `/${name}`);
-  print({ given, terminal }, { name }, `Removed secret ${name}`);
-  return 0;
+  return show(given, terminal, { name }, () => `Removed secret ${name}\n`);
 };
-
-function print(
-  { given, terminal }: { given: Arguments; terminal: Terminal },
-  json: object,
-  text: string,
-): void {
-  terminal.out(`${given.text("output") === "json" ? JSON.stringify(json, null, 2) : text}\n`);
-}
 
 async function request<Response>(
   client: ApiClient,
