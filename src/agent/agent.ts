@@ -40,6 +40,7 @@ import { openSecrets, registerLogs } from "./logs-and-secrets.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { openMonitors, opsOf } from "./ops.ts";
 import { probeServer } from "./plain-hosts.ts";
+import { openServices } from "./services-of-agent.ts";
 import { openAddressesOf, StatusGatherer } from "./status.ts";
 import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
 
@@ -137,10 +138,12 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   };
   const secrets = openSecrets({ machineId }, { kv, security, clock });
   const { fetchSecrets } = secrets;
+  const shell = { kv, leader, pass, tls: servers, scope, clock, logger };
+  const services = openServices(config, { ...shell, server, secrets });
   units = await openUnits(
     config,
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
-    { kv, leader, pass, fetchSecrets, tls: servers, scope, clock, logger, left: () => given.left?.() },
+    { ...shell, fetchSecrets, startController: services.startController, left: () => given.left?.() },
   );
   const tls = openClientTls(config, { ...modules, policy: security?.tls });
   const logs = { units: units.module, security, pass: storePass, tls: servers, scope, clock };
@@ -152,7 +155,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     network: new NetworkOperator({ network: () => network, clock, random: given.random }),
     units,
     async serviceRoutes(http) {
-      await secrets.routes(http, { usersOf: async () => [], roll: async () => [] });
+      await services.routes(http, logs.units.view);
       await registerLogs(http, { ...config, machineId }, logs);
     },
     metrics,
@@ -165,6 +168,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     logger,
   });
   scope.defer(() => api.close(drainMs));
+  scope.defer(() => services.endWaits());
   scope.defer(await openMonitors(config.metrics.listen, { ...health, tls, logger }));
   const access = accessOf(config);
   const shared = { kv, admin, server, security, uncertified, units, metrics, access, tls, clock, logger };

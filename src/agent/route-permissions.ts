@@ -22,6 +22,15 @@ const reading: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 const openRoutes =
   /^\/(?:(?:v3|v3beta|v3alpha|v2)\/|(?:version|health|metrics|debug\/vars)$|(?:livez|readyz)(?:\/|$))/;
 const reportRoute = "/argosy/v1/machines/:id/report";
+const forwardRoute = "/argosy/v1/engine/services";
+const serviceReads = [
+  "/services",
+  "/services/:name",
+  "/services/:name/history",
+  "/services/:name/explain",
+  "/machines/:id/replicas",
+  "/events",
+];
 const checkRoute = "/argosy/v1/network/check";
 const fleetRoutes = /^\/(?:fleet\/v1|v1-alpha)(?:\/|$)/;
 
@@ -64,6 +73,7 @@ export function needs(options: {
     ["/argosy/v1/engine/units/:name/explanation", read([fleet], true)],
     ["/argosy/v1/engine/units/:name/settled", read([fleet], true)],
     ["/argosy/v1/host-logs/:name", { type: "agent" }],
+    ...serviceReads.map((path) => [`/argosy/v1${path}`, read([fleet])] as const),
     ["/argosy/v1/units/:name/explain", read([fleet])],
     ["/argosy/v1/units/:name/settled", read([fleet])],
   ]);
@@ -71,7 +81,7 @@ export function needs(options: {
     const reads = reading.has(method);
     if (route === undefined) return reads ? null : { type: "root" };
     if (openRoutes.test(route)) return null;
-    if (route === reportRoute) return { type: "agent" };
+    if (route === reportRoute || route === forwardRoute) return { type: "agent" };
     if (!reads) return { type: route === checkRoute ? "probe" : "root" };
     return byRoute.get(route) ?? (fleetRoutes.test(route) ? read([fleet]) : { type: "root" });
   };

@@ -1,4 +1,4 @@
-/** The HTTP form of the errors of logs and secrets. */
+/** The HTTP form of the errors of services, logs and secrets. */
 import type { FastifyReply } from "fastify";
 import { replyWithError } from "../api/argosy-errors.ts";
 import { ServiceError, statusOfServiceError } from "./core/errors.ts";
@@ -6,6 +6,6 @@ import { ServiceError, statusOfServiceError } from "./core/errors.ts";
 /** Anything but an AgentError is a bug and is thrown on. */
 export function replyWithServiceError(reply: FastifyReply, error: unknown): FastifyReply {
   if (!(error instanceof ServiceError)) return replyWithError(reply, error);
-  const { code } = error.detail;
-  return reply.code(statusOfServiceError[code]).send({ error: { code, message: error.message } });
+  const { code, at } = error.detail;
+  return reply.code(statusOfServiceError[code]).send({ error: { code, message: error.message, at } });
 }

@@ -72,6 +72,8 @@ export interface JobRun {
   readonly exitStatus: number | null;
   readonly startedAt: number;
   readonly finishedAt: number | null;
+  /** Why it did not succeed. */
+  readonly problem: string | null;
 }
 
 /** GET /services/NAME. */

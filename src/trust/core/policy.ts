@@ -109,6 +109,15 @@ export const routeRules: ReadonlyMap<string, RouteRule> = new Map([
     read: admins,
     write: admins,
   }),
+  ...routes(api, "/deploys /rebalance /services /services/:name /events /machines/:id/replicas", {
+    read: viewers,
+    write: operators,
+  }),
+  ...routes(`${api}/services/:name`, "/history /explain /scale /restart /rollback", {
+    read: viewers,
+    write: operators,
+  }),
+  ...routes(api, "/engine/services", { read: nobody, write: admins, routine: true }),
   ...routes(api, "/secrets /secrets/:name", { read: viewers, write: operators }),
   // Programs print secrets and personal data, so viewers may not read logs.
   ...routes(api, "/logs/:name", { read: operators, write: nobody }),

@@ -1,0 +1,88 @@
+/** What the store holds of a service. See docs/internals/format-services.md. */
+import { recordsPrefix } from "../../units/core/registry.ts";
+import type { ServiceSpec } from "./spec.ts";
+import type { JobRun, RolloutPhase, RolloutView, ServiceEvent } from "./views.ts";
+
+/** A controller leaves records of another format alone. */
+export const recordFormat = 1;
+/** Event records form a ring of this many keys. */
+export const eventSlots = 500;
+
+export const recordKeys = {
+  state: (service: string): string => `state/${service}`,
+  version: (service: string, version: number): string => `versions/${service}/${version}`,
+  events: (slot: number): string => `events/${slot}`,
+};
+
+export function storeKey(recordKey: string): string {
+  return recordsPrefix + recordKey;
+}
+
+/** Never changes once it is written. */
+export interface Version {
+  readonly version: number;
+  readonly createdAt: number;
+  readonly cause: string;
+  readonly spec: ServiceSpec;
+  /** `spec.network` with the cluster's default applied. */
+  readonly network: "overlay" | "host";
+  readonly secretVersions: Readonly<Record<string, number>>;
+}
+
+export interface Target {
+  readonly version: number;
+  readonly replicas: ServiceSpec["replicas"];
+}
+
+export interface Rollout extends Omit<RolloutView, "version"> {
+  /** The same for all services of one deploy. */
+  readonly id: string;
+  /** The other services that this deploy changes. */
+  readonly peers: readonly string[];
+}
+
+export interface ServiceState {
+  readonly format: typeof recordFormat;
+  readonly name: string;
+  /** What the last successful rollout deployed, and the version before that. */
+  readonly stable: Target | null;
+  readonly previous: number | null;
+  /** What the latest rollout deploys, or tried to. */
+  readonly target: Target;
+  readonly rollout: Rollout;
+  /** The versions that are kept, oldest first, and those of them whose rollout failed. */
+  readonly versions: readonly number[];
+  readonly failed: readonly number[];
+  readonly nextSerial: number;
+  /** Machines that hold data of the named volumes. */
+  readonly homes: readonly string[];
+  /** Replicas that a rebalance is replacing. */
+  readonly evicted: readonly string[];
+  /** Unhealthy replicas moved since all were last healthy; the exponent of the backoff. */
+  readonly moves: number;
+  /** The machine that the last of them was on. */
+  readonly avoid: string | null;
+  /** No tick up to this time may start. */
+  readonly lastTick: number;
+  /** Newest first. */
+  readonly runs: readonly JobRun[];
+  /** The rollout whose run of an unscheduled job has been started. */
+  readonly ranFor: string | null;
+  readonly removing: boolean;
+}
+
+export type EventRecord = readonly ServiceEvent[];
+
+/** What should run now. */
+export function goalOf({ rollout: { phase }, stable, target, removing }: ServiceState): Target | null {
+  if (removing) return null;
+  return phase === "waiting" || hasFailed(phase) ? stable : target;
+}
+
+export function hasFailed(phase: RolloutPhase): boolean {
+  return phase === "rolling-back" || phase === "rolled-back";
+}
+
+export function isInProgress(phase: RolloutPhase): boolean {
+  return phase !== "deployed" && phase !== "rolled-back" && phase !== "paused";
+}

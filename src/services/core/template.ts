@@ -1,0 +1,115 @@
+/** From a version of a service to the units of its replicas, and what the version implies for a rollout. */
+import { globMatches } from "../../units/core/glob.ts";
+import type { Unit } from "../../units/core/registry.ts";
+import { type ReplicaNeeds, replicaNeedsOptions } from "../../units/core/replica.ts";
+import { type Requirements, requirementsOf } from "../../units/core/requirements.ts";
+import type { LostMode } from "../../units/core/state.ts";
+import { serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
+import type { Version } from "./records.ts";
+import { replicaName, settingsOptions } from "./replica-unit.ts";
+import { isNamedVolume, type ServiceSpec } from "./spec.ts";
+
+/** Where one replica must, or should not, go. */
+export interface Position {
+  readonly machine?: string | undefined;
+  readonly avoid?: string | undefined;
+}
+
+export function replicaText(version: Version, position: Position): string {
+  return serializeUnitFile(replicaOptions(version, position));
+}
+
+/** A replica that is in no registry, for asking the engine where it would go. */
+export function trialUnit(version: Version, index: number, position: Position = {}): Unit {
+  const name = `${version.spec.name}@trial-${index}.service`;
+  const options = replicaOptions(version, position);
+  const requirements = requirementsOf(name, options);
+  return {
+    name,
+    content: { hash: "", text: "", options },
+    requirements,
+    desired: "loaded",
+    order: 0,
+    target: null,
+  };
+}
+
+function replicaOptions(version: Version, { machine, avoid }: Position): UnitOption[] {
+  const { spec, network, secretVersions } = version;
+  const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
+  const secrets = spec.secrets.map((use) => ({ ...use, version: secretVersions[use.name] ?? 0 }));
+  const fleet = (name: string, value: string): UnitOption => ({ section: "X-Fleet", name, value });
+  return [
+    ...spec.unit.filter(({ section }) => section !== "X-Fleet"),
+    // The first MachineID= and the last Lost= count.
+    ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
+    ...spec.unit.filter(({ section }) => section === "X-Fleet"),
+    ...(isTiedOncePlaced(spec) ? [fleet("Lost", "wait")] : []),
+    ...replicaNeedsOptions({ ...needsOf(version), avoid: avoid ?? null }),
+    ...settingsOptions({
+      ...{ service, mode, network, container, health, cpuMillis, memoryBytes, volumes, publish, secrets },
+      healthyForMs: spec.rollout.healthyForMs,
+    }),
+  ];
+}
+
+export function needsOf(version: Version): ReplicaNeeds {
+  const { spec, network } = version;
+  return {
+    service: spec.name,
+    version: version.version,
+    cpuMillis: spec.cpuMillis ?? 0,
+    memoryBytes: spec.memoryBytes ?? 0,
+    spread: spec.spread,
+    features: [
+      ...(spec.container ? ["podman"] : spec.volumes.length > 0 ? ["systemd"] : []),
+      ...(network === "overlay" ? ["overlay"] : []),
+    ],
+    exclusive: [
+      ...hostPortsOf(version).map((port) => `port ${port}`),
+      ...(hasNamedVolume(spec) ? [`the volume of ${spec.name}`] : []),
+    ],
+    avoid: null,
+    once: spec.mode === "job",
+  };
+}
+
+/** Such as `80/tcp`. With Network=host, the port of the health check is the only other one that is known. */
+export function hostPortsOf({ spec: { publish, health }, network }: Version): string[] {
+  const ports = publish.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
+  if (network === "host" && health && "port" in health.probe) ports.push(`${health.probe.port}/tcp`);
+  return [...new Set(ports)];
+}
+
+export function hasNamedVolume(spec: ServiceSpec): boolean {
+  return spec.volumes.some(isNamedVolume);
+}
+
+/** Such a replica is placed first, and launched when its unit names that machine. */
+export function isTiedOncePlaced(spec: ServiceSpec): boolean {
+  return spec.mode === "job" || hasNamedVolume(spec);
+}
+
+/** The user's [X-Fleet] constraints. */
+export function constraintsOf({ name, unit }: ServiceSpec): Requirements {
+  return requirementsOf(replicaName(name, 1), unit);
+}
+
+/** True if a replica and its replacement may not run at the same time, even on different hosts. */
+export function forbidsOverlap(spec: ServiceSpec, defaultLost: LostMode): boolean {
+  const { order } = spec.rollout;
+  if (hasNamedVolume(spec) || order === "stop-first") return true;
+  return order === null && (constraintsOf(spec).lost ?? defaultLost) === "stop";
+}
+
+/** True if a rollout to this version stops each old replica before it starts the new one. */
+export function stopsFirst(version: Version, defaultLost: LostMode): boolean {
+  const { spec } = version;
+  if (forbidsOverlap(spec, defaultLost)) return true;
+  if (spec.rollout.order === "start-first") return false;
+  const sibling = replicaName(spec.name, 2);
+  return (
+    hostPortsOf(version).length > 0 ||
+    constraintsOf(spec).conflicts.some((glob) => globMatches(glob, sibling))
+  );
+}
