@@ -14,30 +14,34 @@ const settings = `
 [containers]
 cgroups = "disabled"
 log_driver = "k8s-file"
-[network]
-network_backend = "cni"
-default_network = "argosy"
 [engine]
 cgroup_manager = "cgroupfs"
 runtime = "crun"
 events_logger = "none"
 `;
 
+const cniSettings = '[network]\nnetwork_backend = "cni"\ndefault_network = "argosy"\n';
+
 /** An image of busybox alone. */
 const image = `set -e
 mkdir -p /tmp/image/bin
 cp /bin/busybox /tmp/image/bin
-for name in sh nc sleep; do ln -s busybox /tmp/image/bin/$name; done
+for name in sh nc sleep cat httpd mkdir test; do ln -s busybox /tmp/image/bin/$name; done
 tar -C /tmp/image -c . | podman import - box`;
 
-/** What docs/guide/containers.md says, and podman told to use it. */
-export async function preparePodman(cluster: Cluster, host: Host): Promise<void> {
-  host.write("/etc/containers/containers.conf", settings);
+/** Configures podman for a lab host, and imports the image as `localhost/box`. */
+export async function installImage(host: Host, moreSettings = ""): Promise<void> {
+  host.write("/etc/containers/containers.conf", settings + moreSettings);
   host.write(
     "/etc/containers/storage.conf",
     '[storage]\ndriver = "vfs"\nrunroot = "/run/store"\ngraphroot = "/var/store"\n',
   );
+  await host.must(image);
+}
+
+/** What docs/guide/containers.md says, and podman told to use it. */
+export async function preparePodman(cluster: Cluster, host: Host): Promise<void> {
   await cluster.agent(host, "net", "cni", "install", "/usr/lib/cni");
   host.write("/etc/cni/net.d/10-argosy.conflist", await cluster.agent(host, "net", "cni", "config"));
-  await host.must(image);
+  await installImage(host, cniSettings);
 }

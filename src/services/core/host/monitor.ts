@@ -31,6 +31,8 @@ const startingMs = 120_000;
 /** Without a check, a process must run this long to be healthy: at first, and after a failure. */
 const settleMs = 200;
 const recoverMs = 5000;
+/** Checks that run together cost a third of the CPU time of checks that each wake the process. */
+const batchMs = 1000;
 const backoffMaxMs = 60_000;
 /** Being healthy for this long resets the backoff. */
 const backoffResetMs = 30_000;
@@ -266,7 +268,7 @@ export class ReplicaMonitor {
     if (this.#health !== "stable") this.#health = now >= stableAt ? "stable" : "healthy";
     const isPolled = health !== null && health.probe.type !== "notify";
     this.#checkAt = Math.min(
-      isPolled ? now + health.intervalMs : never,
+      isPolled ? nextCheckAt(now, health.intervalMs) : never,
       this.#health === "stable" ? never : stableAt,
     );
   }
@@ -332,4 +334,8 @@ export class ReplicaMonitor {
     this.#checkAt = never;
     this.#stopAt = never;
   }
+}
+
+function nextCheckAt(now: number, intervalMs: number): number {
+  return intervalMs < 2 * batchMs ? now + intervalMs : Math.floor((now + intervalMs) / batchMs) * batchMs;
 }

@@ -69,7 +69,7 @@ test("a container's arguments and environment stay text", async (t) => {
     ";",
     "%n",
     "$A",
-    "${A}",
+    `\${A}`,
     "$$",
     "a\nExecStartPre=/bin/x",
     `"'`,
