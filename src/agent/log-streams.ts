@@ -5,6 +5,7 @@ import type { Scope } from "../base/scope.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { Commands } from "../host/command/commands.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
+import { recordKeys } from "../services/core/records.ts";
 import { isHostUnit, JournalReader } from "../services/logs/journal.ts";
 import { LogFilesReader } from "../services/logs/log-files.ts";
 import type { OpenLogReader } from "../services/logs/ports.ts";
@@ -35,10 +36,7 @@ export async function openLogStreams(config: LogsConfig, modules: LogsModules): 
     openReader: await readerOf(config, { loadedUnits, clock }),
     hosts: () => hostsOf(config, modules),
     hasUnit: (name) => view.reached(1).then(() => view.registry.units.has(name)),
-    hasService: (name) =>
-      view
-        .reached(1)
-        .then(() => [...view.registry.records.keys()].some((key) => key.split("/").includes(name))),
+    hasService: (name) => view.reached(1).then(() => view.registry.records.has(recordKeys.state(name))),
   });
 }
 
