@@ -70,7 +70,10 @@ export class Problems {
 export function suggestion(name: string, known: readonly string[]): string {
   const lower = known.map((each) => each.toLowerCase());
   const near = nearest(name.slice(0, 64).toLowerCase(), lower);
-  return near === undefined ? "" : `; did you mean ${known[lower.indexOf(near)]}?`;
+  // A name that is longer by several letters, such as UserNS beside User, is another key and not a misspelling.
+  return near === undefined || name.length > near.length + 1
+    ? ""
+    : `; did you mean ${known[lower.indexOf(near)]}?`;
 }
 
 /** A table's entry for a key from a file, which may be `constructor`. */

@@ -99,6 +99,7 @@ export function readContainerSection(
 
 /** Quadlet passes values through ExecStart=, where systemd expands them. Here nothing does. */
 function literal(value: string): string {
+  if (value === "") reject("the value is empty; remove the line");
   return value.replace(/%[%A-Za-z]|\$\$|\$\{[^}]*\}/g, (found) => {
     if (found === "%%" || found === "$$") return found.slice(1);
     reject(`${found} is not expanded; write the value itself, or ${found[0]}${found} for the literal text`);

@@ -30,10 +30,10 @@ export async function readServiceFiles(
 ): Promise<ServiceFiles> {
   const problems = new Problems();
   const drafts: Draft[] = [];
-  const unitNames = files.filter((file) => unitExtensions.includes(extname(file))).map(nameOf);
+  const unitNames = files.filter((file) => unitExtensions.includes(extensionOf(file))).map(nameOf);
   for (const file of files) {
     const text = readTextFile(file);
-    const extension = extname(file);
+    const extension = extensionOf(file);
     if (text === null) throw fileError({ file, line: null }, "no such file");
     if (unitExtensions.includes(extension)) {
       const name = nameOf(file);
@@ -41,7 +41,7 @@ export async function readServiceFiles(
       drafts.push(
         readUnitService({ file, name, text, siblings, isQuadlet: extension === ".container" }, problems),
       );
-    } else if (composeExtensions.includes(extension.toLowerCase())) {
+    } else if (composeExtensions.includes(extension)) {
       const { readComposeServices } = await import("./compose/compose.ts");
       drafts.push(...readComposeServices({ file, text, ...options }, problems));
     } else
@@ -63,6 +63,10 @@ export async function readServiceFiles(
     if (error instanceof ServiceError) throw new ServiceFileError([locate(error.message, error.detail.at)]);
     throw error;
   }
+}
+
+function extensionOf(file: string): string {
+  return extname(file).toLowerCase();
 }
 
 function nameOf(file: string): string {

@@ -24,6 +24,8 @@ const keysBySection: Readonly<Record<string, readonly string[]>> = {
   Container: containerKeys,
 };
 
+const quoted = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
+
 export function readUnitService(source: UnitSource, problems: Problems): Draft {
   const { file, name, isQuadlet, siblings } = source;
   const draft = new Draft(name, { file, line: null });
@@ -65,7 +67,12 @@ function optionsOf({ file, text }: UnitSource, problems: Problems): readonly Loc
   }
   if (!unit) throw fileError({ file, line: null }, "a section header is not of the form [Name]");
   for (const { line, problem } of unit.complaints) problems.add({ file, line }, problem);
-  return unit.options;
+  return unit.options.filter(({ name, value, line }) => {
+    const hasComment = name !== "Description" && /\s#(\s|$)/.test(value.replace(quoted, '""'));
+    if (hasComment)
+      problems.add({ file, line }, `the comment would be part of ${name}=; move it to a line of its own`);
+    return !hasComment;
+  });
 }
 
 function isKnown(option: LocatedOption, { file, isQuadlet }: UnitSource, problems: Problems): boolean {
@@ -101,5 +108,5 @@ function checkValue({ section, name, value }: LocatedOption): void {
       expected('KEY=VALUE, or several pairs as "a=b" "c=d"', value);
   }
   if (section === "Service" && /^(Type|Restart|KillMode|NotifyAccess)$/.test(name) && /[^a-z-]/.test(value))
-    reject(`"${value}" must be one lowercase word, without quotes or a comment`);
+    reject(`"${value}" must be one lowercase word, without quotes`);
 }

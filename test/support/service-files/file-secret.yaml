@@ -1,0 +1,12 @@
+# refused: secrets.db-password file configs
+services:
+  db:
+    image: localhost/postgres:16
+    secrets: [db-password]
+    configs: [tuning]
+secrets:
+  db-password:
+    file: db/password.txt
+configs:
+  tuning:
+    file: db/tuning.conf

@@ -1,0 +1,14 @@
+# refused: ulimits logging reservations restart_policy
+services:
+  search:
+    image: localhost/search:8
+    ulimits:
+      memlock: { soft: -1, hard: -1 }
+    logging:
+      driver: json-file
+    deploy:
+      resources:
+        reservations:
+          memory: 1g
+      restart_policy:
+        condition: on-failure

@@ -1,0 +1,14 @@
+# refused: html driver_opts links
+services:
+  app:
+    image: localhost/files:fpm
+    volumes: [html:/var/www/html]
+  web:
+    image: localhost/nginx:1
+    links: [app]
+    volumes: [html:/var/www/html:ro]
+volumes:
+  html:
+    driver: local
+    driver_opts:
+      type: nfs

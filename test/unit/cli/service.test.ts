@@ -1,0 +1,134 @@
+/** The service commands against scripted responses: the sequences that a real cluster produces only by chance. */
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { type Test, test } from "tap";
+import { verdictOf } from "../../../src/cli/service/verdict.ts";
+import { call } from "./fake-terminal.ts";
+
+type Reply = readonly [status: number, body: object];
+
+/** Each path gives its replies in order and then repeats the last. Other paths are 404. */
+async function scripted(t: Test, script: Record<string, Reply[]>) {
+  const server = createServer((request, response) => {
+    const replies = script[request.url!.replace(/^\/\w+\/v1|\?.*/g, "")] ?? [
+      [404, { error: { message: "not found" } }],
+    ];
+    const [status, body] = replies.length > 1 ? replies.shift()! : replies[0];
+    response.writeHead(status).end(JSON.stringify(body));
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.teardown(() => void server.close());
+  return (line: string) => call(line, { AGENT_ENDPOINT: `http://127.0.0.1:${server.address().port}` });
+}
+
+const change = (action: string, version = 2) => ({ name: "web", action, version, diff: [], placement: [] });
+const status = (phase: string, more = {}, rollout = {}) => ({
+  ...{
+    name: "web",
+    mode: "service",
+    version: 2,
+    wanted: 1,
+    healthy: 1,
+    updated: 1,
+    replicas: [{ problem: null }],
+  },
+  rollout: { version: 2, phase, failure: null, ...rollout },
+  ...more,
+});
+const unavailable: Reply = [503, { error: { message: "no leader" } }];
+
+test("the verdict on a change", async (t) => {
+  const cases = [
+    ["update", status("waiting", { version: 1 }), "rolling"],
+    ["update", status("ready"), "rolling"],
+    ["update", status("rolling-back", { version: 1 }), "rolling"],
+    ["update", status("deployed", { healthy: 0 }), "succeeded"],
+    ["update", status("rolled-back", { version: 1 }), "failed"],
+    ["update", status("paused"), "failed"],
+    ["update", status("deployed", { version: 1 }, { version: 1 }), "failed"],
+    ["scale", status("deployed", { wanted: 2 }), "converging"],
+    ["scale", status("deployed", { wanted: 0 }), "converging"],
+    ["scale", status("rolled-back"), "failed"],
+    ["none", status("deployed", { healthy: 0 }), "converging"],
+    ["none", status("deployed", { mode: "job", healthy: 0 }), "succeeded"],
+    ["none", status("rolled-back", {}, { version: 3 }), "succeeded"],
+    ["none", status("rolled-back", { version: 1 }), "failed"],
+  ];
+  for (const [action, seen, type] of cases)
+    t.equal(verdictOf(change(action), seen).type, type, `${action}, ${seen.rollout.phase}`);
+});
+
+test("a rollout is followed through an outage", async (t) => {
+  const agent = await scripted(t, {
+    "/services/web/restart": [[200, { changes: [change("update")] }]],
+    "/services/web": [[200, status("rolling", { updated: 0 })], unavailable, [200, status("deployed")]],
+  });
+  t.strictSame(await agent("service restart web"), {
+    code: 0,
+    out: "web: update to version 2\nweb: 1 of 1 replicas healthy, 0 updated\nweb: version 2 is deployed, 1 of 1 replicas healthy\n",
+    err: "",
+  });
+});
+
+test("scaling fails at the deadline, and a server's text cannot forge a line", async (t) => {
+  const replicas = [{ unit: "web@2.service", health: "pending", problem: "no room\nweb: done" }];
+  const agent = await scripted(t, {
+    "/services/web/scale": [[200, { changes: [change("scale")] }]],
+    "/services/web": [[200, status("deployed", { healthy: 0, replicas })]],
+    "/services/web/history": [[200, { versions: [{ version: 2, spec: { rollout: { deadlineMs: 150 } } }] }]],
+  });
+  t.match(await agent("service scale web 1"), {
+    code: 1,
+    out: "web@2.service: no room\\nweb: done\n",
+    err: "agent: web: 0 of 1 replicas healthy after 150ms; web@2.service: no room",
+  });
+  t.match(await agent("service scale web many"), { code: 2 });
+  t.match(await agent("service remove .."), { code: 1, err: "not a service name" });
+});
+
+test("a server's rejection names the line of the file", async (t) => {
+  const file = join(t.testdir(), "web.service");
+  writeFileSync(file, "[Service]\nExecStart=/bin/web\n[X-Deploy]\nSecret=key\n");
+  const error = { message: "no such secret", at: { service: "web", field: "secrets" } };
+  const agent = await scripted(t, { "/deploys": [[400, { error }]] });
+  t.strictSame(await agent(`deploy ${file}`), {
+    code: 1,
+    out: "",
+    err: `agent: ${file}, line 4: no such secret\n`,
+  });
+});
+
+test("drain waits for what can move, and names what stays", async (t) => {
+  const [web, db] = [
+    { unit: "web@1.service", tiedBy: null },
+    { unit: "db@1.service", tiedBy: "its volume is on this host" },
+  ];
+  const replicas: Reply[] = [[200, { replicas: [web, db] }]];
+  const global = { name: "all.service", options: [{ section: "X-Fleet", name: "Global", value: "true" }] };
+  const agent = await scripted(t, {
+    "/machines": [
+      [200, { machines: [{ id: "m1" }] }],
+      [204, {}],
+      [200, { machines: [{ id: "m1" }] }],
+      [204, {}],
+    ],
+    "/units": [[200, { units: [global, { name: "pinned.service", machineID: "m1" }] }]],
+    "/state": [[200, { states: [{ name: "all.service", machineID: "m1" }] }]],
+    "/units/pinned.service/explain": [[200, { machines: [{ id: "m2", obstacle: "missing metadata" }] }]],
+    "/machines/m1/replicas": replicas,
+  });
+  t.match(await agent("machine drain m1 --wait --timeout 1ms"), {
+    code: 1,
+    err: "still runs web@1.service after 1ms",
+  });
+  replicas.push(unavailable, [200, { replicas: [db] }]);
+  const { code, out } = await agent("machine drain m1 --wait");
+  t.equal(code, 0);
+  t.strictSame(out.split("\n").slice(1, -1), [
+    "db@1.service stays on m1: its volume is on this host",
+    "all.service stays on m1: it is a global unit",
+    "pinned.service stays on m1: no other machine is eligible",
+    "Machine m1 is drained",
+  ]);
+});
