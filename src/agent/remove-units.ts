@@ -50,6 +50,7 @@ export async function removeUnits(
     if (problem !== null) return { problem };
     await removeFence();
   }
+  await rm(join(dataDir, "replicas"), { recursive: true, force: true });
   return { units };
 }
 

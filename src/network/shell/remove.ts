@@ -13,6 +13,7 @@ import type { Change, Territory } from "../core/kernel-state.ts";
 import { Nft } from "../host/nft/nft.ts";
 import { probeNetwork } from "../host/probe.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
+import { replicaAddressDirectory } from "./cni/attacher.ts";
 import { natDirectory } from "./cni/open.ts";
 import { leftovers } from "./leftovers.ts";
 
@@ -47,7 +48,7 @@ export async function removeOverlay(
   } finally {
     await kernel.close();
   }
-  for (const path of [natDirectory(cniSocket), runDirectory])
+  for (const path of [natDirectory(cniSocket), replicaAddressDirectory, runDirectory])
     await rm(path, { recursive: true, force: true });
   return "removed";
 }

@@ -4,6 +4,10 @@ import { baseOf } from "../../core/address.ts";
 import { problemOf } from "../../core/cni/reply.ts";
 import type { CniPlugin } from "./plugin.ts";
 
+/** A CNI network of its own, so that a container runtime's garbage collection leaves these addresses alone. */
+const replicaNetwork = "argosy-replicas";
+export const replicaAddressDirectory = `/var/lib/cni/networks/${replicaNetwork}`;
+
 interface PublishedPort {
   readonly hostPort: number;
   readonly port: number;
@@ -39,8 +43,7 @@ export class OverlayAttacher {
   async #call(command: string, id: string, netns: string, config: object): Promise<string> {
     const { exitCode, output } = await this.#plugin.answer({
       environment: { CNI_COMMAND: command, CNI_CONTAINERID: id, CNI_NETNS: netns, CNI_IFNAME: "eth0" },
-      // A network of its own, so that a runtime's garbage collection leaves these addresses alone.
-      input: JSON.stringify({ cniVersion: "1.0.0", name: "argosy-replicas", type: "argosy", ...config }),
+      input: JSON.stringify({ cniVersion: "1.0.0", name: replicaNetwork, type: "argosy", ...config }),
       pid: null,
     });
     if (exitCode !== 0) throw new Error(`failed to set up the overlay network: ${problemOf(output)}`);
