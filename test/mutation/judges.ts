@@ -31,6 +31,16 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
     command: (first, count) => ["test/simulation/cluster/run.ts", "--quiet", ...range(first, count)],
     secondsPerSeedMax: 30,
   },
+  services: {
+    about: "whole agents that deploy services under a plan of faults, checked against what really runs",
+    command: (first, count) => [
+      "test/simulation/cluster/run.ts",
+      "--services",
+      "--quiet",
+      ...range(first, count),
+    ],
+    secondsPerSeedMax: 60,
+  },
 };
 
 function range(first: number, count: number): string[] {

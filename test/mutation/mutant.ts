@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 
 /** Who has to notice: what each runs and watches is in judges.ts. */
-export type Judge = "core" | "wal" | "cluster";
+export type Judge = "core" | "wal" | "cluster" | "services";
 
 /** One change of the source. */
 export interface Edit {

@@ -2,9 +2,15 @@
 import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { raftMutants } from "./mutants-raft.ts";
+import { serviceMutants } from "./mutants-services.ts";
 import { walMutants } from "./mutants-wal.ts";
 
-export const mutants: readonly Mutant[] = [...raftMutants, ...walMutants, ...clusterMutants];
+export const mutants: readonly Mutant[] = [
+  ...raftMutants,
+  ...walMutants,
+  ...clusterMutants,
+  ...serviceMutants,
+];
 
 /** The mutant of that name. Throws with the list of names if there is none. */
 export function mutantNamed(name: string): Mutant {

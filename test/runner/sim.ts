@@ -8,8 +8,9 @@ npm run sim -- [--hours H] [--seed N] [--mutant NAME] [--jobs J]
     Each run completes and can take about three cluster-hours; for a shorter run, use --one --minutes M.
     --mutant applies one mutant (see npm run mutants -- --help). A failure prints the command that reproduces it.
 
-npm run sim -- --one --seed N [--count M] [--minutes M] [--story] [--verbose] [--digest] [--plan FILE]
+npm run sim -- --one --seed N [--count M] [--services] [--minutes M] [--story] [--verbose] [--digest] [--plan FILE]
     Run one seed, or M seeds with --count. --story prints the last events of a failed run; --verbose prints all events.
+    --services deploys services during the faults, and checks the rollouts and jobs.
 
 npm run sim -- --shrink --seed N [--minutes M] [--runs MAX] [--lines L] [--keep JSON]
     Minimize a failing run by removing faults, clients, hosts and time for as long as it still fails.

@@ -33,3 +33,17 @@ test(`${hours} cluster-hours of faults`, async (t) => {
   t.equal(code, 0, text);
   t.comment(text);
 });
+
+test("services under faults", async (t) => {
+  const { code, text } = await node(
+    "./cluster/run.ts",
+    "--services",
+    "--seed",
+    process.env.ARGOSY_SEED ?? "1",
+    "--count",
+    "8",
+  );
+  t.equal(code, 0, text);
+  t.match(text, /checkedRemovals [1-9].*rollbacks [1-9].*jobRuns [1-9]/, "the checks had something to check");
+  t.comment(text);
+});

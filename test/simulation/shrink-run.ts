@@ -17,6 +17,7 @@ const { values } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
     minutes: { type: "string" },
+    services: { type: "boolean", default: false },
     keep: { type: "string" },
     /** Runs that the shrinking may take. */
     runs: { type: "string", default: "200" },
@@ -26,7 +27,10 @@ const { values } = parseArgs({
 });
 
 const seed = Number(values.seed);
-const plan = planOf(seed, values.minutes === undefined ? {} : { minutes: Number(values.minutes) });
+const plan = planOf(seed, {
+  services: values.services,
+  ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
+});
 
 // From a turn of the real loop, as runPlan wants it.
 setImmediate(() =>
@@ -43,7 +47,9 @@ function shrinkSeed(): number {
     `${runs} runs: ${plan.faults.length} faults -> ${cut.faults.length}, ${plan.clients} clients -> ${cut.clients.length}`,
   );
   const code = replay(cut);
-  const minutes = values.minutes === undefined ? "" : ` --minutes ${values.minutes}`;
+  const minutes =
+    (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
+    (values.services ? " --services" : "");
   say(`replay: npm run sim -- --shrink --seed ${seed}${minutes} --keep '${JSON.stringify(cut)}'`);
   return code;
 }

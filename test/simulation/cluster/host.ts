@@ -19,20 +19,25 @@ import { serverMeters } from "../../../src/server/maintenance/server-meters.ts";
 import { confirmedViewPath, parseClusterView } from "../../../src/server/membership/cluster-view.ts";
 import { joinCluster } from "../../../src/server/membership/join.ts";
 import type { Server, ServerOptions } from "../../../src/server/server-types.ts";
+import { LeaderAccess } from "../../../src/services/shell/leader-access.ts";
 import { snapshotDiskOn } from "../../../src/storage/snapshot/disk.ts";
 import { SnapshotFiles } from "../../../src/storage/snapshot/snapshot-files.ts";
 import { Wal } from "../../../src/storage/wal/wal.ts";
 import type { KvClient } from "../../../src/store/kv.ts";
 import { readReport } from "../../../src/units/core/report.ts";
+import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
+import type { PeerHttp } from "../../../src/units/shell/ports.ts";
 import { startUnits, type UnitsModule } from "../../../src/units/shell/units.ts";
 import { askEngine } from "../../support/ask-engine.ts";
 import { FakeUnitHost } from "../../support/fake-unit-host.ts";
 import { type SeededRandom, seededRandom } from "../../support/random.ts";
 import { SimDisk } from "../../support/sim-files.ts";
 import { clientKv } from "./client-kv.ts";
+import type { Deployer } from "./deployer.ts";
 import { FakeKernel } from "./kernel.ts";
 import type { SimNetwork } from "./network.ts";
 import type { Plan } from "./plan.ts";
+import { ReplicaHost } from "./replica-host.ts";
 import { StateDisk, type StateDiskModules } from "./state-disk.ts";
 import { type ClockOffsets, SimProcess, type Turns } from "./turns.ts";
 import { processDriver } from "./unit-driver.ts";
@@ -49,6 +54,7 @@ export interface HostModules {
   readonly refused: (host: Host, error: unknown) => void;
   readonly removed: (host: Host) => void;
   readonly logger: (host: Host) => Logger;
+  readonly deployer: Deployer | null;
 }
 
 /** What runs on a host while its process lives. */
@@ -57,6 +63,7 @@ export interface Life {
   readonly scope: Scope;
   server: Server | null;
   units: UnitsModule | null;
+  services?: LeaderAccess;
   network: NetworkModule | null;
   kv: KvClient | null;
   readonly watchers: Set<() => void>;
@@ -80,6 +87,7 @@ export class Host {
   readonly random: SeededRandom;
   readonly #modules: HostModules;
   unitHost: FakeUnitHost;
+  readonly replicas: ReplicaHost;
   kernel: FakeKernel;
   subnetEnv: string | null = null;
   /** What the file says: the subnets that this host holds, one of each family. */
@@ -115,6 +123,7 @@ export class Host {
     this.disk = new SimDisk({ capacityBytes: diskBytes }, { random: disk, clock });
     this.state = new StateDisk({ random: disk, ...modules.chains });
     this.unitHost = this.#newUnitHost();
+    this.replicas = new ReplicaHost(turns, () => this.unitHost);
     this.kernel = new FakeKernel(index);
   }
 
@@ -179,6 +188,7 @@ export class Host {
     if (this.memberId !== null) this.#modules.network.detach(this.memberId, life.process, how === "kill");
     for (const act of [...life.watchers]) act();
     if (how === "power") {
+      this.replicas.observe();
       this.unitHost = this.#newUnitHost();
       this.kernel = new FakeKernel(this.index);
       this.subnetEnv = null;
@@ -297,7 +307,7 @@ export class Host {
         return () => life.watchers.delete(act);
       },
     });
-    if (plan.units > 0) await this.#startUnits(life, server, logger);
+    if (plan.units > 0 || plan.services) await this.#startUnits(life, server, logger);
     if (plan.network) this.#startNetwork(life, server, logger);
   }
 
@@ -355,47 +365,71 @@ export class Host {
   }
 
   async #startUnits(life: Life, server: Server, logger: Logger): Promise<void> {
-    const { plan, network, turns } = this.#modules;
+    const { plan, turns, deployer } = this.#modules;
     const { process } = life;
-    const connect = () => processDriver(this.unitHost.connect(), process, turns);
+    const connect = () => {
+      const driver = processDriver(this.unitHost.connect(), process, turns);
+      return deployer ? this.replicas.wrap(driver, process) : driver;
+    };
+    const shared = {
+      leader: new MemberLeaderLocator(server),
+      clock: process,
+      logger,
+      http: this.#http(server, process),
+    };
+    let engine: EngineContext;
+    if (deployer)
+      life.services = new LeaderAccess({
+        ...shared,
+        kv: deployer.observed(server.kv, () => engine, process),
+        agentPorts: [],
+        serverNames: () => [],
+        secretVersions: async () => new Map(),
+        hasOverlay: async () => false,
+      });
+    const startController = (context: EngineContext) => {
+      engine = context;
+      return life.services!.startController(context);
+    };
     life.units = await startUnits(
       {
         machineId: this.name,
-        incarnation: `${this.name} ${this.random.uint32()}`,
+        incarnation: deployer ? this.name : `${this.name} ${this.random.uint32()}`,
         name: this.name,
         primaryIp: "",
         metadata: {},
+        ...(deployer && { offer: { cpuMillis: 1000, memoryBytes: 2 ** 30, features: ["systemd"] } }),
         // Shorter than many partitions and stand-stills: machines are given up, and fences fire.
         agentTtlMs: Math.max(10_000, plan.electionMs * 3),
       },
       {
+        ...shared,
         kv: server.kv,
         driver: connect(),
         reopenDriver: async () => connect(),
-        leader: new MemberLeaderLocator(server),
-        clock: process,
-        logger,
-        http: {
-          request: async (url, { body, timeoutMs }) => {
-            const to = this.#byUrl(url);
-            const from = { id: server.identity.memberId, process };
-            if (!to?.memberId) throw new Error("nobody answers");
-            const text = body === undefined ? null : JSON.stringify(body);
-            const ask = async (): Promise<string> => {
-              const units = to.life?.units;
-              if (!units) throw new Error("not up yet");
-              const answer =
-                text === null
-                  ? await askEngine(units, url)
-                  : await units.report(readReport(JSON.parse(text) as unknown)!);
-              return JSON.stringify(answer);
-            };
-            return JSON.parse(await network.ask(from, to.memberId, ask, timeoutMs)) as unknown;
-          },
-        },
+        ...(deployer && { startController }),
       },
     );
     life.scope.defer(() => life.units?.close());
+  }
+
+  #http(server: Server, process: SimProcess): PeerHttp {
+    return {
+      request: async (url, { body, timeoutMs }) => {
+        const to = this.#byUrl(url);
+        const from = { id: server.identity.memberId, process };
+        if (!to?.memberId) throw new Error("nobody answers");
+        const text = body === undefined ? null : JSON.stringify(body);
+        const ask = async (): Promise<string> => {
+          const { units, services } = to.life ?? {};
+          if (!units) throw new Error("not up yet");
+          if (text === null) return JSON.stringify(await askEngine(units, url));
+          if (url.endsWith("/services")) return JSON.stringify(await services!.perform(JSON.parse(text)));
+          return JSON.stringify(await units.report(readReport(JSON.parse(text) as unknown)!));
+        };
+        return JSON.parse(await this.#modules.network.ask(from, to.memberId, ask, timeoutMs)) as unknown;
+      },
+    };
   }
 
   #startNetwork(life: Life, server: Server, logger: Logger): void {

@@ -65,6 +65,8 @@ export interface Plan {
   readonly thinkMs: readonly [number, number];
   readonly units: number;
   readonly network: boolean;
+  /** Services are deployed during the faults (deployer.ts). */
+  readonly services?: boolean;
   /** When the faults end. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -73,10 +75,12 @@ export interface Plan {
 export interface PlanOptions {
   /** Simulated minutes; drawn unless given. */
   readonly minutes?: number;
+  readonly services?: boolean;
 }
 
 /** The plan of a seed. */
 export function planOf(seed: number, options: PlanOptions = {}): Plan {
+  if (options.services) return servicePlanOf(seed, options);
   const random = seededRandom(seed);
   const members = random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 7]);
   const hosts = Math.min(7, members + random.below(3));
@@ -113,6 +117,39 @@ export function planOf(seed: number, options: PlanOptions = {}): Plan {
     faults,
   };
 }
+
+/** A fixed set of members at the pace of production, with one slow client. Hosts stay away for longer than the agent TTL too. */
+function servicePlanOf(seed: number, { minutes = 4 }: PlanOptions): Plan {
+  const random = seededRandom(seed);
+  const members = random.pick([3, 3, 4, 5]);
+  const pace = { electionMs: 1000, members, hosts: members, durationMs: minutes * 60_000 };
+  const faults: Fault[] = [];
+  for (let atMs = 10_000; atMs < pace.durationMs; atMs += random.between(1000, 16_000)) {
+    const kind = random.pick(serviceKinds);
+    const isLong = ["power", "kill", "partition"].includes(kind) && random.chance(0.6);
+    faults.push({
+      atMs: Math.round(atMs),
+      ...deedOf(kind, random, isLong ? { ...pace, electionMs: 4000 } : pace)!,
+    });
+  }
+  return {
+    ...{ seed, ...pace, heartbeatMs: 100, snapshotCount: 400, catchUpEntries: 50, segmentBytes: 64 * 1024 },
+    ...{ clients: 1, thinkMs: [0, 20_000], units: 0, network: false, services: true, faults },
+  };
+}
+
+const serviceKinds: readonly Kind[] = [
+  "kill",
+  "power",
+  "power",
+  "restart",
+  "freeze",
+  "partition",
+  "partition",
+  "weather",
+  "move-leader",
+  "clock-step",
+];
 
 type Kind = FaultDeed["type"];
 const kinds: readonly Kind[] = [

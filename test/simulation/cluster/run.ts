@@ -19,6 +19,8 @@ const { values } = parseArgs({
     minutes: { type: "string" },
     /** A plan as JSON, in place of that of the seed. */
     plan: { type: "string" },
+    /** Deploys services instead of running the store's clients. */
+    services: { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
     /** Prints the last lines of what happened, of a run that fails. */
     story: { type: "boolean", default: false },
@@ -47,7 +49,10 @@ nextTurn(() => {
   for (let seed = first; seed < first + count && (hoursMax === null || sum.hours < hoursMax); seed++) {
     const plan: Plan =
       values.plan === undefined
-        ? planOf(seed, values.minutes === undefined ? {} : { minutes: Number(values.minutes) })
+        ? planOf(seed, {
+            services: values.services,
+            ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
+          })
         : (JSON.parse(readFileSync(values.plan, "utf8")) as Plan);
     const outcome = runPlan(plan, {
       storyLines: values.story || values.verbose ? 40_000 : 0,
@@ -97,7 +102,9 @@ function summary(): string {
 
 function fail(seed: number, { violation, atMs, story }: Outcome): void {
   if (values.story || values.verbose) process.stdout.write(`${story.join("\n")}\n`);
-  const minutes = values.minutes === undefined ? "" : ` --minutes ${values.minutes}`;
+  const minutes =
+    (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
+    (values.services ? " --services" : "");
   process.stdout.write(
     `seed ${seed} at ${atMs} ms: ${violation}\nreplay: npm run sim -- --one --seed ${seed}${minutes} --story; smaller: npm run sim -- --shrink --seed ${seed}${minutes}\n`,
   );

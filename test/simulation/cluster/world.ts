@@ -14,6 +14,7 @@ import { seededRandom } from "../../support/random.ts";
 import { startWorkload, type Workload } from "../../workload/workload.ts";
 import { Violation } from "../checks.ts";
 import { ClusterChecks } from "./checks.ts";
+import { Deployer } from "./deployer.ts";
 import { Faults } from "./faults.ts";
 import { Host } from "./host.ts";
 import { SimNetwork } from "./network.ts";
@@ -61,6 +62,7 @@ class World {
   readonly #operator: Operator;
   readonly #faults: Faults;
   readonly #residents: Residents;
+  readonly #deployer: Deployer | null;
   /** In some runs: they cost time. */
   readonly #v2: V2Clients | null;
   #workload: Workload | null = null;
@@ -84,8 +86,14 @@ class World {
       this.#note(message.type.length);
     };
     const narrate = (line: string): void => this.#narrate(line);
+    const violate = (problem: string): void => this.#violate(problem);
+    const random = seededRandom(plan.seed ^ 0x5e41);
+    this.#deployer = plan.services
+      ? new Deployer({ plan, turns, clock: this.#clock, random, hosts: this.#hosts, narrate, violate })
+      : null;
     const modules = {
       plan,
+      deployer: this.#deployer,
       turns,
       network: this.#network,
       hosts: this.#hosts,
@@ -129,10 +137,10 @@ class World {
       clock: this.#clock,
       hosts: this.#hosts,
       hostFor: (client) => this.#hostFor(client),
-      violate: (problem) => this.#violate(problem),
+      violate,
     });
     this.#v2 =
-      plan.seed % 3 === 0
+      plan.seed % 3 === 0 && !plan.services
         ? new V2Clients({
             turns,
             clock: this.#clock,
@@ -181,6 +189,7 @@ class World {
         items,
         units: this.#residents.units,
         ...this.#v2?.counts,
+        ...this.#deployer?.counts,
       },
       story: this.#story,
       history: this.#workload!.history(),
@@ -205,6 +214,7 @@ class World {
       );
       this.#residents.start();
       this.#v2?.start();
+      this.#deployer?.start();
     });
   }
 
@@ -243,6 +253,7 @@ class World {
     turns.enter(null, () => {
       this.#operator.patient = true;
       this.#faults.end();
+      this.#deployer?.stop();
     });
     const healedMs = turns.now;
     if (!this.#until(patienceMs, () => this.#leader() !== null)) return ["no leader after the faults ended"];
@@ -265,6 +276,8 @@ class World {
     if (!this.#until(patienceMs, () => this.#allEqual())) return [`not equal at the end: ${this.#stands()}`];
     if (!this.#until(patienceMs, () => this.#residents.allRunOnce()))
       return ["not every unit runs on one machine"];
+    if (this.#deployer && !this.#until(patienceMs * 3, () => this.#deployer!.problem() === null))
+      return [this.#deployer.problem()!];
     return [];
   }
 
@@ -325,6 +338,7 @@ class World {
       if (life?.process === process && life.server) this.#checks.rested(life.server.raft);
     }
     this.#residents.look();
+    this.#deployer?.look();
     if (this.#violation !== null) throw new Violation(this.#violation);
   }
 

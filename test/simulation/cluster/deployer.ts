@@ -1,0 +1,238 @@
+/**
+ * Deploys, scales, drains and rolls back services during the faults, and checks the controller against what really runs:
+ *
+ * - A proven replica is removed only while enough others are proven too.
+ * - A deploy with a bad version is never recorded as deployed, in any of its services.
+ * - No tick of a job starts twice, and a service with Lost=stop never has more than its replicas running.
+ * - Once the faults are over, every rollout ends, and exactly the deployed versions run.
+ */
+import { utf8 } from "../../../src/base/bytes.ts";
+import { AgentError } from "../../../src/base/errors.ts";
+import { Instant } from "../../../src/base/ids.ts";
+import type { Clock } from "../../../src/base/ports.ts";
+import { Catalog } from "../../../src/services/core/catalog.ts";
+import type { ServiceState } from "../../../src/services/core/records.ts";
+import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/services/core/spec.ts";
+import type { LeaderAccess } from "../../../src/services/shell/leader-access.ts";
+import type { KvClient } from "../../../src/store/kv.ts";
+import { drainingKey } from "../../../src/units/core/report.ts";
+import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
+import type { SeededRandom } from "../../support/random.ts";
+import type { Host, Life } from "./host.ts";
+import type { Plan } from "./plan.ts";
+import { healthyForMs } from "./replica-host.ts";
+import type { Turns } from "./turns.ts";
+
+export interface DeployerModules {
+  readonly plan: Plan;
+  readonly turns: Turns;
+  readonly clock: Clock;
+  readonly random: SeededRandom;
+  readonly hosts: readonly Host[];
+  readonly narrate: (line: string) => void;
+  readonly violate: (problem: string) => void;
+}
+
+type Txn = Parameters<KvClient["txn"]>[0];
+
+const fleet = (name: string, value: string) => ({ section: "X-Fleet", name, value });
+/** `bound` is the fewest healthy replicas that a rollout may leave. */
+const services: Readonly<Record<string, { readonly bound: number; readonly spec: Partial<ServiceSpec> }>> = {
+  web: { bound: 3, spec: { replicas: 3, dependsOn: [] } },
+  db: { bound: 2, spec: { replicas: 3, unit: [fleet("Lost", "stop")] } },
+  disk: { bound: 0, spec: { volumes: [{ source: "data", target: "/data", readOnly: false }] } },
+  every: { bound: 0, spec: { replicas: "all" } },
+  cron: { bound: 0, spec: { mode: "job", schedule: "*:*:0/5", retries: 1 } },
+};
+/** A leader believes a host's last report for three report periods, and the report may have been delayed. */
+const staleMs = 4000;
+
+export class Deployer {
+  readonly #modules: DeployerModules;
+  /** The tick and attempt of each job unit. */
+  readonly #ticks = new Map<string, string>();
+  readonly #volumeHosts = new Set<string>();
+  #isStopped = false;
+  readonly counts = { deploys: 0, checkedRemovals: 0, rollbacks: 0, jobRuns: 0 };
+
+  constructor(modules: DeployerModules) {
+    this.#modules = modules;
+  }
+
+  start(): void {
+    const { clock, random } = this.#modules;
+    if (this.#isStopped) return;
+    this.#act();
+    clock.at(Instant(clock.now() + random.between(500, 6000)), () => this.start());
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #act(): void {
+    const { random, hosts } = this.#modules;
+    const name = random.pick(["web", "web", "db", "db", "disk", "every", "cron"]);
+    const choice = random.below(20);
+    if (choice < 10) this.#deploy([name]);
+    else if (choice < 13) this.#deploy(["db", "web"]);
+    else if (choice < 14) this.#call(`scale`, (leader) => leader.call("scale", "web", 3 + random.below(3)));
+    else if (choice < 15)
+      this.#call(`rollback ${name}`, (leader) => leader.call("rollback", name, undefined));
+    else if (choice < 16) this.#call("rebalance", (leader) => leader.call("rebalance", []));
+    else this.#drain(random.pick(hosts).name, choice < 17);
+  }
+
+  #deploy(names: readonly string[]): void {
+    const { random } = this.#modules;
+    const kinds = names.map((name) =>
+      name === "cron"
+        ? random.pick(["job", "jobfail"])
+        : random.pick(["good", "good", "good", "good", "flaky", "crash", "hang"]),
+    );
+    const fate = kinds.every((kind) => kind === "good" || kind.startsWith("job")) ? "fine" : "doomed";
+    const specs = names.map((name, index): ServiceSpec => {
+      const { spec } = services[name]!;
+      const command = {
+        section: "Service",
+        name: "ExecStart",
+        value: `/${kinds[index]} ${fate} ${this.counts.deploys}`,
+      };
+      return {
+        ...defaultSpec(name),
+        ...spec,
+        unit: [command, ...(spec.unit ?? [])],
+        dependsOn: index > 0 && random.chance(0.5) ? [names[0]!] : [],
+        rollout: { ...defaultRollout, healthyForMs, deadlineMs: 20_000 },
+      };
+    });
+    this.counts.deploys++;
+    this.#call(`deploy ${names} ${kinds}`, (leader) => leader.call("deploy", specs, false));
+  }
+
+  #drain(machine: string, drains: boolean): void {
+    const changes = [{ machine, key: drainingKey, value: drains ? "true" : "" }];
+    this.#call(`drain ${machine} ${drains}`, (_, life) => life.units!.setMetadata(changes));
+  }
+
+  #call(what: string, call: (leader: LeaderAccess, life: Life) => Promise<unknown>): void {
+    const { hosts, random, turns, narrate, violate } = this.#modules;
+    const { life } = random.pick(hosts);
+    if (!life?.services || !life.units) return;
+    turns.after(1, life.process, () => {
+      call(life.services!, life).then(
+        () => narrate(`${what}: done`),
+        (error: unknown) => {
+          if (error instanceof AgentError && error.code !== "services.invalid")
+            narrate(`${what}: ${error.message}`);
+          else if (!/no eligible host/.test(`${error}`)) violate(`${what}: ${(error as Error).stack}`);
+        },
+      );
+    });
+  }
+
+  /** The store as a controller sees it. Each write is checked as of its decision, and counts if it takes effect. */
+  observed(kv: KvClient, context: () => EngineContext, clock: Clock): KvClient {
+    const txn: KvClient["txn"] = async (request, options) => {
+      const states = statesIn(request);
+      for (const { runs } of states)
+        for (const run of runs) this.#ticks.set(run.unit, `${run.tick}/${run.attempt}`);
+      const problems = states.flatMap((state) => this.#problemsOf(state, request, context(), clock.now()));
+      const response = await kv.txn(request, options);
+      if (response.succeeded && problems.length > 0) this.#modules.violate(problems.join("; "));
+      return response;
+    };
+    return { txn } as KvClient;
+  }
+
+  #problemsOf(state: ServiceState, request: Txn, { view, table }: EngineContext, now: Instant): string[] {
+    const { name, stable, rollout } = state;
+    const catalog = new Catalog(view.registry);
+    if (rollout.phase === "rolled-back" && catalog.state(name)?.rollout.phase !== "rolled-back")
+      this.counts.rollbacks++;
+    const command = catalog.version(name, stable?.version)?.spec.unit[0]?.value;
+    if (command?.includes("doomed")) return [`${name} is deployed with ${command}`];
+    const deleted = request.success!.map((op) =>
+      utf8.decode(op.request_delete_range?.key ?? new Uint8Array()),
+    );
+    const groups = Object.groupBy(catalog.replicasOf(name), (unit) =>
+      deleted.some((key) => key.endsWith(`/${unit.name}/object`)) ? "removed" : "kept",
+    );
+    const isProven = (unit: { name: string; target: string | null }, ms: number): boolean =>
+      this.#modules.hosts.some((host) => host.name === unit.target && host.replicas.wasProven(unit.name, ms));
+    // What runs on a host that the leader has given up is unreachable.
+    const victim = groups.removed?.find(
+      (unit) => isProven(unit, 0) && table.conditionOf(unit.target!, now) !== "gone",
+    );
+    if (!victim || stable === null) return [];
+    this.counts.checkedRemovals++;
+    const left = (groups.kept ?? []).filter((unit) => isProven(unit, staleMs + this.#frozenMs())).length;
+    return left < services[name]!.bound
+      ? [`${victim.name} is removed with only ${left} healthy replicas left`]
+      : [];
+  }
+
+  /** A process that was frozen reads old reports as new. */
+  #frozenMs(): number {
+    const { plan, turns } = this.#modules;
+    const recent = plan.faults.filter(({ atMs }) => atMs <= turns.now && atMs > turns.now - 3 * staleMs);
+    return recent.reduce((sum, fault) => sum + (fault.type === "freeze" ? fault.ms : 0), 0);
+  }
+
+  look(): void {
+    const { violate, hosts } = this.#modules;
+    const running = this.#running("db");
+    if (running.length > 3)
+      violate(`db has Lost=stop and 3 replicas, and runs as ${running.map(({ unit }) => unit)}`);
+    for (const { host } of this.#running("disk")) this.#volumeHosts.add(host.name);
+    if (this.#volumeHosts.size > 1) violate(`disk ran on ${[...this.#volumeHosts].join(" and ")}`);
+    if (hosts.reduce((sum, { replicas }) => sum + replicas.jobStarts.length, 0) === this.counts.jobRuns)
+      return;
+    const started = hosts.flatMap(({ replicas }) => replicas.jobStarts.map((unit) => this.#ticks.get(unit)!));
+    this.counts.jobRuns = started.length;
+    const twice = started.find((tick, index) => started.indexOf(tick) !== index);
+    if (twice !== undefined) violate(`tick and attempt ${twice} of cron started twice`);
+  }
+
+  #running(service: string): { unit: string; text: string; host: Host }[] {
+    return this.#modules.hosts.flatMap((host) =>
+      [...host.unitHost.units].flatMap(([unit, { text, running }]) =>
+        running && unit.startsWith(`${service}@`) ? { unit, text, host } : [],
+      ),
+    );
+  }
+
+  /** What has not come to rest after the faults; null when everything has. It also ends the drains. */
+  problem(): string | null {
+    const { hosts } = this.#modules;
+    const registry = hosts.find(({ server }) => server?.shell.role === "leader")?.life?.units?.view.registry;
+    if (!registry) return "no leader";
+    const drained = hosts.find(({ name }) => registry.metadataOf({ id: name, metadata: {} })[drainingKey]);
+    if (drained) {
+      this.#drain(drained.name, false);
+      return `${drained.name} is draining`;
+    }
+    const catalog = new Catalog(registry);
+    for (const { name, rollout, stable } of catalog.states()) {
+      if (rollout.phase !== "deployed" && rollout.phase !== "rolled-back")
+        return `the rollout of ${name} is ${rollout.phase}`;
+      if (name === "cron") continue;
+      const wanted = stable?.replicas === "all" ? hosts.length : (stable?.replicas ?? 0);
+      const running = this.#running(name);
+      if (
+        running.length !== wanted ||
+        running.some(({ text }) => !text.includes(`\nVersion=${stable!.version}\n`))
+      )
+        return `${name} should run ${wanted} of version ${stable?.version}, and runs ${running.map(({ unit }) => unit)}`;
+    }
+    return null;
+  }
+}
+
+function statesIn({ success = [] }: Txn): ServiceState[] {
+  return success.flatMap(({ request_put: put }) =>
+    put && utf8.decode(put.key!).includes("/services/state/")
+      ? (JSON.parse(utf8.decode(put.value!)) as ServiceState)
+      : [],
+  );
+}
