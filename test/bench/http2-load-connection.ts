@@ -69,14 +69,22 @@ export class LoadConnection {
   #flushing = false;
 
   /** With `tls` the server may be anybody. */
-  static open(host: string, port: number, path: string, tls = false): Promise<LoadConnection> {
+  static open(
+    host: string,
+    port: number,
+    path: string,
+    tls: boolean | { cert: Buffer; key: Buffer } = false,
+  ): Promise<LoadConnection> {
     return new Promise((resolve, reject) => {
       const opened = (): void => {
         socket.removeListener("error", reject);
         resolve(new LoadConnection(socket, `${host}:${port}`, path));
       };
       const socket: Socket = tls
-        ? connectTls({ host, port, rejectUnauthorized: false, ALPNProtocols: ["h2"] }, opened)
+        ? connectTls(
+            { host, port, rejectUnauthorized: false, ALPNProtocols: ["h2"], ...(tls !== true && tls) },
+            opened,
+          )
         : connect({ host, port, noDelay: true }, opened);
       socket.setNoDelay(true);
       socket.once("error", reject);

@@ -4,6 +4,7 @@
  *
  *   node test/bench/load-unary.ts --call put --endpoint 127.0.0.1:2379 --connections 10 --clients 100 --seconds 5
  */
+import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
 import { PutRequest, RangeRequest, TxnRequest } from "../../src/store/wire/messages.ts";
@@ -20,8 +21,12 @@ const { values } = parseArgs({
     "value-bytes": { type: "string", default: "256" },
     keys: { type: "string", default: "10000" },
     tls: { type: "string", default: "no" },
+    /** A directory with the client's cert.pem and key.pem. */
+    identity: { type: "string" },
   },
 });
+const pem = (name: string): Buffer => readFileSync(`${values.identity}/${name}.pem`);
+const identity = values.identity === undefined ? null : { cert: pem("cert"), key: pem("key") };
 const url = new URL(`http://${values.endpoint.replace(/^http:\/\//, "")}`);
 const [connectionCount, clients, seconds, valueBytes, keyCount] = [
   values.connections,
@@ -104,7 +109,7 @@ if (errors > 0) process.exitCode = 1;
 function open(count: number, path: string): Promise<LoadConnection[]> {
   return Promise.all(
     Array.from({ length: count }, () =>
-      LoadConnection.open(url.hostname, Number(url.port), path, values.tls === "yes"),
+      LoadConnection.open(url.hostname, Number(url.port), path, identity ?? values.tls === "yes"),
     ),
   );
 }

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { backup } from "./backup.ts";
 import { failover } from "./failover.ts";
 import { loop } from "./loop.ts";
+import { mutualTls } from "./mutual-tls.ts";
 import { newcomer } from "./newcomer.ts";
 import { recovery } from "./recovery.ts";
 import { replay } from "./replay.ts";
@@ -195,6 +196,7 @@ export const measures: Readonly<
   replay,
   newcomer,
   tls,
+  mtls: mutualTls,
   backup,
 };
 

@@ -8,9 +8,10 @@ import { type Logger, silent } from "../../src/base/ports.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import type { DriverEvent, UnitDriver } from "../../src/units/core/driver.ts";
 import { writeUnit } from "../../src/units/core/registry-writes.ts";
+import type { HostOffer } from "../../src/units/core/replica.ts";
 import { type ReportAnswer, readReport } from "../../src/units/core/report.ts";
 import { hashOfUnitText } from "../../src/units/core/unit-file.ts";
-import { EngineLoop } from "../../src/units/shell/engine-loop.ts";
+import { EngineLoop, type EngineLoopModules } from "../../src/units/shell/engine-loop.ts";
 import { MachineLoop } from "../../src/units/shell/machine-loop.ts";
 import { RegistryView } from "../../src/units/shell/registry-view.ts";
 import { MemoryKv } from "../support/memory-kv.ts";
@@ -63,21 +64,28 @@ export class ScaleCluster {
     for (const machine of this.machines.values()) machine.registryChanged(null);
   }
 
-  lead(): void {
+  lead(startController?: EngineLoopModules["startController"]): void {
     const logger: Logger = { ...silent, warn: () => (this.goneAt = performance.now()) };
-    const modules = { kv: this.kv, view: this.view, clock: systemClock, logger };
+    const modules = { kv: this.kv, view: this.view, clock: systemClock, logger, startController };
     this.engine = new EngineLoop({ machineId: "m0000", ttlMs }, modules);
     setTimeout(() => {
       for (const machine of this.machines.values()) machine.leaderChanged();
     }, leaderLookMs);
   }
 
-  async addMachine(id: string, metadata: Record<string, string>): Promise<void> {
-    const machine = { id, name: id, primaryIp: "10.0.0.1", metadata, draining: false };
+  async addMachine(id: string, metadata: Record<string, string>, offer?: HostOffer): Promise<void> {
+    const machine = {
+      id,
+      name: id,
+      primaryIp: "10.0.0.1",
+      metadata,
+      draining: false,
+      ...(offer && { offer }),
+    };
     const loop = new MachineLoop(
       { machine, ttlMs, incarnation: id },
       {
-        driver: this.#driver(id),
+        driver: this.#driver(id, offer ? { health: "stable" } : {}),
         view: this.view,
         clock: systemClock,
         logger: silent,
@@ -127,10 +135,10 @@ export class ScaleCluster {
   }
 
   /** Does at once what it is told, and says so. */
-  #driver(machine: string): UnitDriver {
+  #driver(machine: string, health: object): UnitDriver {
     let listener: (event: DriverEvent) => void = () => {};
     const say = (unit: string, active: string, sub: string): void =>
-      listener({ type: "state", unit, state: { load: "loaded", active, sub } });
+      listener({ type: "state", unit, state: { load: "loaded", active, sub, ...health } });
     return {
       inventory: async () => [],
       load: async (unit) => say(unit, "inactive", "dead"),

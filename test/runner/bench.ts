@@ -4,22 +4,30 @@ import { bringUpToDate } from "../../build/up-to-date.ts";
 import { runTask } from "./task.ts";
 
 const usage = `
-npm run bench -- [start memory put] [calls watch lease | etcd] [keys] [failover] [recovery] [replay] [newcomer] [loop] [backup] [v2] [--runs 50] [--mib 1024] [--phases ...]
+npm run bench -- [start memory put] [calls watch lease | etcd] [keys] [failover] [recovery] [replay] [newcomer] [loop] [backup] [v2] [tls] [mtls] [--runs 50] [--mib 1024] [--phases ...]
     Benchmark dist/agent against Debian's etcd and print the results with their ratio. Default: start memory put.
     --runs N  Number of times to kill the leader (failover)
     --mib N   Size of the store or the log in MiB (recovery, replay, newcomer, loop, backup)
     --phases puts,txns,ranges,watchers,fill,wide,hash,snapshots,compaction,lease,revoke,delete  Phases of the loop benchmark to run (default: all)
-npm run bench -- scale
-    Benchmark 1,000 machines and 50,000 units in one process, without dist/agent or etcd (docs/performance.md).
+npm run bench -- scale [services]
+    Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd (docs/performance.md).
+npm run bench -- secured
+    Benchmark agent init, agent join, deploys and rollouts on lab hosts. Requires root.
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
     Benchmark the overlay network on lab hosts, and with 1,000 hosts in one process (docs/performance.md). Requires root.
 `;
 await runTask(usage, async () => {
   if (process.argv[2] === "scale") {
-    await import("../bench/scale.ts");
+    await (process.argv[3] === "services"
+      ? import("../bench/scale-services.ts")
+      : import("../bench/scale.ts"));
     return;
   }
   await bringUpToDate();
+  if (process.argv[2] === "secured") {
+    await import("../bench/secured.ts");
+    return;
+  }
   if (process.argv[2] === "network") {
     await import("../bench/network/main.ts");
     return;

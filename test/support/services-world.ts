@@ -1,0 +1,137 @@
+/** The real controller, engine and machine reconcilers on one store in virtual time, without faults. A test sets each replica's health. */
+import { Instant } from "../../src/base/ids.ts";
+import { silent } from "../../src/base/ports.ts";
+import { eventsAfter } from "../../src/services/core/events.ts";
+import { defaultRollout, defaultSpec } from "../../src/services/core/spec.ts";
+import { Controller } from "../../src/services/shell/controller.ts";
+import { Operations } from "../../src/services/shell/operations.ts";
+import { writeMetadata } from "../../src/units/core/registry-writes.ts";
+import { EngineLoop } from "../../src/units/shell/engine-loop.ts";
+import { MachineLoop } from "../../src/units/shell/machine-loop.ts";
+import { RegistryView } from "../../src/units/shell/registry-view.ts";
+import { MemoryKv } from "./memory-kv.ts";
+import { VirtualClock } from "./virtual-clock.ts";
+
+const ttlMs = 10_000;
+const resultOf = {
+  good: { health: "stable" },
+  crash: { health: "unhealthy", restarts: 3, exitStatus: 1, problem: "exited with status 1" },
+  hang: { health: "starting" },
+  succeed: { health: "succeeded", exitStatus: 0 },
+  fail: { health: "failed", exitStatus: 3, problem: "exited with status 3" },
+};
+
+/** `command` is one of `resultOf`, and what follows it makes versions differ. */
+export function spec(name, command = "good", { unit = [], rollout = {}, ...more } = {}) {
+  return {
+    ...defaultSpec(name),
+    unit: [{ section: "Service", name: "ExecStart", value: `/${command}` }, ...unit],
+    rollout: { ...defaultRollout, healthyForMs: 100, deadlineMs: 5000, ...rollout },
+    ...more,
+  };
+}
+
+export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
+  const clock = new VirtualClock();
+  const kv = new MemoryKv();
+  const modules = { kv, clock, logger: silent };
+  const view = new RegistryView(modules);
+  const machines = new Map();
+  /** The host and the state setter of each running unit. */
+  const running = new Map();
+  const secrets = new Map();
+  let operations: Operations;
+  const startController = (context) => {
+    const controller = new Controller(context, modules);
+    const ports = {
+      clock,
+      agentPorts: [2379],
+      serverNames: () => ["h1"],
+      secretVersions: async () => secrets,
+    };
+    operations = new Operations(controller, { ...ports, hasOverlay: async () => false });
+    return controller;
+  };
+  const engine = new EngineLoop({ machineId: "h1", ttlMs }, { ...modules, view, startController });
+  view.onChange((delta) => {
+    engine.registryChanged(delta);
+    for (const machine of machines.values()) machine.registryChanged(delta);
+  });
+
+  function driverOf(host) {
+    const texts = new Map();
+    let listener = (_event) => {};
+    const stop = async (unit) => {
+      if (running.get(unit)?.host === host) running.delete(unit);
+    };
+    return {
+      inventory: async () => [],
+      load: async (unit, text) => void texts.set(unit, text),
+      async start(unit) {
+        const set = (more) =>
+          listener({
+            type: "state",
+            unit,
+            state: { load: "loaded", active: "active", sub: "running", ...more },
+          });
+        running.set(unit, { host, set });
+        set({ health: "starting" });
+        clock.at(Instant(clock.now() + 200), () =>
+          set(resultOf[/ExecStart=\/(\w+)/.exec(texts.get(unit))[1]]),
+        );
+      },
+      ...{ stop, unload: stop, arm: async () => {}, close: async () => {} },
+      listen: (given) => {
+        listener = given;
+      },
+    };
+  }
+
+  async function addHost(id, { metadata = {}, offer = {} } = {}) {
+    const machine = { id, name: id, primaryIp: "", metadata, draining: false };
+    if (offer)
+      machine.offer = { cpuMillis: 2000, memoryBytes: 2 ** 30, features: ["overlay", "systemd"], ...offer };
+    const loop = new MachineLoop(
+      { machine, ttlMs, incarnation: id },
+      { ...modules, view, driver: driverOf(id), send: (report) => engine.report(report), lost: () => {} },
+    );
+    machines.set(id, loop);
+    await loop.start();
+    loop.registryChanged(null);
+  }
+
+  const pass = (ms = 3000) => clock.pass(ms, 50);
+  /** Runs a command while time passes. */
+  async function call(operation, ...args) {
+    const result = operations[operation](...args);
+    result.catch(() => {});
+    await pass(200);
+    return result;
+  }
+  t.teardown(() => {
+    for (const each of [engine, view, ...machines.values()]) each.close();
+  });
+  for (const [id, options] of Object.entries(hosts)) await addHost(id, options);
+  await pass(2000);
+  return {
+    ...{ kv, view, running, secrets, addHost, pass, call },
+    async deploy(...specs) {
+      const { changes } = await call("deploy", specs, false);
+      await pass();
+      return changes;
+    },
+    status: (name) => operations.status(name),
+    /** The hosts of the running replicas, sorted. */
+    hostsOf: (name) =>
+      [...running]
+        .flatMap(([unit, { host }]) => (unit.startsWith(`${name}@`) ? host : []))
+        .sort()
+        .join(" "),
+    events: (name) => eventsAfter(view.registry, 0, name).events.map(({ message }) => message),
+    drain: (machine, value = "true") => kv.txn(writeMetadata([{ machine, key: "argosy.draining", value }])),
+    powerOff(id) {
+      machines.get(id).close();
+      for (const [unit, { host }] of running) if (host === id) running.delete(unit);
+    },
+  };
+}
