@@ -54,6 +54,7 @@ export function openServices(config: AgentConfig, modules: ServicesModules): Ser
     agentPorts: listeners.map(({ port }) => port),
     serverNames: () => server?.store.members.list().map(({ name }) => name) ?? [],
     secretVersions: (names) => secrets.store.currentVersions(names),
+    hasSecret: (name, version) => secrets.store.has(name, version),
     hasOverlay: async () =>
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,
   });

@@ -49,7 +49,11 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       serverNames: () => ["h1"],
       secretVersions: async () => secrets,
     };
-    operations = new Operations(controller, { ...ports, hasOverlay: async () => false });
+    operations = new Operations(controller, {
+      ...ports,
+      hasSecret: async (name) => secrets.has(name),
+      hasOverlay: async () => false,
+    });
     return controller;
   };
   const engine = new EngineLoop({ machineId: "h1", ttlMs }, { ...modules, view, startController });

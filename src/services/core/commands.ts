@@ -4,7 +4,14 @@ import { assertIdle, assertVolumesReachable, newRollout, type Outcome } from "./
 import { diffOf } from "./diff.ts";
 import { ServiceError } from "./errors.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
-import { goalOf, hasFailed, isInProgress, type ServiceState, type Version } from "./records.ts";
+import {
+  goalOf,
+  hasFailed,
+  isInProgress,
+  type ServiceState,
+  type Version,
+  withTargetFailed,
+} from "./records.ts";
 import { type ServiceSpec, serviceLimits } from "./spec.ts";
 import { trialUnit } from "./template.ts";
 import type { RebalanceResponse } from "./views.ts";
@@ -97,7 +104,7 @@ export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog)
 export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
-  const { stable, target, rollout } = before;
+  const { stable, rollout } = before;
   const running = cluster.catalog.version(name, goalOf(before)?.version);
   if (running && running.spec.mode !== mode)
     throw new ServiceError(
@@ -107,19 +114,36 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   assertVolumesReachable(before, cluster);
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
-  const isAbandoned =
-    rollout.phase !== "deployed" && !hasFailed(rollout.phase) && target.version !== stable?.version;
   const state = {
     ...before,
     target: { version: version.version, replicas },
     rollout: newRollout(cluster, [], false),
-    failed: isAbandoned ? [...new Set([...before.failed, target.version])] : before.failed,
+    failed: withTargetFailed(before),
   };
   const diff = diffOf(running && { ...running.spec, replicas }, { ...version.spec, replicas });
   return {
-    edits: [{ state, event: `rollback to version ${version.version} requested` }],
+    edits: [
+      { state, event: `rollback to version ${version.version} requested` },
+      ...cancelPeers(before, cluster.catalog),
+    ],
     changes: [{ name, action: "update", version: version.version, diff, placement: [] }],
   };
+}
+
+/** The services of an unfinished deploy roll back together. */
+function cancelPeers({ name, rollout }: ServiceState, catalog: Catalog): Edit[] {
+  const failure = { reason: `${name} was rolled back, and is part of the same deploy`, unit: null };
+  return rollout.peers.flatMap((other) => {
+    const peer = catalog.state(other);
+    if (rollout.phase === "deployed" || peer?.rollout.id !== rollout.id) return [];
+    if (peer.rollout.phase === "deployed" || hasFailed(peer.rollout.phase)) return [];
+    const state = {
+      ...peer,
+      failed: withTargetFailed(peer),
+      rollout: { ...peer.rollout, phase: "rolling-back", failure },
+    } as const;
+    return { state, event: `rolling back: ${failure.reason}` };
+  });
 }
 
 export function decideRemove(name: string, catalog: Catalog): Edit {

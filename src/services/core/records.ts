@@ -86,3 +86,10 @@ export function hasFailed(phase: RolloutPhase): boolean {
 export function isInProgress(phase: RolloutPhase): boolean {
   return phase !== "deployed" && phase !== "rolled-back" && phase !== "paused";
 }
+
+/** `failed` if the latest rollout ends now without success. */
+export function withTargetFailed({ failed, target, stable }: ServiceState): readonly number[] {
+  return target.version === stable?.version || failed.includes(target.version)
+    ? failed
+    : [...failed, target.version];
+}

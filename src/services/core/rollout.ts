@@ -12,7 +12,7 @@ import { converge, type Progress } from "./converge.ts";
 import { finishRun, isBusy, runJob } from "./job.ts";
 import { type Cluster, problemOf, type Replica } from "./observe.ts";
 import { Plan } from "./plan.ts";
-import { goalOf, hasFailed, type ServiceState, type Version } from "./records.ts";
+import { goalOf, hasFailed, type ServiceState, type Version, withTargetFailed } from "./records.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** An unhealthy new replica with this many restarts fails the rollout before its deadline. */
@@ -70,8 +70,8 @@ function succeed(plan: Plan): void {
 }
 
 function fail(plan: Plan, failure: { reason: string; unit: string | null }, pauses: boolean): void {
-  const { target, stable, failed } = plan.state;
-  if (target.version !== stable?.version) plan.set({ failed: [...new Set([...failed, target.version])] });
+  const { target } = plan.state;
+  plan.set({ failed: withTargetFailed(plan.state) });
   const event = `version ${target.version} failed: ${failure.reason}; ${pauses ? "paused" : "rolling back"}`;
   plan.setRollout({ phase: pauses ? "paused" : "rolling-back", failure }, event);
 }

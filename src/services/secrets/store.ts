@@ -63,6 +63,10 @@ export class Secrets {
     return new Map(wanted.map(({ name, version }) => [name, version]));
   }
 
+  async has(name: string, version: number): Promise<boolean> {
+    return (await this.#kv.range({ key: valueKey(name, version), count_only: true })).count > 0;
+  }
+
   async read(name: string, version: number): Promise<Uint8Array> {
     const clusterKey = this.#requireKey();
     const [stored] = (await this.#kv.range({ key: valueKey(name, version) })).kvs;

@@ -42,6 +42,7 @@ export interface OperationPorts {
   readonly serverNames: () => readonly string[];
   /** Absent names do not exist. Rejects in a cluster without secrets. */
   readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
+  readonly hasSecret: (name: string, version: number) => Promise<boolean>;
   /** Whether an overlay network is configured, even if no host has joined it yet. */
   readonly hasOverlay: () => Promise<boolean>;
 }
@@ -111,14 +112,12 @@ export class Operations {
   }
 
   async rollback(name: string, wanted: unknown): Promise<DeployResponse> {
-    const { spec } = rollbackVersion(name, wanted, this.#controller.cluster.catalog);
-    const existing = await this.#secretVersions([spec]);
-    const missing = spec.secrets.find((secret) => !existing.has(secret.name));
-    if (missing)
-      throw new ServiceError(
-        "services.conflict",
-        `that version of ${name} uses the secret ${missing.name}, which has been removed; create it and deploy the file again`,
-      );
+    const { secretVersions } = rollbackVersion(name, wanted, this.#controller.cluster.catalog);
+    for (const [secret, version] of Object.entries(secretVersions)) {
+      if (await this.#ports.hasSecret(secret, version)) continue;
+      const problem = `that version of ${name} uses a value of the secret ${secret} that has been deleted`;
+      throw new ServiceError("services.conflict", `${problem}; deploy its file again instead`);
+    }
     const { changes } = await this.#change((cluster): Outcome => {
       const version = rollbackVersion(name, wanted, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);

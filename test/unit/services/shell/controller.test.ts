@@ -131,6 +131,15 @@ test("dependencies go first, and one failure rolls the whole deploy back", async
   });
 });
 
+test("cancelling one service of a deploy cancels the others", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("db"), spec("web"));
+  await world.deploy(spec("db", "good 2"), spec("web", "hang"));
+  await world.call("rollback", "web");
+  await world.pass();
+  t.match(await world.status("db"), { version: 1, healthy: 1, rollout: { phase: "rolled-back" } });
+});
+
 test("replicas are placed by capacity, features and zone", async (t) => {
   const world = await servicesWorld(t, zones);
   await world.deploy(spec("web", "good", { replicas: 4, spread: "zone" }));
@@ -259,6 +268,9 @@ test("a new secret value rolls its users, and old values stay for rollbacks", as
   });
   await world.pass();
   t.same(await world.call("usersOfSecret", "key"), [{ service: "web", versions: [7, 9] }]);
+  await world.deploy(spec("web"));
+  world.secrets.clear();
+  await t.rejects(world.call("rollback", "web"), /value of the secret key that has been deleted/);
 });
 
 test("ten versions are kept, with the deployed one always among them", async (t) => {
