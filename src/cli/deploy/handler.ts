@@ -1,21 +1,26 @@
 /** `agent deploy`: translates the files here, so that errors can name their lines, and sends the specs. */
+import { statSync } from "node:fs";
 import { escaping } from "../../base/printable.ts";
 import type { DeployRequest, DeployResponse, ServiceChange } from "../../services/core/views.ts";
 import { ServiceFileError } from "../../services/formats/problems.ts";
 import { readServiceFiles } from "../../services/formats/read.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { usageError } from "../errors.ts";
 import { ServiceApi } from "../service/api.ts";
 import { changeText, followChanges } from "../service/follow.ts";
 import { show } from "../service/output.ts";
 
 export const handleDeploy: Handler = async (given, terminal) => {
+  const envFile = given.maybe("env-file");
+  // Node reads the argument of any --env-file before the agent starts, which leaves a pipe empty.
+  if (envFile !== undefined && statSync(envFile, { throwIfNoEntry: false })?.isFile() === false)
+    throw usageError(
+      `--env-file: ${envFile} is not a regular file; pass the variables in the environment instead`,
+    );
   try {
     const { environment } = terminal;
-    const files = await readServiceFiles(given.list("file"), {
-      environment,
-      envFile: given.maybe("env-file"),
-    });
+    const files = await readServiceFiles(given.list("file"), { environment, envFile });
     const api = new ServiceApi(await connect(given, terminal), files.locate);
     const request: DeployRequest = { services: files.specs, dryRun: given.flag("dry-run") };
     const response = await api.request<DeployResponse>("POST", "/deploys", request);

@@ -117,7 +117,7 @@ function progressLines(status: ServiceStatus): string[] {
     ready: "ready; waiting for the other services",
     "rolling-back": `rolling back: ${rollout.failure?.reason}`,
   };
-  const counts = mode === "job" ? "running the job" : `${healthText(status)}, ${updated} updated`;
+  const counts = mode === "job" ? "deploying the job" : `${healthText(status)}, ${updated} updated`;
   const problems = replicas.filter(({ problem }) => problem !== null).slice(0, 5);
   return [phases[rollout.phase] ?? counts, ...problems.map(({ unit, problem }) => `${unit}: ${problem}`)];
 }

@@ -59,7 +59,7 @@ export const service: Group = {
     {
       name: "restart",
       positionals: "<service>",
-      summary: "Replace every replica in a rollout, or run a job again",
+      summary: "Replace every replica in a rollout, or run an unscheduled job again",
       options: rolloutOptions,
       examples: [
         ["service restart web", "Replace the replicas and wait"],

@@ -69,7 +69,9 @@ export class JsonField {
   }
 
   #mustBe(description: string): never {
-    const found = this.value === undefined ? "" : `, not ${JSON.stringify(this.value).slice(0, 80)}`;
+    // JSON.stringify overflows the stack on a deeply nested value.
+    const isShown = this.value !== undefined && typeof this.value !== "object";
+    const found = isShown ? `, not ${JSON.stringify(this.value).slice(0, 80)}` : "";
     this.fail(`must be ${description}${found}`);
   }
 

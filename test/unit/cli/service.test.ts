@@ -97,6 +97,7 @@ test("a server's rejection names the line of the file", async (t) => {
     out: "",
     err: `agent: ${file}, line 4: no such secret\n`,
   });
+  t.match(await agent(`deploy ${file} --env-file /dev/null`), { code: 2, err: "not a regular file" });
 });
 
 test("drain waits for what can move, and names what stays", async (t) => {

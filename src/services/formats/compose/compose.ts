@@ -1,4 +1,5 @@
 /** A Compose file (compose-spec.io): its top level, and the rules that span services. */
+import { statSync } from "node:fs";
 import { isNamedVolume, type VolumeSpec } from "../../core/spec.ts";
 import { Draft } from "../draft.ts";
 import { readComposeEnvFile } from "../env-files.ts";
@@ -61,7 +62,10 @@ export function readComposeServices(source: ComposeSource, problems: Problems): 
 /** The environment takes precedence over the file. */
 function variablesOf({ file, environment, envFile }: ComposeSource): Variables {
   const outer: Variables = (name) => (Object.hasOwn(environment, name) ? environment[name] : undefined);
-  const fromFile = readComposeEnvFile(envFile ?? pathFrom(file, ".env"), outer);
+  const path = envFile ?? pathFrom(file, ".env");
+  // Python projects often have a directory of this name.
+  const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
+  const fromFile = isDirectory ? null : readComposeEnvFile(path, outer);
   if (!fromFile && envFile !== undefined) throw fileError({ file: envFile, line: null }, "no such file");
   return (name) => outer(name) ?? fromFile?.get(name);
 }

@@ -43,6 +43,7 @@ test("a bad service is rejected at the field that is wrong", async (t) => {
     [JSON.parse('{"__proto__": {}}'), "__proto__", /not a known field/],
     [{ replicas: 10_000 }, "replicas", /0 to 1000/],
     [{ replicas: "3" }, "replicas", /a number/],
+    [{ replicas: JSON.parse("[".repeat(50_000) + "]".repeat(50_000)) }, "replicas", /a number/],
     [{ memoryBytes: 256 }, "memoryBytes", /4M/],
     [{ cpuMillis: 0 }, "cpuMillis", /0.01/],
     [{ spread: "a\nb" }, "spread", /metadata key/],

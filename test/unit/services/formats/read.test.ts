@@ -270,6 +270,11 @@ test("an error names the file, the line and the key", async (t) => {
   for (const [files, error] of cases) t.match((await read(files)).error, error, `${error}`);
 });
 
+test("a directory named .env is not a file of variables", async (t) => {
+  const directory = t.testdir({ ...compose(""), ".env": {} });
+  t.equal((await readServiceFiles([join(directory, "c.yaml")], { environment: {} })).specs.length, 1);
+});
+
 test("a server's error gets the position of its field", async (t) => {
   const { locate } = await read(unit("Replicas=2\nSecret=a\nSecret=b"));
   t.match(locate("no secret", { service: "web", field: "secrets.1" }), /web.service, line 6: no secret$/);
