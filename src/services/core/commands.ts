@@ -104,7 +104,7 @@ export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog)
 export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
-  const { stable, rollout } = before;
+  const { stable } = before;
   const running = cluster.catalog.version(name, goalOf(before)?.version);
   if (running && running.spec.mode !== mode)
     throw new ServiceError(
