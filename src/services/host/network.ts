@@ -8,6 +8,12 @@ import type { ReplicaHost } from "./replica-host.ts";
 
 const nsfsMagic = 0x6e736673;
 
+/** As in Docker, any user may bind low ports and send pings. /proc/sys may be read-only. */
+const namespaceSetup = `cd /proc/sys/net/ipv4
+echo 0 >ip_unprivileged_port_start
+echo 0 2147483647 >ping_group_range
+true`;
+
 /** The host's file, then the files in which local resolvers list their upstream servers. */
 const resolverFiles = [
   "/etc/resolv.conf",
@@ -21,7 +27,7 @@ export async function attach({ name, files, settings }: ReplicaUnit, host: Repli
   const overlay = await host.overlay;
   if (!overlay?.hasSubnet()) throw new Error("this host has no overlay subnet; see `agent net status`");
   await writeFile(files.namespace, "");
-  await mustRun(host.commands, "unshare", [`--net=${files.namespace}`, "true"]);
+  await mustRun(host.commands, "unshare", [`--net=${files.namespace}`, "sh", "-c", namespaceSetup]);
   const address = await overlay.attach(containerNameOf(name), files.namespace, settings.publish);
   await writeReadable(files.resolver, reachableResolver(await Promise.all(resolverFiles.map(readText))));
   await writeFile(files.address, address);
