@@ -205,7 +205,12 @@ export class Operations {
 
   async #secretVersions(specs: readonly ServiceSpec[]): Promise<ReadonlyMap<string, number>> {
     const names = [...new Set(specs.flatMap(({ secrets }) => secrets.map(({ name }) => name)))];
-    return names.length === 0 ? new Map() : this.#ports.secretVersions(names);
+    if (names.length === 0) return new Map();
+    return this.#ports.secretVersions(names).catch((error: unknown) => {
+      if (!(error instanceof ServiceError)) throw error;
+      const service = specs.find(({ secrets }) => secrets.length > 0)!.name;
+      throw new ServiceError(error.detail.code, error.message, { service, field: "secrets" });
+    });
   }
 
   /** Decides again whenever the controller or another command wrote the service first. */
