@@ -25,7 +25,7 @@ const never = Number.POSITIVE_INFINITY;
 const fastCheckMs = 100;
 /** An exec check starts a process. */
 const fastExecCheckMs = 250;
-/** Checks slow down to one a second after this time, and to their interval after `startingMs`. */
+/** The first checks follow each other closely. They slow down after this time, and to their interval after `startingMs`. */
 const fastForMs = 10_000;
 const startingMs = 120_000;
 /** Without a check, a process must run this long to be healthy: at first, and after a failure. */
@@ -297,7 +297,7 @@ export class ReplicaMonitor {
     const ageMs = now - (this.#runningSince ?? now);
     if (this.#hasPassed || ageMs > startingMs) return intervalMs;
     const fastMs = health?.probe.type === "exec" ? fastExecCheckMs : fastCheckMs;
-    return Math.min(intervalMs, ageMs < fastForMs ? fastMs : 4 * fastMs);
+    return Math.min(intervalMs, ageMs < fastForMs ? Math.min(fastMs, fastMs / 5 + ageMs / 2) : 4 * fastMs);
   }
 
   #fail(problem: string, now: number): void {

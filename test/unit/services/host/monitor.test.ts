@@ -68,9 +68,9 @@ test("a checked replica is healthy soon after it is ready, and stable after Heal
   replica.checkProblem = "refused";
   t.match(replica.runUntil(1250), { health: "starting", problem: "refused" });
   replica.checkProblem = null;
-  t.same(replica.runUntil(1300), { ...running, health: "healthy" });
-  t.equal(replica.runUntil(11_299).health, "healthy");
-  t.equal(replica.runUntil(11_300).health, "stable");
+  t.same(replica.runUntil(1350), { ...running, health: "healthy" });
+  t.equal(replica.runUntil(11_250).health, "healthy");
+  t.equal(replica.runUntil(11_350).health, "stable");
   replica.checks = 0;
   replica.runUntil(61_300);
   t.equal(replica.checks, 10, "then it is checked at the interval");
