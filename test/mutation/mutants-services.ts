@@ -51,7 +51,7 @@ export const serviceMutants: readonly Mutant[] = [
     what: "a job's tick is started without being recorded",
     file: `${core}/job.ts`,
     find: "plan.set({ lastTick: tick });",
-    replace: "if (isBusy(plan.state.runs[0], version)) plan.set({ lastTick: tick });",
+    replace: "",
   },
   {
     name: "replica-not-tied",

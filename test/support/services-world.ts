@@ -80,8 +80,16 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
           });
         running.set(unit, { host, set });
         set({ health: "starting" });
+        if (texts.get(unit).includes("PullOnly=true")) {
+          set(
+            texts.get(unit).includes("missing")
+              ? { health: "failed", problem: "no such image" }
+              : resultOf.succeed,
+          );
+          return;
+        }
         clock.at(Instant(clock.now() + 200), () =>
-          set(resultOf[/ExecStart=\/(\w+)/.exec(texts.get(unit))[1]]),
+          set(resultOf[/ExecStart=\/(\w+)/.exec(texts.get(unit))?.[1] ?? "good"]),
         );
       },
       ...{ stop, unload: stop, arm: async () => {}, close: async () => {} },

@@ -10,7 +10,7 @@ import { lastLogLines } from "../logs/last-lines.ts";
 import type { Terminal } from "../terminal.ts";
 import { type ServiceApi, servicePath } from "./api.ts";
 import { show, wantsJson } from "./output.ts";
-import { verdictOf } from "./verdict.ts";
+import { aftermath, verdictOf } from "./verdict.ts";
 
 const pollMs = { first: 100, max: 500 } as const;
 
@@ -30,6 +30,7 @@ export function changeText({ name, action, version }: ServiceChange): string {
     create: `new service, version ${version}`,
     update: `update to version ${version}`,
     scale: `scale version ${version}`,
+    cancel: `cancel the rollout of version ${version}`,
     none: `no changes to version ${version}`,
   };
   return escaping`${name}: ${texts[action]}\n`;
@@ -75,7 +76,9 @@ async function follow(
       const verdict = verdictOf(change, status);
       if (verdict.type === "failed") return await failed(verdict.reason, verdict.unit);
       if (verdict.type === "succeeded") {
-        print(escaping`${name}: version ${change.version} is deployed, ${healthText(status)}\n`);
+        const outcome =
+          change.action === "cancel" ? aftermath(status) : `version ${change.version} is deployed`;
+        print(escaping`${name}: ${outcome}, ${healthText(status)}\n`);
         return { name, status, failure: null };
       }
       const lines = progressLines(status);

@@ -12,6 +12,7 @@ export type Verdict =
 
 export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict {
   const { version, phase, failure } = status.rollout;
+  if (change.action === "cancel") return { type: phase === "rolling-back" ? "rolling" : "succeeded" };
   const hasFailed = phase === "rolled-back" || phase === "paused";
   // An unchanged service may still show the failed rollout of another version.
   const isEarlierFailure =
@@ -34,7 +35,7 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
   return { type: replaces || status.mode === "job" || isSettled ? "succeeded" : "converging" };
 }
 
-function aftermath({ name, version, rollout }: ServiceStatus): string {
+export function aftermath({ name, version, rollout }: ServiceStatus): string {
   if (rollout.phase === "paused")
     return `the rollout is paused; deploy a fix, or run agent service rollback ${name}`;
   return version === null ? "no version is deployed" : `rolled back to version ${version}`;

@@ -1,7 +1,7 @@
 /** The services in a registry: their records, parsed on first use, and an index of their replicas. */
 import { MultiMap } from "../../units/core/multi-map.ts";
 import type { Registry, RegistryDelta, StoredRecord, Unit } from "../../units/core/registry.ts";
-import { recordFormat, recordKeys, type ServiceState, type Version } from "./records.ts";
+import { isState, isVersion, recordKeys, type ServiceState, type Version } from "./records.ts";
 import { serviceOfName } from "./replica-unit.ts";
 
 const statePrefix = recordKeys.state("");
@@ -52,8 +52,7 @@ export class Catalog {
   }
 
   state(service: string): ServiceState | undefined {
-    const state = this.#read<ServiceState>(recordKeys.state(service));
-    return state?.format === recordFormat ? state : undefined;
+    return this.#read<ServiceState>(recordKeys.state(service), (state) => isState(state, service));
   }
 
   /** The revision that last wrote the service's state; 0 if there is none. */
@@ -62,10 +61,17 @@ export class Catalog {
   }
 
   version(service: string, version: number | undefined): Version | undefined {
-    return version === undefined ? undefined : this.#read<Version>(recordKeys.version(service, version));
+    return version === undefined
+      ? undefined
+      : this.#read<Version>(recordKeys.version(service, version), isVersion);
   }
 
   replicasOf(service: string): Unit[] {
+    return this.unitsOf(service).filter(({ requirements }) => !requirements.replica!.pullOnly);
+  }
+
+  /** The replicas, and the units that fetch an image. */
+  unitsOf(service: string): Unit[] {
     return [...this.#replicas.get(service)].map((name) => this.registry.units.get(name)!);
   }
 
@@ -74,10 +80,10 @@ export class Catalog {
     return [...this.#released.get(service)].some((name) => !this.registry.units.has(name));
   }
 
-  #read<Value>(key: string): Value | undefined {
+  #read<Value>(key: string, isValid: (value: unknown) => boolean): Value | undefined {
     const record = this.registry.records.get(key);
     if (!record) return undefined;
-    if (!this.#parsed.has(record)) this.#parsed.set(record, parseRecord(record));
+    if (!this.#parsed.has(record)) this.#parsed.set(record, [parseRecord(record)].find(isValid));
     return this.#parsed.get(record) as Value | undefined;
   }
 }

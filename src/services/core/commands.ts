@@ -1,8 +1,9 @@
 /** Decides what scale, rollback, remove and rebalance change. */
 import type { Catalog } from "./catalog.ts";
-import { assertIdle, assertVolumesReachable, newRollout, type Outcome } from "./deploy.ts";
+import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
 import { diffOf } from "./diff.ts";
 import { ServiceError } from "./errors.ts";
+import { assertHomesFit, assertIdle, assertNotDraining } from "./guards.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
 import {
   goalOf,
@@ -81,12 +82,41 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
   };
 }
 
-/** By default: the last deployed version during a rollout, otherwise the one before it. */
+/** Cancels a rollout that has not finished, with the others of its deploy. Null if there is none. */
+export function decideCancel(name: string, catalog: Catalog): Outcome | null {
+  const { rollout, removing } = stateOf(name, catalog);
+  if (removing || !(isInProgress(rollout.phase) || rollout.phase === "paused")) return null;
+  const states = [name, ...rollout.peers].flatMap((each) => catalog.state(each) ?? []);
+  const unfinished = states.filter(
+    (each) => each.rollout.id === rollout.id && !each.removing && each.rollout.phase !== "deployed",
+  );
+  const reason = `cancelled by agent service rollback ${name}`;
+  const edits = unfinished.flatMap((state): Edit | [] => {
+    if (hasFailed(state.rollout.phase)) return [];
+    const cancelled = {
+      ...state.rollout,
+      phase: "rolling-back",
+      failure: state.rollout.failure ?? { reason, unit: null },
+    } as const;
+    return {
+      state: { ...state, failed: withTargetFailed(state), rollout: cancelled },
+      event: `${reason}; rolling back`,
+    };
+  });
+  const changes = unfinished.map(({ name, target }) => ({
+    name,
+    action: "cancel" as const,
+    version: target.version,
+    diff: [],
+    placement: [],
+  }));
+  return { edits, changes };
+}
+
+/** By default, the version that was deployed before the current one. */
 export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog): Version {
-  const { rollout, stable, previous, versions, removing } = stateOf(name, catalog);
-  if (removing) throw new ServiceError("services.conflict", `${name} is being removed`);
-  const isUnfinished = isInProgress(rollout.phase) || rollout.phase === "paused";
-  const number = wanted ?? (isUnfinished ? stable?.version : previous);
+  const { previous, versions } = stateOf(name, catalog);
+  const number = wanted ?? previous;
   if (number === undefined || number === null)
     throw new ServiceError(
       "services.conflict",
@@ -111,7 +141,9 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
       "services.conflict",
       `version ${version.version} of ${name} is a ${mode}; deploy its file instead`,
     );
-  assertVolumesReachable(before, cluster);
+  assertIdle(before, cluster);
+  assertHomesFit(before, version, cluster);
+  assertNotDraining(version, cluster);
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
   const state = {
@@ -119,31 +151,13 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
     target: { version: version.version, replicas },
     rollout: newRollout(cluster, [], false),
     failed: withTargetFailed(before),
+    lastTick: lastTickFor(before, version, cluster),
   };
   const diff = diffOf(running && { ...running.spec, replicas }, { ...version.spec, replicas });
   return {
-    edits: [
-      { state, event: `rollback to version ${version.version} requested` },
-      ...cancelPeers(before, cluster.catalog),
-    ],
+    edits: [{ state, event: `rollback to version ${version.version} requested` }],
     changes: [{ name, action: "update", version: version.version, diff, placement: [] }],
   };
-}
-
-/** The services of an unfinished deploy roll back together. */
-function cancelPeers({ name, rollout }: ServiceState, catalog: Catalog): Edit[] {
-  const failure = { reason: `${name} was rolled back, and is part of the same deploy`, unit: null };
-  return rollout.peers.flatMap((other) => {
-    const peer = catalog.state(other);
-    if (rollout.phase === "deployed" || peer?.rollout.id !== rollout.id) return [];
-    if (peer.rollout.phase === "deployed" || hasFailed(peer.rollout.phase)) return [];
-    const state = {
-      ...peer,
-      failed: withTargetFailed(peer),
-      rollout: { ...peer.rollout, phase: "rolling-back", failure },
-    } as const;
-    return { state, event: `rolling back: ${failure.reason}` };
-  });
 }
 
 export function decideRemove(name: string, catalog: Catalog): Edit {
@@ -159,7 +173,10 @@ export function decideRebalance(
   const version = cluster.catalog.version(name, stable?.version);
   const replicas = replicasOf(name, cluster);
   const isSettled =
-    !removing && evicted.length === 0 && !isInProgress(rollout.phase) && rollout.phase !== "paused";
+    !removing &&
+    !replicas.some((replica) => evicted.includes(replica.name)) &&
+    !isInProgress(rollout.phase) &&
+    rollout.phase !== "paused";
   const isMovable = replicas.every(({ pin, condition }) => pin === null && condition === "live");
   const crowded =
     version?.spec.mode === "service" && isSettled && isMovable

@@ -133,6 +133,10 @@ function removeSurplus(step: Step): void {
     const replica = mostExpendable(step.current, crowdingAmong(step.current, step));
     if (!step.plan.remove(replica, `scaling to ${step.wanted}`)) return;
     step.current = step.current.filter((other) => other !== replica);
+    // Replacements take the first homes, which must be those whose data is in use.
+    const { homes } = step.plan.state;
+    const isIdle = (id: string): number => Number(!step.current.some(({ pin }) => pin === id));
+    step.plan.set({ homes: homes.toSorted((a, b) => isIdle(a) - isIdle(b)) });
   }
 }
 

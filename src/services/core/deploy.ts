@@ -1,11 +1,19 @@
 /** Decides what a deploy changes, or why it is refused. The rollout itself is rollout.ts. */
-import type { Catalog } from "./catalog.ts";
+
 import { diffOf } from "./diff.ts";
 import { ServiceError } from "./errors.ts";
-import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
+import {
+  assertHomesFit,
+  assertIdle,
+  assertNotDraining,
+  assertPortsFree,
+  assertServersUpgraded,
+  assertSomeHost,
+  invalid,
+} from "./guards.ts";
+import { type Cluster, eligibleHosts, hostName, obstaclesText } from "./observe.ts";
 import {
   goalOf,
-  isInProgress,
   type Rollout,
   recordFormat,
   type ServiceState,
@@ -13,7 +21,7 @@ import {
   type Version,
 } from "./records.ts";
 import { type ServiceSpec, serviceLimits } from "./spec.ts";
-import { hasNamedVolume, hostPortsOf, trialUnit } from "./template.ts";
+import { hasNamedVolume, stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import type { Edit } from "./writes.ts";
 
@@ -52,10 +60,11 @@ export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, 
     facts.agentPorts,
     cluster.catalog,
   );
-  if (changed.length > 0) assertServersUpgraded(facts, cluster);
+  if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const { before, version, replicas, action } of changed) {
     if (before) assertIdle(before, cluster);
-    if (before && action === "update") assertVolumesReachable(before, cluster);
+    if (before) assertHomesFit(before, version, cluster);
+    if (action === "update") assertNotDraining(version, cluster);
     if (replicas === "all") assertSomeHost(version, cluster);
   }
   const names = changed.map(({ version }) => version.spec.name);
@@ -81,7 +90,7 @@ function draftOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Clu
   if (!before && catalog.revisionOf(name) > 0)
     throw new ServiceError(
       "services.conflict",
-      `${name} was written by a newer release; upgrade all servers`,
+      `${name} has a record that this release cannot read; upgrade all servers`,
     );
   // While a rollout waits for its dependencies, its target is what a repeated deploy should find.
   const goal =
@@ -142,103 +151,6 @@ function secretVersion(spec: ServiceSpec, secret: string, { secretVersions }: De
   );
 }
 
-function invalid({ name }: ServiceSpec, field: keyof ServiceSpec, message: string): ServiceError {
-  return new ServiceError("services.invalid", message, { service: name, field });
-}
-
-/** The other services of its last deploy count too: they may still have to roll back because of this one. */
-export function assertIdle({ name, rollout, removing }: ServiceState, { catalog }: Cluster): void {
-  if (removing)
-    throw new ServiceError("services.conflict", `${name} is being removed; try again in a moment`);
-  const isBusy = (other: string): boolean => {
-    const theirs = catalog.state(other)?.rollout;
-    return theirs?.id === rollout.id && isInProgress(theirs.phase);
-  };
-  const busy = [name, ...rollout.peers].find(isBusy);
-  if (busy === undefined) return;
-  const subject = busy === name ? name : `${busy}, which was deployed together with ${name},`;
-  throw new ServiceError(
-    "services.conflict",
-    `${subject} has a rollout in progress; wait for it (agent service status ${busy}), or cancel it with agent service rollback ${busy}`,
-  );
-}
-
-/** A draining host takes no new replica, so a rollout would stop the service and could not roll back. */
-export function assertVolumesReachable({ name }: ServiceState, cluster: Cluster): void {
-  const tied = replicasOf(name, cluster).find(({ draining, version }) => {
-    const spec = draining ? cluster.catalog.version(name, version)?.spec : undefined;
-    return spec && hasNamedVolume(spec) && spec.replicas !== "all";
-  });
-  if (!tied) return;
-  const host = hostName(tied.machine!, cluster);
-  throw new ServiceError(
-    "services.conflict",
-    `${name} has a volume on ${host}, which is draining; run agent machine undrain ${host} first`,
-  );
-}
-
-function assertSomeHost(version: Version, cluster: Cluster): void {
-  if (eligibleHosts(version, cluster).length > 0) return;
-  const [result] = cluster.engine.tryPlacing({ units: [trialUnit(version, 0)], withVerdicts: true });
-  throw invalid(
-    version.spec,
-    "replicas",
-    `${version.spec.name} has Replicas=all, and there is ${obstaclesText(result!.verdicts, cluster)}`,
-  );
-}
-
-/** A leader of an older release would run no controller, and would place replicas on hosts that cannot run them. */
-function assertServersUpgraded({ serverNames }: DeployFacts, cluster: Cluster): void {
-  const old = [...cluster.table.machines.values()].find(
-    ({ report: { machine } }) =>
-      serverNames.includes(machine.name) && !machine.offer && machine.clientUrl === undefined,
-  );
-  if (!old) return;
-  const host = hostName(old.report.machine.id, cluster);
-  throw new ServiceError(
-    "services.conflict",
-    `the server ${host} runs a release without services; upgrade all servers first`,
-  );
-}
-
-export function assertPortsFree(
-  versions: readonly Version[],
-  agentPorts: readonly number[],
-  catalog: Catalog,
-): void {
-  const published = ({ publish }: ServiceSpec): string[] =>
-    publish.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
-  const deployed = new Set(versions.map(({ spec }) => spec.name));
-  for (const version of versions) {
-    const { spec } = version;
-    const own = hostPortsOf(version).find((port) => agentPorts.some((each) => port === `${each}/tcp`));
-    if (own)
-      throw invalid(
-        spec,
-        spec.publish.length > 0 ? "publish" : "health",
-        `${spec.name} cannot use port ${own}: the agent listens on it`,
-      );
-    const wanted = published(spec);
-    for (const other of wanted.length > 0 ? catalog.states() : []) {
-      const held = deployed.has(other.name)
-        ? []
-        : versionsInUse(other).flatMap((each) => catalog.version(other.name, each) ?? []);
-      const port = held.flatMap((each) => published(each.spec)).find((each) => wanted.includes(each));
-      if (port)
-        throw invalid(
-          spec,
-          "publish",
-          `${spec.name} cannot publish port ${port}: the service ${other.name} publishes it; choose another port`,
-        );
-    }
-  }
-}
-
-/** The versions that run, or would after a rollback. */
-export function versionsInUse({ stable, target, rollout }: ServiceState): number[] {
-  return [...(stable ? [stable.version] : []), ...(rollout.phase === "rolled-back" ? [] : [target.version])];
-}
-
 function placementsOf(drafts: readonly Draft[], cluster: Cluster): Map<Draft, ServiceChange["placement"]> {
   const units = drafts.map(({ version, replicas, before }) => {
     const hosts =
@@ -257,7 +169,22 @@ function placementsOf(drafts: readonly Draft[], cluster: Cluster): Map<Draft, Se
     host: machine && hostName(machine, cluster),
     problem: machine ? null : obstaclesText(verdicts, cluster),
   }));
-  return new Map(drafts.map((draft, index) => [draft, places.splice(0, units[index]!.length)]));
+  return new Map(
+    drafts.map((draft, index) => [
+      draft,
+      [...places.splice(0, units[index]!.length), ...surgeProblem(draft, cluster)],
+    ]),
+  );
+}
+
+/** A start-first rollout needs room for one replica beside the old ones. */
+function surgeProblem({ action, version, replicas }: Draft, cluster: Cluster): ServiceChange["placement"] {
+  const { catalog, engine } = cluster;
+  const isReplacing =
+    action === "update" && replicas !== 0 && catalog.replicasOf(version.spec.name).length > 0;
+  if (!isReplacing || stopsFirst(version, catalog.registry.defaultLost)) return [];
+  const { machine, verdicts } = engine.tryPlacing({ units: [trialUnit(version, 0)] })[0]!;
+  return machine ? [] : [{ host: null, problem: `${obstaclesText(verdicts, cluster)}; ${stopFirstAdvice}` }];
 }
 
 function editOf(
@@ -279,11 +206,20 @@ function editOf(
     return { state: { ...base, target, rollout }, event: `${cause}: scaling to ${replicas}` };
   const versions = keptVersions(base, version.version);
   const failed = base.failed.filter((each) => versions.includes(each));
-  const isRescheduled =
-    cluster.catalog.version(name, base.stable?.version)?.spec.schedule !== version.spec.schedule;
-  const lastTick = isRescheduled ? Math.max(base.lastTick, cluster.wallMs) : base.lastTick;
+  const lastTick = lastTickFor(base, version, cluster);
   const state = { ...base, target, rollout, versions, failed, lastTick };
   return { state, version, event: `${cause}: version ${version.version} created` };
+}
+
+/** A new schedule begins now, without the ticks that it would have had. */
+export function lastTickFor(
+  { name, stable, lastTick }: ServiceState,
+  { spec }: Version,
+  { catalog, wallMs }: Cluster,
+): number {
+  return catalog.version(name, stable?.version)?.spec.schedule === spec.schedule
+    ? lastTick
+    : Math.max(lastTick, wallMs);
 }
 
 /** No two deploys of one service are decided at the same revision. */
@@ -325,6 +261,7 @@ function firstState(name: string, target: Target, rollout: Rollout): ServiceStat
       lastTick: 0,
       runs: [],
       ranFor: null,
+      pulledFor: null,
       removing: false,
     },
   };

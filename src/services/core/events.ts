@@ -17,7 +17,9 @@ export function nextEventSlot(registry: Registry): number {
 export function eventsAfter(registry: Registry, cursor: number, service: string | undefined): EventPage {
   const records = ringOf(registry).flatMap((record) => (record && record.revision > cursor ? record : []));
   records.sort((a, b) => a.revision - b.revision);
-  const events = records.flatMap((record) => (parseRecord(record) as EventRecord | undefined) ?? []);
+  const events = records.flatMap(
+    (record) => ([parseRecord(record)].find(Array.isArray) as EventRecord | undefined) ?? [],
+  );
   return {
     events: events.filter((event) => service === undefined || event.service === service),
     cursor: records.at(-1)?.revision ?? cursor,

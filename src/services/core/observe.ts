@@ -41,7 +41,7 @@ export function replicasOf(service: string, cluster: Cluster): Replica[] {
   return replicas.sort((a, b) => a.serial - b.serial);
 }
 
-function observe(unit: Unit, { table, now }: Cluster): Replica {
+export function observe(unit: Unit, { table, now }: Cluster): Replica {
   const { name, target: machine, requirements } = unit;
   const known = machine === null ? undefined : table.machines.get(machine);
   const condition = machine === null ? null : table.conditionOf(machine, now);
@@ -107,8 +107,16 @@ export function obstaclesText(
 }
 
 /** Why the replica is not healthy; null if it is, or if it is simply starting. */
-export function problemOf({ name, machine, condition, report }: Replica, cluster: Cluster): string | null {
-  if (machine === null) return obstaclesText(cluster.engine.explain(name)?.machines ?? [], cluster);
+export function problemOf(
+  { name, machine, condition, report, pin }: Replica,
+  cluster: Cluster,
+): string | null {
+  if (machine === null) {
+    const verdicts = cluster.engine.explain(name)?.machines;
+    if (pin?.length === 32 && cluster.table.conditionOf(pin, cluster.now) === "gone")
+      return `its host ${hostName(pin, cluster)} is down`;
+    return verdicts ? obstaclesText(verdicts, cluster) : "waiting to be placed";
+  }
   if (condition === "live") return report?.problem?.slice(0, 500) ?? null;
   return `host ${hostName(machine, cluster)} is ${condition === "gone" ? "down" : "not responding"}`;
 }

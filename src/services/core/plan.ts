@@ -1,5 +1,5 @@
 /** The next changes to one service, collected by the rules in rollout.ts, converge.ts and job.ts. One transaction writes them. */
-import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
+import { type Cluster, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { replicaName } from "./replica-unit.ts";
 import { isTiedOncePlaced, type Position, replicaText } from "./template.ts";
@@ -17,6 +17,8 @@ export type Action =
 export class Plan {
   readonly cluster: Cluster;
   readonly replicas: readonly Replica[];
+  /** The units that fetch an image. */
+  readonly pulls: readonly Replica[];
   readonly actions: Action[] = [];
   readonly events: string[] = [];
   readonly #timeline: Timeline;
@@ -31,6 +33,10 @@ export class Plan {
     this.state = this.#before = state;
     this.cluster = cluster;
     this.replicas = replicasOf(state.name, cluster);
+    const pulls = cluster.catalog
+      .unitsOf(state.name)
+      .filter(({ requirements }) => requirements.replica!.pullOnly);
+    this.pulls = pulls.map((unit) => observe(unit, cluster));
     this.#timeline = timeline;
     timeline.advance();
   }
@@ -76,7 +82,7 @@ export class Plan {
     const isTaken = (name: string): boolean => units.has(name) || releases.has(name);
     while (isTaken(replicaName(this.state.name, serial))) serial++;
     const name = replicaName(this.state.name, serial);
-    const launched = !isTiedOncePlaced(version.spec);
+    const launched = position.pullOnly || !isTiedOncePlaced(version.spec);
     this.set({ nextSerial: serial + 1 });
     this.actions.push({ type: "create", name, text: replicaText(version, position), launched });
     this.events.push(`created ${name} (version ${version.version}): ${reason}`);

@@ -68,6 +68,8 @@ export interface ServiceState {
   readonly runs: readonly JobRun[];
   /** The rollout whose run of an unscheduled job has been started. */
   readonly ranFor: string | null;
+  /** The rollout whose image the hosts have fetched. */
+  readonly pulledFor: string | null;
   readonly removing: boolean;
 }
 
@@ -92,4 +94,24 @@ export function withTargetFailed({ failed, target, stable }: ServiceState): read
   return target.version === stable?.version || failed.includes(target.version)
     ? failed
     : [...failed, target.version];
+}
+
+/** The versions that run, or would after a rollback. */
+export function versionsInUse({ stable, target, rollout }: ServiceState): number[] {
+  return [...(stable ? [stable.version] : []), ...(rollout.phase === "rolled-back" ? [] : [target.version])];
+}
+
+/** A record that was edited by hand, or has another format, is ignored. It must not stop every leader in turn. */
+export function isState(value: unknown, name: string): boolean {
+  const state = value as Partial<ServiceState> | null | undefined;
+  if (state?.format !== recordFormat || state.name !== name || state.stable === undefined || !state.target)
+    return false;
+  const lists = [state.rollout?.peers, state.versions, state.failed, state.homes, state.evicted, state.runs];
+  return lists.every(Array.isArray) && [state.nextSerial, state.moves, state.lastTick].every(Number.isFinite);
+}
+
+export function isVersion(value: unknown): boolean {
+  const { spec, secretVersions } = (value ?? {}) as Partial<Version>;
+  if (!spec?.rollout || !secretVersions) return false;
+  return [spec.unit, spec.volumes, spec.publish, spec.secrets, spec.dependsOn].every(Array.isArray);
 }

@@ -15,6 +15,8 @@ export interface ReplicaSettings
   readonly service: string;
   readonly network: "overlay" | "host";
   readonly healthyForMs: number;
+  /** A job that succeeds as soon as the image is on the host. */
+  readonly pullOnly?: true;
   readonly secrets: readonly { readonly name: string; readonly target: string; readonly version: number }[];
 }
 

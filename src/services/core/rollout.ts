@@ -12,7 +12,9 @@ import { converge, type Progress } from "./converge.ts";
 import { finishRun, isBusy, runJob } from "./job.ts";
 import { type Cluster, problemOf, type Replica } from "./observe.ts";
 import { Plan } from "./plan.ts";
+import { pullImages } from "./pull.ts";
 import { goalOf, hasFailed, type ServiceState, type Version, withTargetFailed } from "./records.ts";
+import { stopFirstAdvice } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** An unhealthy new replica with this many restarts fails the rollout before its deadline. */
@@ -21,9 +23,11 @@ const crashLoopRestarts = 2;
 export function planService(state: ServiceState, cluster: Cluster, timeline: Timeline): Plan {
   const plan = new Plan(state, cluster, timeline);
   if (!state.removing) followPeers(plan);
-  if (!plan.isEmpty || (state.rollout.phase === "paused" && !state.removing)) return plan;
   const goal = goalOf(state);
   const version = plan.version(goal?.version);
+  if (!plan.isEmpty || awaitsImage(plan, version)) return plan;
+  for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
+  if (!plan.isEmpty || (state.rollout.phase === "paused" && !state.removing)) return plan;
   if (goal === null) clear(plan);
   else if (version?.spec.mode === "job") stepJob(plan, version);
   else if (version) {
@@ -32,6 +36,17 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
     if (state.rollout.phase === "rolling-back") checkRollback(plan, progress, version);
   }
   return plan;
+}
+
+function awaitsImage(plan: Plan, version: Version | undefined): boolean {
+  if (plan.state.rollout.phase !== "rolling" || version?.spec.mode !== "service") return false;
+  const pull = pullImages(plan, version);
+  if (pull.type === "done") return false;
+  const { deadlineMs, onFailure } = version.spec.rollout;
+  const late = `the image was not fetched within ${shortDurationText(deadlineMs)}`;
+  if (pull.type === "failed" || isPastDeadline(plan, version))
+    fail(plan, { reason: pull.type === "failed" ? pull.reason : late, unit: null }, onFailure === "pause");
+  return true;
 }
 
 /** Services of the same deploy. One that has been removed or deployed again since no longer counts. */
@@ -85,7 +100,11 @@ function isPastDeadline(plan: Plan, { spec }: Version): boolean {
 function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, version: Version): void {
   const { deadlineMs, onFailure } = version.spec.rollout;
   const blame = (replica: Replica, what: string): void => {
-    const problem = problemOf(replica, plan.cluster);
+    const advice =
+      replica.machine === null && hasOutdated && version.spec.rollout.order !== "stop-first"
+        ? `; ${stopFirstAdvice}`
+        : "";
+    const problem = problemOf(replica, plan.cluster)?.concat(advice);
     fail(
       plan,
       { reason: `${replica.name} ${what}${problem ? `: ${problem}` : ""}`, unit: replica.name },
@@ -132,7 +151,11 @@ function clear(plan: Plan): void {
   for (const replica of plan.replicas) plan.remove(replica, reason);
   if (plan.replicas.length > 0) return;
   if (removing) plan.isFinal = true;
-  else if (rollout.phase === "rolling-back") finishRollback(plan);
+  else if (rollout.phase === "rolling-back") {
+    // No version was ever deployed, so a corrected file may choose other hosts.
+    plan.set({ homes: [] });
+    finishRollback(plan);
+  }
 }
 
 function stepJob(plan: Plan, version: Version): void {
@@ -154,6 +177,11 @@ function stepJob(plan: Plan, version: Version): void {
   }
   runJob(plan, version);
   if (!plan.isEmpty) return;
+  if (run?.state === "running" && run.tick === null && isPastDeadline(plan, version)) {
+    const reason = `did not finish within ${shortDurationText(version.spec.rollout.deadlineMs)}; raise Deadline= if it needs longer`;
+    finishRun(plan, plan.replicas[0], "failed", reason);
+    return;
+  }
   if (rollout.phase === "rolling-back") finishRollback(plan);
   if (rollout.phase !== "rolling") return;
   if (version.spec.schedule !== null) succeed(plan);

@@ -7,16 +7,24 @@ import type { LostMode } from "../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
 import type { Version } from "./records.ts";
 import { replicaName, settingsOptions } from "./replica-unit.ts";
-import { isNamedVolume, type ServiceSpec } from "./spec.ts";
+import { defaultSpec, isNamedVolume, type ServiceSpec } from "./spec.ts";
 
 /** Where one replica must, or should not, go. */
 export interface Position {
   readonly machine?: string | undefined;
   readonly avoid?: string | undefined;
+  /** The unit only fetches the image (pull.ts). */
+  readonly pullOnly?: true;
 }
 
+export const stopFirstAdvice = "if the old replicas hold the room, set Order=stop-first";
+
 export function replicaText(version: Version, position: Position): string {
-  return serializeUnitFile(replicaOptions(version, position));
+  if (!position.pullOnly) return serializeUnitFile(replicaOptions(version, position));
+  const { name, container } = version.spec;
+  return serializeUnitFile(
+    replicaOptions({ ...version, network: "host", spec: { ...defaultSpec(name), container } }, position),
+  );
 }
 
 /** A replica that is in no registry, for asking the engine where it would go. */
@@ -34,7 +42,7 @@ export function trialUnit(version: Version, index: number, position: Position = 
   };
 }
 
-function replicaOptions(version: Version, { machine, avoid }: Position): UnitOption[] {
+function replicaOptions(version: Version, { machine, avoid, pullOnly }: Position): UnitOption[] {
   const { spec, network, secretVersions } = version;
   const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
   const secrets = spec.secrets.map((use) => ({ ...use, version: secretVersions[use.name] ?? 0 }));
@@ -45,10 +53,11 @@ function replicaOptions(version: Version, { machine, avoid }: Position): UnitOpt
     ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
     ...spec.unit.filter(({ section }) => section === "X-Fleet"),
     ...(isTiedOncePlaced(spec) ? [fleet("Lost", "wait")] : []),
-    ...replicaNeedsOptions({ ...needsOf(version), avoid: avoid ?? null }),
+    ...replicaNeedsOptions({ ...needsOf(version), avoid: avoid ?? null, pullOnly: pullOnly === true }),
     ...settingsOptions({
       ...{ service, mode, network, container, health, cpuMillis, memoryBytes, volumes, publish, secrets },
       healthyForMs: spec.rollout.healthyForMs,
+      ...(pullOnly && { mode: "job", pullOnly }),
     }),
   ];
 }
@@ -70,6 +79,7 @@ export function needsOf(version: Version): ReplicaNeeds {
       ...(hasNamedVolume(spec) ? [`the volume of ${spec.name}`] : []),
     ],
     avoid: null,
+    pullOnly: false,
     once: spec.mode === "job",
   };
 }

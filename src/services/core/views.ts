@@ -114,8 +114,8 @@ export interface DeployRequest {
 
 export interface ServiceChange {
   readonly name: string;
-  /** `scale`: only the number of replicas differs, so no replica is replaced. */
-  readonly action: "create" | "update" | "scale" | "none";
+  /** `scale`: only the number of replicas differs, so no replica is replaced. `cancel`: the rollout of `version` rolls back. */
+  readonly action: "create" | "update" | "scale" | "none" | "cancel";
   /** The version to wait for. */
   readonly version: number;
   /** Changed settings, one per line, each starting with `-` or `+`. */

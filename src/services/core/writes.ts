@@ -38,7 +38,9 @@ export class Write {
     return this;
   }
 
-  plan({ state, isFinal, events, actions, replicas }: Plan): this {
+  plan(plan: Plan): this {
+    const { state, isFinal, events, actions } = plan;
+    const replicas = [...plan.replicas, ...plan.pulls];
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
     const hashes = new Map<string, string>();
     const users = new Set(replicas);

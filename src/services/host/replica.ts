@@ -186,7 +186,10 @@ export class Replica {
     let isTransient = false;
     try {
       if (container) problem = await imageProblem(container.image, this.#host, pulling);
-      if (problem === null && isCurrent()) {
+      if (problem === null && isCurrent() && this.#unit.settings.pullOnly) {
+        this.#monitor.finish({ health: "succeeded" });
+        this.#advance();
+      } else if (problem === null && isCurrent()) {
         const secrets = await fetchSecrets(this.#unit, this.#host);
         problem = await this.#step(() => this.#prepareAndStart(secrets, isCurrent));
       }

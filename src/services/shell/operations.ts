@@ -4,6 +4,7 @@ import { sleep } from "../../base/sleep.ts";
 import type { Steps } from "../../base/steps.ts";
 import { runSliced } from "../../base/time-slice.ts";
 import {
+  decideCancel,
   decideRebalance,
   decideRemove,
   decideRollback,
@@ -12,16 +13,12 @@ import {
   rollbackVersion,
   stateOf,
 } from "../core/commands.ts";
-import {
-  assertPortsFree,
-  type DeployFacts,
-  decideDeploy,
-  type Outcome,
-  versionsInUse,
-} from "../core/deploy.ts";
+import { type DeployFacts, decideDeploy, type Outcome } from "../core/deploy.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
 import { ServiceError } from "../core/errors.ts";
+import { assertPortsFree } from "../core/guards.ts";
 import type { Cluster } from "../core/observe.ts";
+import { versionsInUse } from "../core/records.ts";
 import type { ServiceSpec } from "../core/spec.ts";
 import { checkedSpecs } from "../core/validate.ts";
 import type {
@@ -112,6 +109,12 @@ export class Operations {
   }
 
   async rollback(name: string, wanted: unknown): Promise<DeployResponse> {
+    if (wanted === undefined || wanted === null) {
+      const { changes } = await this.#change(
+        ({ catalog }) => decideCancel(name, catalog) ?? { edits: [], changes: [] },
+      );
+      if (changes.length > 0) return { changes };
+    }
     const { secretVersions } = rollbackVersion(name, wanted, this.#controller.cluster.catalog);
     for (const [secret, version] of Object.entries(secretVersions)) {
       if (await this.#ports.hasSecret(secret, version)) continue;
@@ -168,6 +171,10 @@ export class Operations {
     const changes: DeployResponse["changes"][number][] = [];
     const problems: string[] = [];
     for (const { service } of await this.usersOfSecret(secret)) {
+      const { catalog } = this.#controller.cluster;
+      const spec = catalog.version(service, catalog.state(service)?.target.version)?.spec;
+      // A new version would run a finished job again.
+      if (spec?.mode === "job" && spec.schedule === null) continue;
       await this.#deploy((cluster) => [deployedSpec(service, cluster)], {
         cause: `secret ${secret} updated`,
       }).then(

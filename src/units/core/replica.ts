@@ -17,6 +17,8 @@ export interface ReplicaNeeds {
   readonly avoid: string | null;
   /** A job: it is assigned only before it is launched, so it can never start on a second machine. */
   readonly once: boolean;
+  /** The unit only fetches an image, and is not one of the service's replicas. */
+  readonly pullOnly: boolean;
 }
 
 /** What a host offers to replicas. Hosts of older releases report none, and get no replicas. */
@@ -44,6 +46,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     exclusive: all("Exclusive"),
     avoid: all("Avoid")[0] ?? null,
     once: all("Once")[0] === "true",
+    pullOnly: all("PullOnly")[0] === "true",
   };
 }
 
@@ -58,6 +61,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ...needs.exclusive.map((resource) => ["Exclusive", resource] as const),
     ["Avoid", needs.avoid],
     ["Once", needs.once ? "true" : null],
+    ["PullOnly", needs.pullOnly ? "true" : null],
   ];
   return entries.flatMap(([name, value]) =>
     value ? [{ section: replicaSection, name, value: `${value}` }] : [],

@@ -5,6 +5,20 @@ import { servicesWorld, spec } from "../../../support/services-world.ts";
 const fleet = (name, value) => ({ section: "X-Fleet", name, value });
 const volumes = [{ source: "data", target: "/data", readOnly: false }];
 const publish = [{ hostPort: 80, port: 8080, protocol: "tcp" }];
+const container = {
+  entrypoint: null,
+  command: null,
+  environment: [],
+  user: null,
+  workingDirectory: null,
+  readOnly: false,
+  stopGraceMs: 1000,
+};
+const box = (image, more = {}) => ({
+  ...spec("box", "", more),
+  unit: [],
+  container: { ...container, image: `localhost/${image}` },
+});
 const zones = {
   a1: { metadata: { zone: "a" } },
   a2: { metadata: { zone: "a" } },
@@ -99,7 +113,7 @@ test("a second deploy is refused during a rollout, and rollback cancels the firs
   t.match(await world.status("web"), {
     version: 1,
     replicas: [{ unit: "web@1.service" }],
-    rollout: { phase: "deployed" },
+    rollout: { phase: "rolled-back", failure: { reason: /cancelled/ } },
   });
   await t.rejects(world.call("rollback", "web"), /no earlier deployed version/);
 });
@@ -159,17 +173,7 @@ test("replicas are placed by capacity, features and zone", async (t) => {
   await world.addHost("c1");
   await world.pass();
   t.equal(world.hostsOf("big"), "a1 a2 a3 b1 c1");
-  const container = {
-    image: "localhost/a",
-    entrypoint: null,
-    command: null,
-    environment: [],
-    user: null,
-    workingDirectory: null,
-    readOnly: false,
-    stopGraceMs: 1000,
-  };
-  await world.deploy({ ...spec("box"), unit: [], container });
+  await world.deploy(box("a"));
   t.match((await world.status("box")).replicas[0].problem, /podman is not installed/);
 });
 
@@ -286,4 +290,72 @@ test("ten versions are kept, with the deployed one always among them", async (t)
 test("a deploy is refused while a server runs an older release", async (t) => {
   const world = await servicesWorld(t, { h1: { offer: null }, h2: {} });
   await t.rejects(world.deploy(spec("web")), /the server h1 runs a release without services/);
+});
+
+test("a stop-first rollout fetches the image before it stops anything", async (t) => {
+  const world = await servicesWorld(t, { h1: { offer: { features: ["podman", "overlay"] } } });
+  await world.deploy(box("a", { volumes }));
+  await world.deploy(box("missing", { volumes }));
+  t.match(await world.status("box"), {
+    replicas: [{ unit: "box@1.service" }],
+    rollout: { failure: { reason: "h1: no such image" } },
+  });
+  await world.deploy(box("b", { volumes }));
+  t.equal(steps(world, "box", 1), "+2 -2 +3 -3 -1 +4");
+});
+
+test("after scaling down, a volume stays on the host that kept its replica", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("disk", "good", { replicas: 2, volumes }));
+  for (const command of [
+    ["restart", "disk"],
+    ["scale", "disk", 1],
+  ])
+    await world.call(...command).then(() => world.pass());
+  const home = world.hostsOf("disk");
+  await world.call("restart", "disk");
+  await world.pass();
+  t.equal(world.hostsOf("disk"), home);
+  await t.rejects(
+    world.deploy(spec("disk", "good", { volumes, unit: [fleet("MachineID", "h3")] })),
+    /constraints exclude/,
+  );
+});
+
+test("a dry run reports that a rollout has no room for its extra replica", async (t) => {
+  const world = await servicesWorld(t);
+  const more = { replicas: 3, memoryBytes: 600 * 2 ** 20 };
+  await world.deploy(spec("web", "good", more));
+  const { changes } = await world.call("deploy", [spec("web", "good 2", more)], true);
+  t.match(changes[0].placement[3].problem, /not enough memory.*set Order=stop-first/);
+});
+
+test("a job that hangs fails at its deadline, and a cancelled one does not rerun the old version", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("migrate", "hang", { mode: "job" }));
+  await world.pass(5000);
+  t.match((await world.status("migrate")).rollout, {
+    phase: "rolled-back",
+    failure: { reason: /did not finish within 5s/ },
+  });
+  await world.deploy(spec("migrate", "succeed", { mode: "job" }));
+  await world.deploy(spec("migrate", "hang", { mode: "job" }));
+  await world.call("rollback", "migrate");
+  await world.pass();
+  t.same(
+    (await world.status("migrate")).runs.map(({ state }) => state),
+    ["cancelled", "succeeded", "failed"],
+  );
+});
+
+test("a damaged record is ignored", async (t) => {
+  const world = await servicesWorld(t);
+  for (const key of ["state/x", "events/0"])
+    await world.kv.put({
+      key: Buffer.from(`/_coreos.com/fleet/services/${key}`),
+      value: Buffer.from('{"format":1}'),
+    });
+  await world.deploy(spec("web"));
+  t.match(await world.call("list"), { services: { length: 1 } });
+  await t.rejects(world.deploy(spec("x")), /cannot read/);
 });
