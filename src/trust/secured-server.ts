@@ -12,7 +12,7 @@ import { trustRoutes } from "./api/routes.ts";
 import { TrustError } from "./core/errors.ts";
 import { hostNameOf, workerServerName } from "./core/identity.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
-import { mayUseRoute } from "./core/policy.ts";
+import { mayUseRoute, type RouteRule } from "./core/policy.ts";
 import { clientUrlOf, type HostRecord, trustPrefix } from "./core/records.ts";
 import { type CallerKind, callerKindOf } from "./core/roles.ts";
 import { callAny, callHost } from "./host/call.ts";
@@ -132,12 +132,17 @@ function routeCheck(kindOf: (user: string) => CallerKind | null, records: Record
     if (kind === null) return `the user ${user} of the client certificate does not exist`;
     const { url } = request.routeOptions;
     if (!mayUseRoute(kind, request.method, rule))
-      return `permission denied: ${user} (${kind}) may not ${request.method} ${url}`;
+      return `permission denied: ${user} (${kind}) may not ${request.method} ${url}${rolesHint(request.method, rule)}`;
     if (kind !== "worker" || !url?.endsWith("/report")) return null;
     const host = await records.get("hosts", hostNameOf(user) ?? "", "local");
     const isOwn = host?.machineId === (request.params as { id: string }).id;
     return isOwn ? null : `permission denied: ${user} may report only for the machine ID that it joined with`;
   };
+}
+
+function rolesHint(method: string, rule: RouteRule): string {
+  const role = (["viewer", "operator", "admin"] as const).find((kind) => mayUseRoute(kind, method, rule));
+  return role ? `; this needs the ${role} role` : "";
 }
 
 /** Without a leader, this server still knows which other servers it is connected to. */

@@ -63,7 +63,7 @@ test("the life of a service and a job", { skip: notBuilt }, async (t) => {
     code: 1,
     stderr: "has a rollout in progress",
   });
-  t.match(await run("service rollback web"), { code: 0, out: "version 1 is deployed" });
+  t.match(await run("service rollback web"), { code: 0, out: "rolled back to version 1" });
   t.strictSame(await units(), first, "a rollback aborts the rollout");
 
   t.match(await run("service scale web 1"), { code: 0, out: "1 of 1 replicas healthy" });

@@ -226,6 +226,14 @@ test("services", { skip: (await skipReason()) ?? podmanSkipReason() ?? false }, 
     t.equal(await get(`${h2.ip}:8081`, "/text"), storedText, "a published port, and text that stays text");
     for (const { name, ip } of lab.hosts) t.equal(await get(`${ip}:8082`, "/hostname"), name);
     t.equal(h2.read("/var/lib/argosy-volumes/notes/notes/log"), "started\n");
+    const { replicas } = await statusOf("store");
+    const typo = await tryDeploy({ "compose.yaml": compose.replace("localhost/box", "localhost/absent") });
+    t.match(typo, { code: 1, output: /h2: image localhost\/absent not found/ });
+    t.same(
+      (await statusOf("store")).replicas,
+      replicas,
+      "a missing image does not stop a stop-first service",
+    );
     const large = await tryDeploy(
       { "large.service": unitFile("ExecStart=/bin/true", "Memory=1000G") },
       "--dry-run",

@@ -139,6 +139,10 @@ class TapReader {
   #next(used: Used): void {
     this.#current.seconds = used.seconds - this.#used.seconds;
     this.#current.cpuSeconds = used.cpuSeconds - this.#used.cpuSeconds;
+    const { file, passed, skipped, failures } = this.#current;
+    // A teardown of the root test makes tap end early, and the files after it would pass without running.
+    if (passed + skipped.length + failures.length === 0)
+      failures.push({ name: `${file} > made no assertion`, details: {} });
     this.#anyFailed ||= this.#current.failures.length > 0;
     this.#onEnd(this.#current);
     this.#used = used;

@@ -3,7 +3,7 @@ import { escaping } from "../../base/printable.ts";
 import type { EventPage, ServiceEvent } from "../../services/core/views.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { ServiceApi, serviceName } from "../service/api.ts";
+import { ServiceApi, serviceName, servicePath } from "../service/api.ts";
 import { timeText, wantsJson } from "../service/output.ts";
 
 /** Below the client's timeout for a response. */
@@ -18,6 +18,8 @@ export const handleEvents: Handler = async (given, terminal) => {
       ? `${JSON.stringify(event)}\n`
       : escaping`${timeText(event.time)}  ${event.service}  ${event.message}\n`;
   let page = await api.request<EventPage>("GET", `/events?${query}`);
+  if (service !== undefined && page.events.length === 0 && !given.flag("follow"))
+    await api.request("GET", servicePath(service));
   for (;;) {
     terminal.out(page.events.map(lineOf).join(""));
     if (!given.flag("follow")) return 0;

@@ -36,7 +36,12 @@ export const handleUpdate: Handler = async (given, terminal) => {
   const value = await readValue(name, given, terminal);
   const { changes } = await request<SecretUpdate>(client, "PUT", `/${name}`, { value });
   if (!wantsJson(given)) terminal.out(`Updated secret ${name}\n`);
-  return followChanges(changes, new ServiceApi(client), given, terminal);
+  const code = await followChanges(changes, new ServiceApi(client), given, terminal);
+  if (code !== 0)
+    terminal.complain(
+      `agent: the new value of ${name} is still stored, and the next deploy or restart will use it`,
+    );
+  return code;
 };
 
 export const handleList: Handler = async (given, terminal) => {

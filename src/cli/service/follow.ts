@@ -13,6 +13,8 @@ import { show, wantsJson } from "./output.ts";
 import { aftermath, verdictOf } from "./verdict.ts";
 
 const pollMs = { first: 100, max: 500 } as const;
+/** A new replica is not placed or healthy at first, which is worth a line only after this time. */
+const quietMs = 3000;
 
 interface Result {
   readonly name: string;
@@ -25,15 +27,17 @@ interface Result {
   } | null;
 }
 
-export function changeText({ name, action, version }: ServiceChange): string {
+export function changeText({ name, action, version, warnings = [] }: ServiceChange): string {
   const texts = {
     create: `new service, version ${version}`,
-    update: `update to version ${version}`,
-    scale: `scale version ${version}`,
-    cancel: `cancel the rollout of version ${version}`,
+    update: `rolling out version ${version}`,
+    scale: "changing the number of replicas",
+    cancel: `cancelling the rollout of version ${version}`,
     none: `no changes to version ${version}`,
   };
-  return escaping`${name}: ${texts[action]}\n`;
+  return [texts[action], ...warnings.map((text) => `warning: ${text}`)]
+    .map((line) => escaping`${name}: ${line}\n`)
+    .join("");
 }
 
 /** Returns the exit code. */
@@ -66,6 +70,11 @@ async function follow(
   const start = performance.now();
   let status: ServiceStatus | null = null;
   let deadlineMs: number | undefined;
+  const firstSeen = new Map<string, number>();
+  const isOverdue = (unit: string): boolean => {
+    if (!firstSeen.has(unit)) firstSeen.set(unit, performance.now());
+    return performance.now() - firstSeen.get(unit)! > quietMs;
+  };
   const failed = async (reason: string, unit: string | null): Promise<Result> => {
     const log = unit === null ? [] : await lastLogLines(api.client, unit);
     return { name, status, failure: { reason, unit, log } };
@@ -81,7 +90,7 @@ async function follow(
         print(escaping`${name}: ${outcome}, ${healthText(status)}\n`);
         return { name, status, failure: null };
       }
-      const lines = progressLines(status);
+      const lines = progressLines(status, isOverdue);
       for (const line of lines) if (!shown.has(line)) print(escaping`${name}: ${line}\n`);
       shown = new Set(lines);
 
@@ -110,10 +119,10 @@ async function deadlineOf({ name, version }: ServiceChange, api: ServiceApi): Pr
 }
 
 function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {
-  return mode === "job" ? status : `${healthy} of ${wanted} replicas healthy`;
+  return mode === "job" ? status : `${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
 }
 
-function progressLines(status: ServiceStatus): string[] {
+function progressLines(status: ServiceStatus, isOverdue: (unit: string) => boolean): string[] {
   const { rollout, replicas, mode, updated } = status;
   const phases: Partial<Record<typeof rollout.phase, string>> = {
     waiting: "waiting for its dependencies",
@@ -121,6 +130,8 @@ function progressLines(status: ServiceStatus): string[] {
     "rolling-back": `rolling back: ${rollout.failure?.reason}`,
   };
   const counts = mode === "job" ? "deploying the job" : `${healthText(status)}, ${updated} updated`;
-  const problems = replicas.filter(({ problem }) => problem !== null).slice(0, 5);
+  const problems = replicas
+    .filter(({ unit, health, problem }) => problem !== null && (health === "unhealthy" || isOverdue(unit)))
+    .slice(0, 5);
   return [phases[rollout.phase] ?? counts, ...problems.map(({ unit, problem }) => `${unit}: ${problem}`)];
 }

@@ -100,7 +100,7 @@ export const handleHistory: Handler = reading<{ versions: VersionView[] }>(
       CREATED: ({ createdAt }) => timeText(createdAt),
       OUTCOME: ({ outcome }) => outcome,
       CAUSE: ({ cause }) => cause,
-      RUNS: ({ spec }) =>
+      "IMAGE OR COMMAND": ({ spec }) =>
         spec.container?.image ??
         spec.unit.findLast(({ name }) => name === "ExecStart")?.value.slice(0, 60) ??
         null,

@@ -1,7 +1,7 @@
 /** The services in a registry: their records, parsed on first use, and an index of their replicas. */
 import { MultiMap } from "../../units/core/multi-map.ts";
 import type { Registry, RegistryDelta, StoredRecord, Unit } from "../../units/core/registry.ts";
-import { isState, isVersion, recordKeys, type ServiceState, type Version } from "./records.ts";
+import { isState, isVersion, type Remains, recordKeys, type ServiceState, type Version } from "./records.ts";
 import { serviceOfName } from "./replica-unit.ts";
 
 const statePrefix = recordKeys.state("");
@@ -64,6 +64,13 @@ export class Catalog {
     return version === undefined
       ? undefined
       : this.#read<Version>(recordKeys.version(service, version), isVersion);
+  }
+
+  remains(service: string): Remains | undefined {
+    return this.#read<Remains>(recordKeys.removed(service), (value) => {
+      const { homes, nextSerial } = (value ?? {}) as Partial<Remains>;
+      return Array.isArray(homes) && Number.isFinite(nextSerial);
+    });
   }
 
   replicasOf(service: string): Unit[] {

@@ -63,7 +63,11 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
   }
   const before = stateOf(name, cluster.catalog);
   const stable = { version: before.stable!.version, replicas };
-  const rollout = { ...newRollout(cluster, [], false), phase: "deployed" } as const;
+  const rollout = {
+    ...newRollout(cluster, [], false),
+    phase: "deployed",
+    startedAt: before.rollout.startedAt,
+  } as const;
   const edits =
     spec.replicas === replicas
       ? []

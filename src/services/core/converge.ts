@@ -185,7 +185,7 @@ function createMissing(step: Step, stopFirst: boolean): void {
   // Replicas without a fixed host are created only beyond the hosts that are still to be freed.
   const limit = pins.length + Math.max(0, wanted - current.length - open.length);
   const [replaced] = outgoing.values();
-  const reason = replaced?.startsWith("replaced") ? "rollout" : (replaced ?? `${wanted} wanted`);
+  const reason = replaced?.startsWith("replaced") ? "rollout" : (replaced ?? `the service needs ${wanted}`);
   for (let i = 0; i < Math.min(count, limit); i++)
     plan.create(version, { machine: pins[i], avoid: plan.state.avoid ?? undefined }, reason);
 }

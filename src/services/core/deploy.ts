@@ -1,5 +1,6 @@
 /** Decides what a deploy changes, or why it is refused. The rollout itself is rollout.ts. */
 
+import { machineFits } from "../../units/core/requirements.ts";
 import { diffOf } from "./diff.ts";
 import { ServiceError } from "./errors.ts";
 import {
@@ -21,7 +22,7 @@ import {
   type Version,
 } from "./records.ts";
 import { type ServiceSpec, serviceLimits } from "./spec.ts";
-import { hasNamedVolume, stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
+import { constraintsOf, hasNamedVolume, stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import type { Edit } from "./writes.ts";
 
@@ -78,6 +79,7 @@ export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, 
         version: version.version,
         diff,
         placement: placements?.get(draft) ?? [],
+        warnings: warningsOf(draft, cluster),
       };
     }),
     edits: facts.dryRun ? [] : changed.map((draft) => editOf(draft, names, facts.cause, cluster)),
@@ -157,7 +159,9 @@ function placementsOf(drafts: readonly Draft[], cluster: Cluster): Map<Draft, Se
       replicas === "all"
         ? eligibleHosts(version, cluster)
         : hasNamedVolume(version.spec)
-          ? (before?.homes ?? [])
+          ? before?.stable
+            ? before.homes
+            : earlierVolumes(version, cluster).usable
           : [];
     const length = replicas === "all" ? hosts.length : replicas;
     return Array.from({ length }, (_, index) => trialUnit(version, index, { machine: hosts[index] }));
@@ -201,7 +205,9 @@ function editOf(
     peers,
     dependsOn.some((other) => peers.includes(other)),
   );
-  const base = before ?? firstState(name, target, rollout);
+  const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
+  const known = before ?? { ...firstState(name, target, rollout), nextSerial };
+  const base = action === "create" ? { ...known, homes: earlierVolumes(version, cluster).usable } : known;
   if (action === "scale")
     return { state: { ...base, target, rollout }, event: `${cause}: scaling to ${replicas}` };
   const versions = keptVersions(base, version.version);
@@ -209,6 +215,27 @@ function editOf(
   const lastTick = lastTickFor(base, version, cluster);
   const state = { ...base, target, rollout, versions, failed, lastTick };
   return { state, version, event: `${cause}: version ${version.version} created` };
+}
+
+/** The hosts that hold volumes of a removed service of this name. */
+function earlierVolumes({ spec }: Version, cluster: Cluster): { usable: string[]; unusable: string[] } {
+  const homes = hasNamedVolume(spec) ? (cluster.catalog.remains(spec.name)?.homes ?? []) : [];
+  const isUsable = (id: string): boolean => {
+    const machine = cluster.table.machines.get(id)?.report.machine;
+    return (
+      machine !== undefined &&
+      machineFits(constraintsOf(spec), { id, metadata: cluster.catalog.registry.metadataOf(machine) })
+    );
+  };
+  return { usable: homes.filter(isUsable), unusable: homes.filter((id) => !isUsable(id)) };
+}
+
+function warningsOf({ action, version }: Draft, cluster: Cluster): string[] {
+  const hosts = action === "create" ? earlierVolumes(version, cluster).unusable : [];
+  return hosts.map(
+    (id) =>
+      `its earlier volume on ${hostName(id, cluster)} is not used, because that host is down or not eligible`,
+  );
 }
 
 /** A new schedule begins now, without the ticks that it would have had. */

@@ -6,6 +6,7 @@ import {
   eligibleHosts,
   hasRoom,
   hostName,
+  obstacleText,
   problemOf,
   type Replica,
   replicasOf,
@@ -163,7 +164,7 @@ export function explanationOf(state: ServiceState, cluster: Cluster): ServiceExp
   const hosts = (trial?.verdicts ?? []).map(({ id, obstacle }) => ({
     id,
     name: hostName(id, cluster),
-    obstacle,
+    obstacle: obstacle && obstacleText(obstacle),
   }));
   const replicas = replicasOf(name, cluster).map((replica) => {
     const { unit, host, problem, tiedBy } = viewOf(replica, state, cluster);

@@ -29,6 +29,8 @@ function fieldLines(prefix: string, fields: object): string[] {
     if (value === null || value === false) return [];
     if (Array.isArray(value)) return value.length > 0 ? `${prefix}${key}: ${JSON.stringify(value)}` : [];
     if (typeof value === "object") return fieldLines(`${prefix}${key}.`, value);
+    if (key === "memoryBytes") return `memory: ${Number(((value as number) / 2 ** 20).toFixed(3))}M`;
+    if (key === "cpuMillis") return `cpu: ${(value as number) / 1000}`;
     if (key.endsWith("Ms")) return `${prefix}${key.slice(0, -2)}: ${shortDurationText(value as number)}`;
     return `${prefix}${key}: ${value}`;
   });

@@ -63,7 +63,7 @@ export function observe(unit: Unit, { table, now }: Cluster): Replica {
 }
 
 export function hostName(machine: string, { table }: Cluster): string {
-  return table.machines.get(machine)?.report.machine.name || machine.slice(0, 8);
+  return table.nameOf(machine) || machine.slice(0, 8);
 }
 
 /**
@@ -101,9 +101,19 @@ export function obstaclesText(
   if (groups.some(([obstacle]) => obstacle === null)) return "waiting to be placed";
   const parts = groups.slice(0, 4).map(([obstacle, hosts]) => {
     const names = hosts.slice(0, 3).map(({ id }) => hostName(id, cluster));
-    return `${names.sort().join(", ")}${hosts.length > 3 ? ` and ${hosts.length - 3} more` : ""}: ${obstacle}`;
+    return `${names.sort().join(", ")}${hosts.length > 3 ? ` and ${hosts.length - 3} more` : ""}: ${obstacleText(obstacle!)}`;
   });
   return `no eligible host${parts.length > 0 ? ` (${parts.join("; ")})` : ""}`;
+}
+
+/** The engine's obstacle in the terms of the service commands. */
+export function obstacleText(obstacle: string): string {
+  const terms: Readonly<Record<string, string>> = {
+    "is gone": "down",
+    "is suspect": "not responding",
+    "is draining": "draining",
+  };
+  return terms[obstacle] ?? obstacle;
 }
 
 /** Why the replica is not healthy; null if it is, or if it is simply starting. */

@@ -11,6 +11,7 @@ export const eventSlots = 500;
 export const recordKeys = {
   state: (service: string): string => `state/${service}`,
   version: (service: string, version: number): string => `versions/${service}/${version}`,
+  removed: (service: string): string => `removed/${service}`,
   events: (slot: number): string => `events/${slot}`,
 };
 
@@ -72,6 +73,9 @@ export interface ServiceState {
   readonly pulledFor: string | null;
   readonly removing: boolean;
 }
+
+/** What outlives a removed service: a new one of that name finds the volumes, and reuses no replica's name. */
+export type Remains = Pick<ServiceState, "nextSerial" | "homes">;
 
 export type EventRecord = readonly ServiceEvent[];
 

@@ -10,7 +10,7 @@
 import { shortDurationText } from "../../base/duration.ts";
 import { converge, type Progress } from "./converge.ts";
 import { finishRun, isBusy, runJob } from "./job.ts";
-import { type Cluster, problemOf, type Replica } from "./observe.ts";
+import { type Cluster, hostName, problemOf, type Replica } from "./observe.ts";
 import { Plan } from "./plan.ts";
 import { pullImages } from "./pull.ts";
 import { goalOf, hasFailed, type ServiceState, type Version, withTargetFailed } from "./records.ts";
@@ -107,7 +107,10 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
     const problem = problemOf(replica, plan.cluster)?.concat(advice);
     fail(
       plan,
-      { reason: `${replica.name} ${what}${problem ? `: ${problem}` : ""}`, unit: replica.name },
+      {
+        reason: `${replica.name}${replica.machine ? ` on ${hostName(replica.machine, plan.cluster)}` : ""} ${what}${problem ? `: ${problem}` : ""}`,
+        unit: replica.name,
+      },
       onFailure === "pause",
     );
   };

@@ -54,6 +54,8 @@ function optionProblem(option: UnitOption, spec: ServiceSpec): string | undefine
     return "ExecStart= cannot be used with a container; set the container's command instead";
   if (name === "Type" && spec.health?.probe.type === "notify" && !value.startsWith("notify"))
     return `Health=notify cannot be used with Type=${value}; remove Type=`;
+  if (name === "Type" && value === "oneshot" && spec.mode === "service")
+    return "a service cannot have Type=oneshot; to run it to completion, set Mode=job in [X-Deploy]";
   if (name === "Restart" && spec.mode === "job" && value !== "no")
     return `a job cannot have Restart=${value}; use Retries=`;
   return undefined;

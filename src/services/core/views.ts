@@ -120,6 +120,7 @@ export interface ServiceChange {
   readonly version: number;
   /** Changed settings, one per line, each starting with `-` or `+`. */
   readonly diff: readonly string[];
+  readonly warnings?: readonly string[];
   /** Dry runs only: where each replica would go, or why it fits nowhere. */
   readonly placement: readonly { readonly host: string | null; readonly problem: string | null }[];
 }

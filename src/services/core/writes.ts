@@ -6,7 +6,7 @@ import { hashOfUnitText } from "../../units/core/unit-file.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
-import { recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
+import { type Remains, recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
 import type { ServiceEvent } from "./views.ts";
 
 /** What a command changes of one service. */
@@ -42,6 +42,11 @@ export class Write {
     const { state, isFinal, events, actions } = plan;
     const replicas = [...plan.replicas, ...plan.pulls];
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
+    if (isFinal) {
+      const homes = state.stable ? state.homes : (this.#catalog.remains(state.name)?.homes ?? []);
+      const remains: Remains = { nextSerial: state.nextSerial, homes };
+      this.#success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
+    }
     const hashes = new Map<string, string>();
     const users = new Set(replicas);
     for (const action of actions) {

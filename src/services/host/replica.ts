@@ -6,16 +6,17 @@ import type { FoundUnit } from "../../units/core/driver.ts";
 import { type SystemdState, sameState, unknownState } from "../../units/core/state.ts";
 import { interrupted } from "../core/host/job-result.ts";
 import { ReplicaMonitor } from "../core/host/monitor.ts";
-import { type ReplicaUnit, renderUnit, serviceOption } from "../core/host/render.ts";
+import { containerNameOf, type ReplicaUnit, renderUnit, serviceOption } from "../core/host/render.ts";
 import { checkHealth } from "./checks.ts";
 import { imageProblem } from "./images.ts";
 import { attach, detach, hostHasStubResolver, readAddress } from "./network.ts";
-import { podmanDisablesCgroups } from "./programs.ts";
+import { podman, podmanDisablesCgroups } from "./programs.ts";
 import type { JobRecord, ReplicaRecord } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { fetchSecrets, prepareFiles, removeRunFiles } from "./run-files.ts";
 
 const problemLengthMax = 300;
+const removalTimeoutMs = 60_000;
 
 export class Replica {
   readonly #unit: ReplicaUnit;
@@ -118,10 +119,15 @@ export class Replica {
   }
 
   async unload(): Promise<void> {
+    // After a power loss, the unit that would have removed the container is gone.
+    const mayHaveContainer = this.#reported.load === "not-found" && this.#unit.settings.container !== null;
     this.#monitor.stop();
     this.#advance();
     await this.#step(async () => {
       await this.#host.inner.unload(this.#unit.name);
+      const removal = ["rm", "--force", "--ignore", "--time=0", containerNameOf(this.#unit.name)];
+      if (mayHaveContainer)
+        await podman(this.#host.commands, removal, removalTimeoutMs).catch((error) => this.#warn(error));
       await this.#release();
       await this.#host.records.remove(this.#unit.name);
     });

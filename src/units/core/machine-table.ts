@@ -85,6 +85,11 @@ export class MachineTable {
     return this.#machines;
   }
 
+  /** The host name, also of a machine that is gone. */
+  nameOf(machine: string): string | undefined {
+    return (this.#machines.get(machine)?.report ?? this.#lost.get(machine))?.machine.name;
+  }
+
   /** Whether the report can be taken: it is the newest, and what it builds on is known. */
   follows({ machine, session, sequence, since }: MachineReport): boolean {
     const known = this.#machines.get(machine.id)?.report;

@@ -66,13 +66,13 @@ test("a rollout is followed through an outage", async (t) => {
   });
   t.strictSame(await agent("service restart web"), {
     code: 0,
-    out: "web: update to version 2\nweb: 1 of 1 replicas healthy, 0 updated\nweb: version 2 is deployed, 1 of 1 replicas healthy\n",
+    out: "web: rolling out version 2\nweb: 1 of 1 replicas healthy, 0 updated\nweb: version 2 is deployed, 1 of 1 replicas healthy\n",
     err: "",
   });
 });
 
 test("scaling fails at the deadline, and a server's text cannot forge a line", async (t) => {
-  const replicas = [{ unit: "web@2.service", health: "pending", problem: "no room\nweb: done" }];
+  const replicas = [{ unit: "web@2.service", health: "unhealthy", problem: "no room\nweb: done" }];
   const agent = await scripted(t, {
     "/services/web/scale": [[200, { changes: [change("scale")] }]],
     "/services/web": [[200, status("deployed", { healthy: 0, replicas })]],

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import tap, { test } from "tap";
+import { test } from "tap";
 import { deployKeys } from "../../../../src/services/formats/deploy-keys.ts";
 import { ServiceFileError } from "../../../../src/services/formats/problems.ts";
 import { containerKeys } from "../../../../src/services/formats/quadlet.ts";
@@ -10,7 +10,7 @@ import { readServiceFiles } from "../../../../src/services/formats/read.ts";
 import { serviceCorpus } from "../../../support/service-corpus.ts";
 
 const root = mkdtempSync(join(tmpdir(), "argosy-formats-"));
-tap.teardown(() => rmSync(root, { recursive: true }));
+process.once("exit", () => rmSync(root, { recursive: true }));
 
 /** Deploys all files except those of variables. `error` has the directory removed. */
 async function read(files: Record<string, string | Buffer>, environment = {}) {

@@ -63,9 +63,9 @@ test("a rollout starts each new replica before it stops an old one", async (t) =
   await world.pass();
   const keys = await world.kv.range({ key: Buffer.from("/"), range_end: Buffer.from("0"), keys_only: true });
   t.same(
-    keys.kvs.map(({ key }) => `${key}`).filter((key) => !/events|engine-leader/.test(key)),
+    keys.kvs.map(({ key }) => `${key}`).filter((key) => !/events|removed|engine-leader/.test(key)),
     [],
-    "removal leaves no key",
+    "removal leaves no unit or version",
   );
 });
 
@@ -358,4 +358,20 @@ test("a damaged record is ignored", async (t) => {
   await world.deploy(spec("web"));
   t.match(await world.call("list"), { services: { length: 1 } });
   await t.rejects(world.deploy(spec("x")), /cannot read/);
+});
+
+test("a service that is removed and deployed again returns to its volume, or warns", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("disk", "good", { volumes }));
+  const home = world.hostsOf("disk");
+  await world.call("remove", "disk");
+  await world.deploy(spec("load", "good", { replicas: 5, unit: [fleet("MachineID", home)] }));
+  await world.deploy(spec("disk", "good", { volumes }));
+  t.match((await world.status("disk")).replicas, [{ unit: "disk@2.service", host: home }]);
+  await world.call("remove", "disk");
+  world.powerOff(home);
+  await world.pass(15_000);
+  t.match(await world.deploy(spec("disk", "good", { volumes })), [
+    { warnings: [`earlier volume on ${home} is not used`] },
+  ]);
 });
