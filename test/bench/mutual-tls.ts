@@ -37,7 +37,7 @@ export async function mutualTls(subject: Subject): Promise<Figure[]> {
     await start(
       argosy.command,
       [...argosy.words, "--data-dir", at("s1"), "--admin-socket", at("socket")],
-      agent("put probe 1"),
+      agent("status --check"),
     );
     await must(agent("credentials create app --prefix bench/ --out app"));
     if (subject !== argosy) {
