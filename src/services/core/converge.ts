@@ -97,6 +97,7 @@ function holdsOldVolume({ plan, outgoing }: Step): boolean {
 
 const worth = {
   pending: 0,
+  draining: 0,
   unhealthy: 1,
   failed: 1,
   succeeded: 1,

@@ -86,6 +86,9 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
   return {
     ...summaryOf(state, cluster, replicas),
     replicas: replicas.map((replica) => viewOf(replica, state, cluster)),
+    address: null,
+    ports: [],
+    warnings: [],
     runs: state.runs,
     nextRunAt: schedule ? nextTick(schedule, Math.max(state.lastTick, cluster.wallMs)) : null,
   };

@@ -11,6 +11,9 @@ export const eventSlots = 500;
 export const recordKeys = {
   state: (service: string): string => `state/${service}`,
   version: (service: string, version: number): string => `versions/${service}/${version}`,
+  endpoints: (service: string): string => `endpoints/${service}`,
+  /** Holds the name of the service that has this virtual IP. */
+  address: (address: string): string => `addresses/${address}`,
   removed: (service: string): string => `removed/${service}`,
   events: (slot: number): string => `events/${slot}`,
 };

@@ -66,6 +66,8 @@ export interface RolloutPolicy {
   readonly order: "start-first" | "stop-first" | null;
   readonly healthyForMs: number;
   readonly deadlineMs: number;
+  /** Time for open connections between a replica's removal from all balancers and its stop. Absent: `defaultDrainForMs`. */
+  readonly drainForMs?: number;
   readonly onFailure: "rollback" | "pause";
 }
 
@@ -80,6 +82,8 @@ export interface PublishedPort {
   readonly hostPort: number;
   readonly port: number;
   readonly protocol: "tcp" | "udp";
+  /** Published only on the hosts that have a healthy replica, and served only by their own replicas. */
+  readonly localOnly?: true;
 }
 
 export interface SecretUse {
@@ -95,6 +99,8 @@ export const defaultRollout: RolloutPolicy = {
   deadlineMs: 300_000,
   onFailure: "rollback",
 };
+
+export const defaultDrainForMs = 5000;
 
 export const defaultHealth: Omit<HealthCheck, "probe"> = {
   intervalMs: 5000,

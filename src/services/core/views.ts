@@ -49,8 +49,8 @@ export interface ReplicaView {
   readonly version: number;
   readonly machineId: string | null;
   readonly host: string | null;
-  /** `pending` has no host yet. `unknown`: its host has not reported it, or is silent. */
-  readonly health: ReplicaHealth | "pending" | "unknown";
+  /** `pending` has no host yet. `unknown`: its host has not reported it, or is silent. `draining` gets no new connections. */
+  readonly health: ReplicaHealth | "pending" | "unknown" | "draining";
   readonly address: string | null;
   readonly restarts: number;
   readonly exitStatus: number | null;
@@ -79,6 +79,12 @@ export interface JobRun {
 /** GET /services/NAME. */
 export interface ServiceStatus extends ServiceSummary {
   readonly replicas: readonly ReplicaView[];
+  /** The virtual IP; null for a job. */
+  readonly address: string | null;
+  /** Such as `80:8080/tcp`. */
+  readonly ports: readonly string[];
+  /** Hosts that cannot publish a port or balance, one line each. */
+  readonly warnings: readonly string[];
   /** Newest first. */
   readonly runs: readonly JobRun[];
   readonly nextRunAt: number | null;

@@ -20,6 +20,17 @@ export interface MachineDescription {
   /** Where other agents reach this one. Older releases send none. */
   readonly clientUrl?: string;
   readonly offer?: HostOffer;
+  /** Absent on a host that routes no traffic to services. */
+  readonly balancer?: BalancerReport;
+}
+
+export interface BalancerReport {
+  /** The host's balancer and DNS server use the endpoints of this registry revision, or later ones. */
+  readonly revision: number;
+  /** Published ports, such as `80/tcp`, that the host leaves alone because another program listens on them. */
+  readonly busyPorts: readonly string[];
+  /** Why the host cannot balance, in one line. */
+  readonly problem?: string;
 }
 
 /** The metadata with which an operator drains a machine: `true`. */
@@ -137,12 +148,22 @@ export function readReport(json: unknown): MachineReport | undefined {
     if (!isRecord(unit) || typeof unit.launched !== "boolean") return undefined;
     if (!hasTexts(unit, ["name", "hash", "load", "active", "sub"])) return undefined;
     if (![unit.restarts ?? 0, unit.exitStatus ?? 0].every(isCount)) return undefined;
-    if (![unit.health, unit.problem, unit.address].every((text) => typeof (text ?? "") === "string"))
+    if (
+      ![unit.health, unit.problem, unit.address, unit.address6].every(
+        (text) => typeof (text ?? "") === "string",
+      )
+    )
       return undefined;
   }
+  if (machine.balancer !== undefined && !isBalancerReport(machine.balancer)) return undefined;
   if (machine.offer !== undefined && !isOffer(machine.offer)) return undefined;
   const whole = { ...json, machine: { ...machine, draining }, challenged, session, sequence, since, gone };
   return whole as unknown as MachineReport;
+}
+
+function isBalancerReport(report: unknown): boolean {
+  if (!isRecord(report) || !isCount(report.revision) || !Array.isArray(report.busyPorts)) return false;
+  return [...report.busyPorts, report.problem ?? ""].every((text) => typeof text === "string");
 }
 
 function isOffer(offer: unknown): boolean {

@@ -44,6 +44,8 @@ export interface SystemdState {
   readonly problem?: string;
   /** Its overlay address. */
   readonly address?: string;
+  /** Its IPv6 address, if it has one of each family. */
+  readonly address6?: string;
 }
 
 /** Of a unit that its service manager has not said anything about. */
@@ -68,6 +70,7 @@ const stateFields = [
   "health",
   "problem",
   "address",
+  "address6",
 ] as const;
 
 export function sameState(one: SystemdState, other: SystemdState): boolean {

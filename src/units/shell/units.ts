@@ -36,7 +36,7 @@ import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
 
 export interface UnitsOptions
-  extends Pick<MachineDescription, "version" | "memberId" | "clientUrl" | "offer"> {
+  extends Pick<MachineDescription, "version" | "memberId" | "clientUrl" | "offer" | "balancer"> {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
   readonly incarnation: string;
@@ -128,19 +128,38 @@ export class UnitsModule implements UnitsService {
   }
 
   /** What can change while the agent runs. */
-  describe(description: Partial<Pick<UnitsOptions, "primaryIp" | "metadata" | "offer">>): void {
+  describe(description: Partial<Pick<UnitsOptions, "primaryIp" | "metadata" | "offer" | "balancer">>): void {
     this.#options = { ...this.#options, ...description };
     this.#machine?.describe(this.#description());
   }
 
   #description(): MachineDescription {
-    const { machineId: id, name, primaryIp, metadata, version, memberId, clientUrl, offer } = this.#options;
+    const {
+      machineId: id,
+      name,
+      primaryIp,
+      metadata,
+      version,
+      memberId,
+      clientUrl,
+      offer,
+      balancer,
+    } = this.#options;
     const agent = {
       ...(version !== undefined && { version }),
       ...(memberId !== undefined && { memberId }),
       ...(clientUrl && { clientUrl }),
     };
-    return { id, name, primaryIp, metadata, draining: false, ...agent, ...(offer && { offer }) };
+    return {
+      id,
+      name,
+      primaryIp,
+      metadata,
+      draining: false,
+      ...agent,
+      ...(offer && { offer }),
+      ...(balancer && { balancer }),
+    };
   }
 
   /** Hands this machine's units over to the others; see leaveMachine. Resolves at once where none are run. */

@@ -1,0 +1,52 @@
+/** Where a service can be reached. The controller writes this record, and every host's balancer and DNS server follow it. */
+import type { PublishedPort } from "./spec.ts";
+
+/** Virtual IPs come from a reserved range (RFC 1112, section 4) that no real network uses. They never leave a host untranslated. */
+export const virtualRange = "241.0.0.0/16";
+
+export const serviceDomain = "argosy.internal";
+
+export interface Endpoint {
+  /** Such as web@4.service. */
+  readonly unit: string;
+  readonly machine: string;
+  /** Its overlay addresses, IPv4 first. With Network=host, the host's address. */
+  readonly addresses: readonly string[];
+  /** The published ports that it serves. During a rollout, `port` can differ between replicas. Empty with Network=host. */
+  readonly ports: readonly PublishedPort[];
+}
+
+export interface Endpoints {
+  readonly name: string;
+  /** The virtual IP. It stays the same for as long as the service exists. */
+  readonly address: string;
+  /** The port for SRV records: that of the health check, or else the first published one. 0 if there is neither. */
+  readonly port: number;
+  /** Every port that hosts publish for the service, also while no replica is healthy. */
+  readonly published: readonly Omit<PublishedPort, "port">[];
+  /** The replicas that may receive new connections. */
+  readonly replicas: readonly Endpoint[];
+}
+
+/** A record that was edited by hand is ignored. */
+export function isEndpoints(value: unknown): value is Endpoints {
+  const { name, address, port, published, replicas } = (value ?? {}) as Partial<Endpoints>;
+  const isPort = (number: unknown): boolean =>
+    Number.isInteger(number) && Number(number) >= 0 && Number(number) < 65_536;
+  const isPublished = (each: Omit<PublishedPort, "port"> | null): boolean =>
+    isPort(each?.hostPort) && ["tcp", "udp"].includes(each!.protocol);
+  const isAddress = (text: unknown): boolean => typeof text === "string" && /^[\da-f.:]{2,45}$/.test(text);
+  const isEndpoint = (each: Endpoint | null): boolean =>
+    typeof each?.unit === "string" &&
+    Array.isArray(each.addresses) &&
+    each.addresses.every(isAddress) &&
+    Array.isArray(each.ports) &&
+    each.ports.every((one) => isPublished(one) && isPort(one.port));
+  if (typeof name !== "string" || !isAddress(address) || !isPort(port)) return false;
+  return (
+    Array.isArray(published) &&
+    published.every(isPublished) &&
+    Array.isArray(replicas) &&
+    replicas.every(isEndpoint)
+  );
+}
