@@ -136,6 +136,7 @@ function readRollout(rollout: JsonField): RolloutPolicy {
     order: field("order").optional((order) => order.oneOf("start-first", "stop-first")),
     healthyForMs: readDuration(field("healthyForMs", defaultRollout.healthyForMs), 0, hourMs),
     deadlineMs: readDuration(field("deadlineMs", defaultRollout.deadlineMs), 1000, 24 * hourMs),
+    ...field("drainForMs").optional((time) => ({ drainForMs: readDuration(time, 0, hourMs) })),
     onFailure: field("onFailure", defaultRollout.onFailure).oneOf("rollback", "pause"),
   }));
 }
@@ -157,6 +158,7 @@ function readPublished(published: JsonField): PublishedPort {
     hostPort: readPort(field("hostPort")),
     port: readPort(field("port")),
     protocol: field("protocol", "tcp").oneOf("tcp", "udp"),
+    ...(field("localOnly", false).boolean() && { localOnly: true as const }),
   }));
 }
 

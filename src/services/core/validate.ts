@@ -113,8 +113,8 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
 }
 
 /** What keeps an old and a new replica from running at the same time. */
-function overlapObstacle({ name, unit, publish, volumes }: ServiceSpec): string | null {
-  if (publish.length > 0) return "a published port";
+function overlapObstacle({ name, unit, network, publish, volumes }: ServiceSpec): string | null {
+  if (network === "host" && publish.length > 0) return "a published port on the host's network";
   if (volumes.some(isNamedVolume)) return "a named volume";
   return requirementsOf(`${name}.service`, unit).lost === "stop" ? "Lost=stop" : null;
 }

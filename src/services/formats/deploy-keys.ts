@@ -1,5 +1,5 @@
 /** The keys of [X-Deploy]. docs/reference/service-files.md lists each of them. */
-import type { HealthProbe, SecretUse } from "../core/spec.ts";
+import type { HealthProbe, PublishedPort, SecretUse } from "../core/spec.ts";
 import {
   adds,
   bytes,
@@ -31,12 +31,13 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Order: sets("rollout.order", choice("start-first", "stop-first")),
   HealthyFor: sets("rollout.healthyForMs", duration),
   Deadline: sets("rollout.deadlineMs", duration),
+  DrainFor: sets("rollout.drainForMs", duration),
   OnFailure: sets("rollout.onFailure", choice("rollback", "pause")),
   CPU: sets("cpuMillis", cpuMillis),
   Memory: sets("memoryBytes", bytes),
   Spread: sets("spread"),
   Volume: adds("volumes", volume),
-  Publish: adds("publish", (text) => publishedPort(text.replace(/^(\d+)(?=\/|$)/, "$1:$1"))),
+  Publish: adds("publish", published),
   Secret: adds("secrets", secret),
 };
 
@@ -55,6 +56,13 @@ function probe(text: string): HealthProbe {
     if (type === "http" && rest.length <= 2) return { type, port: Number(port), path };
   }
   return expected("http PORT PATH, tcp PORT, exec COMMAND or notify", text);
+}
+
+function published(text: string): PublishedPort {
+  const [, mapping, local] = /^(\S+)(\s+local)?$/.exec(text) ?? [];
+  if (mapping === undefined) expected("[HOSTPORT:]PORT[/udp] [local], one port per line", text);
+  const port = publishedPort(mapping.replace(/^(\d+)(?=\/|$)/, "$1:$1"));
+  return local ? { ...port, localOnly: true } : port;
 }
 
 function secret(text: string): SecretUse {

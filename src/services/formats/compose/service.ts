@@ -130,8 +130,9 @@ function portOf(item: ComposeValue): PublishedPort {
   if (item.kind !== "mapping") return publishedPort(item.text());
   const { target, published, protocol, mode } = item.fields("target", "published", "protocol", "mode");
   if (!target || !published) reject("a port needs target and published");
-  if (mode && mode.text() !== "host") reject(`mode: ${mode.text()} is not supported; only host is`);
-  return publishedPort(`${published.text()}:${target.text()}/${protocol?.text() ?? "tcp"}`);
+  const isLocal = choice("ingress", "host")(mode?.text() ?? "ingress") === "host";
+  const port = publishedPort(`${published.text()}:${target.text()}/${protocol?.text() ?? "tcp"}`);
+  return isLocal ? { ...port, localOnly: true } : port;
 }
 
 function volumeOf(item: ComposeValue, project: Project): VolumeSpec {

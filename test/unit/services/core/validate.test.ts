@@ -32,6 +32,11 @@ test("defaults are filled in, and key order does not matter", async (t) => {
   t.equal(JSON.stringify(checkedSpecs([reversed])), expected);
 });
 
+test("a published port allows start-first, and localOnly is absent unless it is true", async (t) => {
+  const [spec] = checkedSpecs([web({ ...startFirst, publish: [{ ...port.publish[0], localOnly: false }] })]);
+  t.strictSame(spec.publish, [{ hostPort: 80, port: 8080, protocol: "tcp" }]);
+});
+
 test("a bad service is rejected at the field that is wrong", async (t) => {
   const cases: [change: object, field: string, message: RegExp][] = [
     ...["Web", "argosy-fence", "a@1", "-a", "a.b", "", "a\n", "a".repeat(64)].map((name) => [
@@ -94,7 +99,13 @@ test("a bad service is rejected at the field that is wrong", async (t) => {
     [{ ...job, replicas: 2 }, "replicas", /one replica/],
     [{ ...job, ...port }, "publish.0", /job cannot/],
     [{ ...job, health: { probe: { type: "notify" } } }, "health", /job cannot/],
-    [{ ...startFirst, ...port }, "rollout.order", /published port/],
+    [
+      { ...startFirst, network: "host", publish: [{ hostPort: 80, port: 80 }] },
+      "rollout.order",
+      /published port/,
+    ],
+    [{ rollout: { drainForMs: 3_600_001 } }, "rollout.drainForMs", /to 1h/],
+    [{ publish: [{ hostPort: 80, port: 80, localOnly: "yes" }] }, "publish.0.localOnly", /true or false/],
     [{ ...startFirst, ...volume }, "rollout.order", /named volume/],
     [{ ...startFirst, ...unit("X-Fleet", "Lost", "stop") }, "rollout.order", /Lost=stop/],
     [{ rollout: { deadlineMs: 10_000 } }, "rollout.deadlineMs", /longer than HealthyFor/],

@@ -68,6 +68,20 @@ test("each key sets its field", async (t) => {
         },
       },
     ],
+    [unit("DrainFor=0"), { rollout: { drainForMs: 0 } }],
+    [
+      unit("Publish=53/udp local"),
+      { publish: [{ hostPort: 53, port: 53, protocol: "udp", localOnly: true }] },
+    ],
+    [
+      compose("ports: [{published: 80, target: 81, mode: host}, {published: 82, target: 83, mode: ingress}]"),
+      {
+        publish: [
+          { hostPort: 80, localOnly: true },
+          { hostPort: 82, localOnly: undefined },
+        ],
+      },
+    ],
     [unit("CPU=1.5\nMemory=1.5G"), { cpuMillis: 1500, memoryBytes: 1.5 * 2 ** 30 }],
     [unit("CPU=250m\nMemory=64MiB"), { cpuMillis: 250, memoryBytes: 2 ** 26 }],
     [
@@ -208,6 +222,8 @@ test("an error names the file, the line and the key", async (t) => {
     [unit("Health=tcp 70000"), "line 4: service web: Health= (port) must be"],
     [unit("HealthInterval=1s"), "line 4: HealthInterval= needs a health check"],
     [unit("Memory=256"), "line 4: service web: Memory= must be from 4M"],
+    [unit("Publish=80 443"), "line 4: Publish: expected [HOSTPORT:]PORT[/udp] [local], one port per line"],
+    [unit("DrainFor=2h"), "line 4: service web: DrainFor= must be from 0"],
     [unit("Secret=a b"), "one secret per line"],
     [{ "web.service": "" }, "web.service: service web: ExecStart= is missing"],
     [
