@@ -29,7 +29,7 @@ export const serviceMutants: readonly Mutant[] = [
     name: "rollout-ignores-stopping",
     what: "a stop-first rollout starts a replica while the old one may still run",
     file: `${core}/converge.ts`,
-    find: "if (stopFirst && isStopping) return;",
+    find: "if (stopFirst && plan.hasStopping) return;",
     replace: "",
   },
   {

@@ -1,6 +1,7 @@
 /** The services in a registry: their records, parsed on first use, and an index of their replicas. */
 import { MultiMap } from "../../units/core/multi-map.ts";
 import type { Registry, RegistryDelta, StoredRecord, Unit } from "../../units/core/registry.ts";
+import { type Endpoints, isEndpoints } from "./endpoints.ts";
 import { isState, isVersion, type Remains, recordKeys, type ServiceState, type Version } from "./records.ts";
 import { serviceOfName } from "./replica-unit.ts";
 
@@ -64,6 +65,14 @@ export class Catalog {
     return version === undefined
       ? undefined
       : this.#read<Version>(recordKeys.version(service, version), isVersion);
+  }
+
+  endpoints(service: string): Endpoints | undefined {
+    return this.#read<Endpoints>(recordKeys.endpoints(service), isEndpoints);
+  }
+
+  endpointsRevision(service: string): number {
+    return this.registry.records.get(recordKeys.endpoints(service))?.revision ?? 0;
   }
 
   remains(service: string): Remains | undefined {

@@ -175,7 +175,7 @@ export function decideRebalance(
 ): { readonly edits: readonly Edit[] } & RebalanceResponse {
   const { name, rollout, stable, removing, evicted } = state;
   const version = cluster.catalog.version(name, stable?.version);
-  const replicas = replicasOf(name, cluster);
+  const replicas = replicasOf(name, cluster).filter(({ health }) => health !== "draining");
   const isSettled =
     !removing &&
     !replicas.some((replica) => evicted.includes(replica.name)) &&
@@ -214,7 +214,10 @@ function crowdedReplicas(
     places.filter((other) => zoneOf(other) === zoneOf(id)).length,
     places.filter((other) => other === id).length,
   ];
-  const targets = engine.tryPlacing({ units: replicas.map((_, index) => trialUnit(version, index)) });
+  const targets = engine.tryPlacing({
+    units: replicas.map((_, index) => trialUnit(version, index)),
+    without: catalog.state(version.spec.name)!.withdrawn,
+  });
   const leaving: Replica[] = [];
   for (const { machine: to } of targets) {
     const loads = new Map(

@@ -172,8 +172,7 @@ function isNotServing({ name, health, condition }: Replica, plan: Plan): boolean
 
 function createMissing(step: Step, stopFirst: boolean): void {
   const { plan, version, wanted, current, outgoing } = step;
-  const isStopping = plan.actions.length > 0 || plan.cluster.catalog.hasStopping(plan.state.name);
-  if (stopFirst && isStopping) return;
+  if (stopFirst && plan.hasStopping) return;
   const vacant = sizeOf(step) - current.length - outgoing.size;
   const surge = version.spec.rollout.parallelism - current.filter((replica) => !isStable(replica)).length;
   const count = Math.min(wanted - current.length, stopFirst ? vacant : Math.max(vacant, surge));

@@ -283,6 +283,7 @@ function firstState(name: string, target: Target, rollout: Rollout): ServiceStat
       nextSerial: 1,
       homes: [],
       evicted: [],
+      withdrawn: [],
       moves: 0,
       avoid: null,
       lastTick: 0,

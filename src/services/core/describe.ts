@@ -1,5 +1,6 @@
 /** The answers to list, status, history and explain. */
 import type { Catalog } from "./catalog.ts";
+import type { Endpoints } from "./endpoints.ts";
 import { isBusy, nextTick } from "./job.ts";
 import {
   type Cluster,
@@ -21,6 +22,8 @@ import type {
   ServiceSummary,
   VersionView,
 } from "./views.ts";
+
+const warningsMax = 20;
 
 export function summaryOf(
   state: ServiceState,
@@ -82,16 +85,32 @@ function jobStatus({ runs: [run] }: ServiceState, version: Version): string {
 
 export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
   const replicas = replicasOf(state.name, cluster);
-  const schedule = cluster.catalog.version(state.name, goalOf(state)?.version)?.spec.schedule;
+  const spec = cluster.catalog.version(state.name, goalOf(state)?.version)?.spec;
+  const schedule = spec?.schedule;
+  const endpoints = cluster.catalog.endpoints(state.name);
   return {
     ...summaryOf(state, cluster, replicas),
     replicas: replicas.map((replica) => viewOf(replica, state, cluster)),
-    address: null,
-    ports: [],
-    warnings: [],
+    address: endpoints?.address ?? null,
+    ports: (spec?.publish ?? []).map(
+      ({ hostPort, port, protocol, localOnly }) =>
+        `${hostPort}:${port}/${protocol}${localOnly ? " local" : ""}`,
+    ),
+    warnings: endpoints ? warningsOf(endpoints, cluster) : [],
     runs: state.runs,
     nextRunAt: schedule ? nextTick(schedule, Math.max(state.lastTick, cluster.wallMs)) : null,
   };
+}
+
+function warningsOf({ published }: Endpoints, { table }: Cluster): string[] {
+  const ports = published.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
+  const warnings = [...table.machines.values()].flatMap(({ report: { machine } }) => {
+    const { busyPorts = [], problem } = machine.balancer ?? {};
+    const busy = busyPorts.filter((port) => ports.includes(port));
+    const texts = busy.map((port) => `port ${port} is not published, because another program listens on it`);
+    return [...texts, ...(problem ? [problem.slice(0, 500)] : [])].map((text) => `${machine.name}: ${text}`);
+  });
+  return warnings.sort().slice(0, warningsMax);
 }
 
 function viewOf(replica: Replica, state: ServiceState, cluster: Cluster): ReplicaView {
@@ -111,12 +130,12 @@ function viewOf(replica: Replica, state: ServiceState, cluster: Cluster): Replic
 }
 
 function tieOf(
-  { version: number, pin, draining }: Replica,
+  { version: number, pin, draining, health }: Replica,
   state: ServiceState,
   cluster: Cluster,
 ): string | null {
   const version = cluster.catalog.version(state.name, number);
-  if (!version) return null;
+  if (!version || health === "draining") return null;
   if (version.spec.mode === "job") return "a job runs to completion on its host";
   if (hasNamedVolume(version.spec)) return "its volume is on this host";
   if (pin !== null) return version.spec.replicas === "all" ? "Replicas=all" : `MachineID=${pin}`;

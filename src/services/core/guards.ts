@@ -5,7 +5,17 @@ import { ServiceError } from "./errors.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
 import { isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
 import type { ServiceSpec } from "./spec.ts";
-import { constraintsOf, hasNamedVolume, hostPortsOf, stopsFirst, trialUnit } from "./template.ts";
+import {
+  constraintsOf,
+  hasNamedVolume,
+  hostPortsOf,
+  publishedPortsOf,
+  stopsFirst,
+  trialUnit,
+} from "./template.ts";
+
+/** DNS, and the default ports of the vxlan, udp and wireguard backends. */
+const networkPorts = ["53/udp", "53/tcp", "8472/udp", "8285/udp", "51820/udp", "51821/udp"];
 
 export function invalid({ name }: ServiceSpec, field: keyof ServiceSpec, message: string): ServiceError {
   return new ServiceError("services.invalid", message, { service: name, field });
@@ -33,7 +43,7 @@ export function assertNotDraining(version: Version, cluster: Cluster): void {
   const { name, replicas, mode } = version.spec;
   if (replicas === "all" || mode === "job" || !stopsFirst(version, cluster.catalog.registry.defaultLost))
     return;
-  const stuck = replicasOf(name, cluster).find(({ draining }) => draining);
+  const stuck = replicasOf(name, cluster).find(({ draining, health }) => draining && health !== "draining");
   if (!stuck) return;
   const host = hostName(stuck.machine!, cluster);
   throw new ServiceError(
@@ -90,24 +100,23 @@ export function assertPortsFree(
   agentPorts: readonly number[],
   catalog: Catalog,
 ): void {
-  const published = ({ publish }: ServiceSpec): string[] =>
-    publish.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
+  const reserved = [...agentPorts.map((port) => `${port}/tcp`), ...networkPorts];
   const deployed = new Set(versions.map(({ spec }) => spec.name));
   for (const version of versions) {
     const { spec } = version;
-    const own = hostPortsOf(version).find((port) => agentPorts.some((each) => port === `${each}/tcp`));
+    const own = [...publishedPortsOf(spec), ...hostPortsOf(version)].find((port) => reserved.includes(port));
     if (own)
       throw invalid(
         spec,
         spec.publish.length > 0 ? "publish" : "health",
-        `${spec.name} cannot use port ${own}: the agent listens on it`,
+        `${spec.name} cannot use port ${own}: the agent listens on it; choose another port`,
       );
-    const wanted = published(spec);
+    const wanted = publishedPortsOf(spec);
     for (const other of wanted.length > 0 ? catalog.states() : []) {
       const held = deployed.has(other.name)
         ? []
         : versionsInUse(other).flatMap((each) => catalog.version(other.name, each) ?? []);
-      const port = held.flatMap((each) => published(each.spec)).find((each) => wanted.includes(each));
+      const port = held.flatMap((each) => publishedPortsOf(each.spec)).find((each) => wanted.includes(each));
       if (port)
         throw invalid(
           spec,

@@ -41,11 +41,12 @@ export function replicasOf(service: string, cluster: Cluster): Replica[] {
   return replicas.sort((a, b) => a.serial - b.serial);
 }
 
-export function observe(unit: Unit, { table, now }: Cluster): Replica {
+export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
   const { name, target: machine, requirements } = unit;
   const known = machine === null ? undefined : table.machines.get(machine);
   const condition = machine === null ? null : table.conditionOf(machine, now);
   const report = known?.units.get(name);
+  const isWithdrawn = catalog.state(requirements.replica!.service)?.withdrawn.includes(name);
   // The last report of a silent host proves nothing about the present.
   const reported = condition === "live" ? (report?.launched && report.health) || "starting" : "unknown";
   return {
@@ -58,7 +59,7 @@ export function observe(unit: Unit, { table, now }: Cluster): Replica {
     draining: known?.report.machine.draining === true,
     pin: requirements.machineId,
     report,
-    health: machine === null ? "pending" : reported,
+    health: isWithdrawn ? "draining" : machine === null ? "pending" : reported,
   };
 }
 

@@ -1,4 +1,5 @@
 /** The next changes to one service, collected by the rules in rollout.ts, converge.ts and job.ts. One transaction writes them. */
+import type { Endpoints } from "./endpoints.ts";
 import { type Cluster, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { replicaName } from "./replica-unit.ts";
@@ -16,23 +17,30 @@ export type Action =
 
 export class Plan {
   readonly cluster: Cluster;
+  /** Without the withdrawn ones. */
   readonly replicas: readonly Replica[];
+  readonly withdrawn: readonly Replica[];
   /** The units that fetch an image. */
   readonly pulls: readonly Replica[];
   readonly actions: Action[] = [];
   readonly events: string[] = [];
+  readonly #leaving = new Set<Replica>();
   readonly #timeline: Timeline;
   readonly #before: ServiceState;
   state: ServiceState;
   /** The service has no replicas left, and its records are deleted. */
   isFinal = false;
+  /** Null if they stay as they are. */
+  endpoints: Endpoints | null = null;
   /** Plan again after this time, even if nothing changes. */
   wakeInMs: number = Number.POSITIVE_INFINITY;
 
   constructor(state: ServiceState, cluster: Cluster, timeline: Timeline) {
     this.state = this.#before = state;
     this.cluster = cluster;
-    this.replicas = replicasOf(state.name, cluster);
+    const replicas = replicasOf(state.name, cluster);
+    this.replicas = replicas.filter(({ health }) => health !== "draining");
+    this.withdrawn = replicas.filter(({ health }) => health === "draining");
     const pulls = cluster.catalog
       .unitsOf(state.name)
       .filter(({ requirements }) => requirements.replica!.pullOnly);
@@ -42,11 +50,23 @@ export class Plan {
   }
 
   get isEmpty(): boolean {
-    return this.state === this.#before && this.actions.length === 0 && !this.isFinal;
+    return this.state === this.#before && this.actions.length === 0 && !this.isFinal && !this.endpoints;
   }
 
   get isFull(): boolean {
     return this.actions.length >= actionsMax;
+  }
+
+  /** Whether a replica that is no longer wanted may still be running. */
+  get hasStopping(): boolean {
+    return (
+      this.#leaving.size + this.withdrawn.length > 0 || this.cluster.catalog.hasStopping(this.state.name)
+    );
+  }
+
+  /** Whether this plan removes or withdraws the replica. */
+  isLeaving(replica: Replica): boolean {
+    return this.#leaving.has(replica);
   }
 
   version(version: number | undefined): Version | undefined {
@@ -64,6 +84,11 @@ export class Plan {
 
   wakeIn(ms: number): void {
     this.wakeInMs = Math.min(this.wakeInMs, ms);
+  }
+
+  /** See Timeline.first. */
+  first(subject: string, value: string): string {
+    return this.#timeline.first(subject, value, this.cluster.now);
   }
 
   /** Whether `subject` has had this value for `ms`. If not, the service is planned again when it will have. */
@@ -93,16 +118,41 @@ export class Plan {
     this.actions.push({ type: "launch", replica, text: replicaText(version, { machine: replica.machine! }) });
   }
 
-  /** False if the plan is full. */
+  /** A replica that receives traffic is withdrawn first, and traffic.ts removes it later. False if the plan is full. */
   remove(replica: Replica, reason: string): boolean {
-    if (this.isFull) return false;
-    const { name, machine } = replica;
-    this.actions.push({ type: "remove", replica });
-    if (this.state.evicted.includes(name))
-      this.set({ evicted: this.state.evicted.filter((each) => each !== name) });
-    this.events.push(
-      `removed ${name}${machine ? ` from ${hostName(machine, this.cluster)}` : ""}: ${reason}`,
-    );
+    if (!this.#receivesTraffic(replica)) return this.removeNow(replica, reason);
+    this.set({ withdrawn: [...this.#stillWithdrawn(), replica.name] });
+    this.#leave(replica, "draining", reason);
     return true;
+  }
+
+  removeNow(replica: Replica, reason: string): boolean {
+    if (this.isFull) return false;
+    this.actions.push({ type: "remove", replica });
+    this.set({ withdrawn: this.#stillWithdrawn().filter((name) => name !== replica.name) });
+    this.#leave(replica, "removed", reason);
+    return true;
+  }
+
+  /** Without the names of units that something else has deleted. */
+  #stillWithdrawn(): string[] {
+    return this.state.withdrawn.filter((name) => this.cluster.catalog.registry.units.has(name));
+  }
+
+  #receivesTraffic({ name, condition }: Replica): boolean {
+    const { catalog, table } = this.cluster;
+    const isListed = catalog.endpoints(this.state.name)?.replicas.some(({ unit }) => unit === name);
+    return (
+      isListed === true &&
+      condition !== "gone" &&
+      [...table.machines.values()].some(({ report }) => report.machine.balancer)
+    );
+  }
+
+  #leave(replica: Replica, verb: string, reason: string): void {
+    const { name, machine } = replica;
+    this.#leaving.add(replica);
+    this.set({ evicted: this.state.evicted.filter((each) => each !== name) });
+    this.events.push(`${verb} ${name}${machine ? ` on ${hostName(machine, this.cluster)}` : ""}: ${reason}`);
   }
 }

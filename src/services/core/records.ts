@@ -62,6 +62,8 @@ export interface ServiceState {
   readonly homes: readonly string[];
   /** Replicas that a rebalance is replacing. */
   readonly evicted: readonly string[];
+  /** Replicas that get no new connections and are about to be removed. */
+  readonly withdrawn: readonly string[];
   /** Unhealthy replicas moved since all were last healthy; the exponent of the backoff. */
   readonly moves: number;
   /** The machine that the last of them was on. */
@@ -113,7 +115,15 @@ export function isState(value: unknown, name: string): boolean {
   const state = value as Partial<ServiceState> | null | undefined;
   if (state?.format !== recordFormat || state.name !== name || state.stable === undefined || !state.target)
     return false;
-  const lists = [state.rollout?.peers, state.versions, state.failed, state.homes, state.evicted, state.runs];
+  const lists = [
+    state.rollout?.peers,
+    state.versions,
+    state.failed,
+    state.homes,
+    state.evicted,
+    state.withdrawn,
+    state.runs,
+  ];
   return lists.every(Array.isArray) && [state.nextSerial, state.moves, state.lastTick].every(Number.isFinite);
 }
 

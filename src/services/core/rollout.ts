@@ -16,18 +16,27 @@ import { pullImages } from "./pull.ts";
 import { goalOf, hasFailed, type ServiceState, type Version, withTargetFailed } from "./records.ts";
 import { stopFirstAdvice } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
+import { stopWithdrawn, updateEndpoints } from "./traffic.ts";
 
 /** An unhealthy new replica with this many restarts fails the rollout before its deadline. */
 const crashLoopRestarts = 2;
 
 export function planService(state: ServiceState, cluster: Cluster, timeline: Timeline): Plan {
   const plan = new Plan(state, cluster, timeline);
+  planReplicas(plan);
+  stopWithdrawn(plan);
+  updateEndpoints(plan);
+  return plan;
+}
+
+function planReplicas(plan: Plan): void {
+  const { state } = plan;
   if (!state.removing) followPeers(plan);
   const goal = goalOf(state);
   const version = plan.version(goal?.version);
-  if (!plan.isEmpty || awaitsImage(plan, version)) return plan;
+  if (!plan.isEmpty || awaitsImage(plan, version)) return;
   for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
-  if (!plan.isEmpty || (state.rollout.phase === "paused" && !state.removing)) return plan;
+  if (!plan.isEmpty || (state.rollout.phase === "paused" && !state.removing)) return;
   if (goal === null) clear(plan);
   else if (version?.spec.mode === "job") stepJob(plan, version);
   else if (version) {
@@ -35,7 +44,6 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
     if (state.rollout.phase === "rolling") checkRollout(plan, progress, version);
     if (state.rollout.phase === "rolling-back") checkRollback(plan, progress, version);
   }
-  return plan;
 }
 
 function awaitsImage(plan: Plan, version: Version | undefined): boolean {
@@ -152,7 +160,7 @@ function clear(plan: Plan): void {
   const reason = removing ? "the service was removed" : "the deploy failed";
   if (runs[0]?.state === "running") finishRun(plan, undefined, "cancelled", reason);
   for (const replica of plan.replicas) plan.remove(replica, reason);
-  if (plan.replicas.length > 0) return;
+  if (plan.replicas.length + plan.withdrawn.length > 0) return;
   if (removing) plan.isFinal = true;
   else if (rollout.phase === "rolling-back") {
     // No version was ever deployed, so a corrected file may choose other hosts.

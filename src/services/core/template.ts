@@ -84,10 +84,17 @@ export function needsOf(version: Version): ReplicaNeeds {
   };
 }
 
-/** Such as `80/tcp`. With Network=host, the port of the health check is the only other one that is known. */
-export function hostPortsOf({ spec: { publish, health }, network }: Version): string[] {
-  const ports = publish.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
-  if (network === "host" && health && "port" in health.probe) ports.push(`${health.probe.port}/tcp`);
+/** Such as `80/tcp`. */
+export function publishedPortsOf({ publish }: ServiceSpec): string[] {
+  return publish.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
+}
+
+/** The ports that a replica with Network=host is known to listen on. */
+export function hostPortsOf({ spec, network }: Version): string[] {
+  if (network !== "host") return [];
+  const { health } = spec;
+  const ports = publishedPortsOf(spec);
+  if (health && "port" in health.probe) ports.push(`${health.probe.port}/tcp`);
   return [...new Set(ports)];
 }
 

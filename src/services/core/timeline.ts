@@ -20,6 +20,13 @@ export class Timeline {
     this.#current = null;
   }
 
+  /** The value that the earliest of consecutive plans gave `subject`. */
+  first(subject: string, value: string, now: Instant): string {
+    const first = (this.#current?.get(subject) ?? this.#former?.get(subject))?.value ?? value;
+    this.elapsed(subject, first, now);
+    return first;
+  }
+
   /** Milliseconds for which consecutive plans have given `subject` this value. */
   elapsed(subject: string, value: string, now: Instant): number {
     const known = this.#current?.get(subject) ?? this.#former?.get(subject);

@@ -21,7 +21,6 @@ export class Write {
   readonly #time: number;
   readonly #compare: Init<Compare>[] = [];
   readonly #success: Init<RequestOp>[] = [];
-  readonly services: string[] = [];
   readonly events: ServiceEvent[] = [];
 
   constructor(catalog: Catalog, time: number) {
@@ -40,13 +39,14 @@ export class Write {
 
   plan(plan: Plan): this {
     const { state, isFinal, events, actions } = plan;
-    const replicas = [...plan.replicas, ...plan.pulls];
+    const replicas = [...plan.replicas, ...plan.withdrawn, ...plan.pulls];
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
     if (isFinal) {
       const homes = state.stable ? state.homes : (this.#catalog.remains(state.name)?.homes ?? []);
       const remains: Remains = { nextSerial: state.nextSerial, homes };
       this.#success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
     }
+    this.#putEndpoints(plan);
     const hashes = new Map<string, string>();
     const users = new Set(replicas);
     for (const action of actions) {
@@ -84,9 +84,22 @@ export class Write {
     return { compare: [claimed(claim), ...this.#compare], success: [...this.#success, ...events] };
   }
 
+  /** The key of a virtual IP is created only if it is absent, so two services cannot take the same one. */
+  #putEndpoints({ state: { name }, endpoints, isFinal }: Plan): void {
+    const before = this.#catalog.endpoints(name);
+    const key = storeKey(recordKeys.endpoints(name));
+    if (isFinal && before)
+      this.#success.push(remove(key), remove(storeKey(recordKeys.address(before.address))));
+    if (!endpoints) return;
+    this.#success.push(put(key, JSON.stringify(endpoints)));
+    if (before) return;
+    const addressKey = storeKey(recordKeys.address(endpoints.address));
+    this.#compare.push(unchanged(addressKey, 0));
+    this.#success.push(put(addressKey, name));
+  }
+
   #putState(service: string, state: ServiceState | null, events: readonly string[]): void {
     const key = storeKey(recordKeys.state(service));
-    this.services.push(service);
     this.#compare.push(unchanged(key, this.#catalog.revisionOf(service)));
     this.#success.push(state ? put(key, JSON.stringify(state)) : remove(key));
     for (const version of this.#catalog.state(service)?.versions ?? [])

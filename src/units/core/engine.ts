@@ -92,17 +92,17 @@ export class Engine {
     if (change.revision) for (const unit of this.#custody.releasesFrom(machine)) this.#wakeByName(unit);
   }
 
-  /** Time has passed: machines may have fallen silent. Answers those that are gone since. */
+  /** Time has passed: machines may have fallen silent. Returns those whose condition has changed. */
   timePassed(now: Instant): string[] {
-    const gone: string[] = [];
+    const changed: string[] = [];
     for (const machine of this.#placement.machines.values()) {
       const condition = this.#table.conditionOf(machine.id, now);
       if (condition === "gone" && machine.condition === "gone") this.#forgetIfUnused(machine);
       if (condition === machine.condition) continue;
       this.#changedMachines.add(machine.id);
-      if (condition === "gone") gone.push(machine.id);
+      changed.push(machine.id);
     }
-    return gone;
+    return changed;
   }
 
   /** A decision was written, or could not be; the registry shows which. */

@@ -116,7 +116,11 @@ export class MachineTable {
     const wasLive = old !== undefined && this.conditionOf(id, now) === "live";
     this.#machines.set(id, { report, receivedAt: now, units: held });
     return {
-      machine: !wasLive || report.left === true || !sameDescription(old.report.machine, report.machine),
+      machine:
+        !wasLive ||
+        report.left === true ||
+        report.periodMs !== old.report.periodMs ||
+        !sameDescription(old.report.machine, report.machine),
       revision: report.revision !== old?.report.revision,
       units: touched,
     };
@@ -125,18 +129,16 @@ export class MachineTable {
   conditionOf(machine: string, now: Instant): Condition {
     const known = this.#machines.get(machine);
     if (!known) return now >= this.#since + this.#ttlMs ? "gone" : "suspect";
-    const ttlMs = this.#ttlOf(known);
     if (known.report.left || now >= this.#goneAt(known)) return "gone";
-    return now - known.receivedAt > reportPeriodMs(ttlMs) * missedReportsMax ? "suspect" : "live";
+    return now - known.receivedAt > this.#suspectAfterMs(known) ? "suspect" : "live";
   }
 
   /** When the condition of any machine may change next by silence alone; null if never. */
   nextChange(now: Instant): Instant | null {
     let next = now < this.#since + this.#ttlMs ? this.#since + this.#ttlMs : Number.POSITIVE_INFINITY;
     for (const known of this.#machines.values()) {
-      const ttlMs = this.#ttlOf(known);
       // One millisecond late, because a machine is suspect only beyond the limit.
-      const suspectAt = known.receivedAt + reportPeriodMs(ttlMs) * missedReportsMax + 1;
+      const suspectAt = known.receivedAt + this.#suspectAfterMs(known) + 1;
       const at = now < suspectAt ? suspectAt : this.#goneAt(known);
       if (at > now) next = Math.min(next, at);
     }
@@ -159,6 +161,11 @@ export class MachineTable {
     if (this.#lost.size > lostMax) this.#lost.delete(this.#lost.keys().next().value!);
     this.#machines.delete(machine);
     this.#refused.delete(machine);
+  }
+
+  #suspectAfterMs(known: KnownMachine): number {
+    const usual = reportPeriodMs(this.#ttlOf(known));
+    return Math.min(usual, known.report.periodMs || usual) * missedReportsMax;
   }
 
   #goneAt(known: KnownMachine): number {

@@ -56,6 +56,8 @@ export interface MachineReport {
   readonly revision: number;
   /** The silence after which this machine's own fence has fired for certain. */
   readonly ttlMs: number;
+  /** The time between its reports, if that is shorter than `reportPeriodMs`. It is then suspect sooner. */
+  readonly periodMs?: number;
   /** Tells the agents' processes on one machine apart: wall milliseconds of the start. Only for equality. 0: each report says everything. */
   readonly session: number;
   /** Rises with every report of the session. */
@@ -111,6 +113,9 @@ export function reportPeriodMs(ttlMs: number): number {
   return Math.min(3000, ttlMs / 10);
 }
 
+/** A host with replicas reports at least this often, so that its replicas leave the balancers within seconds of its failure. */
+export const replicaReportPeriodMs = 1000;
+
 /** The same after one that got no answer. */
 export function reportRetryMs(ttlMs: number): number {
   return Math.min(1000, ttlMs / 10);
@@ -133,7 +138,11 @@ export function readReport(json: unknown): MachineReport | undefined {
   const { challenged = false, session = 0, sequence = 0, since = 0, gone = [] } = json;
   const { draining = false, version = "", memberId = "", clientUrl = "" } = machine;
   if (![version, memberId, clientUrl].every((text) => typeof text === "string")) return undefined;
-  if (![session, sequence, since].every(isCount) || !Array.isArray(units) || !Array.isArray(gone))
+  if (
+    ![session, sequence, since, json.periodMs ?? 0].every(isCount) ||
+    !Array.isArray(units) ||
+    !Array.isArray(gone)
+  )
     return undefined;
   if (!gone.every((name) => typeof name === "string")) return undefined;
   if (typeof challenged !== "boolean") return undefined;

@@ -333,10 +333,12 @@ export class EngineLoop {
     this.#silenceTimer = clock.at(at, () => {
       // A process that stood still has heard nobody meanwhile: their silence says nothing.
       if (clock.now() - at > this.#options.ttlMs / 3) running.table.renew(clock.now());
-      const gone = running.engine.timePassed(clock.now());
-      for (const machine of gone) logger.warn({ machine }, "machine is gone");
+      const changed = running.engine.timePassed(clock.now());
+      for (const machine of changed)
+        if (running.table.conditionOf(machine, clock.now()) === "gone")
+          logger.warn({ machine }, "machine is gone");
       this.#work();
-      if (gone.length > 0) this.#controller?.machinesChanged();
+      if (changed.length > 0) this.#controller?.machinesChanged();
       this.#watchSilence();
     });
   }

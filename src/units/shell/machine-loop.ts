@@ -18,6 +18,7 @@ import {
   type MachineDescription,
   type MachineReport,
   type ReportAnswer,
+  replicaReportPeriodMs,
   reportPeriodMs,
   reportRetryMs,
   type UnitReport,
@@ -255,7 +256,10 @@ export class MachineLoop {
     const revision = this.#machine.revision === 0 ? 0 : this.#modules.view.registry.revision;
     const challenged = this.#duplicate;
     const session = this.#session;
-    const delta = this.#delta.next(this.#machine.reports());
+    const units = this.#machine.reports();
+    const hasReplicas =
+      reportPeriodMs(ttlMs) > replicaReportPeriodMs && units.some(({ health }) => health !== undefined);
+    const delta = { ...this.#delta.next(units), ...(hasReplicas && { periodMs: replicaReportPeriodMs }) };
     const former = formerly ? { formerly } : {};
     return { machine, incarnation, ...former, challenged, revision, ttlMs, session, ...delta };
   }
@@ -283,7 +287,10 @@ export class MachineLoop {
     this.#answered(answer, sentAt, problem);
     const refusal = answer?.confirmed === false ? answer.reason : null;
     if (answer && (this.#unreported || refusal === "resync")) this.#report();
-    else this.#reportAt(Instant(sentAt + (answer ? reportPeriodMs(ttlMs) : reportRetryMs(ttlMs))));
+    else
+      this.#reportAt(
+        Instant(sentAt + (answer ? (report.periodMs ?? reportPeriodMs(ttlMs)) : reportRetryMs(ttlMs))),
+      );
     if (answer?.confirmed === false && refusal === "behind") this.#reportWhenAt(answer.revision);
   }
 

@@ -5,6 +5,7 @@ import { servicesWorld, spec } from "../../../support/services-world.ts";
 const fleet = (name, value) => ({ section: "X-Fleet", name, value });
 const volumes = [{ source: "data", target: "/data", readOnly: false }];
 const publish = [{ hostPort: 80, port: 8080, protocol: "tcp" }];
+const hostPort = { network: "host", publish: [{ hostPort: 80, port: 80, protocol: "tcp" }] };
 const container = {
   entrypoint: null,
   command: null,
@@ -71,7 +72,7 @@ test("a rollout starts each new replica before it stops an old one", async (t) =
 
 test("a host port makes a rollout stop first, Parallelism at a time", async (t) => {
   const world = await servicesWorld(t);
-  const more = { replicas: 3, publish, rollout: { parallelism: 2 } };
+  const more = { replicas: 3, ...hostPort, rollout: { parallelism: 2 } };
   await world.deploy(spec("web", "good 1", more));
   await world.deploy(spec("web", "good 2", more));
   t.match(steps(world, "web", 3), /^-\d -\d \+4 \+5 -\d \+6$/);
@@ -182,7 +183,7 @@ test("a drain starts replacements first and names what stays, and rebalance even
   const services = [
     spec("web", "good", { replicas: 4 }),
     spec("disk", "good", { replicas: 2, volumes }),
-    spec("edge", "good", { replicas: 2, publish }),
+    spec("edge", "good", { replicas: 2, ...hostPort }),
     spec("each", "good", { replicas: "all" }),
   ];
   await world.deploy(...services);
