@@ -1,7 +1,8 @@
 /** Attaches the agent's own network namespaces to the overlay, by calling the CNI plugin in this process. */
-import { existsSync } from "node:fs";
-import { baseOf } from "../../core/address.ts";
+import { existsSync, readFileSync, unwatchFile, watchFile } from "node:fs";
+import { type AddressText, baseOf } from "../../core/address.ts";
 import { problemOf } from "../../core/cni/reply.ts";
+import { parseSubnetFacts, type SubnetFacts } from "../../core/cni/subnet-facts.ts";
 import type { CniPlugin } from "./plugin.ts";
 
 /** A CNI network of its own, so that a container runtime's garbage collection leaves these addresses alone. */
@@ -12,6 +13,24 @@ interface PublishedPort {
   readonly hostPort: number;
   readonly port: number;
   readonly protocol: string;
+}
+
+/** The subnet file is polled, because its directory may not exist yet. */
+const subnetPollMs = 250;
+
+export interface OverlayAddresses extends SubnetFacts {
+  /** This host's address in each of its subnets, IPv4 first. They exist on the bridge once the cluster has a service. */
+  readonly gateways: readonly AddressText[];
+}
+
+/** Null while the host has no subnet. */
+export function readOverlayAddresses(subnetFile: string): OverlayAddresses | null {
+  try {
+    const facts = parseSubnetFacts(readFileSync(subnetFile, "utf8"), subnetFile);
+    return { ...facts, gateways: facts.subnets.map(baseOf) };
+  } catch {
+    return null;
+  }
 }
 
 export class OverlayAttacher {
@@ -25,6 +44,16 @@ export class OverlayAttacher {
 
   hasSubnet(): boolean {
     return existsSync(this.#subnetFile);
+  }
+
+  addresses(): OverlayAddresses | null {
+    return readOverlayAddresses(this.#subnetFile);
+  }
+
+  /** Calls the listener when `addresses` may have changed, until the returned function is called. */
+  onChange(listener: () => void): () => void {
+    watchFile(this.#subnetFile, { interval: subnetPollMs, persistent: false }, listener);
+    return () => unwatchFile(this.#subnetFile, listener);
   }
 
   /** Returns the namespace's address, IPv4 if it has one. Throws with the plugin's message. */
