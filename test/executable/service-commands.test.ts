@@ -22,7 +22,7 @@ test("the life of a service and a job", { skip: notBuilt }, async (t) => {
   await agent.start({ units: "auto", "unit-driver": "embedded" });
   await until("the machine has reported", async () => (await json("machine list")).length === 1);
   const deploy = (name: string, command: string, keys: string, flags = "") => {
-    const text = `[Service]\nExecStart=${command}\n[X-Deploy]\nNetwork=host\nHealthyFor=200ms\n${keys}\n`;
+    const text = `[Service]\nExecStart=${command}\n[X-Deploy]\nNetwork=host\nHealthyFor=200ms\nDrainFor=0\n${keys}\n`;
     writeFileSync(join(agent.directory, `${name}.service`), text);
     return agent.shell(`agent deploy ${name}.service ${flags}`);
   };

@@ -16,7 +16,10 @@ export async function replicasOn(machine: string, client: ApiClient): Promise<Oc
   if (response.status === 404) return [];
   if (response.status !== 200) throw client.refusal(response);
   const { replicas } = client.json<{ replicas: MachineReplica[] }>(response);
-  return replicas.map(({ unit, tiedBy }) => ({ unit, staysBecause: tiedBy }));
+  return replicas.map(({ unit, health, tiedBy }) => ({
+    unit,
+    staysBecause: health === "draining" ? null : tiedBy,
+  }));
 }
 
 export async function occupantsOf(machine: string, client: ApiClient): Promise<Occupant[]> {

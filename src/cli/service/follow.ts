@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
-import { defaultRollout } from "../../services/core/spec.ts";
+import { defaultDrainForMs, defaultRollout } from "../../services/core/spec.ts";
 import type { ServiceChange, ServiceStatus, VersionView } from "../../services/core/views.ts";
 import type { Arguments } from "../command.ts";
 import { CliError } from "../errors.ts";
@@ -70,6 +70,7 @@ async function follow(
   const start = performance.now();
   let status: ServiceStatus | null = null;
   let deadlineMs: number | undefined;
+  const warned = new Set(change.warnings);
   const firstSeen = new Map<string, number>();
   const isOverdue = (unit: string): boolean => {
     if (!firstSeen.has(unit)) firstSeen.set(unit, performance.now());
@@ -82,12 +83,16 @@ async function follow(
   try {
     for (let shown = new Set<string>(); ; ) {
       status = await api.poll<ServiceStatus>(servicePath(name));
+      for (const warning of status.warnings) {
+        if (!warned.has(warning)) print(escaping`${name}: warning: ${warning}\n`);
+        warned.add(warning);
+      }
       const verdict = verdictOf(change, status);
       if (verdict.type === "failed") return await failed(verdict.reason, verdict.unit);
       if (verdict.type === "succeeded") {
         const outcome =
           change.action === "cancel" ? aftermath(status) : `version ${change.version} is deployed`;
-        print(escaping`${name}: ${outcome}, ${healthText(status)}\n`);
+        print(escaping`${name}: ${outcome}, ${healthText(status)}${drainingText(status)}\n`);
         return { name, status, failure: null };
       }
       const lines = progressLines(status, isOverdue);
@@ -115,11 +120,18 @@ async function follow(
 
 async function deadlineOf({ name, version }: ServiceChange, api: ServiceApi): Promise<number> {
   const { versions } = await api.poll<{ versions: VersionView[] }>(`${servicePath(name)}/history`);
-  return (versions.find((each) => each.version === version)?.spec.rollout ?? defaultRollout).deadlineMs;
+  const { deadlineMs, drainForMs = defaultDrainForMs } =
+    versions.find((each) => each.version === version)?.spec.rollout ?? defaultRollout;
+  return deadlineMs + drainForMs;
 }
 
 function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {
   return mode === "job" ? status : `${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
+}
+
+function drainingText({ replicas }: ServiceStatus): string {
+  const count = replicas.filter(({ health }) => health === "draining").length;
+  return count > 0 ? `, ${count} draining` : "";
 }
 
 function progressLines(status: ServiceStatus, isOverdue: (unit: string) => boolean): string[] {
@@ -129,7 +141,8 @@ function progressLines(status: ServiceStatus, isOverdue: (unit: string) => boole
     ready: "ready; waiting for the other services",
     "rolling-back": `rolling back: ${rollout.failure?.reason}`,
   };
-  const counts = mode === "job" ? "deploying the job" : `${healthText(status)}, ${updated} updated`;
+  const counts =
+    mode === "job" ? "deploying the job" : `${healthText(status)}, ${updated} updated${drainingText(status)}`;
   const problems = replicas
     .filter(({ unit, health, problem }) => problem !== null && (health === "unhealthy" || isOverdue(unit)))
     .slice(0, 5);

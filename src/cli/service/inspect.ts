@@ -1,5 +1,6 @@
 /** `agent service list`, `status`, `history` and `explain`. */
 import { escaping } from "../../base/printable.ts";
+import { serviceDomain } from "../../services/core/endpoints.ts";
 import type {
   ServiceExplanation,
   ServiceStatus,
@@ -49,18 +50,23 @@ export const handleList: Handler = reading<{ services: ServiceSummary[] }>(
 
 export const handleStatus: Handler = reading<ServiceStatus>(ofService(""), (service) => {
   const { name, mode, status, version, image, healthy, wanted, rollout, replicas, runs, nextRunAt } = service;
-  const facts: [label: string, value: Cell][] = [
+  const { address, ports, warnings } = service;
+  const facts: (readonly [label: string, value: Cell])[] = [
     [mode === "job" ? "Job" : "Service", name],
     ["Status", mode === "job" ? status : `${status}, ${healthy} of ${wanted} replicas healthy`],
     ["Version", version ?? "none"],
     ["Image", image],
+    ["DNS name", address && `${name}.${serviceDomain}`],
+    ["Virtual IP", address],
+    ["Ports", ports.join(", ") || null],
     ["Rollout", `version ${rollout.version}, ${rollout.phase}, started ${timeText(rollout.startedAt)}`],
     ["Failure", rollout.failure?.reason ?? null],
     ["Next run", timeText(nextRunAt) || null],
+    ...warnings.map((warning) => ["Warning", warning] as const),
   ];
   const parts = [
     facts
-      .map(([label, value]) => (value === null ? "" : escaping`${`${label}:`.padEnd(10)}${value}\n`))
+      .map(([label, value]) => (value === null ? "" : escaping`${`${label}:`.padEnd(12)}${value}\n`))
       .join(""),
   ];
   if (replicas.length > 0)

@@ -4,7 +4,7 @@ import type { ServiceChange, ServiceStatus } from "../../services/core/views.ts"
 export type Verdict =
   /** The controller will end the rollout, so the client needs no deadline. */
   | { readonly type: "rolling" }
-  /** No rollout is in progress, and the replicas are not all healthy. */
+  /** No rollout is in progress, and a replica is not healthy yet or is still draining. */
   | { readonly type: "converging" }
   | { readonly type: "succeeded" }
   /** `unit` is the replica whose log may explain the failure. */
@@ -31,7 +31,9 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
     return { type: "failed", reason, unit: failure?.unit ?? null };
   }
   const replaces = change.action === "create" || change.action === "update";
-  const isSettled = status.healthy >= status.wanted && status.replicas.length <= status.wanted;
+  const { healthy, wanted, replicas } = status;
+  const isSettled =
+    healthy >= wanted && replicas.length <= wanted && !replicas.some(({ health }) => health === "draining");
   return { type: replaces || status.mode === "job" || isSettled ? "succeeded" : "converging" };
 }
 

@@ -32,6 +32,7 @@ const status = (phase: string, more = {}, rollout = {}) => ({
     healthy: 1,
     updated: 1,
     replicas: [{ problem: null }],
+    warnings: [],
   },
   rollout: { version: 2, phase, failure: null, ...rollout },
   ...more,
@@ -49,6 +50,8 @@ test("the verdict on a change", async (t) => {
     ["update", status("deployed", { version: 1 }, { version: 1 }), "failed"],
     ["scale", status("deployed", { wanted: 2 }), "converging"],
     ["scale", status("deployed", { wanted: 0 }), "converging"],
+    ["scale", status("deployed", { replicas: [{ health: "draining" }] }), "converging"],
+    ["update", status("deployed", { replicas: [{ health: "draining" }] }), "succeeded"],
     ["scale", status("rolled-back"), "failed"],
     ["none", status("deployed", { healthy: 0 }), "converging"],
     ["none", status("deployed", { mode: "job", healthy: 0 }), "succeeded"],
@@ -71,12 +74,34 @@ test("a rollout is followed through an outage", async (t) => {
   });
 });
 
+test("a rollout prints each warning once, and the status shows how to reach the service", async (t) => {
+  const replicas = [{ unit: "web@1.service", health: "draining", problem: null }];
+  const more = { warnings: ["early", "h2 is busy"], replicas, address: "241.0.0.1", ports: ["80:8080/tcp"] };
+  const deployed = status("deployed", { ...more, runs: [], nextRunAt: null }, { startedAt: 0 });
+  const agent = await scripted(t, {
+    "/services/web/restart": [[200, { changes: [{ ...change("update"), warnings: ["early"] }] }]],
+    "/services/web": [
+      [200, status("rolling", more)],
+      [200, deployed],
+    ],
+  });
+  const { out } = await agent("service restart web");
+  t.strictSame(out.match(/warning: .*/g), ["warning: early", "warning: h2 is busy"]);
+  t.match(out, "is deployed, 1 of 1 replicas healthy, 1 draining\n");
+  t.match(
+    (await agent("service status web")).out,
+    /DNS name: +web.argosy.internal\nVirtual IP: 241.0.0.1\nPorts: +80:8080\/tcp\n.*Warning: +h2 is busy\n.*web@1.service .*draining/s,
+  );
+});
+
 test("scaling fails at the deadline, and a server's text cannot forge a line", async (t) => {
   const replicas = [{ unit: "web@2.service", health: "unhealthy", problem: "no room\nweb: done" }];
   const agent = await scripted(t, {
     "/services/web/scale": [[200, { changes: [change("scale")] }]],
     "/services/web": [[200, status("deployed", { healthy: 0, replicas })]],
-    "/services/web/history": [[200, { versions: [{ version: 2, spec: { rollout: { deadlineMs: 150 } } }] }]],
+    "/services/web/history": [
+      [200, { versions: [{ version: 2, spec: { rollout: { deadlineMs: 100, drainForMs: 50 } } }] }],
+    ],
   });
   t.match(await agent("service scale web 1"), {
     code: 1,
@@ -102,7 +127,7 @@ test("a server's rejection names the line of the file", async (t) => {
 
 test("drain waits for what can move, and names what stays", async (t) => {
   const [web, db] = [
-    { unit: "web@1.service", tiedBy: null },
+    { unit: "web@1.service", health: "draining", tiedBy: "no other host is eligible" },
     { unit: "db@1.service", tiedBy: "its volume is on this host" },
   ];
   const replicas: Reply[] = [[200, { replicas: [web, db] }]];
