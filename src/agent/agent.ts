@@ -255,7 +255,15 @@ function openLeaderLocator(
 ): LeaderLocator {
   const { kv, server } = store;
   if (server) return new MemberLeaderLocator(server);
-  if (config.store.type === "servers") return new RemoteLeaderLocator({ ...modules, kv });
+  if (config.store.type === "servers") {
+    // Other workers relay their clients' requests, whose watches a slow server must not interrupt.
+    const isSecured = Boolean(config.adminSocket) && kv instanceof RemoteKv;
+    return new RemoteLeaderLocator({
+      ...modules,
+      kv,
+      ...(isSecured && { stalled: () => kv.switchServer() }),
+    });
+  }
   const election = new KvElection(
     { self: { machineId, url: config.advertiseClientUrls[0]! } },
     { kv, ...modules },

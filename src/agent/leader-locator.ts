@@ -2,7 +2,7 @@
  * Where the unit engine runs, for the machines that report to it: at the raft leader, whichever way this agent knows it;
  * with an external etcd at the holder of an election (kv-election.ts). The interface is units/shell/ports.ts.
  */
-import type { MemberId } from "../base/ids.ts";
+import { Instant, type MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { storeProblem } from "../client/store-problem.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
@@ -39,18 +39,23 @@ export class MemberLeaderLocator implements LeaderLocator {
 
 /** A worker asks a server who leads when its knowledge is older than this. */
 const knowledgeMs = 1000;
+/** Pings would take up to 11 s to find a server that has lost power, and this host's balancer would be out of date for that long. */
+const stallMs = 1500;
 
 /** What a worker knows of the leader: the last answer of a server, renewed in the background whenever it is asked for. */
 export class RemoteLeaderLocator implements LeaderLocator {
   readonly #kv: KvClient;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #stalled: (() => void) | undefined;
   #isLockedOut = false;
   #known: Leader | null = null;
   #asking: Promise<void> | null = null;
   #freshUntil = Number.NEGATIVE_INFINITY;
 
-  constructor(modules: { kv: KvClient; clock: Clock; logger: Logger }) {
+  /** `stalled` is called when the server does not respond in time; the question is then asked again. */
+  constructor(modules: { kv: KvClient; clock: Clock; logger: Logger; stalled?: () => void }) {
+    this.#stalled = modules.stalled;
     this.#kv = modules.kv;
     this.#clock = modules.clock;
     this.#logger = modules.logger;
@@ -67,9 +72,16 @@ export class RemoteLeaderLocator implements LeaderLocator {
   }
 
   async #ask(): Promise<void> {
+    const abort = new AbortController();
+    const { signal } = abort;
+    const giveUp = (): void => {
+      this.#stalled?.();
+      abort.abort();
+    };
+    const timer = this.#stalled && this.#clock.at(Instant(this.#clock.now() + stallMs), giveUp);
     try {
-      const status = await this.#kv.status({});
-      const { members } = await this.#kv.memberList({});
+      const status = await this.#kv.status({}, { signal });
+      const { members } = await this.#kv.memberList({}, { signal });
       const url = members.find((member) => member.ID === status.leader)?.clientURLs[0];
       this.#known = url === undefined ? null : { url, self: false };
       this.#isLockedOut = false;
@@ -81,6 +93,7 @@ export class RemoteLeaderLocator implements LeaderLocator {
         this.#logger.warn({ problem: storeProblem(error) }, "the servers denied access to this worker");
       }
     }
-    this.#freshUntil = this.#clock.now() + knowledgeMs;
+    timer?.cancel();
+    if (!signal.aborted) this.#freshUntil = this.#clock.now() + knowledgeMs;
   }
 }

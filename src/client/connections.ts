@@ -74,6 +74,11 @@ export class Connections {
     connection.retire();
   }
 
+  /** Gives up on the current endpoint, if there is another. */
+  abandonCurrent(): void {
+    if (this.#current) this.abandon(this.#current);
+  }
+
   close(): void {
     this.#closed = true;
     this.#current?.destroy();

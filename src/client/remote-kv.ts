@@ -51,6 +51,11 @@ export class RemoteKv implements KvClient, AdminClient {
     this.#connections.setEndpoints(endpoints);
   }
 
+  /** Moves watches and later calls to the next server. */
+  switchServer(): void {
+    this.#connections.abandonCurrent();
+  }
+
   /** True if a connection is open, or one attempt at each endpoint opens one. */
   canConnect(): Promise<boolean> {
     return this.#connections.get().then(

@@ -47,6 +47,20 @@ export const serviceMutants: readonly Mutant[] = [
     replace: 'rollout.phase === "ready"',
   },
   {
+    name: "stop-without-confirmation",
+    what: "a replica is stopped before every host has removed it from its balancer",
+    file: `${core}/traffic.ts`,
+    find: "if (!isOverdue && !allConfirm(revision, plan.cluster))",
+    replace: "if (!plan)",
+  },
+  {
+    name: "traffic-before-healthy",
+    what: "a replica gets traffic while it is still starting",
+    file: `${core}/traffic.ts`,
+    find: "|| isAdopted",
+    replace: '|| replica.health === "starting"',
+  },
+  {
     name: "tick-not-claimed",
     what: "a job's tick is started without being recorded",
     file: `${core}/job.ts`,

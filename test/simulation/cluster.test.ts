@@ -44,6 +44,10 @@ test("services under faults", async (t) => {
     "8",
   );
   t.equal(code, 0, text);
-  t.match(text, /checkedRemovals [1-9].*rollbacks [1-9].*jobRuns [1-9]/, "the checks had something to check");
+  t.match(
+    text,
+    /checkedRemovals [1-9].*checkedStops [1-9].*rollbacks [1-9].*jobRuns [1-9]/,
+    "the checks had something to check",
+  );
   t.comment(text);
 });

@@ -3,6 +3,7 @@ import { Instant } from "../../src/base/ids.ts";
 import { silent } from "../../src/base/ports.ts";
 import { eventsAfter } from "../../src/services/core/events.ts";
 import { defaultRollout, defaultSpec } from "../../src/services/core/spec.ts";
+import { Directory } from "../../src/services/discovery/directory.ts";
 import { Controller } from "../../src/services/shell/controller.ts";
 import { Operations } from "../../src/services/shell/operations.ts";
 import { writeMetadata } from "../../src/units/core/registry-writes.ts";
@@ -12,7 +13,7 @@ import { RegistryView } from "../../src/units/shell/registry-view.ts";
 import { MemoryKv } from "./memory-kv.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
-const ttlMs = 10_000;
+const ttlMs = 12_000;
 const resultOf = {
   good: { health: "stable" },
   crash: { health: "unhealthy", restarts: 3, exitStatus: 1, problem: "exited with status 1" },
@@ -39,7 +40,9 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
   const machines = new Map();
   /** The host and the state setter of each running unit. */
   const running = new Map();
+  const descriptions = new Map();
   const secrets = new Map();
+  let addresses = 1;
   let operations: Operations;
   const startController = (context) => {
     const controller = new Controller(context, modules);
@@ -52,7 +55,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     operations = new Operations(controller, {
       ...ports,
       hasSecret: async (name) => secrets.has(name),
-      hasOverlay: async () => false,
+      hasOverlay: async () => true,
     });
     return controller;
   };
@@ -72,11 +75,12 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       inventory: async () => [],
       load: async (unit, text) => void texts.set(unit, text),
       async start(unit) {
+        const address = `10.5.0.${++addresses}`;
         const set = (more) =>
           listener({
             type: "state",
             unit,
-            state: { load: "loaded", active: "active", sub: "running", ...more },
+            state: { load: "loaded", active: "active", sub: "running", address, ...more },
           });
         running.set(unit, { host, set });
         set({ health: "starting" });
@@ -108,6 +112,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       { ...modules, view, driver: driverOf(id), send: (report) => engine.report(report), lost: () => {} },
     );
     machines.set(id, loop);
+    descriptions.set(id, machine);
     await loop.start();
     loop.registryChanged(null);
   }
@@ -141,6 +146,14 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
         .join(" "),
     events: (name) => eventsAfter(view.registry, 0, name).events.map(({ message }) => message),
     drain: (machine, value = "true") => kv.txn(writeMetadata([{ machine, key: "argosy.draining", value }])),
+    endpoints: (name) => new Directory(view).services.get(name),
+    /** Reports that the host's balancer is up to date. */
+    confirm(id, more = {}) {
+      machines.get(id).describe({
+        ...descriptions.get(id),
+        balancer: { revision: view.registry.revision, busyPorts: [], ...more },
+      });
+    },
     powerOff(id) {
       machines.get(id).close();
       for (const [unit, { host }] of running) if (host === id) running.delete(unit);

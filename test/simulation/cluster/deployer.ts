@@ -2,6 +2,7 @@
  * Deploys, scales, drains and rolls back services during the faults, and checks the controller against what really runs:
  *
  * - A proven replica is removed only while enough others are proven too.
+ * - A replica gets traffic only once it is healthy, and stops only when every host has stopped sending it any for DrainFor=.
  * - A deploy with a bad version is never recorded as deployed, in any of its services.
  * - No tick of a job starts twice, and a service with Lost=stop never has more than its replicas running.
  * - Once the faults are over, every rollout ends, and exactly the deployed versions run.
@@ -11,6 +12,7 @@ import { AgentError } from "../../../src/base/errors.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
 import { Catalog } from "../../../src/services/core/catalog.ts";
+import type { Endpoints } from "../../../src/services/core/endpoints.ts";
 import type { ServiceState } from "../../../src/services/core/records.ts";
 import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/services/core/spec.ts";
 import type { LeaderAccess } from "../../../src/services/shell/leader-access.ts";
@@ -18,6 +20,7 @@ import type { KvClient } from "../../../src/store/kv.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
 import type { SeededRandom } from "../../support/random.ts";
+import { drainForMs } from "./balancer.ts";
 import type { Host, Life } from "./host.ts";
 import type { Plan } from "./plan.ts";
 import { healthyForMs } from "./replica-host.ts";
@@ -46,14 +49,20 @@ const services: Readonly<Record<string, { readonly bound: number; readonly spec:
 };
 /** A leader believes a host's last report for three report periods, and the report may have been delayed. */
 const staleMs = 4000;
+/** After this time the controller stops waiting for a host to confirm. */
+const confirmationMs = 10_000;
 
 export class Deployer {
   readonly #modules: DeployerModules;
   /** The tick and attempt of each job unit. */
   readonly #ticks = new Map<string, string>();
   readonly #volumeHosts = new Set<string>();
+  /** When the last write that withdrew each replica was sent. */
+  readonly #withdrawnAt = new Map<string, number>();
+  /** Replicas of `disk` before this serial belong to first deploys that failed, whose data does not count. */
+  #firstDiskSerial = 0;
   #isStopped = false;
-  readonly counts = { deploys: 0, checkedRemovals: 0, rollbacks: 0, jobRuns: 0 };
+  readonly counts = { deploys: 0, checkedRemovals: 0, checkedStops: 0, rollbacks: 0, jobRuns: 0 };
 
   constructor(modules: DeployerModules) {
     this.#modules = modules;
@@ -103,7 +112,7 @@ export class Deployer {
         ...spec,
         unit: [command, ...(spec.unit ?? [])],
         dependsOn: index > 0 && random.chance(0.5) ? [names[0]!] : [],
-        rollout: { ...defaultRollout, healthyForMs, deadlineMs: 20_000 },
+        rollout: { ...defaultRollout, healthyForMs, drainForMs, deadlineMs: 30_000 },
       };
     });
     this.counts.deploys++;
@@ -134,10 +143,11 @@ export class Deployer {
   /** The store as a controller sees it. Each write is checked as of its decision, and counts if it takes effect. */
   observed(kv: KvClient, context: () => EngineContext, clock: Clock): KvClient {
     const txn: KvClient["txn"] = async (request, options) => {
-      const states = statesIn(request);
+      const states = recordsIn<ServiceState>(request, "state");
       for (const { runs } of states)
         for (const run of runs) this.#ticks.set(run.unit, `${run.tick}/${run.attempt}`);
       const problems = states.flatMap((state) => this.#problemsOf(state, request, context(), clock.now()));
+      problems.push(...this.#neverHealthyIn(request));
       const response = await kv.txn(request, options);
       if (response.succeeded && problems.length > 0) this.#modules.violate(problems.join("; "));
       return response;
@@ -150,16 +160,39 @@ export class Deployer {
     const catalog = new Catalog(view.registry);
     if (rollout.phase === "rolled-back" && catalog.state(name)?.rollout.phase !== "rolled-back")
       this.counts.rollbacks++;
+    if (name === "disk" && stable === null && rollout.phase === "rolled-back") {
+      this.#firstDiskSerial = state.nextSerial;
+      this.#volumeHosts.clear();
+    }
     const command = catalog.version(name, stable?.version)?.spec.unit[0]?.value;
     if (command?.includes("doomed")) return [`${name} is deployed with ${command}`];
     const deleted = request.success!.map((op) =>
       utf8.decode(op.request_delete_range?.key ?? new Uint8Array()),
     );
-    const groups = Object.groupBy(catalog.replicasOf(name), (unit) =>
-      deleted.some((key) => key.endsWith(`/${unit.name}/object`)) ? "removed" : "kept",
-    );
+    const isDeleted = (unit: { name: string }): boolean =>
+      deleted.some((key) => key.endsWith(`/${unit.name}/object`));
+    const withdrawn = catalog.state(name)?.withdrawn ?? [];
+    for (const unit of state.withdrawn)
+      if (!withdrawn.includes(unit)) this.#withdrawnAt.set(unit, this.#modules.turns.now);
+    const groups = Object.groupBy(catalog.replicasOf(name), (unit) => {
+      if (withdrawn.includes(unit.name)) return "withdrawn";
+      return isDeleted(unit) || state.withdrawn.includes(unit.name) ? "removed" : "kept";
+    });
     const isProven = (unit: { name: string; target: string | null }, ms: number): boolean =>
       this.#modules.hosts.some((host) => host.name === unit.target && host.replicas.wasProven(unit.name, ms));
+    const listed = [...withdrawn, ...(catalog.endpoints(name)?.replicas.map(({ unit }) => unit) ?? [])];
+    const isKnown = (id: string): boolean => table.machines.has(id) && table.conditionOf(id, now) !== "gone";
+    for (const unit of catalog.replicasOf(name).filter(isDeleted)) {
+      if (!listed.includes(unit.name) || !isProven(unit, 0) || !isKnown(unit.target!)) continue;
+      this.counts.checkedStops++;
+      const sender = this.#modules.hosts.find(
+        (host) => isKnown(host.name) && host.balancer.routedTo(unit.name, drainForMs),
+      );
+      const waitedMs =
+        this.#modules.turns.now - (this.#withdrawnAt.get(unit.name) ?? this.#modules.turns.now);
+      if (sender && waitedMs < confirmationMs)
+        return [`${unit.name} is stopped while ${sender.name} sends it traffic`];
+    }
     // What runs on a host that the leader has given up is unreachable.
     const victim = groups.removed?.find(
       (unit) => isProven(unit, 0) && table.conditionOf(unit.target!, now) !== "gone",
@@ -170,6 +203,17 @@ export class Deployer {
     return left < services[name]!.bound
       ? [`${victim.name} is removed with only ${left} healthy replicas left`]
       : [];
+  }
+
+  #neverHealthyIn(request: Txn): string[] {
+    const units = recordsIn<Endpoints>(request, "endpoints").flatMap(({ replicas }) =>
+      replicas.map(({ unit }) => unit),
+    );
+    const isBad = (unit: string): boolean =>
+      this.#modules.hosts.some(({ unitHost }) =>
+        /^ExecStart=\/(crash|hang)/m.test(unitHost.units.get(unit)?.text ?? ""),
+      );
+    return units.filter(isBad).map((unit) => `${unit} gets traffic, and was never healthy`);
   }
 
   /** A process that was frozen reads old reports as new. */
@@ -184,7 +228,8 @@ export class Deployer {
     const running = this.#running("db");
     if (running.length > 3)
       violate(`db has Lost=stop and 3 replicas, and runs as ${running.map(({ unit }) => unit)}`);
-    for (const { host } of this.#running("disk")) this.#volumeHosts.add(host.name);
+    for (const { host, unit } of this.#running("disk"))
+      if (Number(/\d+/.exec(unit)) >= this.#firstDiskSerial) this.#volumeHosts.add(host.name);
     if (this.#volumeHosts.size > 1) violate(`disk ran on ${[...this.#volumeHosts].join(" and ")}`);
     if (hosts.reduce((sum, { replicas }) => sum + replicas.jobStarts.length, 0) === this.counts.jobRuns)
       return;
@@ -224,15 +269,21 @@ export class Deployer {
         running.some(({ text }) => !text.includes(`\nVersion=${stable!.version}\n`))
       )
         return `${name} should run ${wanted} of version ${stable?.version}, and runs ${running.map(({ unit }) => unit)}`;
+      const units = `${running.map(({ unit }) => unit).sort()}`;
+      const stale = hosts.find(
+        ({ balancer }) =>
+          `${balancer.targets.filter((unit) => unit.startsWith(`${name}@`)).sort()}` !== units,
+      );
+      if (stale) return `${stale.name} routes to ${stale.balancer.targets}, and ${name} runs as ${units}`;
     }
     return null;
   }
 }
 
-function statesIn({ success = [] }: Txn): ServiceState[] {
+function recordsIn<Value>({ success = [] }: Txn, kind: string): Value[] {
   return success.flatMap(({ request_put: put }) =>
-    put && utf8.decode(put.key!).includes("/services/state/")
-      ? (JSON.parse(utf8.decode(put.value!)) as ServiceState)
+    put && utf8.decode(put.key!).includes(`/services/${kind}/`)
+      ? (JSON.parse(utf8.decode(put.value!)) as Value)
       : [],
   );
 }

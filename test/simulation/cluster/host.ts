@@ -32,6 +32,7 @@ import { askEngine } from "../../support/ask-engine.ts";
 import { FakeUnitHost } from "../../support/fake-unit-host.ts";
 import { type SeededRandom, seededRandom } from "../../support/random.ts";
 import { SimDisk } from "../../support/sim-files.ts";
+import { SimBalancer } from "./balancer.ts";
 import { clientKv } from "./client-kv.ts";
 import type { Deployer } from "./deployer.ts";
 import { FakeKernel } from "./kernel.ts";
@@ -88,6 +89,7 @@ export class Host {
   readonly #modules: HostModules;
   unitHost: FakeUnitHost;
   readonly replicas: ReplicaHost;
+  readonly balancer: SimBalancer;
   kernel: FakeKernel;
   subnetEnv: string | null = null;
   /** What the file says: the subnets that this host holds, one of each family. */
@@ -123,6 +125,7 @@ export class Host {
     this.disk = new SimDisk({ capacityBytes: diskBytes }, { random: disk, clock });
     this.state = new StateDisk({ random: disk, ...modules.chains });
     this.unitHost = this.#newUnitHost();
+    this.balancer = new SimBalancer(turns);
     this.replicas = new ReplicaHost(turns, () => this.unitHost);
     this.kernel = new FakeKernel(index);
   }
@@ -189,6 +192,7 @@ export class Host {
     for (const act of [...life.watchers]) act();
     if (how === "power") {
       this.replicas.observe();
+      this.balancer.powerOff();
       this.unitHost = this.#newUnitHost();
       this.kernel = new FakeKernel(this.index);
       this.subnetEnv = null;
@@ -396,7 +400,8 @@ export class Host {
         machineId: this.name,
         incarnation: deployer ? this.name : `${this.name} ${this.random.uint32()}`,
         name: this.name,
-        primaryIp: "",
+        primaryIp: deployer ? `10.0.0.${this.index + 1}` : "",
+        ...(deployer && { balancer: { revision: 0, busyPorts: [] } }),
         metadata: {},
         ...(deployer && { offer: { cpuMillis: 1000, memoryBytes: 2 ** 30, features: ["systemd"] } }),
         // Shorter than many partitions and stand-stills: machines are given up, and fences fire.
@@ -411,6 +416,7 @@ export class Host {
       },
     );
     life.scope.defer(() => life.units?.close());
+    if (deployer) this.balancer.follow(life.units, process, this.random);
   }
 
   #http(server: Server, process: SimProcess): PeerHttp {
