@@ -26,6 +26,8 @@ import {
 import { type PortMapping, parsePortMappings } from "./port-mapping.ts";
 import type { SubnetFacts } from "./subnet-facts.ts";
 
+export const defaultBridge = "cni0";
+
 /** A route in the container; without a gateway it goes over the bridge's own address. */
 export interface ContainerRoute {
   readonly destination: PrefixText;
@@ -71,7 +73,7 @@ export function parseBridgeNetwork(call: CniCall, facts: SubnetFacts): BridgeNet
   const runtime = fieldsOf(fieldOf(config, "runtimeConfig"), "runtimeConfig");
   const isDefaultGateway = flagOf(fieldOf(config, "isDefaultGateway"), "isDefaultGateway", true);
   return {
-    bridge: bridgeOf(textOf(fieldOf(config, "bridge"), "bridge", "cni0")),
+    bridge: bridgeOf(textOf(fieldOf(config, "bridge"), "bridge", defaultBridge)),
     mtu: fieldOf(config, "mtu") ? numberOf(fieldOf(config, "mtu"), "mtu", [68, 65535]) : facts.mtu,
     isGateway: isDefaultGateway || flagOf(fieldOf(config, "isGateway"), "isGateway", true),
     isDefaultGateway,

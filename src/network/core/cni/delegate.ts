@@ -55,7 +55,7 @@ export function delegateType(delegate: Fields): string {
 }
 
 /** The prefix without host bits. */
-function networkText(prefix: PrefixText): PrefixText {
+export function networkText(prefix: PrefixText): PrefixText {
   const { address, length } = prefixParts(prefix)!;
   const base = address.map((byte, at) => byte & (0xff00 >> Math.min(8, Math.max(0, length - 8 * at))) & 0xff);
   return `${addressText(base)}/${length}`;

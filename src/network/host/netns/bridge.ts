@@ -9,6 +9,8 @@ import type { ContainerLink } from "./container-link.ts";
 import type { Links } from "./links.ts";
 import { forwardIpv4, forwardIpv6, setNetSysctl } from "./sysctl.ts";
 
+type BridgeSettings = Pick<BridgeNetwork, "bridge" | "mtu" | "isGateway" | "subnets" | "overlay" | "forceAddress">;
+
 /**
  * The bridge as the network wants it, made if there is none. Another address on it stays, unless the configuration forces ours: it is the
  * gateway of containers that were started when the host had another subnet. When `isInUse` says that they are gone, it goes, too: that subnet may
@@ -16,7 +18,7 @@ import { forwardIpv4, forwardIpv6, setNetSysctl } from "./sysctl.ts";
  */
 export function ensureBridge(
   links: Links,
-  network: BridgeNetwork,
+  network: BridgeSettings,
   isInUse: (subnet: PrefixText) => boolean,
 ): ContainerLink {
   const bridge = links.find(network.bridge) ?? createBridge(links, network);
@@ -31,7 +33,7 @@ export function ensureBridge(
   return bridge;
 }
 
-function createBridge(links: Links, { bridge: name, mtu }: BridgeNetwork): ContainerLink {
+function createBridge(links: Links, { bridge: name, mtu }: BridgeSettings): ContainerLink {
   try {
     links.createBridge(name, mtu);
   } catch (error) {
@@ -51,7 +53,7 @@ function createBridge(links: Links, { bridge: name, mtu }: BridgeNetwork): Conta
 function ensureGateway(
   links: Links,
   bridge: ContainerLink,
-  { subnets, overlay, forceAddress }: BridgeNetwork,
+  { subnets, overlay, forceAddress }: BridgeSettings,
   isInUse: (subnet: PrefixText) => boolean,
 ): void {
   const present = links.addresses(bridge.index);

@@ -5,7 +5,7 @@
 
 import { errno } from "../../../host/errno.ts";
 import type { AddressText, PrefixText } from "../../core/address.ts";
-import { addressType, decodeAddress, encodeAddress, encodeAddressQuery } from "../netlink/address.ts";
+import { addressType, decodeAddress, encodeAddress, encodeAddressQuery, type LinkAddress } from "../netlink/address.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { encodeLinkBody, encodeLinkQuery, linkType } from "../netlink/link.ts";
 import { flag } from "../netlink/message.ts";
@@ -72,16 +72,15 @@ export class Links {
 
   /** Addresses of both families, without those of the link alone. */
   addresses(index: number): PrefixText[] {
-    const request = {
-      operation: "list addresses",
-      type: addressType.GET,
-      flags: 0,
-      parts: encodeAddressQuery(index),
-    };
-    const found = this.#socket.dump(request, decodeAddress);
-    return found
+    return this.#listAddresses(index)
       .filter((entry) => entry.index === index && entry.scope !== linkScope)
       .map(({ prefix }) => prefix);
+  }
+
+  /** The link that has this address. */
+  ownerOf(prefix: PrefixText): ContainerLink | null {
+    const found = this.#listAddresses(0).find((entry) => entry.prefix === prefix);
+    return found ? this.byIndex(found.index) : null;
   }
 
   addAddress(index: number, prefix: PrefixText): void {
@@ -95,6 +94,12 @@ export class Links {
   addRoute(index: number, destination: PrefixText, gateway: AddressText | null): void {
     const route = { destination, gateway, onlink: false, kind: "unicast" } as const;
     this.#create(`add route ${destination}`, routeType.NEW, encodeRoute(index, route));
+  }
+
+  /** Index 0 lists those of all links. */
+  #listAddresses(index: number): LinkAddress[] {
+    const parts = encodeAddressQuery(index);
+    return this.#socket.dump({ operation: "list addresses", type: addressType.GET, flags: 0, parts }, decodeAddress);
   }
 
   #find(operation: string, parts: Buffer[]): ContainerLink | null {

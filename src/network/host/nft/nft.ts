@@ -45,6 +45,12 @@ export class Nft {
     if (status !== 0) throw refused(operation, errors);
   }
 
+  /** As `apply`, in nft's own syntax. The JSON of nft 1.0.6 cannot declare a map with `typeof`. */
+  async applyScript(operation: string, script: string): Promise<void> {
+    const { status, errors } = await this.#run(["-f", "-"], script);
+    if (status !== 0) throw refused(operation, errors);
+  }
+
   /** Chains, sets and rules of one table with their handles, or null if there is no such table. Throws NftError. */
   async listTable(family: NftFamily, name: string): Promise<readonly NftObject[] | null> {
     return this.#list(["table", family, name]);

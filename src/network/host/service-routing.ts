@@ -1,0 +1,71 @@
+/** What the service balancer needs besides its rules: the gateway address, and a route for the virtual IPs. */
+import { errno } from "../../host/errno.ts";
+import { baseOf, type PrefixText } from "../core/address.ts";
+import { defaultBridge } from "../core/cni/bridge-network.ts";
+import type { SubnetFacts } from "../core/cni/subnet-facts.ts";
+import { serviceTable } from "../core/firewall/service-table.ts";
+import { NetlinkError } from "./netlink/errors.ts";
+import type { Libc } from "./netlink/libc.ts";
+import { address, flag, zeroEnded } from "./netlink/message.ts";
+import { RequestSocket } from "./netlink/request-socket.ts";
+import { encodeRoute, protocolOwn, routeType } from "./netlink/route.ts";
+import { isRefusal } from "./netlink/rtnetlink.ts";
+import { NETLINK_NETFILTER } from "./netlink/socket.ts";
+import { ensureBridge } from "./netns/bridge.ts";
+import { Links } from "./netns/links.ts";
+
+const RTA_PREFSRC = 7;
+const NFT_MSG_GETTABLE = 0xa01;
+const NFPROTO_IPV4 = 2;
+
+/**
+ * Routes `range` to the bridge, so that the host can connect to it without a default route, and untranslated packets stay
+ * on the host. Creates the bridge unless another device, such as docker0, has the gateway address. Throws AgentError.
+ */
+export function ensureServiceRoute(libc: Libc, facts: SubnetFacts, range: PrefixText): void {
+  const { subnets, networks: overlay, mtu } = facts;
+  const links = new Links(libc);
+  try {
+    const owner = links.ownerOf(subnets[0]!);
+    const network = { bridge: defaultBridge, mtu, subnets, overlay, isGateway: true, forceAddress: false };
+    const { index } = owner && owner.name !== defaultBridge ? owner : ensureBridge(links, network, () => true);
+    const parts = [...routeTo(index, range), address(RTA_PREFSRC, baseOf(subnets[0]!))];
+    const flags = flag.CREATE | flag.REPLACE;
+    request(libc, { operation: `add route ${range}`, type: routeType.NEW, flags, parts });
+  } finally {
+    links.close();
+  }
+}
+
+export function removeServiceRoute(libc: Libc, range: PrefixText): void {
+  try {
+    request(libc, { operation: `delete route ${range}`, type: routeType.DEL, flags: 0, parts: routeTo(0, range) });
+  } catch (error) {
+    if (!isRefusal(error, errno.ESRCH)) throw error;
+  }
+}
+
+/** Needs no nft program. False also on a kernel without nftables. */
+export function hasServiceTable(libc: Libc): boolean {
+  const parts = [Buffer.from([NFPROTO_IPV4, 0, 0, 0]), zeroEnded(1, serviceTable.name)];
+  try {
+    request(libc, { operation: "look up table", type: NFT_MSG_GETTABLE, flags: 0, parts }, NETLINK_NETFILTER);
+    return true;
+  } catch (error) {
+    if (!(error instanceof NetlinkError)) throw error;
+    return false;
+  }
+}
+
+function routeTo(index: number, destination: PrefixText): Buffer[] {
+  return encodeRoute(index, { destination, gateway: null, onlink: false, kind: "unicast" }, protocolOwn);
+}
+
+function request(libc: Libc, message: Parameters<RequestSocket["change"]>[0], protocol?: number): void {
+  const socket = new RequestSocket(libc, protocol);
+  try {
+    socket.change(message);
+  } finally {
+    socket.close();
+  }
+}

@@ -1,0 +1,41 @@
+/** Decides which conntrack entries to delete. An entry keeps the translation of its first packet for as long as packets arrive. */
+import { type Frontend, type FrontendChange, idOf } from "./frontends.ts";
+
+export interface Flow {
+  readonly protocol: "tcp" | "udp";
+  /** What the client addressed. */
+  readonly address: string;
+  readonly port: number;
+  /** Where its packets go. */
+  readonly targetAddress: string;
+  readonly targetPort: number;
+  readonly isReplied: boolean;
+}
+
+/** Whether existing flows can be wrong after this change. */
+export function strandsFlows({ before, after }: FrontendChange): boolean {
+  if (!before?.targets.length) return after !== undefined;
+  const healthy = new Set(after?.healthy);
+  return before.healthy.some((target) => !healthy.has(target));
+}
+
+export interface FlowScope {
+  /** The IDs of the frontends whose flows are examined. */
+  readonly suspects: ReadonlySet<string>;
+  readonly active: ReadonlyMap<string, Frontend>;
+  /** The addresses on which ports are published. */
+  readonly localAddresses: ReadonlySet<string>;
+}
+
+export function isStale(flow: Flow, { suspects, active, localAddresses }: FlowScope): boolean {
+  // An established connection may finish on a replica that is draining.
+  if (flow.protocol === "tcp" && flow.isReplied) return false;
+  const isPort = localAddresses.has(flow.address);
+  const id = idOf(
+    isPort ? { kind: flow.protocol, key: String(flow.port) } : { kind: "virtual", key: flow.address },
+  );
+  if (!suspects.has(id)) return false;
+  const frontend = active.get(id);
+  if (!frontend) return flow.targetAddress !== flow.address;
+  return !frontend.healthy.includes(isPort ? `${flow.targetAddress}:${flow.targetPort}` : flow.targetAddress);
+}
