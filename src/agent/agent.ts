@@ -19,6 +19,7 @@ import { assertListenable } from "../host/port-probe.ts";
 import { type Dialing, dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import { PeerPings } from "../network/shell/check/peer-pings.ts";
+import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
 import { openCni } from "../network/shell/cni/open.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import { absentNetwork, type OpenNetwork, openNetwork } from "../network/shell/open.ts";
@@ -27,12 +28,14 @@ import { StorePass } from "../server/auth/store-pass.ts";
 import { machineIdOf } from "../server/identity.ts";
 import { openServer } from "../server/server.ts";
 import type { Server } from "../server/server-types.ts";
+import { Directory } from "../services/discovery/directory.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { KvElection } from "../units/shell/kv-election.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
 import { openApi } from "./api.ts";
+import { BalancerOfAgent } from "./balancer-of-agent.ts";
 import { openFleetPorts } from "./fleet-ports.ts";
 import { accessOf } from "./gateway.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "./leader-locator.ts";
@@ -118,6 +121,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
 
   let units: UnitsOfAgent | null = null;
   let network: NetworkModule | null = null;
+  let balancer: BalancerOfAgent | null = null;
   const storePass = new StorePass({ machineId }, { kv, clock, logger });
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config) },
@@ -129,6 +133,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
       probe: (urls) => probeServer(urls, servers),
       units: () => units,
       network: () => network,
+      balancer: () => balancer?.report,
     },
   );
   const pass = {
@@ -145,6 +150,13 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
     { ...shell, fetchSecrets, startController: services.startController, left: () => given.left?.() },
   );
+  const { subnetFile } = config.network.places[0];
+  const directory = new Directory(units.module.view);
+  balancer = new BalancerOfAgent(
+    { subnetFile, isEnabled: config.cniSocket !== null && process.geteuid?.() === 0 },
+    { directory, units: units.module, clock, logger: logger.child({ module: "balancer" }) },
+  );
+  scope.defer(() => balancer.close());
   const tls = openClientTls(config, { ...modules, policy: security?.tls });
   const logs = { units: units.module, security, pass: storePass, tls: servers, scope, clock };
   const api = await openApi(config, {
@@ -181,10 +193,11 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     network: () => network,
     roundTrips: metrics.overlayRoundTrips,
   });
-  const { subnetFile } = config.network.places[0];
-  scope.defer(
-    await openCni({ socket: config.cniSocket, subnetFile }, { clock, logger, opened: units.useOverlay }),
-  );
+  const opened = (attacher: OverlayAttacher | null): void => {
+    units.useOverlay(attacher);
+    balancer.useOverlay(attacher);
+  };
+  scope.defer(await openCni({ socket: config.cniSocket, subnetFile }, { clock, logger, opened }));
   logger.info({ name: config.name, role: config.role, client: api.addresses }, "agent started");
   return {
     kv,

@@ -12,7 +12,7 @@ import type { BalancerReport } from "../units/core/report.ts";
 
 export interface BalancerOfAgentModules {
   readonly directory: Directory;
-  readonly describe: (description: { balancer: BalancerReport }) => void;
+  readonly units: { describe(description: { balancer: BalancerReport }): void };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -85,6 +85,6 @@ export class BalancerOfAgent {
   #publish(balancer: BalancerReport): void {
     if (isDeepStrictEqual(balancer, this.#report)) return;
     this.#report = balancer;
-    this.#modules.describe({ balancer });
+    this.#modules.units.describe({ balancer });
   }
 }

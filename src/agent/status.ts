@@ -13,6 +13,7 @@ import type { Server } from "../server/server-types.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { Security } from "../trust/security.ts";
+import type { BalancerReport } from "../units/core/report.ts";
 import { plainHosts } from "./plain-hosts.ts";
 import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./status-document.ts";
 import type { UnitsOfAgent, UnitsStatus } from "./units-of-agent.ts";
@@ -53,6 +54,7 @@ export class StatusGatherer implements StatusSource {
   readonly #probe: Probe | undefined;
   readonly #units: () => UnitsOfAgent | null;
   readonly #network: () => NetworkModule | null;
+  readonly #balancer: (() => BalancerReport | undefined) | undefined;
 
   /** `units` and `network` start after the API does; null until then. */
   constructor(
@@ -65,6 +67,7 @@ export class StatusGatherer implements StatusSource {
       probe?: Probe;
       units: () => UnitsOfAgent | null;
       network: () => NetworkModule | null;
+      balancer?: () => BalancerReport | undefined;
     },
   ) {
     this.#self = { name, role };
@@ -76,6 +79,7 @@ export class StatusGatherer implements StatusSource {
     this.#probe = modules.probe;
     this.#units = modules.units;
     this.#network = modules.network;
+    this.#balancer = modules.balancer;
   }
 
   async status(signal: AbortSignal): Promise<AgentStatus> {
@@ -100,6 +104,10 @@ export class StatusGatherer implements StatusSource {
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)
         problems.push(`network${name === "default" ? "" : ` ${name}`}: ${problem}`);
+    const balancer = this.#balancer?.();
+    if (balancer?.problem) problems.push(`service balancer: ${balancer.problem}`);
+    for (const port of balancer?.busyPorts ?? [])
+      warnings.push(`port ${port} is not published on this host because another program listens on it`);
     const memberId = this.#server ? hex(this.#server.identity.memberId) : "";
     const self = { ...this.#self, memberId, version: agentVersion };
     return {

@@ -28,7 +28,8 @@ export function ensureServiceRoute(libc: Libc, facts: SubnetFacts, range: Prefix
   try {
     const owner = links.ownerOf(subnets[0]!);
     const network = { bridge: defaultBridge, mtu, subnets, overlay, isGateway: true, forceAddress: false };
-    const { index } = owner && owner.name !== defaultBridge ? owner : ensureBridge(links, network, () => true);
+    const { index } =
+      owner && owner.name !== defaultBridge ? owner : ensureBridge(links, network, () => true);
     const parts = [...routeTo(index, range), address(RTA_PREFSRC, baseOf(subnets[0]!))];
     const flags = flag.CREATE | flag.REPLACE;
     request(libc, { operation: `add route ${range}`, type: routeType.NEW, flags, parts });
@@ -39,7 +40,12 @@ export function ensureServiceRoute(libc: Libc, facts: SubnetFacts, range: Prefix
 
 export function removeServiceRoute(libc: Libc, range: PrefixText): void {
   try {
-    request(libc, { operation: `delete route ${range}`, type: routeType.DEL, flags: 0, parts: routeTo(0, range) });
+    request(libc, {
+      operation: `delete route ${range}`,
+      type: routeType.DEL,
+      flags: 0,
+      parts: routeTo(0, range),
+    });
   } catch (error) {
     if (!isRefusal(error, errno.ESRCH)) throw error;
   }

@@ -8,10 +8,13 @@ import { Commands } from "../../host/command/commands.ts";
 import { isWithin } from "../core/address.ts";
 import { natTransaction } from "../core/cni/nat.ts";
 import type { Ruleset } from "../core/firewall/rules.ts";
+import { serviceTable } from "../core/firewall/service-table.ts";
 import type { KernelPort } from "../core/kernel-port.ts";
 import type { Change, Territory } from "../core/kernel-state.ts";
+import { openLibc } from "../host/netlink/libc.ts";
 import { Nft } from "../host/nft/nft.ts";
 import { probeNetwork } from "../host/probe.ts";
+import { hasServiceTable } from "../host/service-routing.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
 import { replicaAddressDirectory } from "./cni/attacher.ts";
 import { natDirectory } from "./cni/open.ts";
@@ -45,6 +48,9 @@ export async function removeOverlay(
     if (problem !== null && (failed || hasFirewall)) return { problem };
     if (existsSync(natDirectory(cniSocket)) && commands.find("nft") !== null)
       await new Nft({ commands }).apply("remove published container ports", natTransaction([]));
+    // The route for virtual IPs has gone with the bridge.
+    if (hasServiceTable(await openLibc()))
+      await new Nft({ commands }).apply("remove the service rules", [{ delete: { table: serviceTable } }]);
   } finally {
     await kernel.close();
   }

@@ -9,7 +9,10 @@ import type { ContainerLink } from "./container-link.ts";
 import type { Links } from "./links.ts";
 import { forwardIpv4, forwardIpv6, setNetSysctl } from "./sysctl.ts";
 
-type BridgeSettings = Pick<BridgeNetwork, "bridge" | "mtu" | "isGateway" | "subnets" | "overlay" | "forceAddress">;
+type BridgeSettings = Pick<
+  BridgeNetwork,
+  "bridge" | "mtu" | "isGateway" | "subnets" | "overlay" | "forceAddress"
+>;
 
 /**
  * The bridge as the network wants it, made if there is none. Another address on it stays, unless the configuration forces ours: it is the

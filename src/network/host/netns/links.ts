@@ -5,7 +5,13 @@
 
 import { errno } from "../../../host/errno.ts";
 import type { AddressText, PrefixText } from "../../core/address.ts";
-import { addressType, decodeAddress, encodeAddress, encodeAddressQuery, type LinkAddress } from "../netlink/address.ts";
+import {
+  addressType,
+  decodeAddress,
+  encodeAddress,
+  encodeAddressQuery,
+  type LinkAddress,
+} from "../netlink/address.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { encodeLinkBody, encodeLinkQuery, linkType } from "../netlink/link.ts";
 import { flag } from "../netlink/message.ts";
@@ -99,7 +105,10 @@ export class Links {
   /** Index 0 lists those of all links. */
   #listAddresses(index: number): LinkAddress[] {
     const parts = encodeAddressQuery(index);
-    return this.#socket.dump({ operation: "list addresses", type: addressType.GET, flags: 0, parts }, decodeAddress);
+    return this.#socket.dump(
+      { operation: "list addresses", type: addressType.GET, flags: 0, parts },
+      decodeAddress,
+    );
   }
 
   #find(operation: string, parts: Buffer[]): ContainerLink | null {

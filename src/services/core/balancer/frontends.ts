@@ -113,7 +113,8 @@ export class Frontends {
 
   /** `ports` are the IDs of all ports that programs on this host listen on. */
   setListening(ports: ReadonlySet<string>): void {
-    for (const id of ports.symmetricDifference(this.#listening)) this.#changed.add(id);
+    for (const id of [...ports, ...this.#listening])
+      if (ports.has(id) !== this.#listening.has(id)) this.#changed.add(id);
     this.#listening = ports;
   }
 

@@ -104,13 +104,16 @@ export class Balancer {
       if (directory.services.size === 0) await this.#remove();
       else await this.#write();
       const busyPorts = this.#written?.frontends.busyPorts ?? [];
-      for (const port of new Set(busyPorts).difference(new Set(this.#report.busyPorts)))
+      for (const port of busyPorts.filter((each) => !this.#report.busyPorts.includes(each)))
         logger.warn({ port }, "port is not published on this host because another program listens on it");
       this.#report = { revision, busyPorts };
     } catch (error) {
       const problem = messageOf(error);
       if (problem !== this.#report.problem)
-        logger.warn({ problem }, "cannot balance services; virtual IPs and published ports may not work here");
+        logger.warn(
+          { problem },
+          "cannot balance services; virtual IPs and published ports may not work here",
+        );
       this.#needsRewrite = true;
       // Without a table no traffic goes to old replicas, so rollouts need not wait for this host.
       this.#report = { ...this.#report, ...(!this.table.exists() && { revision }), problem };
@@ -153,6 +156,8 @@ export class Balancer {
 
   async #rewrite(): Promise<void> {
     this.table.close();
+    // A host without nft should not build all rules for every retry.
+    if (this.#report.problem) await this.table.nft.applyScript("write the service rules", "");
     this.#needsRewrite = false;
     this.#changedServices.clear();
     const [frontends, updates] = [new Frontends(this.host), new TableUpdates()];

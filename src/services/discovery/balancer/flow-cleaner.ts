@@ -32,7 +32,8 @@ export class FlowCleaner {
   /** Call it when the kernel has the changes. */
   clean(frontends: Frontends, changes: readonly FrontendChange[]): void {
     this.#frontends = frontends;
-    for (const change of changes.filter(strandsFlows)) this.#suspects.add(idOf((change.after ?? change.before)!));
+    for (const change of changes.filter(strandsFlows))
+      this.#suspects.add(idOf((change.after ?? change.before)!));
     if (this.#suspects.size > 0) void this.#passes.run();
   }
 
