@@ -36,6 +36,7 @@ import { KvElection } from "../units/shell/kv-election.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
 import { openApi } from "./api.ts";
 import { BalancerOfAgent } from "./balancer-of-agent.ts";
+import { DnsOfAgent } from "./dns-of-agent.ts";
 import { openFleetPorts } from "./fleet-ports.ts";
 import { accessOf } from "./gateway.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "./leader-locator.ts";
@@ -122,6 +123,8 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   let units: UnitsOfAgent | null = null;
   let network: NetworkModule | null = null;
   let balancer: BalancerOfAgent | null = null;
+  const { subnetFile } = config.network.places[0];
+  const dns = new DnsOfAgent({ isEnabled: config.servesDns, dataDir, subnetFile }, { kv, clock, logger });
   const storePass = new StorePass({ machineId }, { kv, clock, logger });
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config) },
@@ -133,6 +136,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
       probe: (urls) => probeServer(urls, servers),
       units: () => units,
       network: () => network,
+      dns,
       balancer: () => balancer?.report,
     },
   );
@@ -148,15 +152,15 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   units = await openUnits(
     config,
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
-    { ...shell, fetchSecrets, startController: services.startController, left: () => given.left?.() },
+    { ...shell, fetchSecrets, dns, startController: services.startController, left: () => given.left?.() },
   );
-  const { subnetFile } = config.network.places[0];
   const directory = new Directory(units.module.view);
   balancer = new BalancerOfAgent(
     { subnetFile, isEnabled: config.cniSocket !== null && process.geteuid?.() === 0 },
     { directory, units: units.module, clock, logger: logger.child({ module: "balancer" }) },
   );
   scope.defer(() => balancer.close());
+  scope.defer(() => dns.close());
   const tls = openClientTls(config, { ...modules, policy: security?.tls });
   const logs = { units: units.module, security, pass: storePass, tls: servers, scope, clock };
   const api = await openApi(config, {
@@ -196,6 +200,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const opened = (attacher: OverlayAttacher | null): void => {
     units.useOverlay(attacher);
     balancer.useOverlay(attacher);
+    dns.useOverlay({ attacher, directory, network, units: units.module, balancer });
   };
   scope.defer(await openCni({ socket: config.cniSocket, subnetFile }, { clock, logger, opened }));
   logger.info({ name: config.name, role: config.role, client: api.addresses }, "agent started");

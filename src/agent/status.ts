@@ -54,6 +54,7 @@ export class StatusGatherer implements StatusSource {
   readonly #probe: Probe | undefined;
   readonly #units: () => UnitsOfAgent | null;
   readonly #network: () => NetworkModule | null;
+  readonly #dns: { readonly problem: string | null } | undefined;
   readonly #balancer: (() => BalancerReport | undefined) | undefined;
 
   /** `units` and `network` start after the API does; null until then. */
@@ -67,6 +68,7 @@ export class StatusGatherer implements StatusSource {
       probe?: Probe;
       units: () => UnitsOfAgent | null;
       network: () => NetworkModule | null;
+      dns?: { readonly problem: string | null };
       balancer?: () => BalancerReport | undefined;
     },
   ) {
@@ -79,6 +81,7 @@ export class StatusGatherer implements StatusSource {
     this.#probe = modules.probe;
     this.#units = modules.units;
     this.#network = modules.network;
+    this.#dns = modules.dns;
     this.#balancer = modules.balancer;
   }
 
@@ -104,6 +107,7 @@ export class StatusGatherer implements StatusSource {
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)
         problems.push(`network${name === "default" ? "" : ` ${name}`}: ${problem}`);
+    if (this.#dns?.problem) problems.push(`DNS server: ${this.#dns.problem}`);
     const balancer = this.#balancer?.();
     if (balancer?.problem) problems.push(`service balancer: ${balancer.problem}`);
     for (const port of balancer?.busyPorts ?? [])

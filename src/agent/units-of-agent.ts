@@ -13,6 +13,7 @@ import type { Dialing } from "../host/tls/dialing.ts";
 import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
 import { watchOffer } from "../services/host/offer.ts";
 import { ReplicaDriver } from "../services/host/replica-driver.ts";
+import type { ClusterDns } from "../services/host/replica-host.ts";
 import type { KvClient } from "../store/kv.ts";
 import { hostsApi } from "../units/api/hosts.ts";
 import { unitsPeerApi } from "../units/api/peer.ts";
@@ -75,6 +76,7 @@ export async function openUnits(
   modules: Pick<UnitsModules, "startController"> & {
     /** Fetches the secrets of a replica on this host, by name. */
     fetchSecrets?: (unit: string) => Promise<ReadonlyMap<string, Uint8Array>>;
+    dns?: ClusterDns;
     kv: KvClient;
     leader: LeaderLocator;
     /** What this agent shows to the others, where it has something. */
@@ -90,10 +92,16 @@ export async function openUnits(
 ): Promise<UnitsOfAgent> {
   const { scope, clock } = modules;
   const logger = modules.logger.child({ module: "units" });
-  const { fetchSecrets } = modules;
+  const { fetchSecrets, dns } = modules;
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
   const replicas = replicaOptions(config.dataDir, (await usesSystemd(config)) ? "systemd" : "embedded");
-  const replicaModules = { clock, logger, overlay: overlay.promise, ...(fetchSecrets && { fetchSecrets }) };
+  const replicaModules = {
+    clock,
+    logger,
+    overlay: overlay.promise,
+    ...(fetchSecrets && { fetchSecrets }),
+    ...(dns && { dns }),
+  };
   const openDriver = async (isFirst: boolean): Promise<DriverProbe> => {
     const opened = await openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });
     if (!opened.driver) return opened;

@@ -90,6 +90,7 @@ export interface AgentConfig {
   readonly network: NetworkFlags;
   /** Unix socket on which the CNI plugin reaches this agent; null: none. */
   readonly cniSocket: string | null;
+  readonly servesDns: boolean;
   readonly log: LogOptions;
   readonly metrics: {
     /** Whether the duration of every gRPC call is measured. */
@@ -147,6 +148,7 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
     onStop: read(flags, "on-stop"),
     network: parseNetwork(flags),
     cniSocket: parseCniSocket(flags),
+    servesDns: read(flags, "dns") && parseCniSocket(flags) !== null,
     log: parseLog(flags),
     metrics,
     gateway: parseGateway(flags),

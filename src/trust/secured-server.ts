@@ -1,10 +1,12 @@
 /** Puts together the security of a server of a cluster created by `agent init`. */
+import { utf8 } from "../base/bytes.ts";
 import { AgentError } from "../base/errors.ts";
 import { MemberId } from "../base/ids.ts";
 import { repeat } from "../base/repeat.ts";
 import { sleep } from "../base/sleep.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
+import { skydnsPrefix } from "../network/core/skydns-prefix.ts";
 import type { Server } from "../server/server-types.ts";
 import { openAnonymous } from "./api/anonymous.ts";
 import { auditRoutes, auditRpcs, callerOf, guardRoutes, guardRpcs, type RouteCheck } from "./api/guard.ts";
@@ -14,9 +16,10 @@ import { hostNameOf, workerServerName } from "./core/identity.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { mayUseRoute, type RouteRule } from "./core/policy.ts";
 import { clientUrlOf, type HostRecord, trustPrefix } from "./core/records.ts";
-import { type CallerKind, callerKindOf } from "./core/roles.ts";
+import { type CallerKind, callerKindOf, roleOfHost } from "./core/roles.ts";
 import { callAny, callHost } from "./host/call.ts";
 import { type CallLeader, localUser, type Security, type SecurityModules } from "./security.ts";
+import { addRole } from "./shell/accounts.ts";
 import { Authority } from "./shell/authority.ts";
 import type { Connections } from "./shell/connections.ts";
 import { Credentials } from "./shell/credentials.ts";
@@ -231,12 +234,27 @@ function watchRevocations({ server, connections, scope, clock, logger }: Secured
   scope.defer(() => following.close());
 }
 
-function keepTending(roster: Roster, { scope, clock, logger }: SecurityModules): void {
+/** Workers serve SkyDNS records. Clusters that were created by an older build lack the permission. */
+async function letWorkersReadSkydns({ admin }: Server): Promise<void> {
+  const role = roleOfHost("worker");
+  const { perm } = await admin.call("RoleGet", { role });
+  if (!perm.some(({ key }) => utf8.decode(key) === skydnsPrefix))
+    await addRole(admin, role, "READ", [skydnsPrefix]);
+}
+
+function keepTending(roster: Roster, { server, scope, clock, logger }: SecuredServerModules): void {
   let isBusy = false;
+  let hasGranted = false;
+  const work = async (): Promise<void> => {
+    await roster.tend();
+    if (hasGranted || !roster.isLeader) return;
+    await letWorkersReadSkydns(server);
+    hasGranted = true;
+  };
   const tend = async (): Promise<void> => {
     if (isBusy) return;
     isBusy = true;
-    await roster.tend().catch((error: unknown) => {
+    await work().catch((error: unknown) => {
       if (!(error instanceof AgentError)) throw error;
       logger.debug({ error }, "housekeeping failed; will retry");
     });

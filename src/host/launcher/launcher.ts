@@ -102,6 +102,8 @@ const numbers = {
   dup3: { x64: 292, arm64: 24 },
   pipe2: { x64: 293, arm64: 59 },
   prlimit64: { x64: 302, arm64: 261 },
+  unshare: { x64: 272, arm64: 97 },
+  mount: { x64: 165, arm64: 40 },
   setns: { x64: 308, arm64: 268 },
   memfd_create: { x64: 319, arm64: 279 },
   renameat2: { x64: 316, arm64: 276 },

@@ -1,7 +1,8 @@
 /** A replica's network namespace: a bind mount in its run directory, attached to the overlay like any container. */
-import { chmod, readFile, statfs, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { chmod, mkdir, readFile, statfs, writeFile } from "node:fs/promises";
 import { containerNameOf, type ReplicaUnit } from "../core/host/render.ts";
-import { hasStubResolver, reachableResolver } from "../core/host/resolver.ts";
+import { clusterResolver, reachableResolver } from "../core/host/resolver.ts";
 import { mustRun } from "./programs.ts";
 import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -22,16 +23,29 @@ const resolverFiles = [
   "/run/dnsmasq/resolv.conf",
 ] as const;
 
-/** Creates the namespace and returns its address. */
-export async function attach({ name, files, settings }: ReplicaUnit, host: ReplicaHost): Promise<string> {
+/** Creates the namespace and returns its addresses, IPv4 first. */
+export async function attach({ name, files }: ReplicaUnit, host: ReplicaHost): Promise<readonly string[]> {
   const overlay = await host.overlay;
   if (!overlay?.hasSubnet()) throw new Error("this host has no overlay subnet; see `agent net status`");
   await writeFile(files.namespace, "");
   await mustRun(host.commands, "unshare", [`--net=${files.namespace}`, "sh", "-c", namespaceSetup]);
-  const address = await overlay.attach(containerNameOf(name), files.namespace, settings.publish);
-  await writeReadable(files.resolver, reachableResolver(await Promise.all(resolverFiles.map(readText))));
-  await writeFile(files.address, address);
-  return address;
+  const addresses = await overlay.attach(containerNameOf(name), files.namespace);
+  await writeFile(files.address, addresses.join(" "));
+  return addresses;
+}
+
+/** Without the DNS server, the replica gets the host's resolvers. */
+export async function writeResolver({ files, settings }: ReplicaUnit, host: ReplicaHost): Promise<void> {
+  const isOverlay = settings.network === "overlay";
+  const servers = (await host.dns?.nameservers()) ?? [];
+  if (servers.length === 0 && !isOverlay && !settings.container) return;
+  const texts = await Promise.all(resolverFiles.map(readText));
+  const fallback = isOverlay ? reachableResolver(texts) : texts[0]!;
+  const text = servers.length > 0 ? clusterResolver(servers, texts[0]!) : fallback;
+  await mkdir(files.resolverDirectory, { recursive: true, mode: 0o711 });
+  await chmod(files.resolverDirectory, 0o755);
+  for (const path of [files.resolver, `${files.resolverDirectory}/stub-resolv.conf`])
+    await writeReadable(path, text);
 }
 
 /** Also releases an address from before a reboot, whose namespace is gone. */
@@ -41,12 +55,12 @@ export async function detach({ name, files }: ReplicaUnit, host: ReplicaHost): P
     await mustRun(host.commands, "umount", ["-l", files.namespace]);
 }
 
-export function readAddress({ files }: ReplicaUnit): Promise<string | null> {
-  return unlessMissing(readFile(files.address, "utf8"));
+export async function readAddresses({ files }: ReplicaUnit): Promise<readonly string[]> {
+  return (await unlessMissing(readFile(files.address, "utf8")))?.split(" ") ?? [];
 }
 
-export async function hostHasStubResolver(): Promise<boolean> {
-  return hasStubResolver(await readText(resolverFiles[0]));
+export function resolverServices(): string[] {
+  return ["/run/systemd/resolve", "/run/nscd"].filter((path) => existsSync(path));
 }
 
 async function writeReadable(path: string, text: string): Promise<void> {

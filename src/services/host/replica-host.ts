@@ -13,7 +13,16 @@ export interface ReplicaHostOptions {
   readonly driver: "systemd" | "embedded";
 }
 
+/** This host's DNS server. */
+export interface ClusterDns {
+  /** False if it is turned off, or the host has no subnet. */
+  readonly isExpected: boolean;
+  /** Starts the server if necessary. Empty if it cannot listen. */
+  nameservers(): Promise<readonly string[]>;
+}
+
 export interface ReplicaHostModules {
+  readonly dns?: ClusterDns;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Resolves when the agent's network has started; to null if replicas cannot be attached to an overlay. */

@@ -9,7 +9,7 @@ import { ReplicaMonitor } from "../core/host/monitor.ts";
 import { containerNameOf, type ReplicaUnit, renderUnit, serviceOption } from "../core/host/render.ts";
 import { checkHealth } from "./checks.ts";
 import { imageProblem } from "./images.ts";
-import { attach, detach, hostHasStubResolver, readAddress } from "./network.ts";
+import { attach, detach, readAddresses, resolverServices, writeResolver } from "./network.ts";
 import { podman, podmanDisablesCgroups } from "./programs.ts";
 import type { JobRecord, ReplicaRecord } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -26,7 +26,7 @@ export class Replica {
   #job: JobRecord | null = null;
   #fenced = false;
   #order = 0;
-  #address: string | null = null;
+  #addresses: readonly string[] = [];
   #reported: SystemdState = unknownState;
   /** Steps that change the unit or its files run one at a time. */
   #steps: Promise<unknown> = Promise.resolve();
@@ -61,7 +61,7 @@ export class Replica {
   /** Reads what an earlier agent has saved. */
   async recall(record: ReplicaRecord): Promise<void> {
     this.#record = record;
-    this.#address = await readAddress(this.#unit);
+    this.#addresses = await readAddresses(this.#unit);
     if (record.jobOrder !== undefined) this.#job = await this.#readJob(record.jobOrder);
   }
 
@@ -84,7 +84,8 @@ export class Replica {
     return this.#step(async () => {
       const host = {
         driver,
-        hasStubResolver: await hostHasStubResolver(),
+        hasDns: this.#host.dns?.isExpected ?? false,
+        resolverServices: resolverServices(),
         disablesCgroups: await podmanDisablesCgroups(),
       };
       const rendered = renderUnit(this.#unit, host);
@@ -152,7 +153,13 @@ export class Replica {
   #state(): SystemdState {
     const { state } = this.#monitor;
     const problem = state.problem?.replace(/\p{Cc}+/gu, " ").slice(0, problemLengthMax);
-    return { ...state, ...(problem && { problem }), ...(this.#address && { address: this.#address }) };
+    const [address, address6] = this.#addresses;
+    return {
+      ...state,
+      ...(problem && { problem }),
+      ...(address && { address }),
+      ...(address6 && { address6 }),
+    };
   }
 
   /** Called after every change: begins the action that is due, and reports the state. */
@@ -221,7 +228,8 @@ export class Replica {
     await this.#release();
     const problem = await prepareFiles(this.#unit, secrets, this.#host);
     if (problem !== null) return problem;
-    if (settings.network === "overlay") this.#address = await attach(this.#unit, this.#host);
+    if (settings.network === "overlay") this.#addresses = await attach(this.#unit, this.#host);
+    await writeResolver(this.#unit, this.#host);
     if (!isCurrent()) return null;
     if (settings.mode === "job") {
       await jobs.write(name, { order: this.#order, result: null });
@@ -235,7 +243,7 @@ export class Replica {
   }
 
   async #check(isCurrent: () => boolean): Promise<void> {
-    const problem = await checkHealth(this.#unit, this.#address, this.#host).catch(messageOf);
+    const problem = await checkHealth(this.#unit, this.#addresses[0] ?? null, this.#host).catch(messageOf);
     if (!isCurrent()) return;
     this.#monitor.checked(problem, this.#host.clock.now());
     this.#advance();
@@ -260,10 +268,10 @@ export class Replica {
     }).catch((error) => this.#warn(error));
   }
 
-  /** Gives up the address, the published ports and the secrets. */
+  /** Gives up the addresses and the secrets. */
   async #release(): Promise<void> {
     if (this.#unit.settings.network === "overlay") await detach(this.#unit, this.#host);
-    this.#address = null;
+    this.#addresses = [];
     await removeRunFiles(this.#unit);
   }
 

@@ -63,6 +63,7 @@ export async function launchOf(context: CommandContext): Promise<Launch> {
     workingDirectory: exec.workingDirectory,
     rootDirectory: context.rooted && !full ? exec.rootDirectory : null,
     networkNamespace: exec.networkNamespacePath ?? undefined,
+    resolvConf: exec.resolvConfPath ?? undefined,
     umask: exec.umask,
     nice: exec.nice,
     oomScoreAdjust: exec.oomScoreAdjust,

@@ -83,6 +83,8 @@ export interface Launch {
   readonly rootDirectory: string | null;
   /** Path of the network namespace to join. */
   readonly networkNamespace?: string | undefined;
+  /** A file to mount on /etc/resolv.conf, in a new mount namespace. */
+  readonly resolvConf?: string | undefined;
   readonly umask: number;
   readonly nice: number | null;
   readonly oomScoreAdjust: number | null;
@@ -105,6 +107,10 @@ const closeOnExec = 0o2000000;
 const writeOnly = 1;
 /** CLONE_NEWNET */
 const networkNamespace = 0x40000000;
+/** CLONE_NEWNS */
+const mountNamespace = 0x20000;
+/** MS_BIND, and MS_REC | MS_SLAVE. */
+const mountFlags = { bind: 0x1000, followHost: 0x84000 } as const;
 const create = 0o100;
 const openMode = { append: 0o2000, truncate: 0o1000, overwrite: 0 } as const;
 /** CLONE_VFORK | SIGCHLD: the keeper goes on only after exec, so that "started" is true when it is written. */
@@ -203,6 +209,7 @@ function command(launch: Launch): Step[] {
   steps.add("close", [pipe.write]);
   const environment = [...launch.environment, ...takeSockets(launch.sockets, steps)];
   if (launch.networkNamespace) steps.joinNetwork(launch.networkNamespace);
+  if (launch.resolvConf) steps.mountPrivately(launch.resolvConf, "/etc/resolv.conf");
   privileges(launch, steps);
   steps.must("execve", [text(launch.path), texts(launch.argv), texts(environment)], exitStatus.exec);
   return steps.end(exitStatus.exec);
@@ -288,6 +295,18 @@ class CommandSteps {
       argument: 0,
     });
     this.#steps.push(join);
+  }
+
+  /** Any failure skips the mount, which would otherwise replace the host's own file. */
+  mountPrivately(source: string, target: string): void {
+    const end = new Step("faccessat", [currentDirectory, text(target), 0]);
+    this.#steps.push(
+      new Step("faccessat", [currentDirectory, text(source), 0], { error: end }),
+      new Step("unshare", [mountNamespace], { error: end }),
+      new Step("mount", [0, text("/"), 0, mountFlags.followHost, 0], { error: end }),
+      new Step("mount", [text(source), text(target), 0, mountFlags.bind, 0]),
+      end,
+    );
   }
 
   /** All steps; those that nothing has ended end with `status`. */

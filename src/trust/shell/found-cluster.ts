@@ -2,6 +2,7 @@
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { agentVersion } from "../../base/version.ts";
+import { skydnsPrefix } from "../../network/core/skydns-prefix.ts";
 import type { Server } from "../../server/server-types.ts";
 import { AlarmAction } from "../../store/wire/admin-messages.ts";
 import { TrustError } from "../core/errors.ts";
@@ -60,6 +61,7 @@ export async function foundCluster(
 
   await addRole(admin, roleOfHost("server"), "READWRITE", []);
   for (const role of readerRoles) await addRole(admin, role, "READ", clusterPrefixes);
+  await addRole(admin, roleOfHost("worker"), "READ", [skydnsPrefix]);
   for (const user of [localUser, userOf({ kind: "server", name })])
     await addUser(admin, user, roleOfHost("server"));
   await admin.call("AuthEnable", {});

@@ -9,12 +9,6 @@ import type { CniPlugin } from "./plugin.ts";
 const replicaNetwork = "argosy-replicas";
 export const replicaAddressDirectory = `/var/lib/cni/networks/${replicaNetwork}`;
 
-interface PublishedPort {
-  readonly hostPort: number;
-  readonly port: number;
-  readonly protocol: string;
-}
-
 /** The subnet file is polled, because its directory may not exist yet. */
 const subnetPollMs = 250;
 
@@ -56,12 +50,11 @@ export class OverlayAttacher {
     return () => unwatchFile(this.#subnetFile, listener);
   }
 
-  /** Returns the namespace's address, IPv4 if it has one. Throws with the plugin's message. */
-  async attach(id: string, netns: string, ports: readonly PublishedPort[]): Promise<string> {
-    const portMappings = ports.map(({ port, ...rest }) => ({ ...rest, containerPort: port }));
+  /** Returns the namespace's addresses, IPv4 first. Throws with the plugin's message. */
+  async attach(id: string, netns: string): Promise<string[]> {
     await this.#call("ADD", id, netns, { type: "loopback" });
-    const output = await this.#call("ADD", id, netns, { runtimeConfig: { portMappings } });
-    return baseOf((JSON.parse(output) as { ips: { address: string }[] }).ips[0]!.address);
+    const output = await this.#call("ADD", id, netns, {});
+    return (JSON.parse(output) as { ips: { address: string }[] }).ips.map(({ address }) => baseOf(address));
   }
 
   /** Succeeds also if the namespace is gone or was never attached. */

@@ -15,6 +15,8 @@ export interface RunFiles {
   readonly directory: string;
   readonly namespace: string;
   readonly address: string;
+  /** Holds `resolver`, also under the name that systemd-resolved's link in /etc points to. */
+  readonly resolverDirectory: string;
   readonly resolver: string;
   readonly secrets: string;
   readonly containerPid: string;
@@ -29,8 +31,10 @@ export interface ReplicaUnit {
 
 export interface RenderHost {
   readonly driver: "systemd" | "embedded";
-  /** The host's resolv.conf names a loopback address, which another network namespace cannot reach. */
-  readonly hasStubResolver: boolean;
+  /** The host has a DNS server, which replicas with Network=host use too. */
+  readonly hasDns: boolean;
+  /** The run directories of systemd-resolved and nscd, if present. glibc would use their sockets and ignore resolv.conf. */
+  readonly resolverServices: readonly string[];
   /** containers.conf has `cgroups = "disabled"`, as on hosts that are containers themselves. */
   readonly disablesCgroups: boolean;
 }
@@ -43,7 +47,8 @@ export function runFilesOf(runDirectory: string, unit: string): RunFiles {
     directory,
     namespace: `${directory}/netns`,
     address: `${directory}/address`,
-    resolver: `${directory}/resolv.conf`,
+    resolverDirectory: `${directory}/resolver`,
+    resolver: `${directory}/resolver/resolv.conf`,
     secrets: `${directory}/secrets`,
     containerPid: `${directory}/container.pid`,
   };
@@ -112,17 +117,28 @@ function programLines({ settings, files }: ReplicaUnit, host: RenderHost): Line[
     volume.readOnly ? "BindReadOnlyPaths" : "BindPaths",
     `${quotedPath(volumePathOf(settings.service, volume))}:${quotedPath(volume.target)}`,
   ]);
-  if (settings.network === "overlay") {
+  if (settings.network === "overlay")
     lines.push(["NetworkNamespacePath", withoutSpecifiers(files.namespace)]);
-    if (host.hasStubResolver && host.driver === "systemd")
-      lines.push(["BindReadOnlyPaths", `${quotedPath(files.resolver)}:/etc/resolv.conf`]);
-  }
+  if (settings.network === "overlay" || host.hasDns) lines.push(...resolverLines(files, host));
   if (host.driver === "systemd") {
     for (const { target } of settings.secrets)
       lines.push(["LoadCredential", withoutSpecifiers(`${target}:${files.secrets}/${target}`)]);
   } else if (settings.secrets.length > 0)
     lines.push(["Environment", quoted(`CREDENTIALS_DIRECTORY=${files.secrets}`)]);
   return lines;
+}
+
+/** The mounts are optional: with Network=host, there is no file unless the DNS server was listening at the launch. */
+function resolverLines({ resolver, resolverDirectory }: RunFiles, host: RenderHost): Line[] {
+  if (host.driver === "embedded") return [["ResolvConfPath", withoutSpecifiers(resolver)]];
+  const mount = (source: string, target: string): Line => [
+    "BindReadOnlyPaths",
+    `${quotedPath(`-${source}`)}:${target}`,
+  ];
+  return [
+    ...host.resolverServices.map((path) => mount(resolverDirectory, path)),
+    mount(resolver, "/etc/resolv.conf"),
+  ];
 }
 
 /** podman stays in the foreground, so the container's output and exit status are the unit's. */
@@ -162,7 +178,7 @@ function runArguments(
     `--sdnotify=${settings.health?.probe.type === "notify" ? "container" : "ignore"}`,
     `--pidfile=${files.containerPid}`,
     `--network=${isOverlay ? `ns:${files.namespace}` : "host"}`,
-    isOverlay && host.hasStubResolver && mount(files.resolver, "/etc/resolv.conf", "ro,z"),
+    (isOverlay || host.hasDns) && mount(files.resolver, "/etc/resolv.conf", "ro,z"),
     settings.secrets.length > 0 && mount(files.secrets, "/run/secrets", "ro,z"),
     ...settings.volumes.map((volume) => {
       // `z` relabels for SELinux, which must not happen to the host's own directories.

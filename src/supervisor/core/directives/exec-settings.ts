@@ -68,6 +68,8 @@ export interface ExecSettings {
   readonly workingDirectory: FileSetting;
   readonly rootDirectory: string | null;
   readonly networkNamespacePath: string | null;
+  /** Not a systemd setting: a file that replaces /etc/resolv.conf for a replica's processes, if it exists. */
+  readonly resolvConfPath: string | null;
   readonly umask: number;
 
   readonly environment: readonly Assignment[];

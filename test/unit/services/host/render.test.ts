@@ -1,6 +1,10 @@
 import { test } from "tap";
 import { renderUnit, runFilesOf } from "../../../../src/services/core/host/render.ts";
-import { hasStubResolver, reachableResolver } from "../../../../src/services/core/host/resolver.ts";
+import {
+  clusterResolver,
+  nameserversOf,
+  reachableResolver,
+} from "../../../../src/services/core/host/resolver.ts";
 import { loadUnit } from "../../../../src/supervisor/core/directives/load-unit.ts";
 import { argvOf } from "../../../../src/supervisor/core/directives/variables.ts";
 import { readSpecifierHost } from "../../../../src/supervisor/host/specifier-host.ts";
@@ -17,7 +21,13 @@ function render(text: string, changes: object, host: object = {}) {
     settings: { ...settings, ...changes },
     files: runFilesOf("/run/r", name),
   };
-  return renderUnit(unit, { driver: "systemd", hasStubResolver: false, disablesCgroups: false, ...host });
+  return renderUnit(unit, {
+    driver: "systemd",
+    hasDns: false,
+    resolverServices: [],
+    disablesCgroups: false,
+    ...host,
+  });
 }
 
 /** The unit as a service manager reads it. */
@@ -46,19 +56,21 @@ test("a program's limits, network, volumes and secrets", async (t) => {
     secrets: [{ name: "db", target: "key", version: 1 }],
   };
   const volumes = [{ source: "data", target: '/a "b"%', readOnly: false }];
-  const lines = render(program, { ...changes, volumes }, { hasStubResolver: true }).split("\n");
+  const lines = render(program, { ...changes, volumes }, { resolverServices: ["/run/nscd"] }).split("\n");
   for (const line of [
     "CPUQuota=25%",
     "MemoryMax=1024",
     `NetworkNamespacePath=/run/r/${name}/netns`,
     'BindPaths="/var/lib/argosy-volumes/web/data":"/a \\"b\\"%%"',
-    `BindReadOnlyPaths="/run/r/${name}/resolv.conf":/etc/resolv.conf`,
+    `BindReadOnlyPaths="-/run/r/${name}/resolver/resolv.conf":/etc/resolv.conf`,
+    `BindReadOnlyPaths="-/run/r/${name}/resolver":/run/nscd`,
     `LoadCredential=key:/run/r/${name}/secrets/key`,
   ])
     t.ok(lines.includes(line), line);
 
   const embedded = load(render(program, changes, { driver: "embedded" }));
   t.same(embedded.complaints, []);
+  t.equal(embedded.exec.resolvConfPath, `/run/r/${name}/resolver/resolv.conf`);
   t.same(embedded.commands.start[0].words, ["/bin/web", `/run/r/${name}/secrets/key`]);
   t.same(embedded.exec.environment, [{ name: "CREDENTIALS_DIRECTORY", value: `/run/r/${name}/secrets` }]);
 });
@@ -91,10 +103,21 @@ test("a container's arguments and environment stay text", async (t) => {
 
 test("resolv.conf loses its loopback servers", async (t) => {
   const stub = "nameserver 127.0.0.53\nsearch lan\n";
-  t.same([stub, "nameserver ::1", "nameserver 10.0.0.127"].map(hasStubResolver), [true, true, false]);
+  t.same(nameserversOf(`${stub}#nameserver 10.0.0.1\n nameserver ::1 # local`), ["127.0.0.53", "::1"]);
   t.equal(reachableResolver([stub, "", "nameserver 10.0.0.1\n"]), "nameserver 10.0.0.1\n");
   t.equal(
     reachableResolver([`${stub}nameserver 10.0.0.2\n`, "nameserver 10.0.0.1\n"]),
     "\nsearch lan\nnameserver 10.0.0.2\n",
   );
+});
+
+test("a replica's resolv.conf keeps the host's search domains and options", async (t) => {
+  const host = "domain old\nnameserver 127.0.0.53\nsearch lan .\noptions edns0 rotate timeout:9\n";
+  t.same(clusterResolver(["10.1.1.1"], host).split("\n"), [
+    "nameserver 10.1.1.1",
+    "nameserver 10.1.1.1",
+    "search argosy.internal lan",
+    "options timeout:10 timeout:1 attempts:10 edns0",
+    "",
+  ]);
 });
