@@ -11,6 +11,8 @@ npm run bench -- [start memory put] [calls watch lease | etcd] [keys] [failover]
     --phases puts,txns,ranges,watchers,fill,wide,hash,snapshots,compaction,lease,revoke,delete  Phases of the loop benchmark to run (default: all)
 npm run bench -- scale [services]
     Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd (docs/performance.md).
+npm run bench -- dns [SECONDS]
+    Compare the DNS server with the cache of dnsmasq. Requires the packages dnsmasq-base and dnsperf.
 npm run bench -- secured
     Benchmark agent init, agent join, deploys and rollouts on lab hosts. Requires root.
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
@@ -21,6 +23,10 @@ await runTask(usage, async () => {
     await (process.argv[3] === "services"
       ? import("../bench/scale-services.ts")
       : import("../bench/scale.ts"));
+    return;
+  }
+  if (process.argv[2] === "dns") {
+    await import("../bench/dns.ts");
     return;
   }
   await bringUpToDate();

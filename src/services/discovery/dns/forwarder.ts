@@ -15,7 +15,7 @@ export interface Upstream {
   readonly from?: string;
 }
 
-export const forwardLimits = { perClient: 128, total: 1024, nextAttemptMs: 400, deadlineMs: 3000 } as const;
+export const forwardLimits = { perClient: 128, total: 1024, nextAttemptMs: 900, deadlineMs: 3000 } as const;
 
 const probePeriodMs = 5000;
 /** How long a resolver stays at the end of the list after a failure, or unused after a loop. */

@@ -93,7 +93,8 @@ async function listenTcp(options: ListenerOptions, responder: Responder, scope: 
     if (!options.isAllowed(client) || own.length >= tcpLimits.perClient) return void socket.destroy();
     connections.set(socket, client);
     socket.on("close", () => connections.delete(socket));
-    serveConnection(socket, client, responder).catch(() => socket.destroy());
+    const close = (): void => void socket.destroy();
+    serveConnection(socket, client, responder).then(close, close);
   });
   server.maxConnections = tcpLimits.total;
   scope.defer(() => {

@@ -158,3 +158,14 @@ test("arm64", { skip: emulated ? false : `needs ${emulator}` }, async (t) => {
 });
 
 tap.setTimeout(600_000);
+
+const canMount = spawnSync("unshare", ["--mount", "true"]).status === 0;
+
+test("a command's own resolv.conf", { skip: !canMount && "needs mount namespaces" }, async (t) => {
+  const directory = t.testdir({ own: "search own\n" });
+  const before = await readFile("/etc/resolv.conf", "utf8");
+  const count = { path: "/bin/grep", argv: ["grep", "-c", "^search own$", "/etc/resolv.conf"] };
+  t.equal((await run(t, { ...count, resolvConf: join(directory, "own") })).said, "1");
+  t.equal((await run(t, { ...count, resolvConf: join(directory, "missing") })).said, "0");
+  t.equal(await readFile("/etc/resolv.conf", "utf8"), before);
+});

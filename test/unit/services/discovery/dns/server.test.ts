@@ -10,6 +10,7 @@ import { utf8 } from "../../../../../src/base/bytes.ts";
 import { silent } from "../../../../../src/base/ports.ts";
 import { systemClock as clock } from "../../../../../src/host/clock.ts";
 import { forwardLimits } from "../../../../../src/services/discovery/dns/forwarder.ts";
+import { tcpLimits } from "../../../../../src/services/discovery/dns/listener.ts";
 import { DnsServer } from "../../../../../src/services/discovery/dns/server.ts";
 import { firstFrame, framed } from "../../../../../src/services/discovery/dns/wire.ts";
 import { MemoryKv } from "../../../../support/memory-kv.ts";
@@ -137,10 +138,12 @@ test("responses over UDP and TCP", async (t) => {
   t.match(await world.udp(queryOf(big)), { flag_tc: true, answers: { length: 29 } });
   t.match(await world.udp(queryOf(big, "A", edns(0))), { flag_tc: false, answers: { length: 50 } });
   t.match(await world.udp(queryOf(big, "A", edns(1))), { additionals: [{ extendedRcode: 1 }] });
+  const startedAt = clock.now();
   t.match(await world.tcp([queryOf(big, "SRV"), queryOf(big)]), [
     { answers: { length: 50 }, additionals: { length: 50 } },
     { answers: { length: 50 } },
   ]);
+  t.ok(clock.now() - startedAt < tcpLimits.idleMs, "the server closes the connection after the client");
 
   const looping = Buffer.concat([queryOf(big).subarray(0, 12), Buffer.of(0xc0, 12, 0, 1, 0, 1)]);
   for (const query of [looping, Buffer.concat([queryOf(big), Buffer.alloc(9000)])])
