@@ -163,15 +163,17 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   scope.defer(() => dns.close());
   const tls = openClientTls(config, { ...modules, policy: security?.tls });
   const logs = { units: units.module, security, pass: storePass, tls: servers, scope, clock };
+  const operator = new NetworkOperator({ network: () => network, clock, random: given.random });
   const api = await openApi(config, {
     kv,
     admin,
     server,
     status,
-    network: new NetworkOperator({ network: () => network, clock, random: given.random }),
+    network: operator,
     units,
     async serviceRoutes(http) {
       await services.routes(http, logs.units.view);
+      balancer.routes(http, operator);
       await registerLogs(http, { ...config, machineId }, logs);
     },
     metrics,

@@ -1,18 +1,22 @@
 /** Starts this host's service balancer once it is needed, and reports its state to the leader. */
 import { isDeepStrictEqual } from "node:util";
+import type { FastifyInstance } from "fastify";
+import { replyWithError } from "../api/argosy-errors.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { SharedRun } from "../base/shared-run.ts";
+import type { NetworkSource } from "../network/api/network.ts";
 import { openLibc } from "../network/host/netlink/libc.ts";
 import { hasServiceTable } from "../network/host/service-routing.ts";
 import { type OverlayAttacher, readOverlayAddresses } from "../network/shell/cni/attacher.ts";
 import type { Balancer } from "../services/discovery/balancer/balancer.ts";
 import type { Directory } from "../services/discovery/directory.ts";
 import type { BalancerReport } from "../units/core/report.ts";
+import type { UnitsModule } from "../units/shell/units.ts";
 
 export interface BalancerOfAgentModules {
   readonly directory: Directory;
-  readonly units: { describe(description: { balancer: BalancerReport }): void };
+  readonly units: Pick<UnitsModule, "describe" | "machines">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -51,6 +55,20 @@ export class BalancerOfAgent {
     this.#attacher = attacher;
     this.#unwatch = attacher?.onChange(() => void this.#starts.run());
     void this.#starts.run();
+  }
+
+  routes(http: FastifyInstance, network: NetworkSource): void {
+    const { directory, units } = this.#modules;
+    const path = "/argosy/v1/network/explain-service";
+    http.get<{ Querystring: { destination?: unknown } }>(path, async ({ query }, reply) => {
+      const { explainDestination } = await import("../services/discovery/balancer/explain.ts");
+      // Without a leader, hosts can still be given by address.
+      const hostNames = (await units.machines().catch(() => [])).map(({ name }) => name);
+      const sources = { directory, network, hostNames, host: this.#balancer?.host, report: this.#report };
+      return explainDestination(String(query.destination ?? ""), sources).catch((error: unknown) =>
+        replyWithError(reply, error),
+      );
+    });
   }
 
   async close(): Promise<void> {

@@ -67,6 +67,7 @@ export function needs(options: {
     ["/argosy/v1/network", read([network])],
     ["/argosy/v1/network/leases", read([network])],
     ["/argosy/v1/network/explain", read([network])],
+    ["/argosy/v1/network/explain-service", read([fleet, network])],
     ["/argosy/v1/engine/machines", read([fleet], true)],
     ["/argosy/v1/engine/states", read([fleet], true)],
     ["/argosy/v1/engine/units", read([fleet], true)],

@@ -45,7 +45,12 @@ const health = /^\/(health|(livez|readyz)(\/\w+)?)$/;
 const routes = [
   ["AOVPW", "", "local", health],
   ["AOVPW", "", "local", /^\/version$/],
-  ["AOV", "", "local", /^\/metrics$|^\/argosy\/v1\/(status|network|network\/leases|network\/explain)$/],
+  [
+    "AOV",
+    "",
+    "local",
+    /^\/metrics$|^\/argosy\/v1\/(status|network|network\/leases|network\/explain(-service)?)$/,
+  ],
   ["A", "", "local", /^\/debug\/vars$/],
   ["AOVP", "AOVP", "", /^\/v3(beta|alpha)?\/\*$/],
   ["AOV", "AO", "", /^\/(fleet\/v1|v1-alpha)(\/discovery|\/machines|\/(state|units)(\/|\/:name)?)?$/],

@@ -15,6 +15,8 @@ npm run bench -- dns [SECONDS]
     Compare the DNS server with the cache of dnsmasq. Requires the packages dnsmasq-base and dnsperf.
 npm run bench -- secured
     Benchmark agent init, agent join, deploys and rollouts on lab hosts. Requires root.
+npm run bench -- balancer [--runs 5]
+    Benchmark the service balancer: throughput, the delay of a health change, and 10 against 5,000 services. Requires root.
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
     Benchmark the overlay network on lab hosts, and with 1,000 hosts in one process (docs/performance.md). Requires root.
 `;
@@ -32,6 +34,10 @@ await runTask(usage, async () => {
   await bringUpToDate();
   if (process.argv[2] === "secured") {
     await import("../bench/secured.ts");
+    return;
+  }
+  if (process.argv[2] === "balancer") {
+    await import("../bench/balancer.ts");
     return;
   }
   if (process.argv[2] === "network") {

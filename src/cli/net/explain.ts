@@ -1,6 +1,9 @@
 /** `agent net explain`: where a packet from this host would go, and what is missing on its way. */
 import { printable } from "../../base/printable.ts";
+import { addressBytes, isWithin } from "../../network/core/address.ts";
 import type { Explanation } from "../../network/core/explain.ts";
+import type { ServiceExplanation } from "../../services/core/balancer/explain.ts";
+import { virtualRange } from "../../services/core/endpoints.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { show } from "./output.ts";
@@ -8,14 +11,18 @@ import { show } from "./output.ts";
 /** 1 if a packet would not arrive, as far as this host can tell. */
 export const handleExplain: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const destination = encodeURIComponent(given.text("destination"));
-  const path = `/argosy/v1/network/explain?destination=${destination}`;
-  const explanation = await client.get<Explanation>(path);
+  const destination = given.text("destination");
+  const isAddress = addressBytes(destination) !== null && !isWithin(destination, virtualRange);
+  const route = isAddress ? "explain" : "explain-service";
+  const path = `/argosy/v1/network/${route}?destination=${encodeURIComponent(destination)}`;
+  const explanation = await client.get<Explanation | ServiceExplanation>(path);
   show(explanation, screen, given, terminal);
   return explanation.arrives ? 0 : 1;
 };
 
-function screen({ destination, lease, steps, mtu, advice }: Explanation): string {
+function screen(explanation: Explanation | ServiceExplanation): string {
+  const { destination, steps, advice } = explanation;
+  const { lease, mtu } = "service" in explanation ? { lease: null, mtu: null } : explanation;
   const lines = [
     lease && `${destination} is in ${lease.subnet}, leased by ${lease.publicIp} (${lease.backend})`,
     ...steps.map(({ wanted, state, found }) => {

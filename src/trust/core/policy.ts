@@ -85,7 +85,7 @@ export const routeRules: ReadonlyMap<string, RouteRule> = new Map([
   ...routes("", "/v3/* /v3beta/* /v3alpha/*", { read: users, write: users, routine: true }),
   ...routes("/fleet/v1", fleetPaths, { read: viewers, write: operators }),
   ...routes("/v1-alpha", fleetPaths, { read: viewers, write: operators }),
-  ...routes(api, "/status /network /network/leases /network/explain", {
+  ...routes(api, "/status /network /network/leases /network/explain /network/explain-service", {
     read: viewers,
     write: nobody,
     onWorker: "local",

@@ -62,7 +62,6 @@ do this
 `,
   });
   t.match(await net("explain 10.5.2.8"), { code: 1, out: /MISSING {2}neighbour/ });
-  t.match(await net("explain host2"), { code: 1, err: /"host2" is not a valid IP address/ });
   network.away = "no default route";
   t.match(await net("explain 10.5.2.7"), { code: 1, err: /this host has no subnet: no default route/ });
 });

@@ -97,6 +97,17 @@ const actions = {
     socket.write("?");
     return await responseOf(socket, "data", timeoutMs).finally(() => socket.destroy());
   },
+  /** The mean time of a connection with one request, in microseconds. */
+  async connectionUs(host: string, port: number, count: number) {
+    const start = performance.now();
+    for (let index = 0; index < count; index++) {
+      const socket = connect(port, host);
+      socket.write("?");
+      await once(socket, "data");
+      socket.resetAndDestroy();
+    }
+    return ((performance.now() - start) * 1000) / count;
+  },
   /** Sends on one connection, which the first call opens. */
   async tcpHeld(host: string, port: number) {
     held ??= connect(port, host);
