@@ -1,15 +1,16 @@
-/** `npm run bench -- balancer`: the service balancer in network namespaces and on three lab hosts. Needs root and iperf3. */
+/** `npm run bench -- balancer`: the service balancer in network namespaces and on three lab hosts. Needs root. */
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import type { Endpoints } from "../../src/services/core/endpoints.ts";
 import { type Host, Lab, until } from "../lab/hosts.ts";
 import { eventually, overlayCarries, run } from "../lab/secured-hosts.ts";
-import { Namespace } from "../unit/services/balancer/namespace.ts";
-import { service } from "../unit/services/balancer/records.ts";
+import { Namespace } from "../unit/services/discovery/balancer/namespace.ts";
+import { service } from "../unit/services/discovery/balancer/records.ts";
 import { median } from "./network/lab.ts";
 
 const { values } = parseArgs({ allowPositionals: true, options: { runs: { type: "string", default: "5" } } });
 const runs = Number(values.runs);
+const stream = `${process.execPath} ${import.meta.dirname}/balancer-stream.ts`;
 const say = (what: string, value: string): void => console.log(`${what.padEnd(64)}${value}`);
 
 console.log(`${cpus().length} CPUs, ${cpus()[0]?.model}; medians of ${runs} runs\n`);
@@ -63,7 +64,7 @@ async function onLabHosts(): Promise<void> {
   const machine = await run(h3, "cat /etc/machine-id");
   h1.write(
     "/root/sink.service",
-    `[Service]\nExecStart=/usr/bin/iperf3 --server\n[X-Deploy]\nHealthyFor=0\n[X-Fleet]\nMachineID=${machine}\n`,
+    `[Service]\nExecStart=${stream}\n[X-Deploy]\nHealthyFor=0\n[X-Fleet]\nMachineID=${machine}\n`,
   );
   await run(h1, "agent deploy sink.service");
   const explained = async (host: Host): Promise<string> =>
@@ -75,11 +76,7 @@ async function onLabHosts(): Promise<void> {
     string,
   ];
 
-  const gigabits = (address: string): Promise<number> =>
-    until("iperf3's server is free", async () => {
-      const { stdout } = await h2.exec(`iperf3 --json --time 2 --client ${address}`);
-      return JSON.parse(stdout).end.sum_received?.bits_per_second / 1e9 || null;
-    });
+  const gigabits = async (address: string): Promise<number> => Number(await run(h2, `${stream} ${address}`));
   const [directRates, virtualRates]: [number[], number[]] = [[], []];
   for (let index = 0; index < runs; index++) {
     directRates.push(await gigabits(direct));

@@ -11,6 +11,7 @@ import { sleep } from "../../base/sleep.ts";
 import { defaultAdminSocket } from "../../config/flags.ts";
 import { systemClock as clock } from "../../host/clock.ts";
 import { removeOverlay } from "../../network/shell/remove.ts";
+import { virtualRange } from "../../services/core/endpoints.ts";
 import { memberDirectory } from "../../storage/data-dir/data-directory.ts";
 import { isListening } from "../../storage/data-dir/lock.ts";
 import { identityOf } from "../../trust/core/identity.ts";
@@ -203,7 +204,7 @@ async function cleanHost(
   const units = await removeUnits(dataDir, modules).catch(asProblem);
   if ("problem" in units) failed("unload the cluster's units", units.problem);
   else if (units.units.length > 0) terminal.out(`Stopped and unloaded ${units.units.join(", ")}\n`);
-  const overlay = await removeOverlay(cniSocket, modules).catch(asProblem);
+  const overlay = await removeOverlay({ cniSocket, virtualRange }, modules).catch(asProblem);
   if (typeof overlay !== "string") failed("remove the overlay", overlay.problem);
   else if (overlay === "removed") terminal.out("Removed the overlay's devices, routes and firewall rules\n");
   // An agent that was killed leaves its sockets. Another user's cannot be removed, and are not ours.

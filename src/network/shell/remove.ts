@@ -14,7 +14,7 @@ import type { Change, Territory } from "../core/kernel-state.ts";
 import { openLibc } from "../host/netlink/libc.ts";
 import { Nft } from "../host/nft/nft.ts";
 import { probeNetwork } from "../host/probe.ts";
-import { hasServiceTable } from "../host/service-routing.ts";
+import { hasServiceTable, removeServiceRoute } from "../host/service-routing.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
 import { replicaAddressDirectory } from "./cni/attacher.ts";
 import { natDirectory } from "./cni/open.ts";
@@ -29,7 +29,7 @@ export type OverlayRemoval = "absent" | "removed" | { readonly problem: string }
 
 /** Covers the networks whose subnet files are at the default paths. Those files stay after a failure, so that it can be repeated. */
 export async function removeOverlay(
-  cniSocket: string,
+  { cniSocket, virtualRange }: { readonly cniSocket: string; readonly virtualRange: string },
   modules: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<OverlayRemoval> {
   const territories = await recordedTerritories();
@@ -48,8 +48,9 @@ export async function removeOverlay(
     if (problem !== null && (failed || hasFirewall)) return { problem };
     if (existsSync(natDirectory(cniSocket)) && commands.find("nft") !== null)
       await new Nft({ commands }).apply("remove published container ports", natTransaction([]));
-    // The route for virtual IPs has gone with the bridge.
-    if (hasServiceTable(await openLibc()))
+    const libc = await openLibc();
+    removeServiceRoute(libc, virtualRange);
+    if (hasServiceTable(libc))
       await new Nft({ commands }).apply("remove the service rules", [{ delete: { table: serviceTable } }]);
   } finally {
     await kernel.close();

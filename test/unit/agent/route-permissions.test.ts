@@ -2,6 +2,7 @@
 import fastify, { type HTTPMethods } from "fastify";
 import { test } from "tap";
 import { agentApi } from "../../../src/agent/argosy-routes.ts";
+import { BalancerOfAgent } from "../../../src/agent/balancer-of-agent.ts";
 import { guardHttp, needs } from "../../../src/agent/route-permissions.ts";
 import type { HttpKeys, HttpNeed } from "../../../src/api/http-guard.ts";
 import { opsPlugin } from "../../../src/api/ops/plugin.ts";
@@ -77,6 +78,8 @@ test("every route has a rule", async (t) => {
   await app.register(unitsPeerApi(nothing));
   await app.register(logRoutes(nothing), { prefix: "/argosy/v1" });
   await app.register(unitQuestionsApi(nothing));
+  const directory = { onChange() {} };
+  new BalancerOfAgent({ subnetFile: "", isEnabled: false }, { directory } as never).routes(app, nothing);
   await app.ready();
   const needOf = needs({ networkPrefix });
   for (const route of routes) {

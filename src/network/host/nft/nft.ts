@@ -30,6 +30,9 @@ export interface NftModules {
   readonly extensionNames?: (family: NftFamily, table: string, chain: string) => ExtensionNames;
 }
 
+/** A table with 5,000 services needs about two seconds of CPU time, and the host may be busy. */
+const scriptTimeoutMs = 60_000;
+
 export class Nft {
   readonly #commands: NftModules["commands"];
   readonly #extensionNames: NftModules["extensionNames"];
@@ -47,7 +50,7 @@ export class Nft {
 
   /** As `apply`, in nft's own syntax. The JSON of nft 1.0.6 cannot declare a map with `typeof`. */
   async applyScript(operation: string, script: string): Promise<void> {
-    const { status, errors } = await this.#run(["-f", "-"], script);
+    const { status, errors } = await this.#run(["-f", "-"], script, { timeoutMs: scriptTimeoutMs });
     if (status !== 0) throw refused(operation, errors);
   }
 
@@ -96,9 +99,9 @@ export class Nft {
     throw refused(`list ${what.join(" ")}`, errors);
   }
 
-  async #run(args: readonly string[], input = ""): ReturnType<Commands["run"]> {
+  async #run(args: readonly string[], input = "", options = {}): ReturnType<Commands["run"]> {
     try {
-      return await this.#commands.run("nft", args, { input });
+      return await this.#commands.run("nft", args, { input, ...options });
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       const hint = error.code === "command.missing" ? "; install the nftables package" : "";

@@ -9,18 +9,37 @@
 import { type Frontend, type FrontendChange, type FrontendKind, frontendKinds } from "./frontends.ts";
 import { table } from "./table.ts";
 
-/** The elements of a frontend: for each `set { key`, the rest of the element. */
-function elementsOf(frontend: Frontend | undefined): Map<string, string> {
-  const elements = new Map<string, string>();
+const unusedRulesMax = 8;
+
+interface Element {
+  readonly set: string;
+  readonly key: string;
+  /** With its leading colon. Empty in a set. */
+  readonly value: string;
+}
+
+function elementsOf(frontend: Frontend | undefined): Map<string, Element> {
+  const elements = new Map<string, Element>();
   if (!frontend) return elements;
+  const put = (set: string, key: string, value: string): void => {
+    elements.set(`${set} ${key}`, { set, key, value });
+  };
   const { kind, key, targets } = frontend;
-  if (kind !== "virtual") elements.set(`${kind}_${targets.length > 0 ? "served" : "refused"} { ${key}`, "");
+  if (kind !== "virtual") put(`${kind}_${targets.length > 0 ? "served" : "refused"}`, key, "");
   for (const [index, target] of targets.entries()) {
     const value = ` : ${target.replace(":", " . ")}`;
-    if (index === 0) elements.set(`${kind}_targets { ${key} . 1`, value);
-    elements.set(`${kind}_targets { ${key} . ${targets.length ** 2 + index}`, value);
+    if (index === 0) put(`${kind}_targets`, `${key} . 1`, value);
+    put(`${kind}_targets`, `${key} . ${targets.length ** 2 + index}`, value);
   }
   return elements;
+}
+
+/** One command for each set, which nft processes much faster than one for each element. */
+function elementCommands(verb: "add" | "delete", elements: readonly Element[]): string {
+  let commands = "";
+  for (const [set, group] of Map.groupBy(elements, (element) => element.set))
+    commands += `${verb} element ${table} ${set} { ${group.map(({ key, value }) => key + value).join(", ")} }\n`;
+  return commands;
 }
 
 function pickRule(kind: FrontendKind, count: number): string {
@@ -29,7 +48,7 @@ function pickRule(kind: FrontendKind, count: number): string {
     kind === "virtual"
       ? `dnat to ip daddr . ${slot}`
       : `meta l4proto ${kind} dnat ip to ${kind} dport . ${slot}`;
-  return `add rule ${table} ${kind}_pick ${statement}\n`;
+  return `insert rule ${table} ${kind}_pick ${statement}\n`;
 }
 
 /** Follows one table, starting from `emptyTable`. */
@@ -41,24 +60,22 @@ export class TableUpdates {
     udp: new Map(),
   };
 
+  /** The numbers of targets that have a rule in the kernel. */
+  readonly #rules: Record<FrontendKind, Set<number>> = { virtual: new Set(), tcp: new Set(), udp: new Set() };
+
   /** Empty if the kernel needs no change. */
   commands(changes: readonly FrontendChange[]): string {
-    const rulesBefore = frontendKinds.map((kind) => this.#rules(kind));
-    let commands = "";
+    const [deleted, added]: [Element[], Element[]] = [[], []];
     for (const { before, after } of changes) {
       const [old, wanted] = [elementsOf(before), elementsOf(after)];
-      for (const [key, value] of old)
-        if (wanted.get(key) !== value) commands += `delete element ${table} ${key} }\n`;
-      for (const [key, value] of wanted)
-        if (old.get(key) !== value) commands += `add element ${table} ${key}${value} }\n`;
+      for (const [id, element] of old)
+        if (wanted.get(id)?.value !== element.value) deleted.push({ ...element, value: "" });
+      for (const [id, element] of wanted) if (old.get(id)?.value !== element.value) added.push(element);
       this.#count(before, -1);
       this.#count(after, 1);
     }
-    for (const [index, kind] of frontendKinds.entries()) {
-      const rules = this.#rules(kind);
-      if (rules !== rulesBefore[index]) commands += `flush chain ${table} ${kind}_pick\n${rules}`;
-    }
-    return commands;
+    const rules = frontendKinds.map((kind) => this.#ruleCommands(kind)).join("");
+    return elementCommands("delete", deleted) + elementCommands("add", added) + rules;
   }
 
   #count(frontend: Frontend | undefined, step: number): void {
@@ -69,10 +86,19 @@ export class TableUpdates {
     else counts.delete(frontend.targets.length);
   }
 
-  #rules(kind: FrontendKind): string {
-    const counts = [...this.#counts[kind].keys()];
-    if (counts.length === 0) return "";
-    const descending = [...new Set([...counts, 1])].sort((left, right) => right - left);
-    return descending.map((count) => pickRule(kind, count)).join("");
+  /** Unused rules are removed only now and then: the kernel checks the whole map when a chain gets its first rule. */
+  #ruleCommands(kind: FrontendKind): string {
+    const [counts, rules] = [this.#counts[kind], this.#rules[kind]];
+    if (counts.size === 0) return "";
+    let commands = "";
+    if (rules.size > counts.size + unusedRulesMax) {
+      commands = `flush chain ${table} ${kind}_pick\n`;
+      rules.clear();
+    }
+    for (const count of [1, ...counts.keys()]) {
+      if (!rules.has(count)) commands += pickRule(kind, count);
+      rules.add(count);
+    }
+    return commands;
   }
 }

@@ -87,6 +87,10 @@ export class Frontends {
     return [...this.#listening].filter((id) => this.#claims.has(id)).sort();
   }
 
+  get hasPorts(): boolean {
+    return [...this.#claims.keys()].some((id) => !id.endsWith("/virtual"));
+  }
+
   /** Whether the next `takeChanges` would publish a port that is not published now. */
   get hasNewPort(): boolean {
     return [...this.#changed].some(

@@ -142,7 +142,8 @@ export class Balancer {
     for (const name of this.#changedServices)
       frontends.setService(name, this.#modules.directory.services.get(name));
     this.#changedServices.clear();
-    if (needsCheck || frontends.hasNewPort) frontends.setListening(await listeningPorts(this.host.gateway));
+    if ((needsCheck && frontends.hasPorts) || frontends.hasNewPort)
+      frontends.setListening(await listeningPorts(this.host.gateway));
     const changes = frontends.takeChanges();
     const commands = updates.commands(changes);
     try {

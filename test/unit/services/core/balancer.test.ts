@@ -11,7 +11,7 @@ import { Frontends, frontendsOf } from "../../../../src/services/core/balancer/f
 import { type Flow, isStale, strandsFlows } from "../../../../src/services/core/balancer/stale-flows.ts";
 import type { Endpoints } from "../../../../src/services/core/endpoints.ts";
 import type { PublishedPort } from "../../../../src/services/core/spec.ts";
-import { service } from "./records.ts";
+import { service } from "../discovery/balancer/records.ts";
 
 const host = { network: "10.5.0.0/16", subnet: "10.5.1.0/24", gateway: "10.5.1.1" };
 const [vip, local, remote] = ["241.0.0.1", "10.5.1.2", "10.5.2.2"];
@@ -49,13 +49,18 @@ test("a change touches only its own elements, and rules only for a new number of
   t.same(set(web([local], [])), [`add element virtual_targets { ${vip} . 1 : ${local} }`]);
   t.same(set(web([local], [])), []);
   t.same(set(web([local, remote], [])), [
-    `add element virtual_targets { ${vip} . 4 : ${local} }`,
-    `add element virtual_targets { ${vip} . 5 : ${remote} }`,
+    `add element virtual_targets { ${vip} . 4 : ${local}, ${vip} . 5 : ${remote} }`,
   ]);
   const rules = set(web([local, remote, "10.5.3.2"], [])).flatMap(
     (line) => /mod \d+ offset \d+/.exec(line) ?? [],
   );
-  t.same(rules, ["mod 3 offset 9", "mod 2 offset 4", "mod 1 offset 1"]);
+  t.same(rules, ["mod 3 offset 9"]);
+  const growth = Array.from({ length: 12 }, (_, count) => set(web(Array(count + 4).fill(local), [])));
+  t.match(
+    growth.filter((lines) => lines.includes("flush chain virtual_pick")).map((lines) => lines.slice(-3)),
+    [[/mod 1 /, /mod 2 /, /mod 1\d /]],
+    "unused rules are removed, and the rule for slot 1 stays last",
+  );
 });
 
 test("a port passes from one service to another in either order", async (t) => {

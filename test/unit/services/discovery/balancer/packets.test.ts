@@ -6,9 +6,9 @@
  */
 import { existsSync } from "node:fs";
 import { test } from "tap";
-import type { PublishedPort } from "../../../../src/services/core/spec.ts";
-import { until } from "../../../support/until.ts";
-import { whyNoHost } from "../../network/host/netns/cni-host.ts";
+import type { PublishedPort } from "../../../../../src/services/core/spec.ts";
+import { until } from "../../../../support/until.ts";
+import { whyNoHost } from "../../../network/host/netns/cni-host.ts";
 import { Namespace } from "./namespace.ts";
 import { service } from "./records.ts";
 

@@ -1,6 +1,6 @@
 /** Endpoint records for the balancer's tests and benchmark. */
-import type { Endpoints } from "../../../../src/services/core/endpoints.ts";
-import type { PublishedPort } from "../../../../src/services/core/spec.ts";
+import type { Endpoints } from "../../../../../src/services/core/endpoints.ts";
+import type { PublishedPort } from "../../../../../src/services/core/spec.ts";
 
 export function service(
   name: string,

@@ -2,12 +2,12 @@
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { silent } from "../../../../src/base/ports.ts";
-import { systemClock } from "../../../../src/host/clock.ts";
-import type { Endpoints } from "../../../../src/services/core/endpoints.ts";
-import type { Balancer } from "../../../../src/services/discovery/balancer/balancer.ts";
-import type { DirectoryChange } from "../../../../src/services/discovery/directory.ts";
-import type { BalancerReport } from "../../../../src/units/core/report.ts";
+import { silent } from "../../../../../src/base/ports.ts";
+import { systemClock } from "../../../../../src/host/clock.ts";
+import type { Endpoints } from "../../../../../src/services/core/endpoints.ts";
+import type { Balancer } from "../../../../../src/services/discovery/balancer/balancer.ts";
+import type { DirectoryChange } from "../../../../../src/services/discovery/directory.ts";
+import type { BalancerReport } from "../../../../../src/units/core/report.ts";
 
 const services = new Map<string, Endpoints>();
 const listeners: ((changes: readonly DirectoryChange[]) => void)[] = [];
@@ -39,8 +39,8 @@ function responseOf(socket: Socket | UdpSocket, event: string, timeoutMs: number
 
 const actions = {
   async start(subnet: string) {
-    const { Balancer } = await import("../../../../src/services/discovery/balancer/balancer.ts");
-    const { openLibc } = await import("../../../../src/network/host/netlink/libc.ts");
+    const { Balancer } = await import("../../../../../src/services/discovery/balancer/balancer.ts");
+    const { openLibc } = await import("../../../../../src/network/host/netlink/libc.ts");
     const log = (_: object, message: string): void => void logs.push(message);
     const overlay = { networks: ["10.5.0.0/16"], subnets: [subnet], gateways: [subnet.split("/")[0]!] };
     balancer = new Balancer(

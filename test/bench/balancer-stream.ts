@@ -1,0 +1,19 @@
+/** Without arguments, discards what clients send. With an address, sends to it for two seconds and prints the rate in Gbit/s. */
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+
+const port = 5201;
+const [address] = process.argv.slice(2);
+
+if (address === undefined) {
+  createServer((socket) => socket.on("error", () => {}).resume()).listen(port);
+} else {
+  const socket = connect(port, address).resume();
+  await once(socket, "connect");
+  const chunk = Buffer.alloc(2 ** 20);
+  const start = performance.now();
+  while (performance.now() - start < 2_000) await new Promise((resolve) => socket.write(chunk, resolve));
+  const bits = socket.bytesWritten * 8;
+  await once(socket.end(), "close");
+  console.log(bits / (performance.now() - start) / 1e6);
+}
