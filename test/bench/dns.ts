@@ -1,5 +1,6 @@
 /** `npm run bench -- dns [SECONDS]`: answers per second of the DNS server and of dnsmasq's cache, with dnsperf on loopback. */
 import { execFile, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -73,8 +74,13 @@ try {
   const rates = { argosy: [], dnsmasq: [] };
   for (let round = 0; round < rounds; round++)
     for (const [name, address] of Object.entries(addresses)) {
-      const { rate, lost } = await load(address, `-l ${seconds} -c 8 -q 100`);
-      console.log(`${name.padEnd(8)} ${Math.round(rate)} answers/s, ${lost} lost`);
+      // With few CPUs, dnsperf itself limits the rate. The CPU time shows what each server could do.
+      const schedstat = `/proc/${name === "dnsmasq" ? dnsmasq.pid : process.pid}/schedstat`;
+      const cpuMicros = () => Number.parseInt(readFileSync(schedstat, "utf8"), 10) / 1000;
+      const before = cpuMicros();
+      const { rate, lost, answered } = await load(address, `-l ${seconds} -c 8 -q 100`);
+      const cost = ((cpuMicros() - before) / answered).toFixed(1);
+      console.log(`${name.padEnd(8)} ${Math.round(rate)} answers/s, ${lost} lost, ${cost} µs of CPU each`);
       rates[name].push(rate);
     }
   const median = (values: number[]) => values.toSorted((one, other) => one - other)[rounds >> 1];

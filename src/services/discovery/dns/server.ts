@@ -151,10 +151,12 @@ export class DnsServer {
     const { logger } = this.#modules;
     this.#networks.splice(0, Number.POSITIVE_INFINITY, ...networks);
     this.#responder.clearCache();
-    const own = Object.values(networkInterfaces()).flatMap((list) => list?.map((each) => each.address) ?? []);
-    const isAllowed = (client: string): boolean =>
-      client === address || own.includes(client) || networks.some((network) => isWithin(client, network));
     try {
+      const own = Object.values(networkInterfaces()).flatMap(
+        (list) => list?.map((each) => each.address) ?? [],
+      );
+      const isAllowed = (client: string): boolean =>
+        client === address || own.includes(client) || networks.some((network) => isWithin(client, network));
       this.#listening = { place, listener: await listen({ address, port, isAllowed }, this.#responder) };
       this.#problem = null;
       logger.info({ address }, "DNS server is listening");

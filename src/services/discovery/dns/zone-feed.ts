@@ -6,7 +6,7 @@ import { LimitedLog } from "../../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { followPrefix, isDelete } from "../../../client/follow-prefix.ts";
-import { lacksRights, storeFailure } from "../../../client/store-problem.ts";
+import { lacksRights } from "../../../client/store-problem.ts";
 import { skydnsPrefix } from "../../../network/core/skydns-prefix.ts";
 import type { KeyValue, KvClient } from "../../../store/kv.ts";
 import { ClusterZone, type MachineAddress } from "../../core/dns/cluster-zone.ts";
@@ -146,7 +146,7 @@ export class ZoneFeed {
             if (isDenied || !lacksRights(error)) return;
             isDenied = true;
             this.#sources.logger.warn(
-              { problem: storeFailure(error, skydnsPrefix) },
+              { problem: `${error.message}; grant this agent's user read access to ${skydnsPrefix}` },
               "failed to read SkyDNS records",
             );
           },
