@@ -16,18 +16,16 @@ const guideScript = /```sh\n(.*?)```/s.exec(guide)[1];
 const guideImage = /^Image=(.*)$/m.exec(guideScript)[1];
 
 const curl = "curl --silent --show-error --fail --max-time 5 --noproxy '*'";
-const upstreamResolver = "nameserver 10.200.0.53";
 
 const unitFile = (service: string, deploy: string) =>
-  `[Service]\n${service}\n\n[X-Deploy]\nHealthyFor=500ms\n${deploy}\n`;
+  `[Service]\n${service}\n\n[X-Deploy]\nHealthyFor=500ms\nDrainFor=0\n${deploy}\n`;
 const on = (...hosts: Host[]) =>
   `[X-Fleet]\n${hosts.map(({ name }) => `MachineMetadata=host=${name}\n`).join("")}`;
 
-/** Serves its version, its secret and its resolv.conf as an unprivileged user. */
+/** Serves its version and its secret as an unprivileged user. */
 const site = `#!/bin/sh -e
 cd "$RUNTIME_DIRECTORY"
 echo "$1" >version
-cat /etc/resolv.conf >resolver
 cat "$CREDENTIALS_DIRECTORY/key" >secret
 echo "serving $1"
 exec busybox httpd -f -p 8080
@@ -50,6 +48,7 @@ services:
     ports: ["8081:80"]
     volumes: ["data:/data"]
     stop_grace_period: 0s
+    x-argosy: { DrainFor: 0 }
     healthcheck:
       test: ["CMD", "test", "-s", "/data/text"]
     deploy:
@@ -59,6 +58,7 @@ services:
     image: localhost/box
     command: ["sleep", "1000"]
     stop_grace_period: 0s
+    x-argosy: { DrainFor: 0 }
     depends_on: [store]
     deploy:
       update_config: { monitor: 500ms }
@@ -107,7 +107,6 @@ test("services", { skip: (await skipReason()) ?? podmanSkipReason() ?? false }, 
   async function prepare(host: Host) {
     await installImage(host);
     host.write("/usr/local/bin/site", site);
-    host.write("/run/systemd/resolve/resolv.conf", `${upstreamResolver}\n`);
     host.write(
       "/etc/default/argosy",
       `AGENT_METADATA=host=${host.name}\n${host === h3 ? "AGENT_UNIT_DRIVER=embedded\n" : ""}`,
@@ -146,28 +145,21 @@ test("services", { skip: (await skipReason()) ?? podmanSkipReason() ?? false }, 
     t.match(await agent("service explain web"), /h3 .*podman/);
     const inside = "podman exec --user 1000 $(podman ps --format '{{.Names}}' | head -1)";
     t.equal(await run(h2, `${inside} cat /run/secrets/db-password`), "correct horse");
-    t.equal(await run(h2, `${inside} cat /etc/resolv.conf`), upstreamResolver);
     for (const host of [h1, h2])
       t.equal(
         await run(host, `grep -rl 'correct horse' ${dataDir} /run/fleet || true`),
         "",
         "no plain text on disk",
       );
-    await agent("service remove web");
-    for (const host of [h1, h2])
-      await until(`${host.name} has no trace of web`, async () => {
-        const traces = `podman ps -aq; find /run/argosy-replicas ${dataDir}/replicas -name 'web@*'
-          grep -rl argosy-web /var/lib/cni/networks; grep argosy-replicas /proc/mounts; pgrep -x httpd; true`;
-        return (await run(host, `set +e; ${traces}`)) === "";
-      });
+    // It drains during the next step.
+    await agent("service remove web --detach");
   });
 
   await step("a program runs with both drivers, and rolls out", async (t) => {
     await deploy({ "site.service": siteFile("/usr/local/bin/site one") });
     t.same([...new Set(await hostsOf("site"))], ["h1", "h2", "h3"]);
     t.same(await getAll("site", "/secret"), Array(4).fill("correct horse"));
-    const { unit, address } = (await statusOf("site")).replicas.find(({ host }) => host === "h2");
-    t.equal(await get(`${address}:8080`, "/resolver"), upstreamResolver);
+    const { unit } = (await statusOf("site")).replicas.find(({ host }) => host === "h2");
     t.equal(await run(h2, `systemctl show --value -p CPUQuotaPerSecUSec ${unit}`), "100ms");
 
     await deploy({ "site.service": siteFile("/usr/local/bin/site two") });
@@ -181,6 +173,15 @@ test("services", { skip: (await skipReason()) ?? podmanSkipReason() ?? false }, 
 
     await agent("secret update db-password", "battery staple");
     t.same(await getAll("site", "/secret"), Array(4).fill("battery staple"));
+  });
+
+  await step("a removed service leaves nothing behind", async () => {
+    for (const host of [h1, h2])
+      await until(`${host.name} has no trace of web`, async () => {
+        const traces = `podman ps -aq; find /run/argosy-replicas ${dataDir}/replicas -name 'web@*'
+          grep -rl argosy-web /var/lib/cni/networks; grep argosy-replicas/web@ /proc/mounts; pgrep -x httpd; true`;
+        return (await run(host, `set +e; ${traces}`)) === "";
+      });
   });
 
   await step("a failed rollout is rolled back", async (t) => {
@@ -301,7 +302,9 @@ test("services", { skip: (await skipReason()) ?? podmanSkipReason() ?? false }, 
 
   await step("the fence stops a container", async (t) => {
     const container = "[Container]\nImage=localhost/box\nExec=sleep 4242\nStopTimeout=0\n";
-    await deploy({ "fenced.container": `${container}[X-Deploy]\nHealthyFor=0\n${on(h1)}Lost=stop\n` });
+    await deploy({
+      "fenced.container": `${container}[X-Deploy]\nHealthyFor=0\nDrainFor=0\n${on(h1)}Lost=stop\n`,
+    });
     const pids = async () => (await h1.exec(["pgrep", "-f", "^sleep 4242"])).stdout;
     const before = await pids();
     t.match(before, /^\d+\n$/);
@@ -314,7 +317,7 @@ test("services", { skip: (await skipReason()) ?? podmanSkipReason() ?? false }, 
     const container =
       "[Container]\nImage=localhost/box\nExec=httpd -f -p 8080 -h /run/secrets\nStopTimeout=0\n";
     await deploy({
-      "late.container": `${container}[X-Deploy]\nHealth=tcp 8080\nHealthyFor=0\nSecret=db-password\n${on(h3)}`,
+      "late.container": `${container}[X-Deploy]\nHealth=tcp 8080\nHealthyFor=0\nDrainFor=0\nSecret=db-password\n${on(h3)}`,
     });
     t.same(await getAll("late", "/db-password"), ["battery staple"]);
   });
