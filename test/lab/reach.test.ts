@@ -288,6 +288,8 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
       );
 
     const [waitedBefore, offAt] = [cpuWaitMs(), Date.now()];
+    // Without its cable, the host cannot close its connections, which would speed up the election.
+    await leader.cableOff();
     await leader.powerOff();
     await until("5 s have passed", () => Date.now() > offAt + 5000);
     // Time that a busy machine took from the agents does not count. The cap stays far below the agent TTL of 30 s.
