@@ -124,7 +124,10 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   let network: NetworkModule | null = null;
   let balancer: BalancerOfAgent | null = null;
   const { subnetFile } = config.network.places[0];
-  const dns = new DnsOfAgent({ isEnabled: config.servesDns, dataDir, subnetFile }, { kv, clock, logger });
+  const dns = new DnsOfAgent(
+    { isEnabled: config.servesDns, startsForSkydns: config.servesSkydnsAlone, dataDir, subnetFile },
+    { kv, clock, logger },
+  );
   const storePass = new StorePass({ machineId }, { kv, clock, logger });
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config) },

@@ -47,7 +47,8 @@ export class BalancerOfAgent {
 
   /** False if virtual IPs do not work on this host. */
   get isBalancing(): boolean {
-    return this.#report !== undefined && this.#report.problem === undefined;
+    const hasRules = this.#modules.directory.revision > 0 || this.#hasOldTable !== false;
+    return hasRules && this.#report !== undefined && this.#report.problem === undefined;
   }
 
   /** Call it once, when the network has started. */
@@ -84,10 +85,10 @@ export class BalancerOfAgent {
     if (!overlay) return;
     if (this.#balancer) return this.#balancer.setOverlay(overlay);
     if (!this.#report) this.#publish({ revision: 0, busyPorts: [] });
-    if (directory.revision === 0) return;
     try {
       const libc = await openLibc();
       this.#hasOldTable ??= hasServiceTable(libc);
+      if (directory.revision === 0) return;
       if (directory.services.size === 0 && !this.#hasOldTable)
         return this.#publish({ revision: directory.revision, busyPorts: [] });
       const { Balancer } = await import("../services/discovery/balancer/balancer.ts");

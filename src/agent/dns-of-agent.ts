@@ -16,6 +16,7 @@ import type { UnitsService } from "../units/core/service.ts";
 
 export interface DnsOfAgentOptions {
   readonly isEnabled: boolean;
+  readonly startsForSkydns: boolean;
   readonly dataDir: string;
   readonly subnetFile: string;
 }
@@ -75,7 +76,7 @@ export class DnsOfAgent implements ClusterDns {
     const check = (): void => {
       if (this.#starting || !attacher.hasSubnet()) return;
       if (directory.services.size > 0 || existsSync(this.#stateDirectory)) void this.#start();
-      else this.#skydns ??= this.#awaitSkydnsKey();
+      else if (this.#options.startsForSkydns) this.#skydns ??= this.#awaitSkydnsKey();
     };
     directory.onChange(check);
     this.#unwatch = attacher.onChange(() => (this.#server ? void this.#server.refresh() : check()));

@@ -91,6 +91,8 @@ export interface AgentConfig {
   /** Unix socket on which the CNI plugin reaches this agent; null: none. */
   readonly cniSocket: string | null;
   readonly servesDns: boolean;
+  /** SkyDNS keys start the DNS server. Not by default in a plain cluster, whose own SkyDNS may need the port. */
+  readonly servesSkydnsAlone: boolean;
   readonly log: LogOptions;
   readonly metrics: {
     /** Whether the duration of every gRPC call is measured. */
@@ -149,6 +151,7 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
     network: parseNetwork(flags),
     cniSocket: parseCniSocket(flags),
     servesDns: read(flags, "dns") && parseCniSocket(flags) !== null,
+    servesSkydnsAlone: flags.dns !== undefined || flags["admin-socket"] !== undefined,
     log: parseLog(flags),
     metrics,
     gateway: parseGateway(flags),

@@ -26,10 +26,15 @@ export function ensureServiceRoute(libc: Libc, facts: SubnetFacts, range: Prefix
   const { subnets, networks: overlay, mtu } = facts;
   const links = new Links(libc);
   try {
-    const owner = links.ownerOf(subnets[0]!);
+    const owners = links.ownersOf(subnets[0]!);
+    const other = owners.find(({ name }) => name !== defaultBridge);
+    const bridge = links.find(defaultBridge);
+    const hasContainers = bridge?.carries === true;
+    // After a reboot, Docker may take the address later than this agent. An empty bridge must not attract its traffic.
+    if (other && !hasContainers && owners.some(({ index }) => index === bridge?.index))
+      for (const subnet of links.addresses(bridge!.index)) links.deleteAddress(bridge!.index, subnet);
     const network = { bridge: defaultBridge, mtu, subnets, overlay, isGateway: true, forceAddress: false };
-    const { index } =
-      owner && owner.name !== defaultBridge ? owner : ensureBridge(links, network, () => true);
+    const { index } = other ?? ensureBridge(links, network, () => hasContainers);
     const parts = [...routeTo(index, range), address(RTA_PREFSRC, baseOf(subnets[0]!))];
     const flags = flag.CREATE | flag.REPLACE;
     request(libc, { operation: `add route ${range}`, type: routeType.NEW, flags, parts });

@@ -26,11 +26,13 @@ export interface Endpoints {
   readonly published: readonly Omit<PublishedPort, "port">[];
   /** The replicas that may receive new connections. */
   readonly replicas: readonly Endpoint[];
+  /** Replicas that were healthy when their host fell silent. Only that host still uses them, for its published ports. */
+  readonly silent?: readonly Endpoint[];
 }
 
 /** A record that was edited by hand is ignored. */
 export function isEndpoints(value: unknown): value is Endpoints {
-  const { name, address, port, published, replicas } = (value ?? {}) as Partial<Endpoints>;
+  const { name, address, port, published, replicas, silent = [] } = (value ?? {}) as Partial<Endpoints>;
   const isPort = (number: unknown): boolean =>
     Number.isInteger(number) && Number(number) >= 0 && Number(number) < 65_536;
   const isPublished = (each: Omit<PublishedPort, "port"> | null): boolean =>
@@ -46,7 +48,11 @@ export function isEndpoints(value: unknown): value is Endpoints {
   return (
     Array.isArray(published) &&
     published.every(isPublished) &&
-    Array.isArray(replicas) &&
-    replicas.every(isEndpoint)
+    [replicas, silent].every((list) => Array.isArray(list) && list.every(isEndpoint))
   );
+}
+
+/** Every replica that some host may send new connections to. */
+export function listedIn(endpoints: Endpoints | undefined): Endpoint[] {
+  return [...(endpoints?.replicas ?? []), ...(endpoints?.silent ?? [])];
 }

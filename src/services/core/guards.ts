@@ -109,7 +109,7 @@ export function assertPortsFree(
       throw invalid(
         spec,
         spec.publish.length > 0 ? "publish" : "health",
-        `${spec.name} cannot use port ${own}: the agent listens on it; choose another port`,
+        `${spec.name} cannot use port ${own}: it is reserved for the agent; choose another port`,
       );
     const wanted = publishedPortsOf(spec);
     for (const other of wanted.length > 0 ? catalog.states() : []) {

@@ -1,9 +1,9 @@
 /** The next changes to one service, collected by the rules in rollout.ts, converge.ts and job.ts. One transaction writes them. */
-import type { Endpoints } from "./endpoints.ts";
+import { type Endpoints, listedIn } from "./endpoints.ts";
 import { type Cluster, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { replicaName } from "./replica-unit.ts";
-import { isTiedOncePlaced, type Position, replicaText } from "./template.ts";
+import { drainMsOf, isTiedOncePlaced, type Position, replicaText } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** An action takes up to five of the 128 operations of a transaction. The rest follows in the next plan. */
@@ -139,14 +139,22 @@ export class Plan {
     return this.state.withdrawn.filter((name) => this.cluster.catalog.registry.units.has(name));
   }
 
-  #receivesTraffic({ name, condition }: Replica): boolean {
+  /** Whether the replica has been out of the endpoints for long enough to have no connections left. */
+  hasBeenUnlisted({ name, version }: Replica): boolean {
+    return this.hasLasted(`unlisted ${name}`, "", drainMsOf(this.version(version)));
+  }
+
+  #receivesTraffic(replica: Replica): boolean {
     const { catalog, table } = this.cluster;
-    const isListed = catalog.endpoints(this.state.name)?.replicas.some(({ unit }) => unit === name);
-    return (
-      isListed === true &&
-      condition !== "gone" &&
-      [...table.machines.values()].some(({ report }) => report.machine.balancer)
-    );
+    if (
+      replica.condition === "gone" ||
+      ![...table.machines.values()].some(({ report }) => report.machine.balancer)
+    )
+      return false;
+    const endpoints = catalog.endpoints(this.state.name);
+    if (listedIn(endpoints).some(({ unit }) => unit === replica.name)) return true;
+    // A replica that has just failed a check still has its connections.
+    return endpoints !== undefined && replica.health === "unhealthy" && !this.hasBeenUnlisted(replica);
   }
 
   #leave(replica: Replica, verb: string, reason: string): void {

@@ -7,7 +7,7 @@ import type { LostMode } from "../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
 import type { Version } from "./records.ts";
 import { replicaName, settingsOptions } from "./replica-unit.ts";
-import { defaultSpec, isNamedVolume, type ServiceSpec } from "./spec.ts";
+import { defaultDrainForMs, defaultSpec, isNamedVolume, type ServiceSpec } from "./spec.ts";
 
 /** Where one replica must, or should not, go. */
 export interface Position {
@@ -129,4 +129,8 @@ export function stopsFirst(version: Version, defaultLost: LostMode): boolean {
     hostPortsOf(version).length > 0 ||
     constraintsOf(spec).conflicts.some((glob) => globMatches(glob, sibling))
   );
+}
+
+export function drainMsOf(version: Version | undefined): number {
+  return version?.spec.rollout.drainForMs ?? defaultDrainForMs;
 }

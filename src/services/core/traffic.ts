@@ -6,11 +6,12 @@
 import ipaddr from "ipaddr.js";
 import { utf8 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
-import { type Endpoint, type Endpoints, virtualRange } from "./endpoints.ts";
+import { type Endpoint, type Endpoints, listedIn, virtualRange } from "./endpoints.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { goalOf, recordKeys, type Version } from "./records.ts";
-import { defaultDrainForMs, type PublishedPort } from "./spec.ts";
+import type { PublishedPort } from "./spec.ts";
+import { drainMsOf } from "./template.ts";
 
 /** Longer than an agent's restart. A host that is down must not hold up rollouts for the whole agent TTL. */
 const confirmationMsMax = 10_000;
@@ -25,7 +26,7 @@ export function stopWithdrawn(plan: Plan): void {
     // The record that this leader first saw without the replica.
     const revision = Number(plan.first(`withdrawn ${name}`, `${catalog.endpointsRevision(plan.state.name)}`));
     const isOverdue = plan.hasLasted(`confirm ${name}`, "", confirmationMsMax);
-    const drainForMs = plan.version(replica.version)?.spec.rollout.drainForMs ?? defaultDrainForMs;
+    const drainForMs = drainMsOf(plan.version(replica.version));
     if (!isOverdue && !allConfirm(revision, plan.cluster)) plan.wakeIn(confirmationPollMs);
     else if (plan.hasLasted(`drain ${name}`, "", drainForMs))
       plan.removeNow(replica, "its connections had time to finish");
@@ -46,7 +47,10 @@ export function updateEndpoints(plan: Plan): void {
   const before = plan.cluster.catalog.endpoints(name);
   const goal = plan.version(goalOf(plan.state)?.version);
   if (plan.isFinal || (goal ?? plan.version(target.version))?.spec.mode !== "service") return;
-  const members = membersOf(plan, before);
+  const { serving, silent } = membersOf(plan, before);
+  const members = [...serving, ...silent];
+  // This starts their clocks.
+  for (const replica of plan.replicas) if (replica.health === "unhealthy") plan.hasBeenUnlisted(replica);
   const versions = [goal, ...members.map(([{ version }]) => plan.version(version))].flatMap(
     (each) => each ?? [],
   );
@@ -61,13 +65,18 @@ export function updateEndpoints(plan: Plan): void {
     published: [...published.values()].sort(
       (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
     ),
-    replicas: members.map(([, endpoint]) => endpoint),
+    // If only silent hosts are left, their replicas may still work, and there is nothing better to send traffic to.
+    replicas: (serving.length > 0 ? serving : silent).map(([, endpoint]) => endpoint),
+    ...(serving.length > 0 && silent.length > 0 && { silent: silent.map(([, endpoint]) => endpoint) }),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.endpoints = after;
 }
 
-function membersOf(plan: Plan, before: Endpoints | undefined): [Replica, Endpoint][] {
-  const known = new Map(before?.replicas.map((endpoint) => [endpoint.unit, endpoint]));
+function membersOf(
+  plan: Plan,
+  before: Endpoints | undefined,
+): Record<"serving" | "silent", [Replica, Endpoint][]> {
+  const known = new Map(listedIn(before).map((endpoint) => [endpoint.unit, endpoint]));
   const staying = plan.replicas.filter((replica) => !plan.isLeaving(replica));
   const serving = staying.flatMap((replica): [Replica, Endpoint][] => {
     const endpoint = endpointOf(replica, plan);
@@ -81,12 +90,10 @@ function membersOf(plan: Plan, before: Endpoints | undefined): [Replica, Endpoin
       ? [[replica, endpoint]]
       : [];
   });
-  if (serving.length > 0) return serving;
-  // If only silent hosts are left, their replicas may still work, and there is nothing better to send traffic to.
   const silent = staying.filter(
     ({ name, condition, machine }) => condition === "suspect" && known.get(name)?.machine === machine,
   );
-  return silent.map((replica) => [replica, known.get(replica.name)!]);
+  return { serving, silent: silent.map((replica) => [replica, known.get(replica.name)!]) };
 }
 
 function endpointOf({ name, machine, report, version: number }: Replica, plan: Plan): Endpoint | undefined {

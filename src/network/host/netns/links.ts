@@ -83,10 +83,10 @@ export class Links {
       .map(({ prefix }) => prefix);
   }
 
-  /** The link that has this address. */
-  ownerOf(prefix: PrefixText): ContainerLink | null {
-    const found = this.#listAddresses(0).find((entry) => entry.prefix === prefix);
-    return found ? this.byIndex(found.index) : null;
+  /** The links that have this address. */
+  ownersOf(prefix: PrefixText): ContainerLink[] {
+    const found = this.#listAddresses(0).filter((entry) => entry.prefix === prefix);
+    return found.flatMap(({ index }) => this.byIndex(index) ?? []);
   }
 
   addAddress(index: number, prefix: PrefixText): void {

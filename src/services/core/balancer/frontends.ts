@@ -1,6 +1,6 @@
 /** The addresses and ports that one host balances, and the replicas that it sends their connections to. */
 import { addressBytes, addressText, isWithin } from "../../../network/core/address.ts";
-import { type Endpoint, type Endpoints, virtualRange } from "../endpoints.ts";
+import { type Endpoint, type Endpoints, listedIn, virtualRange } from "../endpoints.ts";
 
 export interface BalancerHost {
   /** The IPv4 overlay network, such as 10.5.0.0/16. */
@@ -40,10 +40,14 @@ export function ipv4Of({ addresses }: Pick<Endpoint, "addresses">): string | und
 }
 
 export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] {
-  const replicas = service.replicas.flatMap((replica) => {
+  const withIpv4 = (replica: Endpoint): { address: string; ports: Endpoint["ports"] }[] => {
     const address = ipv4Of(replica);
     return address ? [{ address, ports: replica.ports }] : [];
-  });
+  };
+  const replicas = service.replicas.flatMap(withIpv4);
+  const own = listedIn(service)
+    .flatMap(withIpv4)
+    .filter(({ address }) => isWithin(address, host.subnet));
   const frontends: Frontend[] = [];
   const key = ipv4Of({ addresses: [service.address] });
   const addresses = replicas.map(({ address }) => address).sort();
@@ -54,9 +58,9 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
       ports
         .filter((each) => each.hostPort === hostPort && each.protocol === protocol)
         .map(({ port }) => `${address}:${port}`);
-    const local = replicas.filter(({ address }) => isWithin(address, host.subnet)).flatMap(targetsOf);
+    const local = own.flatMap(targetsOf);
     if (localOnly && local.length === 0) continue;
-    const healthy = replicas.flatMap(targetsOf);
+    const healthy = [...new Set([...replicas.flatMap(targetsOf), ...local])];
     const targets = (local.length > 0 ? local : healthy).toSorted();
     frontends.push({ kind: protocol, key: String(hostPort), targets, healthy });
   }

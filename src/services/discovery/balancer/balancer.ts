@@ -47,6 +47,7 @@ export class Balancer {
   #written: { frontends: Frontends; updates: TableUpdates } | null = null;
   #needsRewrite = true;
   #needsCheck = true;
+  #routeProblem: string | null = null;
   #report: BalancerReport = { revision: 0, busyPorts: [] };
 
   /** The Directory must have been read. */
@@ -136,14 +137,14 @@ export class Balancer {
   async #write(): Promise<void> {
     const needsCheck = this.#needsCheck || this.#needsRewrite || !this.#written;
     this.#needsCheck = false;
-    if (needsCheck) ensureServiceRoute(this.#modules.libc, this.#overlay, virtualRange);
+    if (needsCheck) this.#ensureRoute();
     if (this.#needsRewrite || !this.#written) return await this.#rewrite();
     const { frontends, updates } = this.#written;
     for (const name of this.#changedServices)
       frontends.setService(name, this.#modules.directory.services.get(name));
     this.#changedServices.clear();
     if ((needsCheck && frontends.hasPorts) || frontends.hasNewPort)
-      frontends.setListening(await listeningPorts(this.host.gateway));
+      frontends.setListening(await listeningPorts(this.host.gateway, frontends.active));
     const changes = frontends.takeChanges();
     const commands = updates.commands(changes);
     try {
@@ -155,6 +156,19 @@ export class Balancer {
     this.#cleaner.clean(this.#written.frontends, changes);
   }
 
+  /** Only the host's own connections need the route, so a failure must not hold up the rules. */
+  #ensureRoute(): void {
+    try {
+      ensureServiceRoute(this.#modules.libc, this.#overlay, virtualRange);
+      this.#routeProblem = null;
+    } catch (error) {
+      const problem = messageOf(error);
+      if (problem !== this.#routeProblem)
+        this.#modules.logger.warn({ problem }, "failed to route virtual IPs; retrying");
+      this.#routeProblem = problem;
+    }
+  }
+
   async #rewrite(): Promise<void> {
     this.table.close();
     // A host without nft should not build all rules for every retry.
@@ -163,7 +177,9 @@ export class Balancer {
     this.#changedServices.clear();
     const [frontends, updates] = [new Frontends(this.host), new TableUpdates()];
     const services = [...this.#modules.directory.services];
-    frontends.setListening(await listeningPorts(frontends.host.gateway));
+    frontends.setListening(
+      await listeningPorts(frontends.host.gateway, this.#written?.frontends.active ?? new Set()),
+    );
     const changes = this.#written ? removalOf(this.#written.frontends) : [];
     let script = emptyTable(frontends.host);
     for (let from = 0; from < services.length; from += servicesPerSlice) {

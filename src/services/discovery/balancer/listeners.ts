@@ -5,12 +5,18 @@ import { errnoOf } from "../../../base/errors.ts";
 /** TCP_LISTEN, and TCP_CLOSE for a UDP socket that is not connected. */
 const listeningState = { tcp: "0A", udp: "07" } as const;
 
-/** Returns IDs such as `22/tcp`. Sockets on addresses where the port would not be published are left out. */
-export async function listeningPorts(gateway: string): Promise<Set<string>> {
+/**
+ * Returns IDs such as `22/tcp`. Sockets on addresses where the port would not be published are left out. So are the
+ * sockets of users other than root on ports that are already published: any user could otherwise take a service's traffic.
+ */
+export async function listeningPorts(
+  gateway: string,
+  published: { has(id: string): boolean },
+): Promise<Set<string>> {
   const ports = new Set<string>();
   for (const protocol of ["tcp", "udp"] as const)
     for (const suffix of ["", "6"])
-      for await (const [, local = "", , state] of rowsOf(`/proc/net/${protocol}${suffix}`)) {
+      for await (const [, local = "", , state, , , , uid] of rowsOf(`/proc/net/${protocol}${suffix}`)) {
         if (state !== listeningState[protocol]) {
           // The kernel lists TCP listeners first, and there may be very many connections after them.
           if (protocol === "tcp") break;
@@ -18,6 +24,7 @@ export async function listeningPorts(gateway: string): Promise<Set<string>> {
         }
         const [hex = "", portHex = ""] = local.split(":");
         const port = Number.parseInt(portHex, 16);
+        if (uid !== "0" && published.has(`${port}/${protocol}`)) continue;
         if (conflicts(Buffer.from(hex, "hex").swap32(), port, gateway)) ports.add(`${port}/${protocol}`);
       }
   return ports;

@@ -22,6 +22,11 @@ test("the targets of a service's frontends", async (t) => {
   const cases: [string, Endpoints, string[][]][] = [
     ["local replicas are preferred", web([remote, local]), [[local, remote], [`${local}:8080`]]],
     ["remote replicas", web([remote]), [[remote], [`${remote}:8080`]]],
+    [
+      "a host keeps using its own silent replica",
+      { ...web([remote]), silent: web([local]).replicas },
+      [[remote], [`${local}:8080`]],
+    ],
     ["no replica", web([]), [[], []]],
     ["local-only without a local replica", web([remote], [{ ...port, localOnly: true }]), [[remote]]],
     ["addresses that are not IPv4", web(["fd00::1", "1.2.3", "abc"], []), [[]]],

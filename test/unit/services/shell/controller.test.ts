@@ -82,7 +82,7 @@ test("a host port makes a rollout stop first, Parallelism at a time", async (t) 
   );
   await t.rejects(
     world.deploy(spec("other", "good", { publish: [{ ...publish[0], hostPort: 2379 }] })),
-    /the agent listens on it/,
+    /reserved for the agent/,
   );
 });
 

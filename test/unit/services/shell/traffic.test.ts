@@ -29,7 +29,7 @@ test("endpoints list the healthy replicas under an address that stays", async (t
   t.match(world.endpoints("web"), { address, published: { length: 1 }, replicas: { length: 0 } });
   await t.rejects(
     world.deploy(spec("dns", "good", { publish: [{ hostPort: 53, port: 53, protocol: "udp" }] })),
-    /the agent listens/,
+    /reserved for the agent/,
   );
 });
 
@@ -66,4 +66,19 @@ test("a silent host's replicas leave after three seconds, unless they are the la
     ["web", "solo"].map((name) => world.endpoints(name).replicas.length),
     [2, 1],
   );
+});
+
+test("a replica that has just failed a check, or whose host is silent, is drained too", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("web", "good", { replicas: 3, publish }));
+  world.confirm("h1");
+  world.running.get("web@2.service").set({ health: "unhealthy" });
+  await world.pass(200);
+  await world.call("scale", "web", 2);
+  t.match(world.events("web").at(-1), /^draining web@2/);
+  world.powerOff(world.running.get("web@3.service").host);
+  await world.pass(3200);
+  t.match(world.endpoints("web"), { replicas: { length: 1 }, silent: [{ unit: "web@3.service" }] });
+  await world.call("scale", "web", 1);
+  t.match(world.events("web").at(-1), /^draining web@3/);
 });

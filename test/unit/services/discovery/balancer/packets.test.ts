@@ -159,3 +159,17 @@ test("a host without nft reports one problem, and still has its gateway address"
   t.equal((await host.call("takeLogs")).length, 1);
   t.match(host.sh("ip address show cni0"), "10.5.1.1/24");
 });
+
+test("an empty bridge gives the gateway address up to a Docker bridge that comes later", {
+  skip,
+}, async (t) => {
+  const host = await Namespace.create();
+  t.teardown(() => host.close());
+  await host.call("start", "10.5.1.1/24");
+  await host.call("set", [service("web", vip, [remote])]);
+  host.sh("ip link add docker0 type bridge; ip address add 10.5.1.1/24 dev docker0; ip link set docker0 up");
+  await until("the range is routed to docker0", () =>
+    host.sh("ip route show 241.0.0.0/16").includes("docker0"),
+  );
+  t.match(host.sh(`ip route get ${first}`), "dev docker0");
+});
