@@ -47,7 +47,7 @@ export function completeConnection(
   if (!existsSync(socket)) {
     if (socket !== defaultAdminSocket || !isServiceOurs()) return given;
     const stopped =
-      "argosy.service is not running; start it with systemctl start argosy, and see journalctl -u argosy";
+      "argosy.service is not running, or is still starting; start it with systemctl start argosy, and see journalctl -u argosy";
     throw new CliError(stopped, { code: "cli.unreachable", endpoint });
   }
   const message = `permission denied on ${socket}; run the command as root, or pass --credentials`;

@@ -13,7 +13,10 @@ export interface Group {
 }
 
 /** Files that keep all processors busy by themselves; any other counts as one. */
-export const wide: ReadonlySet<string> = new Set(["test/simulation/cluster.test.ts"]);
+export const wide: ReadonlySet<string> = new Set([
+  "test/simulation/cluster.test.ts",
+  "test/lab/reach.test.ts",
+]);
 
 /** Long ones first: what is short fills the gaps at the end. */
 export const groups: readonly Group[] = [

@@ -142,7 +142,9 @@ function progressLines(status: ServiceStatus, isOverdue: (unit: string) => boole
     "rolling-back": `rolling back: ${rollout.failure?.reason}`,
   };
   const counts =
-    mode === "job" ? "deploying the job" : `${healthText(status)}, ${updated} updated${drainingText(status)}`;
+    mode === "job"
+      ? "deploying the job"
+      : `${healthText(status)}, ${updated} stable on this version${drainingText(status)}`;
   const problems = replicas
     .filter(({ unit, health, problem }) => problem !== null && (health === "unhealthy" || isOverdue(unit)))
     .slice(0, 5);

@@ -69,7 +69,7 @@ test("a rollout is followed through an outage", async (t) => {
   });
   t.strictSame(await agent("service restart web"), {
     code: 0,
-    out: "web: rolling out version 2\nweb: 1 of 1 replicas healthy, 0 updated\nweb: version 2 is deployed, 1 of 1 replicas healthy\n",
+    out: "web: rolling out version 2\nweb: 1 of 1 replicas healthy, 0 stable on this version\nweb: version 2 is deployed, 1 of 1 replicas healthy\n",
     err: "",
   });
 });

@@ -82,8 +82,8 @@ export function explainService(
     advice:
       problem ??
       (published
-        ? "This host's rules are in place. If the client connects to another host, run this command there."
-        : "This host's rules are in place. If requests fail, check that the replicas listen on this port."),
+        ? "This host's rules are in place. Only this host was checked; to check another, run this command there."
+        : "This host's rules are in place. A virtual IP does not map ports, so use the port that the replicas listen on."),
   });
   const { name, address, replicas } = service;
   const id = idOf(
@@ -104,8 +104,8 @@ export function explainService(
   const frontend = frontendsOf(service, facts.host).find((each) => idOf(each) === id);
   if (published) {
     const busy = `Another program on this host listens on ${id}; stop it, or publish another port.`;
-    if (!check(`port ${id} is free on this host`, !facts.report.busyPorts.includes(id), busy))
-      return result();
+    const isFree = !facts.report.busyPorts.includes(id);
+    if (!check(`port ${id} is ${isFree ? "free" : "in use"} on this host`, isFree, busy)) return result();
     const localOnly = "This port is published only on hosts that have a healthy replica.";
     if (published.localOnly && !check("replica on this host", frontend !== undefined, localOnly))
       return result();
