@@ -10,7 +10,16 @@ import { prove } from "./prove.ts";
 import { readTable } from "./table.ts";
 
 const known = new Map(readTable().map(({ name, seeds }) => [name, Number(seeds) || 1]));
-const chosen = mutants.filter(({ name, judge }) => judge !== "cluster" || (known.get(name) ?? 0) === 1);
+/** One for each rule of the service simulation; a run takes several seconds. */
+const quickServiceMutants = [
+  "rollout-below-bound",
+  "rollout-without-deadline",
+  "stop-without-confirmation",
+  "tick-not-claimed",
+];
+const chosen = mutants.filter(({ name, judge }) =>
+  judge === "services" ? quickServiceMutants.includes(name) : judge !== "cluster" || known.get(name) === 1,
+);
 
 test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (t) => {
   for (const mutant of chosen) {

@@ -19,7 +19,8 @@ const room = processors + 1;
 /** Starts what stands first and still has room, until all have run. A line is printed at the end of each file. */
 export async function runGroups(selection: Selection): Promise<FileOutcome[]> {
   const outcomes: FileOutcome[] = [];
-  const waiting = selection.flatMap(tasksOf);
+  // A task that needs several CPUs would otherwise wait until the end, and then run alone.
+  const waiting = selection.flatMap(tasksOf).sort((a, b) => b.load - a.load);
   const running = new Map<Task, Promise<void>>();
   while (waiting.length > 0 || running.size > 0) {
     const busy = [...running.keys()].reduce((sum, { load }) => sum + load, 0);

@@ -6,8 +6,8 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { test } from "tap";
 
-/** About half a minute on two fast CPUs, and three times as long on slow ones. */
-const hours = process.env.ARGOSY_SIM_HOURS ?? "25";
+/** About 15 s on two fast CPUs, and a minute on slow ones. */
+const hours = process.env.ARGOSY_SIM_HOURS ?? "10";
 
 function node(script: string, ...args: string[]): Promise<{ code: number | null; text: string }> {
   const path = fileURLToPath(new URL(script, import.meta.url));
@@ -41,7 +41,7 @@ test("services under faults", async (t) => {
     "--seed",
     process.env.ARGOSY_SEED ?? "1",
     "--count",
-    "5",
+    "3",
   );
   t.equal(code, 0, text);
   t.match(

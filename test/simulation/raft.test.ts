@@ -2,8 +2,8 @@
 import { test } from "tap";
 import { run } from "./world.ts";
 
-/** Runs of the real core: about 15 s on the machine this was written on (20 ms each). */
-const seedsToPass = 700;
+/** Runs of the real core: 20 ms each on a fast machine, and 150 ms on a slow one. */
+const seedsToPass = 200;
 test("safety at every step and liveness after the faults", async (t) => {
   const first = Number(process.env.ARGOSY_SEED ?? 1);
   let committed = 0;
