@@ -127,16 +127,14 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
     ({ health, report }) => health === "unhealthy" && report!.restarts! >= crashLoopRestarts,
   );
   const limit = shortDurationText(deadlineMs);
+  // With every host draining or down, Replicas=all wants no replica, and that proves nothing about the version.
+  const hasNoHost = wanted === 0 && version.spec.replicas === "all";
+  const stuck = hasNoHost ? "no host became eligible" : "no old replica could be replaced";
   if (crashing) blame(crashing, `is unhealthy after ${crashing.report!.restarts} restarts`);
-  else if (!hasOutdated && current.length === wanted && unproven.length === 0) succeed(plan);
+  else if (!hasNoHost && !hasOutdated && current.length === wanted && unproven.length === 0) succeed(plan);
   else if (!isPastDeadline(plan, version)) return;
   else if (unproven[0]) blame(unproven[0], `did not become healthy within ${limit}`);
-  else
-    fail(
-      plan,
-      { reason: `no old replica could be replaced within ${limit}`, unit: null },
-      onFailure === "pause",
-    );
+  else fail(plan, { reason: `${stuck} within ${limit}`, unit: null }, onFailure === "pause");
 }
 
 /** A rollback ends even if the old version is not healthy either. Replicas keep converging afterwards. */

@@ -61,6 +61,8 @@ export class Deployer {
   readonly #withdrawnAt = new Map<string, number>();
   /** Replicas of `disk` before this serial belong to first deploys that failed, whose data does not count. */
   #firstDiskSerial = 0;
+  /** When a leader last counted each host as gone. */
+  readonly #goneAt = new Map<string, number>();
   #isStopped = false;
   readonly counts = { deploys: 0, checkedRemovals: 0, checkedStops: 0, rollbacks: 0, jobRuns: 0 };
 
@@ -174,6 +176,8 @@ export class Deployer {
     const withdrawn = catalog.state(name)?.withdrawn ?? [];
     for (const unit of state.withdrawn)
       if (!withdrawn.includes(unit)) this.#withdrawnAt.set(unit, this.#modules.turns.now);
+    for (const { name: id } of this.#modules.hosts)
+      if (table.conditionOf(id, now) === "gone") this.#goneAt.set(id, this.#modules.turns.now);
     const groups = Object.groupBy(catalog.replicasOf(name), (unit) => {
       if (withdrawn.includes(unit.name)) return "withdrawn";
       return isDeleted(unit) || state.withdrawn.includes(unit.name) ? "removed" : "kept";
@@ -185,8 +189,11 @@ export class Deployer {
     for (const unit of catalog.replicasOf(name).filter(isDeleted)) {
       if (!listed.includes(unit.name) || !isProven(unit, 0) || !isKnown(unit.target!)) continue;
       this.counts.checkedStops++;
+      // The controller does not wait for a host that is gone, which may return with old rules at any time.
+      const wasGone = (id: string): boolean =>
+        (this.#goneAt.get(id) ?? -1) >= (this.#withdrawnAt.get(unit.name) ?? Number.POSITIVE_INFINITY);
       const sender = this.#modules.hosts.find(
-        (host) => isKnown(host.name) && host.balancer.routedTo(unit.name, drainForMs),
+        (host) => isKnown(host.name) && !wasGone(host.name) && host.balancer.routedTo(unit.name, drainForMs),
       );
       const waitedMs =
         this.#modules.turns.now - (this.#withdrawnAt.get(unit.name) ?? this.#modules.turns.now);

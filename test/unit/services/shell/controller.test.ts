@@ -376,3 +376,15 @@ test("a service that is removed and deployed again returns to its volume, or war
     { warnings: [`earlier volume on ${home} is not used`] },
   ]);
 });
+
+test("a rollout with Replicas=all does not succeed because every host is draining", async (t) => {
+  const world = await servicesWorld(t, { h1: {} });
+  await world.deploy(spec("each", "good", { replicas: "all" }));
+  await world.deploy(spec("each", "hang", { replicas: "all" }));
+  await world.drain("h1");
+  await world.pass(8000);
+  t.match(await world.status("each"), {
+    version: 1,
+    rollout: { failure: { reason: /no host became eligible/ } },
+  });
+});
