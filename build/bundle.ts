@@ -5,6 +5,7 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import * as esbuild from "esbuild";
+import { compileEagerly, staticImports } from "./eager-modules.ts";
 import { type Arch, platform, root } from "./platform.ts";
 import { sha256 } from "./runtime/content-file.ts";
 
@@ -30,6 +31,9 @@ const onlyAscii =
 
 /** Node defines these globals by getters, which V8 calls at each use. Not `performance`: its getter loads a module, at the cost of every command. */
 const globals = "const {Buffer,process}=globalThis;";
+
+/** What `agent run` loads first. */
+const startModules = ["src/main.ts", "src/cli/agent-front.ts", "src/cli/run/handler.ts"];
 
 /** Writes the bundle; throws when a file does not parse, an import is not found, or the text is not all ASCII. */
 export async function bundle(options: BundleOptions): Promise<Bundle> {
@@ -59,8 +63,10 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
     alias: { "string-width": "./build/runtime/string-width.ts" },
     plugins: [argosyPlugin(), addonPlugin(options.arch)],
   });
-  const stranger = /.{0,40}[^\0-\x7f]/.exec(readFileSync(options.outfile, "utf8"));
+  const script = readFileSync(options.outfile, "utf8");
+  const stranger = /.{0,40}[^\0-\x7f]/.exec(script);
   if (stranger) throw new Error(`${onlyAscii}: ${stranger[0]}`);
+  writeFileSync(options.outfile, compileEagerly(script, staticImports(result.metafile, startModules)));
   const output = Object.values(result.metafile.outputs)[0];
   const inputs = Object.keys(result.metafile.inputs);
   const eager = inputs.find((input) => input.endsWith(".lazy.ts"));

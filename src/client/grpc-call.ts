@@ -2,11 +2,15 @@
  * One gRPC call from the client's side, on one stream of node:http2. Reports each message and then, once, how it ended: with
  * the server's status, or lost, and then whether the server can have seen the request.
  */
-import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
+import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import { decodeGrpcMessage, GrpcDeframer, GrpcFrameError, grpcFrame } from "../store/wire/grpc-frame.ts";
 import { WireError } from "../store/wire/protobuf-reader.ts";
 import type { GrpcStatus } from "../store/wire/status.ts";
+
+/** Error codes of RFC 9113, section 7. */
+const refusedStreamCode = 7;
+const cancelCode = 8;
 
 /** Longest answer: gRPC's own bound for etcd clients. A range answer may be this long, so no smaller one is safe. */
 const answerBytesMax = 2 ** 31 - 1;
@@ -82,7 +86,7 @@ export class GrpcCall {
   cancel(): void {
     if (this.#done) return;
     this.#done = true;
-    this.#stream.close(constants.NGHTTP2_CANCEL);
+    this.#stream.close(cancelCode);
     this.#stream.resume();
   }
 
@@ -90,7 +94,7 @@ export class GrpcCall {
   lose(message: string): void {
     if (this.#done) return;
     this.#done = true;
-    this.#stream.close(constants.NGHTTP2_CANCEL);
+    this.#stream.close(cancelCode);
     this.#sink.ended({ status: { code: GrpcCode.UNAVAILABLE, message }, fate: "lost" });
   }
 
@@ -112,7 +116,7 @@ export class GrpcCall {
 
   #fail(message: string): void {
     this.#done = true;
-    this.#stream.close(constants.NGHTTP2_CANCEL);
+    this.#stream.close(cancelCode);
     this.#sink.ended({ status: { code: GrpcCode.INTERNAL, message }, fate: "lost" });
   }
 
@@ -120,7 +124,7 @@ export class GrpcCall {
     this.#done = true;
     if (this.#status) {
       this.#sink.ended({ status: this.#status, fate: "answered" });
-    } else if (this.#stream.rstCode === constants.NGHTTP2_REFUSED_STREAM) {
+    } else if (this.#stream.rstCode === refusedStreamCode) {
       this.#sink.ended(unseen("the server refused the stream"));
     } else {
       const message = "the connection was lost before a response was received";

@@ -3,7 +3,7 @@
  * when one is not answered within 5 s. Pings go out no closer than that, since etcd answers those that arrive less than 5 s apart
  * with GOAWAY (etcd.md section 1), and none while nothing is open.
  */
-import { type ClientHttp2Session, connect } from "node:http2";
+import type { ClientHttp2Session } from "node:http2";
 import { connect as connectSocket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
@@ -50,7 +50,8 @@ export class GrpcConnection {
     clock: Clock,
   ): Promise<GrpcConnection> {
     const { timeoutMs, keepAlive = defaultKeepAlive } = options;
-    const session = connect(endpoint.origin, {
+    // Loaded here because most servers never connect, and loading it takes 10 ms of a start.
+    const session = process.getBuiltinModule("node:http2").connect(endpoint.origin, {
       ...options.tls,
       ...(endpoint.path === undefined ? {} : { createConnection: () => dialSocket(endpoint, options.tls) }),
       maxSessionMemory: sessionMemoryMbMax,
