@@ -72,6 +72,10 @@ export class BenchCluster implements AsyncDisposable {
     return this.#members[i]!.clientPort;
   }
 
+  pid(i: number): number {
+    return this.#members[i]!.child!.pid!;
+  }
+
   directory(i: number): string {
     return join(this.#directory, this.#members[i]!.name);
   }

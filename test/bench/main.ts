@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- start memory put etcd`: measures dist/agent beside Debian's etcd in one run, and prints one table with the
+ * `npm run bench -- start memory put`: measures dist/agent beside Debian's etcd in one run, and prints one table with the
  * ratio of the two. `--runs N` repeats what is rare (failover) so often, `--mib N` is the size of a large store (recovery), `--phases puts,txns` chooses of `loop`. Never
  * fails on a figure: machines differ, the ratio is what to look at.
  */

@@ -165,10 +165,6 @@ async function keys(subject: Subject): Promise<Figure[]> {
   ];
 }
 
-async function etcd(subject: Subject): Promise<Figure[]> {
-  return [...(await everyCall(subject)), ...(await watch(subject)), ...(await lease(subject))];
-}
-
 /** What the command line may change. */
 export interface BenchOptions {
   /** How often something rare is repeated (failover). */
@@ -189,7 +185,6 @@ export const measures: Readonly<
   watch,
   lease,
   keys,
-  etcd,
   failover,
   loop,
   recovery,
@@ -200,7 +195,7 @@ export const measures: Readonly<
   backup,
 };
 
-/** Measured without being named; `etcd` is the long run, and holds `calls`, `watch` and `lease`. */
+/** Measured without being named. */
 export const defaultMeasures: readonly string[] = ["start", "memory", "put"];
 
 /** Measures that have all subjects running and load them by turns: the figures of each, in their order. */

@@ -4,11 +4,13 @@ import { bringUpToDate } from "../../build/up-to-date.ts";
 import { runTask } from "./task.ts";
 
 const usage = `
-npm run bench -- [start memory put] [calls watch lease | etcd] [keys] [failover] [recovery] [replay] [newcomer] [loop] [backup] [v2] [tls] [mtls] [--runs 50] [--mib 1024] [--phases ...]
+npm run bench -- [start memory put] [calls watch lease] [keys] [failover] [recovery] [replay] [newcomer] [loop] [backup] [v2] [tls] [mtls] [--runs 50] [--mib 1024] [--phases ...]
     Benchmark dist/agent against Debian's etcd and print the results with their ratio. Default: start memory put.
     --runs N  Number of times to kill the leader (failover)
     --mib N   Size of the store or the log in MiB (recovery, replay, newcomer, loop, backup)
     --phases puts,txns,ranges,watchers,fill,wide,hash,snapshots,compaction,lease,revoke,delete  Phases of the loop benchmark to run (default: all)
+npm run bench -- etcd [small medium large txn single three three-single get watch] [keys] [catch-up] [--runs 3]
+    Compare dist/agent with etcd 3.7 under etcd's Go client. Builds both, so it requires Go 1.26. Default: all but keys and catch-up.
 npm run bench -- scale [services]
     Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd (docs/performance.md).
 npm run bench -- dns [SECONDS]
@@ -32,6 +34,10 @@ await runTask(usage, async () => {
     return;
   }
   await bringUpToDate();
+  if (process.argv[2] === "etcd") {
+    await import("../bench/etcd/main.ts");
+    return;
+  }
   if (process.argv[2] === "secured") {
     await import("../bench/secured.ts");
     return;

@@ -1,0 +1,181 @@
+/** `npm run bench -- etcd [WORKLOAD...] [--runs 3]`: dist/agent and a current etcd by turns, each run on an empty store. */
+import { cpus } from "node:os";
+import process from "node:process";
+import { setTimeout as delay } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { BenchCluster } from "../cluster.ts";
+import { argosy, type Subject } from "../server.ts";
+import { buildTools, currentEtcd, generate, type Load, usageOf } from "./tools.ts";
+
+interface Workload {
+  readonly title: string;
+  readonly members: number;
+  /** The least acceptable ratio to etcd's rate. */
+  readonly goal: number | null;
+  readonly load: Load;
+}
+
+type Figures = Record<string, number>;
+
+const many = { kind: "put", connections: 100, clients: 1000, valueBytes: 256 } as const;
+const some = { ...many, connections: 10, clients: 100 } as const;
+const one = { ...many, connections: 1, clients: 1 } as const;
+
+const workloads: Record<string, Workload> = {
+  small: { title: "put 256 B, 100 x 1,000", members: 1, goal: 2.5, load: { ...many, total: 100_000 } },
+  medium: {
+    title: "put 2 KiB, 10 x 100",
+    members: 1,
+    goal: 2,
+    load: { ...some, valueBytes: 2048, total: 40_000 },
+  },
+  large: {
+    title: "put 16 KiB, 10 x 100",
+    members: 1,
+    goal: 1.5,
+    load: { ...some, valueBytes: 16_384, total: 18_000 },
+  },
+  txn: {
+    title: "txn of 4 puts, 100 x 1,000",
+    members: 1,
+    goal: 2,
+    load: { ...many, kind: "txn", total: 40_000 },
+  },
+  single: { title: "put 256 B, one client", members: 1, goal: 1.2, load: { ...one, total: 6000 } },
+  three: { title: "three members, 100 x 1,000", members: 3, goal: 2, load: { ...many, total: 50_000 } },
+  "three-single": {
+    title: "three members, one client",
+    members: 3,
+    goal: 1.1,
+    load: { ...one, total: 2500 },
+  },
+  get: {
+    title: "linearizable get, 100 x 1,000",
+    members: 1,
+    goal: 2,
+    load: { ...many, kind: "get", total: 100_000 },
+  },
+  watch: {
+    title: "events for 1,000 watchers of one key",
+    members: 1,
+    goal: null,
+    load: { ...some, kind: "watch", clients: 1000, total: 200 },
+  },
+};
+
+/** Writes that a load leaves to the background count too. */
+const settleMs = 1000;
+const quota = ["--quota-backend-bytes", String(8 * 2 ** 30)];
+
+/** CPU time is that of all members; bytes written and memory are those of the largest. */
+async function measure(subject: Subject, { members, load }: Workload): Promise<Figures> {
+  await using cluster = await BenchCluster.start(subject, members, quota);
+  const endpoint = cluster.endpoint(await cluster.leader());
+  const usages = () => Array.from({ length: members }, (_, i) => usageOf(cluster.pid(i)));
+  const before = usages();
+  const { count, perSecond, p99Ms } = await generate(endpoint, load);
+  await delay(settleMs);
+  const after = usages();
+  const used = (name: "cpuSeconds" | "writtenBytes") =>
+    after.map((usage, i) => usage[name] - before[i]![name]);
+  const putBytes = load.total * load.valueBytes * { put: 1, txn: 4, get: 0, watch: 0 }[load.kind];
+  return {
+    perSecond,
+    p99Ms,
+    peakMb: Math.max(...after.map(({ peakMb }) => peakMb)),
+    cpuMicroseconds: (1e6 * used("cpuSeconds").reduce((sum, seconds) => sum + seconds)) / count,
+    written: putBytes === 0 ? Number.NaN : Math.max(...used("writtenBytes")) / putBytes,
+  };
+}
+
+/** The restart after SIGKILL of a member with `total` keys. */
+async function restart(subject: Subject, total: number): Promise<Figures> {
+  await using cluster = await BenchCluster.start(subject, 1, quota);
+  await generate(cluster.endpoint(0), { ...many, kind: "txn", clients: 100, total: total / 4 });
+  const loadedMb = usageOf(cluster.pid(0)).peakMb;
+  await cluster.kill(0);
+  const seconds = (await cluster.run(0)) / 1000;
+  return { loadedMb, seconds, restartedMb: usageOf(cluster.pid(0)).peakMb };
+}
+
+/** The time that an empty member needs for 1 GiB in values of 1 KiB. */
+async function catchUp(subject: Subject): Promise<Figures> {
+  await using cluster = await BenchCluster.start(subject, 3, quota);
+  const leader = await cluster.leader();
+  const replaced = (leader + 1) % cluster.size;
+  await cluster.kill(replaced);
+  await generate(cluster.endpoint(leader), { ...some, kind: "txn", valueBytes: 1024, total: 2 ** 18 });
+  await cluster.replace(replaced);
+  const started = performance.now();
+  await cluster.run(replaced);
+  await cluster.caughtUp(replaced);
+  return { seconds: (performance.now() - started) / 1000 };
+}
+
+/** Medians of each figure: ours, and etcd's. */
+async function byTurns(
+  runs: number,
+  once: (subject: Subject) => Promise<Figures>,
+): Promise<[Figures, Figures]> {
+  const ours: Figures[] = [];
+  const theirs: Figures[] = [];
+  for (let run = 0; run < runs; run++) {
+    ours.push(await once(argosy));
+    theirs.push(await once(currentEtcd));
+  }
+  const medians = (all: Figures[]): Figures =>
+    Object.fromEntries(
+      Object.keys(all[0]!).map((name) => [
+        name,
+        all.map((run) => run[name]!).sort((a, b) => a - b)[runs >> 1]!,
+      ]),
+    );
+  return [medians(ours), medians(theirs)];
+}
+
+const row = (...cells: unknown[]): void => console.log(`| ${cells.join(" | ")} |`);
+const pair = (both: Figures[], name: string, digits = 0): string =>
+  Number.isNaN(both[0]![name]) ? "" : both.map((figures) => figures[name]!.toFixed(digits)).join(" / ");
+const ratio = ([ours, theirs]: Figures[], name: string): string => (ours![name]! / theirs![name]!).toFixed(2);
+
+const { values, positionals } = parseArgs({
+  args: process.argv.slice(3),
+  allowPositionals: true,
+  options: { runs: { type: "string", default: "3" } },
+});
+const runs = Number(values.runs);
+const known = [...Object.keys(workloads), "keys", "catch-up"];
+const chosen = positionals.length > 0 ? positionals : Object.keys(workloads);
+if (!Number.isInteger(runs) || runs < 1 || chosen.some((name) => !known.includes(name))) {
+  console.error(`bench: --runs must be a positive integer, and the workloads are ${known.join(", ")}`);
+  process.exit(2);
+}
+
+console.log(`${await buildTools()}; ${cpus().length} CPUs, ${cpus()[0]?.model}; runs: ${runs}`);
+console.log("Pairs are Argosy / etcd. Ratios are Argosy's median divided by etcd's.\n");
+row(
+  "Workload (connections x clients)",
+  "Per second",
+  "Ratio",
+  "Goal",
+  "p99 ratio",
+  "Peak MB",
+  "CPU µs per request",
+  "Bytes written per byte",
+);
+row("---", ...Array(7).fill("--:"));
+for (const workload of chosen.flatMap((name) => workloads[name] ?? [])) {
+  const both = await byTurns(runs, (subject) => measure(subject, workload));
+  const rate = [pair(both, "perSecond"), ratio(both, "perSecond"), workload.goal ?? ""];
+  const cost = [pair(both, "peakMb"), pair(both, "cpuMicroseconds"), pair(both, "written", 1)];
+  row(workload.title, ...rate, ratio(both, "p99Ms"), ...cost);
+}
+for (const total of chosen.includes("keys") ? [300_000, 3_000_000] : []) {
+  const both = await byTurns(runs, (subject) => restart(subject, total));
+  console.log(
+    `\n${total} keys: peak ${pair(both, "loadedMb")} MB while writing; ` +
+      `restart in ${pair(both, "seconds", 1)} s with a peak of ${pair(both, "restartedMb")} MB`,
+  );
+}
+if (chosen.includes("catch-up"))
+  console.log(`\nA new member has 1 GiB after ${pair(await byTurns(runs, catchUp), "seconds", 1)} s`);
