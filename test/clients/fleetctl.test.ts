@@ -6,14 +6,13 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import process from "node:process";
 import { isDeepStrictEqual } from "node:util";
 import { type Test, test } from "tap";
 import { fleetctlFront } from "../../src/cli/compat/fleetctl/front.ts";
 import { type FleetWorld, startFleetWorld } from "../support/fleet-world.ts";
 import { until } from "../support/until.ts";
 import { call } from "../unit/cli/fake-terminal.ts";
-import { buildForeign, clientsDirectory, run } from "./foreign-client.ts";
+import { buildForeign, buildGo } from "./foreign-client.ts";
 
 interface Printed {
   readonly code: number;
@@ -30,21 +29,8 @@ const text = "[Unit]\nDescription=Sleeps\n\n[Service]\nExecStart=/bin/sleep 100\
 test("the original fleetctl", async (t) => {
   const program = await buildForeign(t, { name: "fleetctl", tools: ["go"] }, async (cache) => {
     const file = join(cache, "fleetctl");
-    await run(
-      "go",
-      [
-        "build",
-        "-gcflags=all=-N -l",
-        `-ldflags=-s -w -X ${source}/version.Version=1.0.0`,
-        "-o",
-        file,
-        `${source}/fleetctl`,
-      ],
-      {
-        cwd: join(clientsDirectory, "fleet"),
-        env: { ...process.env, CGO_ENABLED: "0" },
-      },
-    );
+    const flags = `-ldflags=-s -w -X ${source}/version.Version=1.0.0`;
+    await buildGo("fleet", [flags, "-o", file, `${source}/fleetctl`]);
     return file;
   });
   if (program === undefined) return;
