@@ -13,7 +13,7 @@
  *     delete [c, g)        -> ranks 1 to 3: d and f
  *     delete [d\0, f)      -> ranks 2 to 2: nothing, so it concerns nobody and is forgotten
  */
-import { toLatin1 } from "../base/bytes.ts";
+import { equalBytes, toLatin1 } from "../base/bytes.ts";
 import { KvError } from "./errors.ts";
 import type * as wire from "./wire/messages.ts";
 
@@ -37,6 +37,8 @@ interface Owned {
   readonly until: number;
 }
 
+const fewOperationsMax = 8;
+
 const nothing: Touched = { isTxn: false, puts: [], deletes: [] };
 
 /**
@@ -44,12 +46,36 @@ const nothing: Touched = { isTxn: false, puts: [], deletes: [] };
  * grows with, besides the sort of the names.
  */
 export function checkTxnKeys(request: wire.TxnRequest): number {
+  const { success, failure } = request;
+  if (isFewPuts(success) && isFewPuts(failure)) {
+    checkFewPuts(success);
+    checkFewPuts(failure);
+    return success.length + failure.length;
+  }
   const names = new Set<string>();
   collectPuts(request, names);
   const check = new Check([...names].sort());
   check.branch(request.success);
   check.branch(request.failure);
   return check.compared;
+}
+
+/** Most branches are a few puts and reads, for which comparing every pair is cheaper than sorting. */
+function isFewPuts(operations: readonly wire.RequestOp[]): boolean {
+  return (
+    operations.length <= fewOperationsMax &&
+    operations.every(({ request_txn, request_delete_range }) => !request_txn && !request_delete_range)
+  );
+}
+
+function checkFewPuts(operations: readonly wire.RequestOp[]): void {
+  for (let i = 1; i < operations.length; i++) {
+    const put = operations[i]!.request_put;
+    for (let j = 0; put && j < i; j++) {
+      const other = operations[j]!.request_put;
+      if (other && equalBytes(put.key, other.key)) refuse();
+    }
+  }
 }
 
 class Check {
