@@ -9,7 +9,14 @@ const writing: readonly OfLog[] = [
     what: "a write is acknowledged before it is on disk",
     file: "src/storage/wal/segment-writer.ts",
     find: "written = await this.#file.write(bytes, this.#offset);",
-    replace: "written = bytes.length;\n      void this.#file.write(bytes, this.#offset).catch(() => {});",
+    replace: "written = (this.#file.write(bytes, this.#offset).catch(() => {}), bytes.length);",
+  },
+  {
+    name: "blocking-write-unchecked",
+    what: "a partial write on the event loop's thread is acknowledged",
+    file: "src/storage/wal/segment-writer.ts",
+    find: "written = this.#file.writeSync(bytes, this.#offset);",
+    replace: "written = (this.#file.writeSync(bytes, this.#offset), bytes.length);",
   },
   {
     name: "short-write-accepted",

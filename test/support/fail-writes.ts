@@ -8,15 +8,19 @@ const target = "/src/storage/wal/real-files.ts";
 const find = "fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {";
 const replace = `fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
         if (globalThis.diskIsDead) error = Object.assign(new Error("EIO: i/o error, write"), { code: "EIO" });`;
+const findSync = "return fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);";
+const replaceSync = `const written = fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);
+    if (globalThis.diskIsDead) throw Object.assign(new Error("EIO: i/o error, write"), { code: "EIO" });
+    return written;`;
 
 registerHooks({
   load(url, context, nextLoad) {
     const loaded = nextLoad(url, context);
     if (!url.endsWith(target)) return loaded;
     const source = String(loaded.source);
-    if (source.split(find).length !== 2)
+    if (source.split(find).length !== 2 || !source.includes(findSync))
       throw new Error(`${target} has changed: adapt test/support/fail-writes.ts`);
-    return { ...loaded, source: source.replace(find, replace) };
+    return { ...loaded, source: source.replace(find, replace).replace(findSync, replaceSync) };
   },
 });
 

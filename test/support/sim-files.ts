@@ -14,7 +14,13 @@
 import { dirname } from "node:path";
 import { Instant } from "../../src/base/ids.ts";
 import type { Clock } from "../../src/base/ports.ts";
-import type { DurableFile, FillableFile, LogFiles, ReadableFile } from "../../src/storage/wal/log-files.ts";
+import type {
+  DurableFile,
+  FillableFile,
+  LogFiles,
+  LoopTimes,
+  ReadableFile,
+} from "../../src/storage/wal/log-files.ts";
 import type { SeededRandom } from "./random.ts";
 import { SimInode } from "./sim-inode.ts";
 import { SimNames } from "./sim-names.ts";
@@ -43,6 +49,9 @@ interface InFlight {
   readonly position: number;
   readonly before: Buffer;
   readonly stamp: number;
+  readonly taken: number;
+  readonly failed: boolean;
+  readonly path: string;
 }
 
 export class SimDisk {
@@ -69,6 +78,12 @@ export class SimDisk {
     if (this.#process?.alive) throw new Error("the process before is still alive");
     this.#process = new SimProcessFiles(this, clock);
     return this.#process;
+  }
+
+  /** An event loop that sleeps now and then, so that the log alternates between blocking writes and the thread pool. */
+  loop(clock: Clock = this.clock): LoopTimes {
+    let idleMs = 0;
+    return { now: () => clock.now(), idleMs: () => (this.random.chance(0.1) ? ++idleMs : idleMs) };
   }
 
   /** kill -9: what was asked and not answered happened, happened in the kernel's cache only, or did not happen. */
@@ -163,6 +178,7 @@ class SimProcessFiles implements LogFiles {
     return {
       size: inode.bytes.length,
       write: (bytes, position) => this.#writeDurable(inode, bytes, position, path),
+      writeSync: (bytes, position) => this.#finishWrite(this.#beginWrite(inode, bytes, position, path)),
       close() {},
     };
   }
@@ -208,6 +224,15 @@ class SimProcessFiles implements LogFiles {
         if (failed) throw refusal("EIO", path);
         return taken;
       },
+      allocate: async (position, length) => {
+        await this.#turn();
+        const missing = Math.max(0, position + length - inode.bytes.length);
+        // Some files have no fallocate, and on a full disk it fails after taking what there is.
+        if (this.#disk.random.chance(0.2)) return false;
+        const taken = Math.min(missing, this.#disk.freeBytes());
+        inode.write(Buffer.alloc(taken), inode.bytes.length);
+        return taken === missing;
+      },
       sync: async () => {
         const { stamp } = inode;
         await this.#turn();
@@ -222,13 +247,23 @@ class SimProcessFiles implements LogFiles {
   }
 
   async #writeDurable(inode: SimInode, bytes: Uint8Array, position: number, path: string): Promise<number> {
+    const write = this.#beginWrite(inode, bytes, position, path);
+    await this.#turn();
+    return this.#finishWrite(write);
+  }
+
+  #beginWrite(inode: SimInode, bytes: Uint8Array, position: number, path: string): InFlight {
     this.#assertAlive();
     const { taken, failed } = this.#take(inode, bytes, position, path);
     const before = Buffer.from(inode.bytes.subarray(position, position + taken));
     const stamp = inode.write(bytes.subarray(0, taken), position);
-    const inFlight = { inode, position, before, stamp };
+    const inFlight = { inode, position, before, stamp, taken, failed, path };
     this.#disk.inFlight.add(inFlight);
-    await this.#turn();
+    return inFlight;
+  }
+
+  #finishWrite(inFlight: InFlight): number {
+    const { inode, stamp, taken, failed, path } = inFlight;
     this.#disk.inFlight.delete(inFlight);
     if (failed || this.#disk.random.chance(this.#disk.faults.syncFails)) {
       inode.failSync(this.#disk.random);

@@ -34,3 +34,19 @@ export async function writeZeros(
     await file.close();
   }
 }
+
+/** Reserves [from, to) of a new file without writing it, or writes zeros where that fails. Throws what the file system says. */
+export async function reserve(
+  files: LogFiles,
+  path: string,
+  range: { readonly from: number; readonly to: number },
+  stop: () => boolean,
+): Promise<void> {
+  const file = await files.openToFill(path);
+  try {
+    if (await file.allocate(range.from, range.to - range.from)) return await file.sync();
+  } finally {
+    await file.close();
+  }
+  await writeZeros(files, path, range, stop);
+}

@@ -37,12 +37,23 @@ export interface DurableFile {
   readonly size: number;
   /** One positioned write, durable when it resolves with the bytes written. `bytes` must not change until then. */
   write(bytes: Uint8Array, position: number): Promise<number>;
+  /** The same on the calling thread. */
+  writeSync(bytes: Uint8Array, position: number): number;
   close(): void;
 }
 
 export interface FillableFile {
   /** One positioned write; resolves with the bytes written, which need `sync`. */
   write(bytes: Uint8Array, position: number): Promise<number>;
+  /** Reserves disk space that reads as zeros, without writing it; needs `sync`. False if that failed or is not supported. */
+  allocate(position: number, length: number): Promise<boolean>;
   sync(): Promise<void>;
   close(): Promise<void>;
+}
+
+/** The clocks of the event loop, in milliseconds. */
+export interface LoopTimes {
+  now(): number;
+  /** Total time spent waiting for events. */
+  idleMs(): number;
 }

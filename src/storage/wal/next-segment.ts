@@ -1,11 +1,11 @@
 /**
- * Prepares the file of the next segment while the present one fills, so that a rotation does not wait for 64 MiB of
- * zeros. A preparation that fails is tried again by the rotation, which then reports it; except for a full disk: that is
+ * Prepares the file of the next segment while the present one fills, so that a rotation does not wait for
+ * it. A preparation that fails is tried again by the rotation, which then reports it; except for a full disk: that is
  * waited out, because nothing of the log has been touched. The rotation needs no room beyond this file.
  */
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
-import { writeZeros } from "./fill.ts";
+import { reserve, writeZeros } from "./fill.ts";
 import type { LogFiles } from "./log-files.ts";
 
 /** Who keeps account of the disk. */
@@ -24,6 +24,9 @@ export const noAccount: LogRoom = {
   },
 };
 
+/** A segment that is filled with zeros is short, so that few zeros are wasted when the load rises. */
+const zeroedBytesMax = 8 * 1024 * 1024;
+
 export class NextSegment {
   readonly path: string;
   readonly #bytes: number;
@@ -40,11 +43,12 @@ export class NextSegment {
     this.#room = modules.room;
   }
 
-  /** Begins to prepare, unless that has begun. */
-  start(): void {
+  /** Begins to prepare, unless that has begun. Written zeros make small writes faster, but double the bytes written. */
+  start(withZeros: boolean): void {
     if (this.#ready) return;
-    const bytes = this.#room.segmentBytes(this.#bytes);
-    this.#ready = this.#fill(0, bytes, () => this.#stopped).then(
+    const bytes = this.#room.segmentBytes(withZeros ? Math.min(this.#bytes, zeroedBytesMax) : this.#bytes);
+    const fill = withZeros ? writeZeros : reserve;
+    this.#ready = fill(this.#files, this.path, { from: 0, to: bytes }, () => this.#stopped).then(
       () => (this.#stopped ? 0 : bytes),
       () => 0,
     );
@@ -52,13 +56,13 @@ export class NextSegment {
 
   /** Resolves when a file of at least `bytesMin` is there; it is the caller's now. Throws what the file system says. */
   async take(bytesMin: number): Promise<string> {
-    this.start();
+    this.start(false);
     let bytes = (await this.#ready) ?? 0;
     this.#ready = null;
     while (bytes === 0 || bytes < bytesMin) {
       const wanted = Math.max(bytesMin, bytes === 0 ? this.#room.segmentBytes(this.#bytes) : 0);
       try {
-        await this.#fill(bytes, wanted, () => false);
+        await reserve(this.#files, this.path, { from: bytes, to: wanted }, () => false);
         bytes = wanted;
       } catch (error) {
         if (errnoOf(error) !== "ENOSPC") throw error;
@@ -76,9 +80,5 @@ export class NextSegment {
     this.#stopped = true;
     if ((await this.#ready) === null) return;
     await this.#files.unlink(this.path).catch(() => {});
-  }
-
-  #fill(from: number, to: number, stop: () => boolean): Promise<void> {
-    return writeZeros(this.#files, this.path, { from, to }, stop);
   }
 }

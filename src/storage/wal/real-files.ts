@@ -2,9 +2,16 @@
 import fs from "node:fs";
 import { mkdir, open, readdir, rename, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
+import { performance } from "node:perf_hooks";
 import { errnoOf } from "../../base/errors.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
-import type { DurableFile, FillableFile, LogFiles, ReadableFile } from "./log-files.ts";
+import { fallocate } from "./fallocate.ts";
+import type { DurableFile, FillableFile, LogFiles, LoopTimes, ReadableFile } from "./log-files.ts";
+
+export const realLoop: LoopTimes = {
+  now: () => performance.now(),
+  idleMs: () => performance.nodeTiming.idleTime,
+};
 
 export const realFiles: LogFiles = {
   async makeDirectory(path) {
@@ -29,6 +36,7 @@ async function openToFill(path: string): Promise<FillableFile> {
   const handle = await open(path, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o600);
   return {
     write: async (bytes, position) => (await handle.write(bytes, 0, bytes.length, position)).bytesWritten,
+    allocate: (position, length) => fallocate(handle.fd, position, length),
     sync: () => handle.sync(),
     close: () => handle.close(),
   };
@@ -69,6 +77,10 @@ class OpenDurable implements DurableFile {
         else resolve(written);
       });
     });
+  }
+
+  writeSync(bytes: Uint8Array, position: number): number {
+    return fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);
   }
 
   close(): void {

@@ -3,15 +3,23 @@ import { ByteWriter } from "../codec/byte-writer.ts";
 import { type RecordPlace, writeRecord } from "./record.ts";
 import { recordTypeOf, type WalRecord, writeBody } from "./record-body.ts";
 
-/** A larger buffer than this is given back after use. */
-const keptBytesMax = 1024 * 1024;
+/** The log splits a batch into writes of this size. Only a single larger entry exceeds it. */
+export const writeBytesMax: number = 2 * 1024 * 1024;
+const smallBufferBytes = 64 * 1024;
 
 export class RecordBatch {
-  #writer = new ByteWriter(16 * 1024);
+  #writer = new ByteWriter(smallBufferBytes);
   #checksum: number;
 
   constructor(checksum: number) {
     this.#checksum = checksum;
+  }
+
+  /** Makes room for a write of `bytes`, so that encoding copies nothing twice. A large buffer is kept while writes are large. */
+  prepare(bytes: number, writesAreSmall: boolean): void {
+    const usual = writesAreSmall && bytes <= smallBufferBytes ? smallBufferBytes : writeBytesMax;
+    const capacity = Math.max(usual, bytes);
+    if (this.#writer.capacity !== capacity) this.#writer = new ByteWriter(capacity);
   }
 
   /**
@@ -19,7 +27,6 @@ export class RecordBatch {
    * has to be written, in order.
    */
   encode(records: readonly WalRecord[], place: RecordPlace): Buffer {
-    if (this.#writer.capacity > keptBytesMax) this.#writer = new ByteWriter(16 * 1024);
     const writer = this.#writer;
     writer.reset();
     let begin = true;

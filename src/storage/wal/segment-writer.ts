@@ -1,5 +1,5 @@
 /**
- * The segment that is being written: preallocated with zeros and opened O_DSYNC, so that one write is write and sync in a
+ * The segment that is being written: preallocated and opened O_DSYNC, so that one write is write and sync in a
  * single trip to the thread pool.
  */
 import { join } from "node:path";
@@ -41,10 +41,14 @@ export class SegmentWriter {
   }
 
   /** One write, durable when it resolves. Throws StorageError; what is on disk is unknown then. */
-  async write(bytes: Uint8Array): Promise<void> {
+  async write(bytes: Uint8Array, mayBlock = false): Promise<void> {
     let written: number;
     try {
-      written = await this.#file.write(bytes, this.#offset);
+      if (mayBlock) {
+        // Peer connections flush in ticks that are already queued. Followers must write while this member does, not afterwards.
+        await new Promise((resolve) => process.nextTick(resolve));
+        written = this.#file.writeSync(bytes, this.#offset);
+      } else written = await this.#file.write(bytes, this.#offset);
     } catch (cause) {
       throw writeFailed(this.path, cause);
     }

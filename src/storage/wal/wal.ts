@@ -16,16 +16,17 @@ import type { Entry, HardState, SnapshotMeta } from "../../raft/entry.ts";
 import { beginLog, headOf } from "./begin.ts";
 import { confirm } from "./confirm.ts";
 import { StorageError, WalError } from "./errors.ts";
-import type { LogFiles } from "./log-files.ts";
+import type { LogFiles, LoopTimes } from "./log-files.ts";
 import { type LogRoom, NextSegment, noAccount } from "./next-segment.ts";
-import { realFiles } from "./real-files.ts";
+import { realFiles, realLoop } from "./real-files.ts";
 import { recordBytes } from "./record.ts";
-import { RecordBatch } from "./record-batch.ts";
+import { RecordBatch, writeBytesMax } from "./record-batch.ts";
 import { entryRecordBytes, type WalMetadata, type WalRecord } from "./record-body.ts";
 import { holdsLog, type Recovered, type Repair, recover } from "./recovery.ts";
 import type { WalState } from "./replay.ts";
 import { type SegmentName, segmentFile } from "./segment-name.ts";
 import { nameSegment, SegmentWriter, writeFailed } from "./segment-writer.ts";
+import { WritePolicy } from "./write-policy.ts";
 
 export interface WalOptions {
   /** Made if it does not exist; its parent must. */
@@ -46,6 +47,8 @@ export interface WalModules {
   readonly logger: Logger;
   /** Node's fs unless given; the simulation brings a disk of its own. */
   readonly files?: LogFiles;
+  /** Those of this thread unless given. */
+  readonly loop?: LoopTimes;
   /** Without it a full disk fails the rotation, and with it the log. */
   readonly room?: LogRoom;
 }
@@ -70,6 +73,8 @@ export class Wal {
   readonly #metadata: WalMetadata;
   readonly #logger: Logger;
   readonly #files: LogFiles;
+  readonly #loop: LoopTimes;
+  readonly #policy = new WritePolicy();
   readonly #batch: RecordBatch;
   readonly #next: NextSegment;
   readonly #older: SegmentName[];
@@ -120,6 +125,7 @@ export class Wal {
     this.#metadata = options.metadata;
     this.#logger = modules.logger;
     this.#files = modules.files ?? realFiles;
+    this.#loop = modules.loop ?? realLoop;
     this.#batch = new RecordBatch(recovered.checksum);
     this.#next = new NextSegment(
       { directory: options.directory, bytes: segmentBytesOf(options) },
@@ -144,7 +150,7 @@ export class Wal {
   }
 
   /**
-   * One write. With `sync` it is durable when it resolves. Calls may overlap; they are written in order, so the caller
+   * One write per 2 MiB. With `sync` it is durable when it resolves. Calls may overlap; they are written in order, so the caller
    * bounds how many there are. Throws StorageError, and from then on always.
    */
   append(batch: WalBatch): Promise<void> {
@@ -184,15 +190,28 @@ export class Wal {
     }
     if (!batch.sync && entries.length === 0) return;
     this.#checkOrder(entries);
+    let from = 0;
+    do from = await this.#writeEntries(entries, from);
+    while (from < entries.length);
+  }
+
+  /** Writes as many entries from position `from` on as fit in one write. Returns the position of the next one. */
+  async #writeEntries(entries: readonly Entry[], from: number): Promise<number> {
+    const records: WalRecord[] = [];
     let bytes = 0;
-    const records = entries.map((entry): WalRecord => {
-      bytes += entryRecordBytes(entry);
-      return { type: "entry", entry };
-    });
+    let end = from;
+    for (; end < entries.length; end++) {
+      const entry = entries[end]!;
+      const size = entryRecordBytes(entry);
+      if (end > from && bytes + size > writeBytesMax - hardStateBytes - sealBytes) break;
+      records.push({ type: "entry", entry });
+      bytes += size;
+    }
     await this.#write(records, bytes);
     this.#bytes += bytes;
     this.bytesWritten += bytes;
-    this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
+    this.#lastIndex = entries[end - 1]?.index ?? this.#lastIndex;
+    return end;
   }
 
   /** What `recover` would refuse must not be written. */
@@ -225,8 +244,14 @@ export class Wal {
     if (!this.#segment.fits(needed)) await this.#rotate(needed);
     const all = dirty ? [{ type: "hard-state", hardState: this.#hardState } as const, ...records] : records;
     this.#hardStateDirty = false;
-    await this.#segment.write(this.#batch.encode(all, this.#segment.place));
-    if (this.#segment.halfFull) this.#next.start();
+    const policy = this.#policy;
+    this.#batch.prepare(needed, policy.writesAreSmall);
+    const encoded = this.#batch.encode(all, this.#segment.place);
+    const size = { entries: records.length, bytes: needed };
+    const started = this.#loop.now();
+    await this.#segment.write(encoded, policy.mayBlock(size));
+    policy.written(size, this.#loop.now() - started, this.#loop.idleMs());
+    if (this.#segment.halfFull) this.#next.start(policy.writesAreSmall);
   }
 
   /**

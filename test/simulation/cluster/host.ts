@@ -270,7 +270,7 @@ export class Host {
         existing: this.state.exists,
         segmentBytes: plan.segmentBytes,
       },
-      { logger, files, room },
+      { logger, files, room, loop: this.disk.loop(process) },
     );
     scope.defer(() => wal.close());
     const { database, databases } = this.state.open(process);

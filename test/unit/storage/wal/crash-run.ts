@@ -109,17 +109,20 @@ class Life {
   readonly #clock: VirtualClock;
   readonly #random: SeededRandom;
   readonly #model: Model;
+  /** Small batches only, which the log may write on the event loop's thread. */
+  readonly #isLight: boolean;
 
   constructor(disk: SimDisk, clock: VirtualClock, random: SeededRandom, model: Model) {
     this.#disk = disk;
     this.#clock = clock;
     this.#random = random;
     this.#model = model;
+    this.#isLight = random.chance(0.3);
   }
 
   /** Null if the disk did not let it, or if it died before. */
   async open(seed: number): Promise<Wal | null> {
-    const modules = { logger: silent, files: this.#disk.start() };
+    const modules = { logger: silent, files: this.#disk.start(), loop: this.#disk.loop() };
     const stepsMax = this.#random.chance(0.1) ? this.#random.below(20) : 100_000;
     const opened = await this.#settled(Wal.open({ directory, metadata, segmentBytes }, modules), stepsMax);
     if (opened === "pending") return null;
@@ -180,7 +183,7 @@ class Life {
     const term = state.hardState.term + (random.chance(0.2) ? 1 : 0);
     const changed = term !== state.hardState.term || state.hardState.term === 0;
     const back = random.chance(0.2) ? random.below(Math.min(4, state.entries.length + 1)) : 0;
-    const many = random.chance(0.05) ? 40 : 4;
+    const many = this.#isLight ? 2 : random.chance(0.05) ? 40 : 4;
     const entries = Array.from({ length: 1 + random.below(many) }, (_, i) =>
       entry(last - back + 1 + i, term, "e".repeat(random.below(random.chance(0.1) ? 2000 : 200))),
     );
