@@ -54,9 +54,10 @@ export class LevelDatabases implements StateDatabases {
     this.#modules = modules;
   }
 
-  /** The database in use; `audited` is what its audit has just found. Throws LevelError. */
-  openCurrent(audited: Audit["rows"] = null): Promise<LevelStorage> {
-    return LevelStorage.open({ path: this.#generations.path, pendingBytesMax, audited }, this.#modules);
+  /** The database in use; `audited` is what its audit has just found. Verifies its value files by default. Throws LevelError. */
+  openCurrent(audited: Audit["rows"] = null, { auditsValues = true } = {}): Promise<LevelStorage> {
+    const { path } = this.#generations;
+    return LevelStorage.open({ path, pendingBytesMax, audited, auditsValues }, this.#modules);
   }
 
   async receive(
@@ -91,7 +92,7 @@ export class LevelDatabases implements StateDatabases {
     const { rows } = wasDamaged
       ? await auditDatabase(this.#generations.path, { withRows: true })
       : { rows: received };
-    return this.openCurrent(rows);
+    return this.openCurrent(rows, { auditsValues: wasDamaged });
   }
 }
 

@@ -60,6 +60,7 @@ export async function openStorage(
       logger: logger.child({ module: "level" }),
       timed: timed(clock, modules.meters.commitSeconds),
       room: (bytes) => disks.data.room(bytes),
+      diskIsLow: () => disks.data.isLow,
       failed: fatal,
     },
     wal: { logger: logger.child({ module: "wal" }), room: disks.log },

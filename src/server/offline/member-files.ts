@@ -5,6 +5,7 @@
 import { AgentError } from "../../base/errors.ts";
 import { silent } from "../../base/ports.ts";
 import { inspect, openDataDirectory } from "../../storage/data-dir/data-directory.ts";
+import { LevelError } from "../../storage/level/errors.ts";
 import { Generations } from "../../storage/level/generations.ts";
 import { LevelStorage } from "../../storage/level/level-storage.ts";
 import { LevelDatabases } from "../disk/level-databases.ts";
@@ -33,15 +34,11 @@ export async function withMemberFiles<Result>(
   try {
     const { damage } = await LevelDatabases.audit(data.db);
     const database = damage === null ? await Generations.pathIn(data.db) : null;
-    if (database === null) {
-      const problem = damage?.message ?? `${data.db} has no database yet`;
-      throw new OfflineError(
-        `${problem}. Start the member once to rebuild the database, then stop it and retry`,
-        { code: "offline.damaged", path },
-        { cause: damage },
-      );
-    }
-    const storage = await LevelStorage.open({ path: database }, { logger: silent });
+    if (database === null) throw damaged(path, damage?.message ?? `${data.db} has no database yet`, damage);
+    const storage = await LevelStorage.open({ path: database }, { logger: silent }).catch((error) => {
+      const isDamaged = error instanceof LevelError && error.code === "level.damaged";
+      throw isDamaged ? damaged(path, error.message, error) : error;
+    });
     try {
       return await work(storage);
     } finally {
@@ -50,4 +47,12 @@ export async function withMemberFiles<Result>(
   } finally {
     await data.close();
   }
+}
+
+function damaged(path: string, problem: string, cause: unknown): OfflineError {
+  return new OfflineError(
+    `${problem}. Start the member once to rebuild the database, then stop it and retry`,
+    { code: "offline.damaged", path },
+    { cause },
+  );
 }

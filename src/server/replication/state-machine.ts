@@ -24,7 +24,7 @@ export interface StateStorage {
 }
 
 /** Rows queued for level beyond which applying waits. */
-export const pendingBytesMax: number = 64 << 20;
+export const pendingBytesMax: number = 8 << 20;
 
 /** The clock is looked at once in so many entries, or rows: one entry may write thousands, and take a tenth of a millisecond. */
 const entriesPerClockCheck = 8;

@@ -16,6 +16,7 @@ import { type AuditOptions, auditAllTables } from "./audit-thread.ts";
 import { LevelError } from "./errors.ts";
 import { batchHeadBytes, packBatches } from "./log-rows.ts";
 import { type PackedRows, RowPacker } from "./packed-rows.ts";
+import { fileNumber } from "./values/format.ts";
 
 export interface AuditedDatabase {
   readonly bytes: number;
@@ -29,7 +30,8 @@ export async function auditDatabase(path: string, options: AuditOptions = {}): P
   // leveldb makes its lock and its notes first, CURRENT last: without more than these nothing was ever stored.
   if (names.every((name) => name === "LOCK" || name.startsWith("LOG"))) return { bytes: 0, rows: null };
   if (!names.includes("CURRENT")) {
-    if (!names.some((name) => numberOf(name, "ldb") !== null)) return { bytes: 0, rows: null };
+    if (!names.some((name) => (numberOf(name, "ldb") ?? fileNumber(name)) !== null))
+      return { bytes: 0, rows: null };
     throw damaged(join(path, "CURRENT"), 0, "the file is missing");
   }
   const manifest = await readManifestOf(path);

@@ -5,8 +5,8 @@
  *
  * The write-ahead log is the durability, so a batch may be late; it is synced all the same. leveldb, when it begins a new
  * log file, closes the old one without a sync: after a power cut unsynced batches could be lost while newer ones, and
- * their applied index, are there, and no replay would notice the hole. Synced batches leave no hole, and at most one in
- * `batchIntervalMs` keeps them out of the way of the write-ahead log.
+ * their applied index, are there, and no replay would notice the hole. Synced batches leave no hole. One is written per
+ * `batchIntervalMs` or `batchBytes`, which keeps them out of the way of the write-ahead log.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { equalBytes } from "../../base/bytes.ts";
@@ -17,20 +17,23 @@ import { syncDirectory } from "../../host/sync-directory.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
 import type { RowWrite, StoreRecords, StoreWrite } from "../../store/storage.ts";
 import { StorageError } from "../wal/errors.ts";
+import { BatchWriter, type BatchWriterOptions } from "./batch-writer.ts";
 import { LevelError } from "./errors.ts";
 import { firstRow, mergedRows } from "./merged-rows.ts";
-import { decodeMetaRow, encodeMetaRow, metaKey, metaRowVersion, storeRange } from "./meta-row.ts";
+import { decodeMetaRow, isSupported, metaKey, metaRowVersions, storeRange } from "./meta-row.ts";
 import { compactRange, type Database, openDatabase, openFailed } from "./open-database.ts";
 import { Overlay } from "./overlay.ts";
 import type { PackedRows } from "./packed-rows.ts";
 import { type Filled, fillDatabase, type Received, receiveSnapshot } from "./receive.ts";
 import { type Row, StreamEncoder } from "./stream-format.ts";
-import { LevelView } from "./view.ts";
+import type { ValueDisk } from "./values/appender.ts";
+import { isPointer } from "./values/format.ts";
+import { LevelView, type Pinned } from "./view.ts";
 
-export interface LevelOptions {
+export interface LevelOptions extends BatchWriterOptions {
   /** Directory of the database; made if it does not exist. */
   readonly path: string;
-  /** Above this much memory in queued rows `drained()` waits. 64 MiB unless given. */
+  /** Above this much memory in queued rows `drained()` waits. 8 MiB unless given. */
   readonly pendingBytesMax?: number;
   /** What an audit has found in the files a moment ago, or `receive` has written to them. */
   readonly audited?: readonly PackedRows[] | null;
@@ -47,12 +50,19 @@ export interface LevelModules {
    * writes next, gets the same error.
    */
   readonly failed?: (error: LevelError | StorageError) => void;
+  /** While true, values are not moved out of sparse files: moving needs disk space before it frees any. */
+  readonly diskIsLow?: () => boolean;
+  readonly valueDisk?: ValueDisk;
 }
 
 /** Rows read from level at a time, and about the size of one chunk of a snapshot stream. */
 const sliceRows = 512;
 /** Pause between two batches. Long enough that level takes a few percent of the disk's syncs, short for a replay. */
 const batchIntervalMs = 100;
+/** Queued rows of this size end the pause. */
+const batchBytes = 2 * 1024 * 1024;
+/** Bytes of sparse value files that one batch scans. A large batch scans more, so that reclaiming keeps up with writing. */
+const moveBytes = { min: 2 * 1024 * 1024, max: 16 * 1024 * 1024, perByteWritten: 2 };
 /** So long rows are put into a batch before the loop gets its turn: fewer than come in per turn under load must not be taken. */
 const batchTurnMs = 1;
 /** The clock is looked at once in so many rows. */
@@ -62,7 +72,9 @@ const sliceBytes = 128 * 1024;
 export class LevelStorage implements StoreRecords {
   readonly path: string;
   readonly #database: Database;
+  readonly #writer: BatchWriter;
   readonly #logger: Logger;
+  readonly #diskIsLow: () => boolean;
   readonly #timed: (write: () => Promise<void>) => Promise<void>;
   readonly #room: (bytes: number) => Promise<void>;
   readonly #failed: (error: LevelError | StorageError) => void;
@@ -90,14 +102,18 @@ export class LevelStorage implements StoreRecords {
       const row = database.getSync(metaKey);
       const meta = row
         ? decodeMetaRow(row)
-        : { version: metaRowVersion, appliedIndex: Index(0), received: null };
-      if (meta.version !== metaRowVersion) {
+        : { version: metaRowVersions.inline, appliedIndex: Index(0), received: null };
+      if (!isSupported(meta.version)) {
         throw new LevelError(
-          `${path} has format version ${meta.version}, but this release supports version ${metaRowVersion}; use a newer release`,
+          `${path} has format version ${meta.version}, but this release supports versions up to ${metaRowVersions.valueFiles}; use a newer release`,
           { code: "level.version", path, version: meta.version },
         );
       }
-      return new LevelStorage(options, { ...modules, database, meta });
+      const writer = await BatchWriter.open(
+        { ...options, version: meta.version },
+        { database, valueDisk: modules.valueDisk },
+      );
+      return new LevelStorage(options, { ...modules, database, writer, meta });
     } catch (error) {
       await database.close();
       throw error instanceof LevelError ? error : openFailed(path, error);
@@ -108,14 +124,17 @@ export class LevelStorage implements StoreRecords {
     options: LevelOptions,
     modules: LevelModules & {
       readonly database: Database;
+      readonly writer: BatchWriter;
       readonly meta: { readonly appliedIndex: Index; readonly received: SnapshotMeta | null };
     },
   ) {
     this.path = options.path;
-    this.#pendingBytesMax = options.pendingBytesMax ?? 64 * 1024 * 1024;
+    this.#pendingBytesMax = options.pendingBytesMax ?? 8 * 1024 * 1024;
     this.#audited = options.audited ?? null;
     this.#database = modules.database;
+    this.#writer = modules.writer;
     this.#logger = modules.logger;
+    this.#diskIsLow = modules.diskIsLow ?? (() => false);
     this.#timed = modules.timed ?? ((write) => write());
     this.#room = modules.room ?? (() => Promise.resolve());
     this.#failed = modules.failed ?? (() => {});
@@ -146,7 +165,8 @@ export class LevelStorage implements StoreRecords {
     const pending = this.#overlay.get(key);
     if (pending !== undefined) return pending.type === "put" ? pending.value : undefined;
     try {
-      return this.#database.getSync(key);
+      const row = this.#database.getSync(key);
+      return row !== undefined && isPointer(key, row) ? this.#writer.reader.get(key, row) : row;
     } catch (error) {
       throw this.#readFailed(error);
     }
@@ -162,6 +182,7 @@ export class LevelStorage implements StoreRecords {
     this.#overlay.add(batch);
     this.#appliedIndex = appliedIndex;
     this.#taken++;
+    if (this.#overlay.queuedBytes >= batchBytes) this.#hurry.resolve();
     this.#pumping ??= this.#pump();
   }
 
@@ -208,8 +229,12 @@ export class LevelStorage implements StoreRecords {
 
   /** All rows of the store in key order, in slices; as of now, whatever is written meanwhile. */
   async *rows(): AsyncGenerator<Row[]> {
-    await this.#settle();
-    yield* this.#slices(undefined);
+    const { pinned } = await this.#pin();
+    try {
+      yield* this.#slices(pinned);
+    } finally {
+      await pinned.release();
+    }
   }
 
   /**
@@ -217,32 +242,46 @@ export class LevelStorage implements StoreRecords {
    * be read to its end or returned, otherwise level keeps the old rows.
    */
   async snapshotChunks(): Promise<{ appliedIndex: Index; chunks: AsyncGenerator<Uint8Array> }> {
-    const { appliedIndex, snapshot } = await this.#pin();
-    return { appliedIndex, chunks: this.#encode(appliedIndex, snapshot) };
+    const { appliedIndex, pinned } = await this.#pin();
+    const chunks = this.#encode(appliedIndex, pinned);
+    // A generator that is returned before its first step skips its `finally`, which would keep value files forever.
+    await chunks.next();
+    return { appliedIndex, chunks };
   }
 
   /** The rows as of one applied index, to be read again and again. To be closed. */
   async view(): Promise<LevelView> {
-    const { appliedIndex, snapshot } = await this.#pin();
+    const { appliedIndex, pinned } = await this.#pin();
     const readFailed = (cause: unknown): unknown => this.#readFailed(cause);
-    return new LevelView({ appliedIndex }, { database: this.#database, snapshot, readFailed });
+    return new LevelView(
+      { appliedIndex },
+      { database: this.#database, pinned, values: this.#writer.reader, readFailed },
+    );
   }
 
   /**
-   * Merges the files of the database, so that the space of deleted rows is given back; in a thread of level's. Not to be called
+   * Rewrites value files that have dead records and merges LevelDB's tables, which frees the space of deleted rows. Not to be called
    * without room on the disk: level takes no more writes after a merge that found none, and does not say so here.
    */
   async compactFiles(): Promise<void> {
     await this.#settle();
+    const { table } = this.#writer;
+    table.defragment();
+    while (table.isDefragmenting && !this.#diskIsLow()) {
+      this.write([], this.#appliedIndex);
+      await this.#settle();
+    }
     await compactRange(this.#database, metaKey, storeRange.lt);
   }
 
-  async #pin(): Promise<{ appliedIndex: Index; snapshot: ReturnType<Database["snapshot"]> }> {
+  async #pin(): Promise<{ appliedIndex: Index; pinned: Pinned }> {
     await this.#settle();
     // Batches may go on; a snapshot falls between two of them, and its own meta row says which.
     const snapshot = this.#database.snapshot();
     const row = this.#database.getSync(metaKey, { snapshot });
-    return { appliedIndex: row ? decodeMetaRow(row).appliedIndex : Index(0), snapshot };
+    const unpin = this.#writer.retired.pin();
+    const release = (): Promise<void> => snapshot.close().finally(unpin);
+    return { appliedIndex: row ? decodeMetaRow(row).appliedIndex : Index(0), pinned: { snapshot, release } };
   }
 
   /**
@@ -274,6 +313,9 @@ export class LevelStorage implements StoreRecords {
         code: "storage.closed",
         path: this.path,
       });
+      this.#hurry.resolve();
+      await this.#pumping;
+      await this.#writer.close();
       await this.#database.close();
     }
   }
@@ -293,11 +335,13 @@ export class LevelStorage implements StoreRecords {
     // The rest of this turn of the loop joins the first batch.
     await Promise.resolve();
     try {
-      while (this.#written < this.#taken) {
+      while (this.#failure === null && (this.#written < this.#taken || this.#moves)) {
+        // `room` allows for twice the bytes and a few megabytes, which covers the values that the batch moves.
         await this.#room(this.#overlay.bytes);
+        const wanted = Math.max(moveBytes.min, moveBytes.perByteWritten * this.#overlay.bytes);
+        const toMove = this.#moves ? Math.min(moveBytes.max, wanted) : 0;
         const upTo = this.#taken;
-        const meta = encodeMetaRow(this.#appliedIndex, this.#received);
-        await this.#writeBatch(this.#overlay.take(), meta);
+        await this.#writeBatch(this.#overlay.take(), this.#appliedIndex, toMove);
         this.#overlay.done();
         this.#written = upTo;
         this.#wakeDrained();
@@ -312,6 +356,10 @@ export class LevelStorage implements StoreRecords {
     }
   }
 
+  get #moves(): boolean {
+    return !this.#closing && this.#writer.canMove && !this.#diskIsLow();
+  }
+
   /** Lets rows gather for the next batch, until somebody waits for them. */
   async #pause(): Promise<void> {
     const timer = setTimeout(() => this.#hurry.resolve(), batchIntervalMs);
@@ -321,8 +369,8 @@ export class LevelStorage implements StoreRecords {
   }
 
   /** One atomic batch, handed to level in slices so that a large one does not hold the loop. */
-  async #writeBatch(writes: Iterable<RowWrite>, meta: Uint8Array): Promise<void> {
-    const batch = this.#database.batch();
+  async #writeBatch(writes: Iterable<RowWrite>, appliedIndex: Index, toMove: number): Promise<void> {
+    const batch = this.#writer;
     let rows = 0;
     let end = performance.now() + batchTurnMs;
     for (const write of writes) {
@@ -332,8 +380,8 @@ export class LevelStorage implements StoreRecords {
       await nextTurn();
       end = performance.now() + batchTurnMs;
     }
-    batch.put(metaKey, meta);
-    await this.#timed(() => batch.write({ sync: true }));
+    await batch.move(toMove);
+    await this.#timed(async () => void (await batch.commit({ appliedIndex, received: this.#received })));
   }
 
   #wakeDrained(): void {
@@ -357,7 +405,9 @@ export class LevelStorage implements StoreRecords {
     const code = errnoOf(cause);
     // A synchronous read has no code for what the disk refuses, only leveldb's words.
     const isRefused = code === "LEVEL_IO_ERROR" || /^IO error: /.test(messageOf(cause));
-    if (code !== "LEVEL_CORRUPTION" && !isRefused) return cause;
+    const isDamaged =
+      code === "LEVEL_CORRUPTION" || (cause instanceof LevelError && cause.code === "level.damaged");
+    if (!isDamaged && !isRefused) return cause;
     const error = new LevelError(
       `cannot read ${this.path}: ${messageOf(cause)}. The member is stopping and will rebuild damaged data on its next start`,
       { code: "level.read-failed", path: this.path },
@@ -368,24 +418,23 @@ export class LevelStorage implements StoreRecords {
     return error;
   }
 
-  async *#encode(
-    appliedIndex: Index,
-    snapshot: ReturnType<Database["snapshot"]>,
-  ): AsyncGenerator<Uint8Array> {
+  /** The first chunk is empty, and `snapshotChunks` takes it. */
+  async *#encode(appliedIndex: Index, pinned: Pinned): AsyncGenerator<Uint8Array> {
     try {
+      yield new Uint8Array(0);
       const encoder = new StreamEncoder();
       yield encoder.head(appliedIndex);
-      for await (const rows of this.#slices(snapshot)) yield encoder.rows(rows);
+      for await (const rows of this.#slices(pinned)) yield encoder.rows(rows);
       yield encoder.end();
     } finally {
-      await snapshot.close();
+      await pinned.release();
     }
   }
 
-  async *#slices(snapshot: ReturnType<Database["snapshot"]> | undefined): AsyncGenerator<Row[]> {
+  async *#slices({ snapshot }: Pinned): AsyncGenerator<Row[]> {
     const iterator = this.#database.iterator({
       ...storeRange,
-      ...(snapshot ? { snapshot } : {}),
+      snapshot,
       highWaterMarkBytes: sliceBytes,
     });
     const next = (): Promise<Row[]> => {
@@ -397,13 +446,13 @@ export class LevelStorage implements StoreRecords {
     try {
       // While the caller looks at some rows, a thread of level's reads the next.
       for (let coming = next(); ; ) {
-        const rows = await coming.catch((error) => {
-          throw this.#readFailed(error);
-        });
+        const rows = await coming;
         if (rows.length === 0) return;
         coming = next();
-        yield rows;
+        yield* this.#writer.reader.resolve(rows);
       }
+    } catch (error) {
+      throw this.#readFailed(error);
     } finally {
       await iterator.close();
     }

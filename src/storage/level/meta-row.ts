@@ -12,10 +12,11 @@ import { readSnapshotMeta, writeSnapshotMeta } from "../codec/raft-values.ts";
 
 export const metaKey: Buffer = Buffer.from([0]);
 
-/** Rows of the store are in here: behind the meta row, in front of 0xff. */
-export const storeRange = { gt: metaKey, lt: Buffer.from([0xff]) };
+/** Rows of the store are in here: behind the meta row and the rows of value files, in front of 0xff. */
+export const storeRange = { gte: Buffer.from([1]), lt: Buffer.from([0xff]) };
 
-const version = 1;
+/** A database has version 2 only while it has value files, so that release 0.1.0 opens every database that it can read. */
+export const metaRowVersions = { inline: 1, valueFiles: 2 } as const;
 
 export interface MetaRow {
   readonly version: number;
@@ -25,7 +26,7 @@ export interface MetaRow {
   readonly received: SnapshotMeta | null;
 }
 
-export function encodeMetaRow(appliedIndex: Index, received: SnapshotMeta | null): Buffer {
+export function encodeMetaRow({ version, appliedIndex, received }: MetaRow): Buffer {
   const writer = new ByteWriter()
     .u32(version)
     .u64(appliedIndex)
@@ -37,12 +38,14 @@ export function encodeMetaRow(appliedIndex: Index, received: SnapshotMeta | null
 /** Throws ByteReaderError on damage. A newer version is returned with nothing but its number. */
 export function decodeMetaRow(bytes: Uint8Array): MetaRow {
   const reader = new ByteReader(bytes);
-  const found = reader.u32();
-  if (found !== version) return { version: found, appliedIndex: Index(0), received: null };
+  const version = reader.u32();
+  if (!isSupported(version)) return { version, appliedIndex: Index(0), received: null };
   const appliedIndex = Index(reader.u64());
   const received = reader.boolean() ? readSnapshotMeta(reader) : null;
   reader.end();
   return { version, appliedIndex, received };
 }
 
-export const metaRowVersion: number = version;
+export function isSupported(version: number): boolean {
+  return version === metaRowVersions.inline || version === metaRowVersions.valueFiles;
+}

@@ -61,3 +61,51 @@ export function openFailed(path: string, cause: unknown): LevelError {
     { cause },
   );
 }
+
+/** The methods that an implementation of abstract-level's chained batch provides (its README, "Private API for implementors"). */
+interface NativeBatch {
+  _put(key: Uint8Array, value: Uint8Array): void;
+  _del(key: Uint8Array): void;
+  _clear(): void;
+  _write(options: { readonly sync: boolean }): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** A native batch keeps its capacity, so one that grew beyond this is replaced. */
+const reusedBytesMax = 8 * 1024 * 1024;
+
+/**
+ * One native batch for all writes. The public API creates one per write and frees it only when V8 collects its handle, but V8
+ * does not know its size: under load they add up to more memory than the rest of the database.
+ */
+export class ReusedBatch {
+  readonly #database: Database;
+  #native: NativeBatch;
+  #bytes = 0;
+
+  constructor(database: Database) {
+    this.#database = database;
+    this.#native = database.batch() as unknown as NativeBatch;
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    this.#bytes += key.length + value.length;
+    this.#native._put(key, value);
+  }
+
+  del(key: Uint8Array): void {
+    this.#bytes += key.length;
+    this.#native._del(key);
+  }
+
+  /** The database must be open, and no row may be added until this resolves. */
+  async write(options: { readonly sync: boolean }): Promise<void> {
+    await this.#native._write(options);
+    this.#native._clear();
+    if (this.#bytes > reusedBytesMax) {
+      await this.#native.close();
+      this.#native = this.#database.batch() as unknown as NativeBatch;
+    }
+    this.#bytes = 0;
+  }
+}

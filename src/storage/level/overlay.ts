@@ -23,6 +23,11 @@ export class Overlay {
     return this.#queued.bytes + this.#writing.bytes;
   }
 
+  /** The part of `bytes` that the next `take` returns. */
+  get queuedBytes(): number {
+    return this.#queued.bytes;
+  }
+
   add(writes: readonly StoreWrite[]): void {
     for (const write of writes) {
       if (write.type === "run") this.#queued.addRun(write);

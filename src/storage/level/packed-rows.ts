@@ -7,6 +7,7 @@
  */
 import { RowScan } from "../../store/mvcc/row-scan.ts";
 import { Table } from "../../store/tables.ts";
+import { isPointer, pointerBytes } from "./values/format.ts";
 import { VarintReader } from "./varint-reader.ts";
 
 /** Of one table, or of all write logs: by key, each key once, with what it was last there. */
@@ -66,7 +67,8 @@ export class RowPacker {
     this.#reserve(key.length + (row?.length ?? 0));
     this.#put(key);
     this.#ends[2 * this.#rows] = this.#length;
-    if (row !== null && key[0] === Table.revision) this.#putBrief(row);
+    if (row !== null && isPointer(key, row)) this.#putPointed(row);
+    else if (row !== null && key[0] === Table.revision) this.#putBrief(row);
     else if (row !== null) this.#put(row);
     this.#ends[2 * this.#rows + 1] = this.#length;
     this.#marks[this.#rows] = 2 * sequence + (row === null ? 0 : 1);
@@ -100,6 +102,12 @@ export class RowPacker {
     }
     this.#keyBytes = length;
     return isNew;
+  }
+
+  /** A pointer carries the brief row, unless the value is not a change. */
+  #putPointed(pointer: Uint8Array): void {
+    if (pointer.length > pointerBytes) this.#put(pointer, pointerBytes);
+    else this.fail();
   }
 
   #putBrief(row: Uint8Array): void {

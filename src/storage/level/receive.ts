@@ -8,13 +8,15 @@
 import type { Index } from "../../base/ids.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
-import { encodeMetaRow, metaKey } from "./meta-row.ts";
+import { BatchWriter } from "./batch-writer.ts";
+import { metaKey, metaRowVersions } from "./meta-row.ts";
 import { compactRange, openDatabase } from "./open-database.ts";
 import { type PackedRows, RowPacker } from "./packed-rows.ts";
 import { damaged, decodeStream, type Row } from "./stream-format.ts";
 
-/** Rows of a received snapshot written at a time: putting them into a batch holds the loop, for some milliseconds. */
-const receiveBatchBytes = 256 * 1024;
+/** A batch ends at either limit: filling it blocks the event loop for a few milliseconds. */
+const batchBytesMax = 1024 * 1024;
+const batchRowsMax = 2048;
 /** Rows that are packed together: so few that no array of theirs becomes large, so many that there are few to merge. */
 const packedRowsMax = 16 * 1024;
 
@@ -40,9 +42,8 @@ export async function receiveSnapshot(
 ): Promise<Received> {
   const { meta } = options;
   const along = new RowsAlong();
-  along.add([[metaKey, encodeMetaRow(meta.index, meta)]]);
-  const filled = await fillDatabase(options, slicesOf(chunks, meta.index, along));
-  return { ...filled, packed: along.end() };
+  const { metaRow, ...filled } = await writeRows(options, slicesOf(chunks, meta.index, along));
+  return { ...filled, packed: along.end(metaRow) };
 }
 
 async function* slicesOf(
@@ -82,7 +83,9 @@ class RowsAlong {
     if (this.#rows >= packedRowsMax) this.#take();
   }
 
-  end(): readonly PackedRows[] | null {
+  end(metaRow: Uint8Array): readonly PackedRows[] | null {
+    this.#take();
+    this.#packer.add(metaKey, 0, metaRow);
     this.#take();
     const packed = this.#packed.filter((rows) => rows !== null);
     return this.#isSorted && packed.length === this.#packed.length ? packed : null;
@@ -95,34 +98,54 @@ class RowsAlong {
 }
 
 /** See `LevelStorage.fill`. */
-export async function fillDatabase(
+export async function fillDatabase(options: FillOptions, slices: Iterable<readonly Row[]>): Promise<Filled> {
+  const { rows, bytes } = await writeRows(options, slices);
+  return { rows, bytes };
+}
+
+async function writeRows(
   { path, meta }: FillOptions,
   slices: AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>,
-): Promise<Filled> {
+): Promise<Filled & { readonly metaRow: Uint8Array }> {
   const database = await openDatabase(path);
   const sum = { rows: 0, bytes: 0 };
-  let puts: Array<{ type: "put"; key: Uint8Array; value: Uint8Array }> = [];
-  let batchBytes = 0;
+  let writer: BatchWriter | undefined;
+  let writing = Promise.resolve();
   try {
-    for await (const rows of slices) {
-      for (const [key, value] of rows) {
-        puts.push({ type: "put", key, value });
-        batchBytes += key.length + value.length;
-      }
+    writer = await BatchWriter.open({ path, version: metaRowVersions.inline }, { database });
+    // The next batch is received and decoded while this one is written.
+    for await (const { rows, bytes } of batchesOf(slices)) {
+      await writing;
+      for (const [key, value] of rows) writer.put(key, value);
       sum.rows += rows.length;
-      if (batchBytes < receiveBatchBytes) continue;
-      sum.bytes += batchBytes;
-      await database.batch(puts);
-      puts = [];
-      batchBytes = 0;
+      sum.bytes += bytes;
+      writing = writer.spill();
+      writing.catch(() => {});
     }
-    sum.bytes += batchBytes;
-    await database.batch(puts);
+    await writing;
     await compactRange(database, metaKey, metaKey);
-    await database.put(metaKey, encodeMetaRow(meta.index, meta), { sync: true });
+    const metaRow = await writer.commit({ appliedIndex: meta.index, received: meta });
     await syncDirectory(path);
+    return { ...sum, metaRow };
   } finally {
+    await writing.catch(() => {});
+    await writer?.close();
     await database.close();
   }
-  return sum;
+}
+
+async function* batchesOf(
+  slices: AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>,
+): AsyncGenerator<{ readonly rows: readonly Row[]; readonly bytes: number }> {
+  let batch = { rows: [] as Row[], bytes: 0 };
+  for await (const rows of slices) {
+    for (const row of rows) {
+      batch.rows.push(row);
+      batch.bytes += row[0].length + row[1].length;
+    }
+    if (batch.bytes < batchBytesMax && batch.rows.length < batchRowsMax) continue;
+    yield batch;
+    batch = { rows: [], bytes: 0 };
+  }
+  yield batch;
 }

@@ -6,15 +6,23 @@ import type { Index } from "../../base/ids.ts";
 import { LevelError } from "./errors.ts";
 import type { Database } from "./open-database.ts";
 import type { Row } from "./stream-format.ts";
+import type { ValueReader } from "./values/reader.ts";
 
 /** Rows, and about the bytes, read from level at a time. */
 const sliceRows = 256;
 const sliceBytes = 128 * 1024;
 
+/** One state of the database, with the value files that it points to. */
+export interface Pinned {
+  readonly snapshot: ReturnType<Database["snapshot"]>;
+  release(): Promise<void>;
+}
+
 export class LevelView {
   readonly appliedIndex: Index;
   readonly #database: Database;
-  readonly #snapshot: ReturnType<Database["snapshot"]>;
+  readonly #pinned: Pinned;
+  readonly #values: ValueReader;
   readonly #readFailed: (cause: unknown) => unknown;
   /** Each holds the snapshot too. */
   readonly #iterators = new Set<ReturnType<Database["iterator"]>>();
@@ -24,14 +32,16 @@ export class LevelView {
     options: { readonly appliedIndex: Index },
     modules: {
       readonly database: Database;
-      readonly snapshot: ReturnType<Database["snapshot"]>;
+      readonly pinned: Pinned;
+      readonly values: ValueReader;
       /** What a reader gets for an error of level. */
       readonly readFailed: (cause: unknown) => unknown;
     },
   ) {
     this.appliedIndex = options.appliedIndex;
     this.#database = modules.database;
-    this.#snapshot = modules.snapshot;
+    this.#pinned = modules.pinned;
+    this.#values = modules.values;
     this.#readFailed = modules.readFailed;
   }
 
@@ -41,7 +51,7 @@ export class LevelView {
     const iterator = this.#database.iterator({
       gte: Buffer.from([table]),
       lt: Buffer.from([table + 1]),
-      snapshot: this.#snapshot,
+      snapshot: this.#pinned.snapshot,
       // A walk over everything must not push out what is read all the time.
       fillCache: false,
       highWaterMarkBytes: sliceBytes,
@@ -59,9 +69,12 @@ export class LevelView {
         const rows = await reading;
         if (rows.length === 0) return;
         reading = next();
-        yield rows;
+        yield* this.#values.resolve(rows);
       }
     } catch (error) {
+      // Closing may have removed the value files under this reader, which is not damage.
+      if (this.#closed && error instanceof LevelError)
+        throw new LevelError("the view is closed", { code: "level.view-closed" });
       throw this.#readFailed(error);
     } finally {
       this.#iterators.delete(iterator);
@@ -73,6 +86,6 @@ export class LevelView {
   async close(): Promise<void> {
     this.#closed = true;
     await Promise.all([...this.#iterators].map((iterator) => iterator.close()));
-    await this.#snapshot.close();
+    await this.#pinned.release();
   }
 }

@@ -1,8 +1,10 @@
 /** Builders for the tests of the rows on disk. */
+import fs from "node:fs";
 import { Index, MemberId, Term } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import type { SnapshotMeta } from "../../../../src/raft/entry.ts";
 import { LevelStorage } from "../../../../src/storage/level/level-storage.ts";
+import { StoredKeyValue } from "../../../../src/store/mvcc/record.ts";
 import type { RowRun, StoreWrite } from "../../../../src/store/storage.ts";
 
 export function openLevel(path: string, pendingBytesMax?: number): Promise<LevelStorage> {
@@ -64,4 +66,17 @@ export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Buffer
 /** `bytes` in pieces of `size`. */
 export async function* pieces(bytes: Buffer, size: number): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+}
+
+/** A row of the revision table whose value is `bytes` times `fill`. */
+export function change(bytes: number, fill = 1): Buffer {
+  const fields = { key: Buffer.from("k"), mod_revision: 1, value: Buffer.alloc(bytes, fill), last: true };
+  return Buffer.from(StoredKeyValue.encode(StoredKeyValue.create(fields)));
+}
+
+export function valueFiles(path: string): string[] {
+  return fs
+    .readdirSync(path)
+    .filter((name) => name.endsWith(".values"))
+    .sort();
 }
