@@ -1,6 +1,6 @@
 /**
- * When the memory that a burst of work leaves is given back: once the event loop is idle and the process is still much larger than it was
- * before. The start is the first burst. A busy process would miss the pages in the middle of its work. How it is done: spare-memory.ts.
+ * Decides when to return the memory that a burst of work has left: when the event loop has time to spare and the process is still much
+ * larger than before. The start is the first burst. spare-memory.ts does the work.
  */
 import { Instant } from "../base/ids.ts";
 import type { Clock, Timer } from "../base/ports.ts";
@@ -17,12 +17,13 @@ export interface MemoryHost {
   release(): Promise<void>;
 }
 
+const afterStartMs = 100;
 /** A collection is over when as much time has passed. */
 const lookEveryMs = 3_000;
 /** How often in a row it has to be found idle and too large: bursts that follow each other closely count as one. */
 const spareLooksMin = 3;
-/** Share of the time in which the loop of an idle agent works, with room. */
-const idleShare = 0.1;
+/** Event-loop utilization from which a collection would delay clients. A Kubernetes control plane never stops, but stays below it. */
+const busyShareMin = 0.5;
 /** Less than this is not worth the pages of the executable that have to come back. */
 const growthBytesMin = 12 * 1024 * 1024;
 
@@ -38,7 +39,12 @@ export class MemoryKeeper {
   constructor(modules: { clock: Clock; host: MemoryHost }) {
     this.#clock = modules.clock;
     this.#host = modules.host;
-    this.#timer = this.#lookLater();
+    // Most pages of the executable that the start has read are never needed again.
+    this.#timer = this.#clock.at(Instant(this.#clock.now() + afterStartMs), () => {
+      void this.#host.release();
+      this.#collect();
+      this.#timer = this.#lookLater();
+    });
   }
 
   stop(): void {
@@ -53,7 +59,7 @@ export class MemoryKeeper {
   }
 
   #look(): void {
-    if (this.#host.busyShare() >= idleShare) {
+    if (this.#host.busyShare() >= busyShareMin) {
       this.#spareLooks = 0;
       return;
     }
@@ -66,6 +72,10 @@ export class MemoryKeeper {
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     this.#spareLooks = bytes > this.#leastBytes + growthBytesMin ? this.#spareLooks + 1 : 0;
     if (this.#spareLooks < spareLooksMin) return;
+    this.#collect();
+  }
+
+  #collect(): void {
     this.#spareLooks = 0;
     this.#collecting = true;
     this.#host.beginCollection();

@@ -3,7 +3,7 @@
  * given back when the disk is full, and `disk-low`, an empty file that says so to the next process. Place in the map: host/,
  * driven by agent/disk-space.
  */
-import { randomBytes } from "node:crypto";
+import { randomFill } from "node:crypto";
 import { open, rename, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -42,10 +42,11 @@ export class DiskRoom {
   async makeReserve(bytes: number): Promise<void> {
     const temporary = `${this.#reserve}.tmp`;
     const file = await open(temporary, "w", 0o600);
+    const chunk = Buffer.allocUnsafeSlow(chunkBytes);
     try {
       for (let at = 0; at < bytes; ) {
-        const chunk = await promisify(randomBytes)(Math.min(chunkBytes, bytes - at));
-        const { bytesWritten } = await file.write(chunk, 0, chunk.length, at);
+        await promisify(randomFill)(chunk);
+        const { bytesWritten } = await file.write(chunk, 0, Math.min(chunkBytes, bytes - at), at);
         at += bytesWritten;
       }
       await file.sync();

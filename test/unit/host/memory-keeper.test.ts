@@ -38,17 +38,17 @@ async function started(): Promise<{ clock: HandClock; host: FakeHost }> {
   return { clock, host };
 }
 
-test("what the start left is given back once, when the loop is idle", async (t) => {
+test("free memory is returned right after the start, and again when the loop has time", async (t) => {
   const [clock, host] = [new HandClock(), new FakeHost()];
-  host.busy = 0.5;
+  host.busy = 0.9;
   const keeper = new MemoryKeeper({ clock, host });
   await clock.advance(60_000);
-  t.same(host.acts, [], "not while it works");
+  t.same(host.acts.splice(0), ["release", "collect"], "nothing more while it is busy");
   host.busy = 0.02;
   await clock.advance(20_000);
-  t.same(host.acts, ["collect", "release"]);
+  t.same(host.acts, ["release"]);
   await clock.advance(3_600_000);
-  t.same(host.acts, ["collect", "release"], "an idle hour changes nothing");
+  t.same(host.acts, ["release"], "an idle hour changes nothing");
   keeper.stop();
   t.equal(clock.pending, 0);
 });
@@ -70,14 +70,14 @@ test("what a burst left is given back after it", async (t) => {
 test("a burst that begins right after a release counts as well", async (t) => {
   const [clock, host] = [new HandClock(), new FakeHost()];
   new MemoryKeeper({ clock, host });
-  await clock.advance(12_000);
-  t.same(host.acts, ["collect", "release"]);
+  await clock.advance(3_100);
+  t.same(host.acts.splice(0), ["release", "collect", "release"]);
   host.busy = 0.9;
   host.mb = 120;
   await clock.advance(6_000);
   host.busy = 0.02;
   await clock.advance(20_000);
-  t.equal(host.acts.length, 4);
+  t.same(host.acts, ["collect", "release"]);
 });
 
 test("work that comes while garbage is collected puts the rest off", async (t) => {
@@ -111,4 +111,12 @@ test("memory that is in use is tried for once, not again and again", async (t) =
   host.mb = 520;
   await clock.advance(60_000);
   t.equal(host.acts.length, 4, "it has grown beyond what it needs now");
+});
+
+test("memory shrinks under a light, steady load", async (t) => {
+  const { clock, host } = await started();
+  host.mb = 300;
+  host.busy = 0.3;
+  await clock.advance(15_000);
+  t.equal(host.mb, 70);
 });
