@@ -9,15 +9,15 @@ export interface StoreOptions extends CheckOptions, KeyspaceOptions, WatchOption
 }
 
 /**
- * Recent past: 16 MiB covers some seconds of heavy writing, and an idle member keeps next to nothing. Fragments: the largest
+ * Recent past: 4 MiB spares watchers that are a little late a read from the database. Fragments: the largest
  * request plus 512 KiB, as in etcd.
  */
 export const defaultStoreOptions: StoreOptions = {
   txnOperationsMax: 128,
   leaseMinTtlSeconds: 2,
   keysPerStep: 512,
-  recentBytesMax: 16 * 1024 * 1024,
-  recentRevisionsMax: 16_384,
+  recentBytesMax: 4 * 1024 * 1024,
+  recentRevisionsMax: 4096,
   watchAnswersPendingMax: 4096,
   watchFragmentBytes: 1_572_864 + 512 * 1024,
   watchCatchUpRevisionsMax: 1000,
