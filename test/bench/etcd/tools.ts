@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { root, type Subject } from "../server.ts";
+import { argosy, root, type Subject } from "../server.ts";
 
 const run = promisify(execFile);
 const generator = join(root, "dist/bench/load");
@@ -14,11 +14,16 @@ export const currentEtcd: Subject = {
   words: ["--log-level", "error"],
 };
 
-/** Returns etcd's version. */
+/** Also drops both servers from the page cache, as after a boot. Returns etcd's version. */
 export async function buildTools(): Promise<string> {
   const cwd = import.meta.dirname;
   await run("go", ["build", "-o", generator, "."], { cwd });
   await run("go", ["build", "-o", currentEtcd.command, "go.etcd.io/etcd/server/v3"], { cwd });
+  // A file that was just written is cached in large pages, and a process is charged for all of each one that it touches.
+  for (const { command } of [argosy, currentEtcd]) {
+    await run("sync", [command]);
+    await run("dd", [`if=${command}`, "iflag=nocache", "count=0"]);
+  }
   return (await run(currentEtcd.command, ["--version"])).stdout.split("\n")[0]!;
 }
 
