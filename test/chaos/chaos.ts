@@ -76,7 +76,7 @@ export async function runChaos(options: ChaosOptions, modules: ChaosModules): Pr
     await startVoters(site, operator, voters);
     const companions = await site.accompany?.();
     const workload = startWorkload(
-      { seed, clients },
+      { seed, clients, largeValues: true },
       { clock: systemClock, kvOf: (client) => kvs[client % kvs.length]! },
     );
     const startMs = performance.now();

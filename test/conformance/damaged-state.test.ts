@@ -71,6 +71,22 @@ for (const [what, damage] of Object.entries(levelDamage)) {
   });
 }
 
+test("a damaged or missing value file: the state is what it was", async (t) => {
+  const { agent } = await filled(t);
+  await agent.start();
+  for (let i = 0; i < 20; i++)
+    await agent.agent.kv.put({ key: key(`large${i}`), value: Buffer.alloc(4000, `${i} `) });
+  const before = await seen(agent);
+  for (const damage of [(file: string) => flipBit(file, 0.5), fs.rmSync]) {
+    await agent.stop();
+    const database = databaseOf(agent.dataDir);
+    damage(filesOf(database, ".values")[0]!);
+    await agent.start();
+    t.equal(await seen(agent), before);
+    t.ok(fs.existsSync(`${database}.damaged`));
+  }
+});
+
 test("the damaged files are kept, those of the last time only", async (t) => {
   const { agent } = await filled(t);
   for (const kept of ["1.damaged", "2.damaged"]) {

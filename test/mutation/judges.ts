@@ -26,6 +26,11 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
     command: (first, count) => ["test/mutation/judge-wal.ts", ...range(first, count)],
     secondsPerSeedMax: 5,
   },
+  values: {
+    about: "the real database, copied at every disk operation: each copy holds the rows of one applied index",
+    command: (first, count) => ["test/mutation/judge-values.ts", ...range(first, count)],
+    secondsPerSeedMax: 30,
+  },
   cluster: {
     about: "whole agents under a plan of faults, the history of their clients judged",
     command: (first, count) => ["test/simulation/cluster/run.ts", "--quiet", ...range(first, count)],

@@ -3,11 +3,13 @@ import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { raftMutants } from "./mutants-raft.ts";
 import { serviceMutants } from "./mutants-services.ts";
+import { valueMutants } from "./mutants-values.ts";
 import { walMutants } from "./mutants-wal.ts";
 
 export const mutants: readonly Mutant[] = [
   ...raftMutants,
   ...walMutants,
+  ...valueMutants,
   ...clusterMutants,
   ...serviceMutants,
 ];

@@ -3,6 +3,7 @@ import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
 import { BuiltAgent, base64 } from "../support/built-agent.ts";
+import { databaseOf, filesOf } from "../support/damage.ts";
 import { until } from "../support/until.ts";
 import { contents, fill, rootToken } from "./contents.ts";
 import { noRelease, releasedExecutable } from "./released.ts";
@@ -40,6 +41,36 @@ for (const { name, signal, withoutDatabase, snapshots } of cases) {
     t.strictSame(await contents(agent), after, "and keeps them");
   });
 }
+
+test("large values of both releases are kept, and the released build refuses the new format", {
+  skip: noRelease,
+}, async (t) => {
+  const agent = await BuiltAgent.create();
+  t.teardown(() => agent.close());
+  const values = ["old", "new"].map((name) => ({
+    key: base64(`large/${name}`),
+    value: base64(name.repeat(5000)),
+  }));
+  const valueFiles = (): string[] => filesOf(databaseOf(agent.dataDir), ".values");
+  await agent.start({}, releasedExecutable);
+  await agent.v3("kv/put", values[0]);
+  await agent.stop();
+  await agent.start();
+  await agent.stop();
+  await t.resolves(agent.start({}, releasedExecutable), "opening alone does not change the format");
+  await agent.stop();
+
+  await agent.start();
+  await agent.v3("kv/put", values[1]);
+  await agent.stop();
+  t.equal(valueFiles().length, 1);
+  await t.rejects(agent.start({}, releasedExecutable), /did not start/);
+  await until("the error is logged", () => agent.log.includes("is in format 2"));
+  await agent.start();
+  await agent.v3("maintenance/defragment");
+  for (const { key, value } of values) t.equal((await agent.v3("kv/range", { key })).kvs[0].value, value);
+  t.same(readdirSync(join(agent.dataDir, "member/db")).sort(), ["1", "CURRENT"], "nothing was rebuilt");
+});
 
 test("a backup of the released build is restored", { skip: noRelease }, async (t) => {
   const agent = await BuiltAgent.create();

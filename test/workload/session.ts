@@ -14,6 +14,7 @@ import type { Recorder } from "./recorder.ts";
 import { makeCall } from "./wire-call.ts";
 
 export interface SessionOptions {
+  readonly largeValues?: boolean;
   readonly name: string;
   /** Of the client. */
   readonly number: number;
@@ -93,7 +94,9 @@ export class Session {
 
   /** A value that no other put of the run writes: a read of it tells which put made it. */
   unique(): string {
-    return `${this.options.name}.${this.#values++}`;
+    const number = this.#values++;
+    const isLarge = this.options.largeValues === true && number % 8 === 7;
+    return `${this.options.name}.${number}`.padEnd(isLarge ? 1500 : 0, "_");
   }
 
   /** The wait between two operations. */

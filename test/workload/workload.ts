@@ -47,6 +47,8 @@ export interface WorkloadOptions {
   readonly leaseTtlSeconds?: number;
   /** A watcher that hears nothing for this long, though it asks, opens its stream anew. Default 10000. */
   readonly watchSilenceMs?: number;
+  /** Whether every eighth value is large enough for the value files of a real database. */
+  readonly largeValues?: boolean;
 }
 
 export interface WorkloadModules {
@@ -86,7 +88,15 @@ export function startWorkload(options: WorkloadOptions, modules: WorkloadModules
   const sessionOf = (number: number, name: string): Session => {
     const random = seededRandom(Math.imul(options.seed, 0x01000193) ^ (number + 1));
     const session = new Session(
-      { name, number, timeoutMs, thinkMs, leaseTtlSeconds, watchSilenceMs },
+      {
+        name,
+        number,
+        timeoutMs,
+        thinkMs,
+        leaseTtlSeconds,
+        watchSilenceMs,
+        largeValues: options.largeValues === true,
+      },
       { clock, recorder, random, kv: () => kvOf(number) },
     );
     sessions.push(session);

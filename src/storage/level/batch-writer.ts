@@ -8,7 +8,8 @@ import { readdir } from "node:fs/promises";
 import { assert } from "../../base/assert.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { RowScan } from "../../store/mvcc/row-scan.ts";
-import { Table } from "../../store/tables.ts";
+import { revisionKeyBytes, Table } from "../../store/tables.ts";
+import { AscendingRows } from "./ascending-rows.ts";
 import { encodeMetaRow, type MetaRow, metaKey, metaRowVersions } from "./meta-row.ts";
 import { type Database, ReusedBatch } from "./open-database.ts";
 import { realValueDisk, ValueAppender, type ValueDisk } from "./values/appender.ts";
@@ -43,7 +44,9 @@ export class BatchWriter {
   readonly #scan = new RowScan();
   /** Records that are not appended yet, by file. */
   readonly #records = new Map<number, Uint8Array[]>();
-  /** The pointers that this batch has set or removed, by key in latin1. */
+  /** The pointers that this batch has set for new history. */
+  #newPointers = new AscendingRows({ keyBytes: revisionKeyBytes });
+  /** The other pointers that it has set or removed, by key in latin1. These are always the later ones. */
   readonly #pointers = new Map<string, Uint8Array | null>();
   /** No higher key has a pointer, so new history needs no lookup. */
   #highestKey: Uint8Array | null = null;
@@ -190,7 +193,7 @@ export class BatchWriter {
     const queued = this.#records.get(position.file);
     if (queued === undefined) this.#records.set(position.file, [...parts]);
     else queued.push(...parts);
-    this.#pointers.set(toLatin1(key), pointer);
+    this.#setPointer(key, pointer);
     return pointer;
   }
 
@@ -200,13 +203,18 @@ export class BatchWriter {
     const row = this.#pointerOf(key);
     if (row === null) return false;
     this.table.release(format.readPointer(row));
-    this.#pointers.set(toLatin1(key), null);
+    this.#setPointer(key, null);
     this.#hasReleased = true;
     return false;
   }
 
+  #setPointer(key: Uint8Array, pointer: Uint8Array | null): void {
+    if (!this.#newPointers.add(key, pointer)) this.#pointers.set(toLatin1(key), pointer);
+  }
+
   #pointerOf(key: Uint8Array): Uint8Array | null {
-    const own = this.#pointers.get(toLatin1(key));
+    const name = toLatin1(key);
+    const own = this.#pointers.has(name) ? this.#pointers.get(name) : this.#newPointers.get(key);
     if (own !== undefined) return own;
     const row = this.#database.getSync(key);
     return row !== undefined && format.isPointer(key, row) ? row : null;
@@ -235,6 +243,7 @@ export class BatchWriter {
 
   async #write(options: { readonly sync: boolean }): Promise<void> {
     await this.#batch.write(options);
+    this.#newPointers = new AscendingRows({ keyBytes: revisionKeyBytes });
     this.#pointers.clear();
     this.#hasReleased = false;
   }
