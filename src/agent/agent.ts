@@ -41,6 +41,7 @@ import { openFleetPorts } from "./fleet-ports.ts";
 import { accessOf } from "./gateway.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "./leader-locator.ts";
 import { openSecrets, registerLogs } from "./logs-and-secrets.ts";
+import { openMemory } from "./memory.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { openMonitors, opsOf } from "./ops.ts";
 import { probeServer } from "./plain-hosts.ts";
@@ -103,8 +104,10 @@ export async function startAgent(config: AgentConfig, modules: AgentModules): Pr
 async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope): Promise<Agent> {
   const { clock, logger } = given;
   const turn = new SharedTurn({ now: () => clock.now(), turn: loopTurn });
-  const modules = { ...given, turn };
   const metrics = new MetricsOfAgent({ scope, clock });
+  const memory = openMemory(config, { registry: metrics.registry, clock, logger });
+  const { budget } = memory;
+  const modules = { ...given, turn, memory };
   const servers = dialing(config.tls.servers, modules);
   const { dataDir, adminSocket } = config;
   const secured = adminSocket
@@ -135,6 +138,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
       kv,
       server,
       security,
+      memory,
       pass: storePass,
       probe: (urls) => probeServer(urls, servers),
       units: () => units,
@@ -186,13 +190,27 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     tls,
     clock,
     turn,
+    budget,
     logger,
   });
   scope.defer(() => api.close(drainMs));
   scope.defer(() => services.endWaits());
-  scope.defer(await openMonitors(config.metrics.listen, { ...health, tls, logger }));
+  scope.defer(await openMonitors(config.metrics.listen, { ...health, tls, budget, logger }));
   const access = accessOf(config);
-  const shared = { kv, admin, server, security, uncertified, units, metrics, access, tls, clock, logger };
+  const shared = {
+    kv,
+    admin,
+    server,
+    security,
+    uncertified,
+    units,
+    metrics,
+    access,
+    tls,
+    budget,
+    clock,
+    logger,
+  };
   scope.defer(await openFleetPorts(config, shared));
   security?.start();
   await units.start();

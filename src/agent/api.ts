@@ -9,6 +9,7 @@ import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
 import { gateElsewhere } from "../api/v3/gate.ts";
 import { Health } from "../api/v3/health.ts";
 import { v3Methods } from "../api/v3/methods.ts";
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
 import type { UncertifiedRelay } from "../client/uncertified-relay.ts";
@@ -56,6 +57,7 @@ export interface ApiModules {
   readonly tls: TlsPort | null;
   readonly clock: Clock;
   readonly turn: TurnBudget;
+  readonly budget: MemoryBudget;
   readonly logger: Logger;
 }
 
@@ -118,7 +120,16 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     : [];
   const listener = new ClientListener(
     { listen: [...config.listenClient, ...local], connectionsMax: connectionsMax(ownOpenFilesMax()) },
-    { grpc, http: http.server, hotHttp: v2.port, streams, clock, logger, tls: modules.tls },
+    {
+      grpc,
+      http: http.server,
+      hotHttp: v2.port,
+      streams,
+      clock,
+      logger,
+      tls: modules.tls,
+      budget: modules.budget,
+    },
   );
   await listener.listen();
   return listener;

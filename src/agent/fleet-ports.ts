@@ -9,6 +9,7 @@ import type { Access } from "../api/gateway/access.ts";
 import { ClientListener, type ListenAddress, type TlsFront } from "../api/listener.ts";
 import { metricsRoute } from "../api/ops/plugin.ts";
 import { messageOf } from "../base/errors.ts";
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
@@ -41,6 +42,7 @@ interface FleetPortModules {
   /** A page that reaches a port by a name of its own could write units otherwise. */
   readonly access: Access;
   readonly tls: TlsFront | null;
+  readonly budget?: MemoryBudget;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -121,14 +123,14 @@ function newApp(): FastifyInstance {
 async function serve(
   app: FastifyInstance,
   listen: readonly ListenAddress[],
-  { units, metrics, tls, clock, logger }: FleetPortModules,
+  { units, metrics, tls, budget, clock, logger }: FleetPortModules,
 ): Promise<() => Promise<void>> {
   await units.fleetRoutes(app);
   metricsRoute(app, { registry: metrics.registry, clock });
   await app.ready();
   const listener = new ClientListener(
     { listen, connectionsMax },
-    { grpc: noGrpc, http: app.server, tls, clock, logger },
+    { grpc: noGrpc, http: app.server, tls, budget, clock, logger },
   );
   // The file of a socket is made at once, and nobody else may open it before it has its owner and mode.
   const umask = process.umask(0o077);

@@ -27,6 +27,7 @@ import { dialing } from "../host/tls/dialing.ts";
 import type { KvClient } from "../store/kv.ts";
 import { Member, type MemberListResponse } from "../store/wire/messages.ts";
 import { accessOf, registerGateway } from "./gateway.ts";
+import { openMemory } from "./memory.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { openMonitors, opsOf } from "./ops.ts";
 import { relayV2 } from "./v2.ts";
@@ -76,6 +77,7 @@ async function open(
   scope.defer(() => shared.close());
   const kv = namespace === "" ? shared : new NamespacedKv({ prefix: namespace }, { kv: shared });
   const metrics = new MetricsOfAgent({ scope, clock });
+  const { budget } = openMemory(agent, { registry: metrics.registry, clock, logger });
   const ops = {
     ...opsOf({ kv: shared, server: null, metrics, clock }),
     serverMetrics: serverMetrics(endpoints, tls),
@@ -109,11 +111,11 @@ async function open(
   const port = openClientTls(agent, modules);
   const listener = new ClientListener(
     { listen: agent.listenClient, connectionsMax: connectionsMax(ownOpenFilesMax()) },
-    { grpc, http: http.server, streams, clock, logger, tls: port },
+    { grpc, http: http.server, streams, clock, logger, tls: port, budget },
   );
   await listener.listen();
   scope.defer(() => listener.close(drainMs));
-  scope.defer(await openMonitors(agent.metrics.listen, { ...ops, tls: port, logger }));
+  scope.defer(await openMonitors(agent.metrics.listen, { ...ops, tls: port, budget, logger }));
   const { addresses } = listener;
   logger.info({ client: addresses, endpoints }, "ready to proxy client requests");
   return {

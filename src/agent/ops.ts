@@ -6,6 +6,7 @@ import type { AlarmName } from "../api/ops/health.ts";
 import { monitorPlugin, type OpsModules } from "../api/ops/plugin.ts";
 import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
 import type { GrpcServer } from "../api/transport/grpc-server.ts";
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { ListenAddress } from "../config/urls.ts";
 import type { Server } from "../server/server-types.ts";
@@ -57,10 +58,14 @@ export const noGrpc: GrpcServer = {
 /** Serves the monitoring endpoints on addresses of their own. Returns how to stop. Throws ListenError; nothing is open then. */
 export async function openMonitors(
   listen: readonly ListenAddress[],
-  modules: OpsModules & { readonly tls: TlsFront | null; readonly logger: Logger },
+  modules: OpsModules & {
+    readonly tls: TlsFront | null;
+    readonly budget?: MemoryBudget;
+    readonly logger: Logger;
+  },
 ): Promise<() => Promise<void>> {
   if (listen.length === 0) return async () => {};
-  const { tls, clock, logger } = modules;
+  const { tls, budget, clock, logger } = modules;
   const app = fastify({ logger: false, forceCloseConnections: true });
   await app.register(monitorPlugin(modules));
   await app.ready();
@@ -70,7 +75,7 @@ export async function openMonitors(
     : noGrpc;
   const listener = new ClientListener(
     { listen, connectionsMax: monitorConnectionsMax },
-    { grpc: http2, http: app.server, tls, clock, logger },
+    { grpc: http2, http: app.server, tls, budget, clock, logger },
   );
   await listener.listen();
   return async () => {

@@ -2,6 +2,7 @@
  * The cluster as `GET /argosy/v1/status` describes it: what one agent knows, on one screen. 64-bit ids are hexadecimal
  * text, since JSON numbers lose their low bits. agent/ fills it in through `StatusSource`.
  */
+import type { MemoryStatus } from "../host/memory-guard.ts";
 import type { HostView } from "../trust/core/messages.ts";
 export interface AgentStatus {
   readonly self: {
@@ -21,6 +22,8 @@ export interface AgentStatus {
   };
   /** Servers and workers, including those that are down. A worker of a secured cluster lists only itself. */
   readonly hosts: readonly HostView[];
+  /** Of this agent. Absent from the status of release 0.1.0. */
+  readonly memory?: MemoryStatus | undefined;
   /** Unsafe settings of this agent. */
   readonly warnings: readonly string[];
   /** True on a worker of a secured cluster: `machines` is empty, and `units` and `subnets` are those of this host. */

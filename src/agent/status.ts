@@ -7,6 +7,7 @@ import { storeProblem } from "../client/store-problem.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
 import { verifiesAllClients } from "../config/tls.ts";
 import { placeOf } from "../config/urls.ts";
+import type { MemoryGuard } from "../host/memory-guard.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import type { StorePass } from "../server/auth/store-pass.ts";
 import type { Server } from "../server/server-types.ts";
@@ -48,6 +49,7 @@ export class StatusGatherer implements StatusSource {
   readonly #self: { readonly name: string; readonly role: "server" | "worker" };
   readonly #openAddresses: readonly string[];
   readonly #security: Security | null;
+  readonly #memory: MemoryGuard | undefined;
   readonly #kv: KvClient;
   readonly #server: Server | null;
   readonly #pass: Pick<StorePass, "problem"> | undefined;
@@ -65,6 +67,7 @@ export class StatusGatherer implements StatusSource {
       server: Server | null;
       security?: Security | null;
       pass?: Pick<StorePass, "problem">;
+      memory?: MemoryGuard;
       probe?: Probe;
       units: () => UnitsOfAgent | null;
       network: () => NetworkModule | null;
@@ -75,6 +78,7 @@ export class StatusGatherer implements StatusSource {
     this.#self = { name, role };
     this.#openAddresses = openAddresses;
     this.#security = modules.security ?? null;
+    this.#memory = modules.memory;
     this.#kv = modules.kv;
     this.#server = modules.server;
     this.#pass = modules.pass;
@@ -112,6 +116,11 @@ export class StatusGatherer implements StatusSource {
     if (balancer?.problem) problems.push(`service balancer: ${balancer.problem}`);
     for (const port of balancer?.busyPorts ?? [])
       warnings.push(`port ${port} is not published on this host because another program listens on it`);
+    const memory = this.#memory?.status();
+    if (memory && memory.indexBytes >= memory.indexBytesMax)
+      problems.push(
+        "memory: the key index is full and writes are rejected; delete keys and compact, or raise --memory-limit",
+      );
     const memberId = this.#server ? hex(this.#server.identity.memberId) : "";
     const self = { ...this.#self, memberId, version: agentVersion };
     return {
@@ -119,6 +128,7 @@ export class StatusGatherer implements StatusSource {
       ...cluster,
       hosts: secured?.hosts ?? plainHosts(self, probed, reported),
       isOwnHostOnly,
+      memory,
       warnings,
       ...units,
       subnets: (network?.leases() ?? [])

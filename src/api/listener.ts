@@ -10,8 +10,12 @@ import { assert } from "../base/assert.ts";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
 import { listenOn } from "../base/listen.ts";
+import { type Account, MemoryKind } from "../base/memory-account.ts";
+import { MemoryBudget } from "../base/memory-budget.ts";
 import type { Clock, Logger } from "../base/ports.ts";
+import { openAccount, tlsConnectionBytes } from "./connection-memory.ts";
 import { setConnectionUser } from "./connection-user.ts";
+import { meterHttp } from "./http-memory.ts";
 import { ListenError } from "./transport/errors.ts";
 import type { GrpcServer } from "./transport/grpc-server.ts";
 
@@ -67,6 +71,9 @@ export class ClientListener {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #secure: ((raw: Socket) => void) | null;
+  readonly #budget: MemoryBudget;
+  /** The accounts of connections in their TLS handshake, by `endpointsOf`. */
+  readonly #handshakes = new Map<string, Account>();
   readonly #servers: Server[] = [];
   /** All connections, whoever has them. */
   #open = 0;
@@ -91,6 +98,8 @@ export class ClientListener {
       /** Needed for addresses with TLS. */
       tls?: TlsFront | null;
       streams?: { close(): void } | undefined;
+      /** Without it, the memory of clients is not limited. */
+      budget?: MemoryBudget | undefined;
       clock: Clock;
       logger: Logger;
     },
@@ -101,7 +110,9 @@ export class ClientListener {
     this.#grpc = modules.grpc;
     this.#http = modules.http;
     this.#hotHttp = modules.hotHttp ?? null;
-    this.#secure = modules.tls?.server((socket, user) => this.#decide(socket, user)) ?? null;
+    this.#budget = modules.budget ?? MemoryBudget.unlimited();
+    meterHttp(modules.http);
+    this.#secure = modules.tls?.server((socket, user) => this.#secured(socket, user)) ?? null;
     this.#streams = modules.streams;
     this.#clock = modules.clock;
     this.#logger = modules.logger;
@@ -175,23 +186,37 @@ export class ClientListener {
     }
     this.#open++;
     socket.on("close", () => this.#open--);
+    const account = openAccount(this.#budget, socket);
     if (tls === undefined) this.#decide(socket, user ?? null);
-    else if (tls === "only") this.#beginTls(socket);
+    else if (tls === "only") this.#beginTls(socket, account);
     else {
       this.#firstBytes(socket, (seen) => {
-        if (seen[0] === tlsHandshake) return () => this.#beginTls(socket);
+        if (seen[0] === tlsHandshake) return () => this.#beginTls(socket, account);
         return () => this.#decide(socket, null);
       });
     }
   }
 
   /** The raw connection goes on underneath; it is kept to be closed when the port closes. */
-  #beginTls(raw: Socket): void {
+  #beginTls(raw: Socket, account: Account): void {
     assert(this.#secure !== null, "a TLS address requires a TLS configuration");
     this.#sockets.add(raw);
     raw.on("error", () => {});
-    raw.on("close", () => this.#sockets.delete(raw));
+    const endpoints = endpointsOf(raw);
+    account.add(MemoryKind.connections, tlsConnectionBytes - account.total);
+    this.#handshakes.set(endpoints, account);
+    raw.on("close", () => {
+      this.#sockets.delete(raw);
+      if (this.#handshakes.get(endpoints) === account) this.#handshakes.delete(endpoints);
+    });
     this.#secure(raw);
+  }
+
+  /** The decrypted socket takes over from the raw one in the budget. */
+  #secured(socket: Socket, user: string | null): void {
+    this.#handshakes.get(endpointsOf(socket))?.close();
+    openAccount(this.#budget, socket, tlsConnectionBytes);
+    this.#decide(socket, user);
   }
 
   /** `user` is who the client's certificate says it is. */
@@ -250,6 +275,11 @@ export function protocolOf(bytes: Uint8Array): "grpc" | "http1" | "undecided" {
   const length = Math.min(bytes.length, preface.length);
   if (preface.compare(bytes, 0, length, 0, length) !== 0) return "http1";
   return bytes.length >= preface.length ? "grpc" : "undecided";
+}
+
+/** The same for a TLS socket and the raw one under it. */
+function endpointsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }
 
 function listenError(address: ListenAddress, cause: Error): ListenError {

@@ -2,6 +2,7 @@
  * Calls that find a connection, and another one where that is allowed (retry.ts): what every rpc of the remote client goes
  * through. Errors are KvError, `kv.stopped` once the client is closed, `kv.canceled` when the caller gave up.
  */
+
 import { abortSignalOf } from "../base/cancel.ts";
 import { messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
@@ -15,6 +16,7 @@ import type { Connections } from "./connections.ts";
 import type { CallEnd } from "./grpc-call.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import { metadataOf } from "./metadata.ts";
+import { ResponseMemory, reserveStream } from "./response-memory.ts";
 import { type CallKind, mayResend } from "./retry.ts";
 
 export interface CallsModules {
@@ -45,6 +47,7 @@ export class Calls {
     const patience = this.#patience(options);
     const { signal } = patience;
     const metadata = metadataOf(options.caller);
+    const memory = new ResponseMemory(kind, options.memory);
     try {
       let failure = new KvError("kv.canceled");
       for (let attempt = 0; ; attempt++) {
@@ -54,7 +57,11 @@ export class Calls {
           continue;
         }
         if (kind === "long") patience.endless();
-        const end = await connection.unary(path, message, metadata, signal);
+        let end = await connection.unary(path, message, metadata, signal, memory.accepts);
+        while (memory.isWaiting) {
+          await memory.granted(signal);
+          end = await connection.unary(path, message, metadata, signal, memory.accepts);
+        }
         if (end.fate === "answered" && end.status.code === GrpcCode.OK) {
           if (end.message === null) throw new KvError("kv.unknown", "the response contains no message");
           return end.message;
@@ -74,6 +81,7 @@ export class Calls {
     const { signal } = patience;
     const request = { path, message, metadata: metadataOf(options.caller) };
     try {
+      await reserveStream(options.memory);
       let failure = new KvError("kv.canceled");
       for (let attempt = 0; ; attempt++) {
         const connection = await this.#connected(attempt, failure, signal);

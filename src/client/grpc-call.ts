@@ -27,6 +27,8 @@ export interface CallEnd {
 export interface CallSink {
   /** May throw WireError for an answer that cannot be read: the call then ends as lost. */
   message(bytes: Uint8Array): void;
+  /** A message of this length has begun to arrive. Called for each chunk until it is complete. */
+  arriving?(bytes: number): void;
   /** Called once, after all messages; not called after `cancel`. */
   ended(end: CallEnd): void;
 }
@@ -51,8 +53,10 @@ export class GrpcCall {
     stream.on("response", (headers) => this.#takeStatus(headers));
     stream.on("trailers", (headers) => this.#takeStatus(headers));
     stream.on("data", (chunk: Buffer) => {
+      if (this.#done) return;
       this.#deframer.push(chunk);
       this.#deliver();
+      if (this.#deframer.awaitedBytes > 0) sink.arriving?.(this.#deframer.awaitedBytes);
     });
     stream.on("error", () => {}); // `close` follows, and rstCode tells
     stream.on("close", () => {

@@ -133,6 +133,8 @@ export class GrpcConnection {
     message: Uint8Array,
     metadata: Readonly<Record<string, string>>,
     signal: AbortSignal,
+    /** Told the length of the response as soon as it is known. False cancels the call. */
+    accepts: (bytes: number) => boolean = () => true,
   ): Promise<CallEnd & { message: Uint8Array | null }> {
     return new Promise((resolve) => {
       let answer: Uint8Array | null = null;
@@ -149,6 +151,9 @@ export class GrpcConnection {
       call = this.call(path, metadata, {
         message: (bytes) => {
           answer = bytes;
+        },
+        arriving: (bytes) => {
+          if (!accepts(bytes)) cancel();
         },
         ended: finish,
       });

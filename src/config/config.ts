@@ -93,6 +93,8 @@ export interface AgentConfig {
   readonly servesDns: boolean;
   /** SkyDNS keys start the DNS server. Not by default in a plain cluster, whose own SkyDNS may need the port. */
   readonly servesSkydnsAlone: boolean;
+  /** Undefined: the limit of the cgroup or the machine. */
+  readonly memoryLimitBytes: number | undefined;
   readonly log: LogOptions;
   readonly metrics: {
     /** Whether the duration of every gRPC call is measured. */
@@ -152,6 +154,7 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
     cniSocket: parseCniSocket(flags),
     servesDns: read(flags, "dns") && parseCniSocket(flags) !== null,
     servesSkydnsAlone: flags.dns !== undefined || flags["admin-socket"] !== undefined,
+    memoryLimitBytes: read(flags, "memory-limit"),
     log: parseLog(flags),
     metrics,
     gateway: parseGateway(flags),

@@ -67,6 +67,7 @@ export function parseProxy(flags: ProxyFlags, found: readonly string[] | null): 
     "grpc-keepalive-interval",
     "grpc-keepalive-timeout",
     "max-concurrent-streams",
+    "memory-limit",
   ];
   const agent = parseConfig({
     ...Object.fromEntries(own.map((flag) => [flag, flags[flag]])),

@@ -15,7 +15,7 @@ export type Range = readonly [min: number, max: number];
 
 export interface ValueType<Value> {
   /** The type's name in the reference page. */
-  readonly type: "string" | "list" | "path" | "boolean" | "integer" | "duration";
+  readonly type: "string" | "list" | "path" | "boolean" | "integer" | "duration" | "size";
   /** The default as a user would type it. Without one, the value of an absent flag is undefined. */
   readonly default?: string | undefined;
   /** The accepted values, in words. */
@@ -111,6 +111,22 @@ export function duration(fallbackMs: number, range: Range): ValueType<number> {
   };
   const details = { range, accepts: `${min} to ${max}` };
   return valueType<number, string>("duration", shortDurationText(fallbackMs), parse, details);
+}
+
+/** A size such as `512M`, `512MiB` or `1.5GB`. As in systemd and Docker, every unit is a power of 1024. The value is in bytes. */
+export function size(minMib: number): ValueType<number | undefined> {
+  const parse = (flag: string, text: string): number => {
+    const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?(?:([kmgt])i?)?b?$/i.exec(text.trim()) ?? [];
+    const bytes = Math.floor(Number(number) * 1024 ** ["", "k", "m", "g", "t"].indexOf(unit.toLowerCase()));
+    if (!Number.isSafeInteger(bytes))
+      throw new ConfigError(flag, `"${text}" is not a size such as 512M or 2GiB`);
+    if (bytes >= minMib * 2 ** 20) return bytes;
+    throw new ConfigError(
+      flag,
+      `"${text}"${unit === "" ? " bytes" : ""} is too small; use at least ${minMib}M`,
+    );
+  };
+  return valueType<number, undefined>("size", undefined, parse, { accepts: `at least ${minMib}M` });
 }
 
 /** As with several of etcd's flags, 0 selects the default. */

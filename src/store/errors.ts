@@ -17,6 +17,7 @@ export type KvErrorCode =
   | "kv.compacted"
   | "kv.future-revision"
   | "kv.no-space"
+  | "kv.no-memory"
   | "kv.lease-not-found"
   | "kv.lease-exists"
   | "kv.lease-ttl-too-large"

@@ -3,7 +3,9 @@
  * (client: worker to server, and external etcd) and by a fake; test/conformance/kv-client.ts is its meaning.
  * units/ and network/ import this file and nothing else of store/.
  */
+
 import type { CancelSignal } from "../base/cancel.ts";
+import type { Claim } from "../base/memory-account.ts";
 import type * as wire from "./wire/messages.ts";
 import type { Init } from "./wire/protobuf.ts";
 
@@ -49,6 +51,8 @@ export interface CallOptions {
    * and is not encoded again.
    */
   readonly raw?: Uint8Array;
+  /** A client's share of the memory budget. A large response is reserved in it first, or the call fails with `kv.no-memory`. */
+  readonly memory?: Claim | undefined;
 }
 
 /** Requests take any subset of the message's fields; absent ones have proto3's defaults. Errors are KvError. */

@@ -2,7 +2,9 @@
  * What carries the JSON of one gateway call: an HTTP exchange or a WebSocket. Bytes of the request come up through the
  * listener, JSON texts of the answer go down.
  */
+
 import type { GrpcStatus } from "../../store/wire/status.ts";
+import type { HttpClaim } from "../http-memory.ts";
 
 /** The call's side. Nothing is called after the carrier was told to end, except `aborted`. */
 export interface CarrierListener {
@@ -20,6 +22,8 @@ export interface CarrierListener {
 export type FailureForm = "call" | "stream";
 
 export interface Carrier {
+  /** What the exchange holds of the memory budget, until its response has left. */
+  readonly memory: HttpClaim;
   /** Begins to listen. Called once, before anything else. */
   start(listener: CarrierListener): void;
   /** One answer of a stream, made while it is sent. False: taken, but wait for `drained`. */

@@ -2,8 +2,10 @@
  * A gateway call as an HTTP exchange: JSON of the request is the body, a stream's answers are lines. The response may run
  * while the request's body is still open.
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { GrpcStatus } from "../../store/wire/status.ts";
+import { claimOf, type HttpClaim } from "../http-memory.ts";
 import type { InputTurns } from "../transport/input-turns.ts";
 import type { Carrier, CarrierListener, FailureForm } from "./carrier.ts";
 import { nextSlice, Outbox } from "./outbox.ts";
@@ -14,6 +16,7 @@ import { errorBody, httpStatusOf, streamErrorBody } from "./status.ts";
 const discardedBytesMax = 16 * 1024 * 1024;
 
 export class HttpCarrier implements Carrier, InputSink {
+  readonly memory: HttpClaim;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   readonly #outbox: Outbox;
@@ -24,11 +27,16 @@ export class HttpCarrier implements Carrier, InputSink {
   #discarded = 0;
 
   constructor(request: IncomingMessage, response: ServerResponse, modules: { turns: InputTurns }) {
+    this.memory = claimOf(request);
     this.#request = request;
     this.#response = response;
     this.#input = new PacedInput({ turns: modules.turns, source: request, sink: this });
     this.#outbox = new Outbox({
-      send: (text) => response.write(text),
+      send: (text) => {
+        const isReady = response.write(text);
+        if (!isReady) this.memory.holdUnsent(response.writableLength);
+        return isReady;
+      },
       drained: () => {
         if (!this.#over) this.#listener?.drained();
       },
@@ -42,7 +50,10 @@ export class HttpCarrier implements Carrier, InputSink {
     request.on("data", (chunk: Buffer) => this.#input.read(chunk));
     request.on("end", () => this.#input.end());
     request.on("error", () => {}); // the response closes too
-    this.#response.on("drain", () => this.#outbox.resume());
+    this.#response.on("drain", () => {
+      this.memory.holdUnsent(0);
+      this.#outbox.resume();
+    });
     this.#response.on("close", () => {
       this.#outbox.discard();
       listener.aborted();

@@ -3,7 +3,9 @@
  * message in, each message out is `{"result":...}`. Backpressure goes both ways: a method that pauses stops the reading of the
  * request, and a client that does not read makes `write` say "wait".
  */
+
 import { AssertionFailure } from "../../base/assert.ts";
+import type { Claim } from "../../base/memory-account.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import type { GrpcStream, Metadata, StreamMethod } from "../transport/grpc-method.ts";
@@ -17,6 +19,8 @@ import { type Route, staysOpen } from "./routes.ts";
 
 /** Requests of one call that are served in one turn of the event loop: a chunk holds thousands of tiny ones. */
 const requestsPerTurn = 200;
+/** The chunk or frame header and the white space around one request, at most. */
+const framingBytes = 32;
 
 export interface StreamOptions {
   readonly route: Route;
@@ -49,6 +53,8 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
   #halfClosed = false;
   /** The one request of a server stream, until its method takes it. */
   #only: Buffer | null = null;
+  /** Messages that are not completely converted to JSON yet, oldest first. */
+  readonly #unsent: (readonly Uint8Array[])[] = [];
 
   constructor(options: StreamOptions, modules: { carrier: Carrier; context: CallContext }) {
     this.path = options.route.rpc;
@@ -62,6 +68,10 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
 
   get signal(): AbortSignal {
     return this.#abort.signal;
+  }
+
+  get memory(): Claim {
+    return this.#carrier.memory;
   }
 
   /** Hands the stream to its method, unless that has to wait for the request. */
@@ -87,15 +97,33 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
   }
 
   aborted(): void {
+    this.#sent(this.#unsent.length);
     if (this.#state !== "done") this.#over(GrpcCode.CANCELED);
   }
 
   write(message: Uint8Array): boolean {
+    return this.writePieces([message]);
+  }
+
+  /** Each piece consists of whole fields. */
+  writePieces(pieces: readonly Uint8Array[]): boolean {
     if (this.#state === "done") return true;
     this.#context.observer.sent(this.path);
     this.#answered = true;
-    const { response } = this.#route;
-    return this.#carrier.line(result(jsonPieces(this.#context.writer, response, message)));
+    for (const piece of pieces) this.memory.account.addBuffer(piece, 1);
+    this.#unsent.push(pieces);
+    return this.#carrier.line(this.#result(pieces));
+  }
+
+  *#result(pieces: readonly Uint8Array[]): Generator<string, void, void> {
+    yield '{"result":';
+    yield* jsonPieces(this.#context.writer, this.#route.response, pieces);
+    this.#sent(1);
+    yield "}";
+  }
+
+  #sent(messages: number): void {
+    for (const piece of this.#unsent.splice(0, messages).flat()) this.memory.account.addBuffer(piece, -1);
   }
 
   pause(): void {
@@ -172,6 +200,7 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
     this.#only = null;
     if (this.#method.kind === "server_stream") return only;
     const json = this.#values.next();
+    if (json) this.#carrier.memory.consumed(json.bytes.length + framingBytes);
     return json && encodeRequest(this.#context, this.#route, json);
   }
 
@@ -203,10 +232,4 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
     this.onDone();
     if (code !== GrpcCode.OK) this.#abort.abort();
   }
-}
-
-function* result(message: Iterable<string>): Generator<string, void, void> {
-  yield '{"result":';
-  yield* message;
-  yield "}";
 }

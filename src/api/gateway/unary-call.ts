@@ -13,6 +13,8 @@ import { jsonPieces } from "./json-pieces.ts";
 import { type JsonText, JsonValues } from "./json-values.ts";
 import type { Route } from "./routes.ts";
 
+const rangeRpc = "/etcdserverpb.KV/Range";
+
 export interface UnaryOptions {
   readonly route: Route;
   readonly method: UnaryMethod;
@@ -83,13 +85,20 @@ export class UnaryCall implements CarrierListener, GatewayCall {
     this.#state = "called";
     this.#startedAt = observer.started(route.rpc, metadata);
     observer.received(route.rpc);
-    method
-      .handle({ path: route.rpc, message, metadata, signal: this.#abort.signal })
-      .then((response) => this.#answer(response))
-      .catch((error: unknown) => this.#fail(error));
+    const call = {
+      path: route.rpc,
+      message,
+      metadata,
+      signal: this.#abort.signal,
+      memory: this.#carrier.memory,
+    };
+    // Only the pieces of a range consist of whole fields.
+    const answered: Promise<Uint8Array | readonly Uint8Array[]> =
+      route.rpc === rangeRpc && method.handleInPieces ? method.handleInPieces(call) : method.handle(call);
+    answered.then((response) => this.#answer(response)).catch((error: unknown) => this.#fail(error));
   }
 
-  #answer(response: Uint8Array): void {
+  #answer(response: Uint8Array | readonly Uint8Array[]): void {
     if (this.#state === "done") return;
     const { route } = this.#options;
     this.#context.observer.sent(route.rpc);

@@ -2,10 +2,12 @@
  * The gateway over WebSocket (etcd.md 12.3): an upgrade on a path of the gateway is a POST whose body stays open. Each text
  * frame of the client is a JSON message, each answer is a text frame.
  */
+
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type RawData, type WebSocket, WebSocketServer } from "ws";
 import type { GrpcStatus } from "../../store/wire/status.ts";
+import { claimOf, type HttpClaim } from "../http-memory.ts";
 import type { InputTurns } from "../transport/input-turns.ts";
 import type { Access } from "./access.ts";
 import type { Carrier, CarrierListener, FailureForm } from "./carrier.ts";
@@ -17,6 +19,7 @@ import { errorBody, streamErrorBody } from "./status.ts";
 
 /** Bytes of answers that wait for a client; beyond, the store keeps them. */
 const outboxBytesMax = 256 * 1024;
+const frameHeaderBytes = 6;
 /** The subprotocol by which a browser, which cannot set headers, gives its token: `Bearer, TOKEN`. */
 const bearer = "Bearer";
 
@@ -62,7 +65,7 @@ export class WebSocketCalls {
       scheme === bearer && token
         ? { ...request.headers, authorization: `${bearer} ${token}` }
         : request.headers;
-    const carrier = new WebSocketCarrier(socket, { turns: this.#gateway.input });
+    const carrier = new WebSocketCarrier(socket, { turns: this.#gateway.input, memory: claimOf(request) });
     this.#gateway.open(route, headers, carrier, request.socket);
   }
 }
@@ -72,6 +75,7 @@ function refuse(socket: Duplex, status: string): void {
 }
 
 class WebSocketCarrier implements Carrier, InputSink {
+  readonly memory: HttpClaim;
   readonly #socket: WebSocket;
   readonly #outbox: Outbox;
   readonly #input: PacedInput;
@@ -79,7 +83,8 @@ class WebSocketCarrier implements Carrier, InputSink {
   #over = false;
   #waiting = false;
 
-  constructor(socket: WebSocket, modules: { turns: InputTurns }) {
+  constructor(socket: WebSocket, modules: { turns: InputTurns; memory: HttpClaim }) {
+    this.memory = modules.memory;
     this.#socket = socket;
     this.#input = new PacedInput({ turns: modules.turns, source: socket, sink: this });
     this.#outbox = new Outbox({
@@ -90,6 +95,12 @@ class WebSocketCarrier implements Carrier, InputSink {
       broken: () => socket.terminate(),
     });
     socket.on("error", () => {}); // it closes
+    // The pong is queued already. A ping stays charged while the client does not read.
+    socket.on(
+      "ping",
+      ({ length }) => socket.bufferedAmount > 0 || this.memory.consumed(length + frameHeaderBytes),
+    );
+    socket.on("pong", ({ length }) => this.memory.consumed(length + frameHeaderBytes));
   }
 
   start(listener: CarrierListener): void {
@@ -153,10 +164,12 @@ class WebSocketCarrier implements Carrier, InputSink {
   #send(text: string, last: boolean): boolean {
     this.#socket.send(text, { fin: last }, () => this.#sent());
     this.#waiting = this.#socket.bufferedAmount >= outboxBytesMax;
+    this.memory.holdUnsent(this.#socket.bufferedAmount);
     return !this.#waiting;
   }
 
   #sent(): void {
+    this.memory.holdUnsent(this.#socket.bufferedAmount);
     if (!this.#waiting || this.#socket.bufferedAmount > 0) return;
     this.#waiting = false;
     this.#outbox.resume();

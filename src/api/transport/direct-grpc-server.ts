@@ -29,12 +29,6 @@ import { statusOfFailure } from "./status-of-failure.ts";
 
 /** max-request-bytes + 512 KiB of overhead (etcd.md section 1). */
 export const grpcReceiveBytesMax = 1_572_864 + 512 * 1024;
-/** Request bytes that are held over all connections, incomplete or unread; calls beyond fail with ResourceExhausted. */
-const heldBytesMax = 256 * 1024 * 1024;
-
-/** Answers that wait for slow readers, over all connections, and what one connection may hold whatever the others do. */
-const outboxesBytesMax = 512 * 1024 * 1024;
-const outboxesFairBytes = 1024 * 1024;
 
 const http2Bounds = {
   // Large enough for most requests in one go, small enough that a stalled handler holds little.
@@ -60,7 +54,6 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   readonly #streaming = new Set<GrpcCall>();
   readonly #announceClosing: () => void;
   readonly #bridge: HttpBridge | undefined;
-  #heldBytes = 0;
   /** Of connections that are closed. */
   #bytesRead = 0;
   #bytesWritten = 0;
@@ -84,7 +77,6 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     const { keepaliveIntervalMs: intervalMs, keepaliveTimeoutMs: timeoutMs } = set;
     this.#http2 = {
       ...http2Bounds,
-      shared: { bytes: 0, bytesMax: outboxesBytesMax, fairBytes: outboxesFairBytes },
       streamsMax: set.streamsMax,
       pingIntervalMsMin: set.keepaliveMinTimeMs,
     };
@@ -152,11 +144,6 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     if (this.#connections.size === 0) this.#closing?.resolve();
   }
 
-  hold(bytes: number): boolean {
-    this.#heldBytes += bytes;
-    return this.#heldBytes <= heldBytesMax;
-  }
-
   done(call: GrpcCall): void {
     this.#streaming.delete(call);
   }
@@ -167,6 +154,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     if (foreign) {
       // As in etcd, HTTP/2 without TLS is for gRPC only.
       if (this.#bridge && "encrypted" in connection.socket && !hasGrpcContentType(headers)) {
+        stream.mayHaveWritten = true;
         this.#bridge.serve(stream, headers, ended, connection.socket);
         return;
       }
@@ -177,7 +165,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     const observer = method ? this.#observer : noObserver;
     const call = new GrpcCall(
       { headers, user: connection.user, address: connection.address },
-      { stream, context: this, observer },
+      { stream, context: this, observer, account: connection.account },
     );
     stream.listener = call;
     if (!method) {

@@ -5,9 +5,11 @@
  *   open --respond--> answering --end/fail--> done
  *   open --fail--> done (trailers-only)        any --RST, deadline, lost connection--> done (aborted)
  */
+
 import { emptyBytes } from "../../base/bytes.ts";
 import { Cancellation, type CancelSignal } from "../../base/cancel.ts";
 import { Instant } from "../../base/ids.ts";
+import { type Account, Claim, MemoryKind } from "../../base/memory-account.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
 import type { Http2Stream, StreamListener } from "../../http/http2/stream.ts";
@@ -38,12 +40,16 @@ import { statusOfFailure } from "./status-of-failure.ts";
 /** One for all: thousands of calls are alive when the collector comes, and it copies what they are made of. */
 const ignore = (): void => {};
 
+/** Calls of this service end within the request timeout. Others may last, and keep a watcher and several promises meanwhile. */
+const kvService = "/etcdserverpb.KV/";
+const rangePath = `${kvService}Range`;
+const kvCallBytes = 2048;
+const otherCallBytes = 6 * 1024;
+
 /** What the calls of one connection share. */
 export interface CallContext {
   /** Longest request message (etcd.md section 1). */
   readonly receiveBytesMax: number;
-  /** Counts bytes of messages that are not complete or not read, over all calls; false if they are too many now. */
-  hold(bytes: number): boolean;
   readonly inflater: Inflater;
   /** A unary call has its message: handles and answers it. */
   serve(call: GrpcCall, method: UnaryMethod): void;
@@ -51,7 +57,7 @@ export interface CallContext {
   done(call: GrpcCall): void;
 }
 
-export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
+export class GrpcCall extends Claim implements GrpcStream, UnaryCall, StreamListener {
   readonly path: string;
   readonly metadata: Metadata;
   /** Of a unary call; set before the handler sees it. */
@@ -67,10 +73,11 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
   readonly #context: CallContext;
   readonly #observer: GrpcObserver;
   readonly #startedAt: number;
+  readonly #isBrief: boolean;
   #deframer: GrpcDeframer | undefined;
   /** The message that is being inflated, or was while reading was paused. Those behind it wait. */
-  #inflating: { bytes: number; message: Uint8Array | null } | null = null;
-  /** How much of it the context counts. */
+  #inflating: { bytes: Uint8Array; isInflated: boolean } | null = null;
+  /** Bytes of incomplete or unread messages that the claim holds. */
   #held = 0;
   /** Made when somebody asks for the signal: most calls end without one. */
   #cancellation: Cancellation | undefined;
@@ -84,8 +91,9 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
 
   constructor(
     options: { headers: RequestHeaders; user?: string | null; address?: string | undefined },
-    modules: { stream: Http2Stream; context: CallContext; observer: GrpcObserver },
+    modules: { stream: Http2Stream; context: CallContext; observer: GrpcObserver; account: Account },
   ) {
+    super(modules.account);
     const { headers, user = null, address } = options;
     this.metadata =
       user === null && headers.path !== authenticatePath
@@ -96,6 +104,13 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
     this.#context = modules.context;
     this.#observer = modules.observer;
     this.#startedAt = this.#observer.started(this.path, this.metadata);
+    this.#isBrief = this.path.startsWith(kvService);
+    if (this.#isBrief) this.hold(MemoryKind.requests, kvCallBytes + headers.bytes);
+    else this.hold(MemoryKind.streams, otherCallBytes + headers.bytes);
+  }
+
+  get memory(): Claim {
+    return this;
   }
 
   get signal(): CancelSignal {
@@ -229,8 +244,8 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
     }
     if (this.#done) return;
     deframer.settle();
-    if (this.#hold(deframer.keptBytes + (this.#inflating?.bytes ?? 0))) this.#halfClose();
-    else this.end({ code: GrpcCode.RESOURCE_EXHAUSTED, message: "grpc: too many unread request bytes" });
+    this.#holdUnread(deframer.keptBytes + (this.#inflating?.bytes.length ?? 0));
+    this.#halfClose();
   }
 
   #take(message: Uint8Array): void {
@@ -238,7 +253,10 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
     else if (this.#served) this.end(moreMessages);
     else {
       this.#served = true;
-      this.message = message;
+      this.#stream.mayHaveWritten = this.path !== rangePath;
+      // A call that may last must not keep the socket's whole chunk alive.
+      this.message = this.#isBrief ? message : new Uint8Array(message);
+      this.hold(MemoryKind.requests, message.length);
       this.#context.serve(this, this.unary);
     }
   }
@@ -246,9 +264,9 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
   /** The next message, or null while there is none. */
   #next(deframer: GrpcDeframer): Uint8Array | null {
     if (this.#inflating) {
-      const { message } = this.#inflating;
-      if (message) this.#inflating = null;
-      return message;
+      const { bytes, isInflated } = this.#inflating;
+      if (isInflated) this.#inflating = null;
+      return isInflated ? bytes : null;
     }
     const frame = deframer.next();
     if (frame === null) return null;
@@ -256,19 +274,16 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
     if (this.metadata.get("grpc-encoding") !== "gzip") {
       throw new GrpcError(GrpcCode.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
     }
-    const inflating: { bytes: number; message: Uint8Array | null } = {
-      bytes: frame.bytes.length,
-      message: null,
-    };
+    const inflating = { bytes: frame.bytes, isInflated: false };
     this.#inflating = inflating;
-    this.#context.inflater.inflate(frame.bytes, this.#context.receiveBytesMax, (outcome) => {
+    this.#context.inflater.inflate(inflating, this.#context.receiveBytesMax, (outcome) => {
       if (this.#done) return;
       if (outcome instanceof GrpcError) {
         this.end(statusOfFailure(outcome));
         return;
       }
-      inflating.message = outcome;
-      inflating.bytes = outcome.length;
+      inflating.bytes = outcome;
+      inflating.isInflated = true;
       this.#deliver();
     });
     return null;
@@ -284,18 +299,18 @@ export class GrpcCall implements GrpcStream, UnaryCall, StreamListener {
     } else this.end({ code: GrpcCode.INTERNAL, message: "unexpected EOF" });
   }
 
-  #hold(bytes: number): boolean {
-    const more = bytes - this.#held;
+  #holdUnread(bytes: number): void {
+    if (bytes !== this.#held) this.hold(MemoryKind.requests, bytes - this.#held);
     this.#held = bytes;
-    return more === 0 || this.#context.hold(more);
   }
 
   /** The status is decided; nothing of the client is of interest any more. */
   #finish(code: number, abort: boolean): void {
     this.#done = true;
     this.#deadline?.cancel();
-    this.#hold(0);
+    this.release();
     this.#deframer = undefined;
+    if (this.#inflating) this.#inflating.bytes = emptyBytes;
     this.#inflating = null;
     this.#observer.handled(this.path, code, this.#startedAt);
     if (this.#paused) this.#stream.resume();

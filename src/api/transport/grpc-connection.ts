@@ -1,12 +1,15 @@
 /** One client's socket, driven by http2/'s state machine: its bytes in, the output out, and a bound on what waits to leave. */
+
 import type { Socket } from "node:net";
 import { Instant } from "../../base/ids.ts";
+import { type Account, droppedMessage, MemoryKind } from "../../base/memory-account.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { Http2Connection, type Http2Sink } from "../../http/http2/connection.ts";
 import type { Http2Error } from "../../http/http2/errors.ts";
 import type { Http2Options } from "../../http/http2/options.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
 import type { Http2Stream } from "../../http/http2/stream.ts";
+import { accountOf } from "../connection-memory.ts";
 import type { Flusher } from "./flusher.ts";
 import type { InputReader, InputTurns } from "./input-turns.ts";
 
@@ -36,6 +39,7 @@ export class GrpcConnection implements Http2Sink, InputReader {
   /** Who the client's certificate says it is. */
   readonly user: string | null;
   readonly address: string | undefined;
+  readonly account: Account;
   readonly #socket: Socket;
   readonly #owner: GrpcConnectionOwner;
   readonly #flusher: Flusher;
@@ -45,6 +49,9 @@ export class GrpcConnection implements Http2Sink, InputReader {
   readonly #http2: Http2Connection;
   readonly #keepalive: KeepaliveOptions;
   #over = false;
+  /** What the account holds for an incomplete frame, and for the socket. */
+  #partialBytes = 0;
+  #unsentBytes = 0;
   /** Pieces of input that wait for their turn (input-turns.ts). */
   #keptChunks = 0;
   #linger: Timer | undefined;
@@ -64,6 +71,13 @@ export class GrpcConnection implements Http2Sink, InputReader {
   ) {
     this.user = options.user ?? null;
     this.address = modules.socket.remoteAddress;
+    this.account = accountOf(modules.socket);
+    this.account.holder.resume = () => this.#readOn();
+    this.account.holder.drop = () => {
+      this.#http2.shed(droppedMessage);
+      this.flush();
+      this.destroy();
+    };
     this.#socket = modules.socket;
     this.#owner = modules.owner;
     this.#flusher = modules.flusher;
@@ -80,9 +94,12 @@ export class GrpcConnection implements Http2Sink, InputReader {
     const socket = this.#socket;
     socket.on("data", (chunk: Buffer) => {
       this.#lastRead = this.#clock.now();
+      this.account.add(MemoryKind.requests, chunk.length);
       this.#input.read(this, chunk);
+      if (this.account.mustPause()) socket.pause();
     });
     socket.on("drain", () => {
+      this.#holdUnsent(0);
       this.#readOn();
       this.#http2.pump(true);
     });
@@ -131,6 +148,10 @@ export class GrpcConnection implements Http2Sink, InputReader {
     this.#flusher.later(this);
   }
 
+  buffered(buffer: Uint8Array, count: 1 | -1): void {
+    this.account.addBuffer(buffer, count);
+  }
+
   over(failure: Http2Error | null): void {
     if (failure) this.#logger.debug({ error: failure.message }, "HTTP/2 protocol error on gRPC connection");
     this.#over = true;
@@ -140,6 +161,9 @@ export class GrpcConnection implements Http2Sink, InputReader {
   /** One piece of input, now or kept from an earlier turn. */
   take(chunk: Buffer): void {
     this.#http2.receive(chunk, this.#lastRead);
+    const { partialBytes } = this.#http2;
+    this.account.add(MemoryKind.requests, partialBytes - this.#partialBytes - chunk.length);
+    this.#partialBytes = partialBytes;
   }
 
   get isClosed(): boolean {
@@ -158,7 +182,13 @@ export class GrpcConnection implements Http2Sink, InputReader {
   }
 
   #readOn(): void {
-    if (this.#keptChunks <= 1 && this.#socket.writableLength < unreadBytesMax) this.#socket.resume();
+    if (this.#keptChunks > 1 || this.#socket.writableLength >= unreadBytesMax) return;
+    if (!this.account.mustPause()) this.#socket.resume();
+  }
+
+  #holdUnsent(bytes: number): void {
+    if (bytes !== this.#unsentBytes) this.account.add(MemoryKind.responses, bytes - this.#unsentBytes);
+    this.#unsentBytes = bytes;
   }
 
   /** Hands the output to the socket. */
@@ -174,6 +204,7 @@ export class GrpcConnection implements Http2Sink, InputReader {
       return;
     }
     const waiting = socket.writableLength;
+    this.#holdUnsent(socket.writableNeedDrain ? waiting : 0);
     if (waiting >= unreadBytesMax) socket.pause();
     this.#http2.pump(waiting < socketBytesMax || !socket.writableNeedDrain);
   }

@@ -2,7 +2,9 @@
  * The seam between the handlers of api/v3 and whatever carries gRPC: a table of methods by full path. Handlers see whole
  * messages as bytes and never a header frame, so node:http2 can be replaced without touching one (api/DESIGN.md).
  */
+
 import type { CancelSignal } from "../../base/cancel.ts";
+import type { Claim } from "../../base/memory-account.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 
 /** Request metadata; names are lower-case. A name sent several times gives its values joined by comma, as in HTTP. */
@@ -16,10 +18,13 @@ export interface Metadata {
 
 export const authenticatePath = "/etcdserverpb.Auth/Authenticate";
 
-/** One unary call. `message` is the request without framing or compression, a view that is valid for good. */
+/** One unary call. `message` is the request without framing or compression, a view that is valid for good. The
+ * handler may replace it once it is decoded, to free the buffer behind it. */
 export interface UnaryCall {
   readonly path: string;
-  readonly message: Uint8Array;
+  message: Uint8Array;
+  /** What the call holds of the memory budget. */
+  readonly memory?: Claim | undefined;
   readonly metadata: Metadata;
   /** Aborted when the client cancels, its deadline passes or its connection is lost. */
   readonly signal: CancelSignal;
@@ -33,6 +38,7 @@ export interface GrpcStream {
   readonly path: string;
   readonly metadata: Metadata;
   readonly signal: CancelSignal;
+  readonly memory?: Claim | undefined;
   /** A message of the client. Not called while reading is paused. */
   onMessage: (message: Uint8Array) => void;
   /** The client sends nothing more; the stream stays open for answers. */

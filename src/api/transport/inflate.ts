@@ -19,7 +19,8 @@ const runningMax = 2;
 const waitingMax = 10_000;
 
 interface Job {
-  readonly bytes: Uint8Array;
+  /** A call that ends while it waits empties this, which frees the message. */
+  readonly input: { readonly bytes: Uint8Array };
   readonly maxBytes: number;
   readonly done: (outcome: Uint8Array | GrpcError) => void;
 }
@@ -33,17 +34,17 @@ export class Inflater {
   #running = 0;
 
   /** Calls `done` later. `maxBytes` bounds the inflated size too: a small bomb must not become a large buffer. */
-  inflate(bytes: Uint8Array, maxBytes: number, done: Job["done"]): void {
-    const job = { bytes, maxBytes, done };
+  inflate(input: Job["input"], maxBytes: number, done: Job["done"]): void {
+    const job = { input, maxBytes, done };
     if (this.#running < runningMax) this.#run(job);
     else if (!this.#waiting.push(job)) {
       done(new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "grpc: too many compressed messages"));
     }
   }
 
-  #run({ bytes, maxBytes, done }: Job): void {
+  #run({ input, maxBytes, done }: Job): void {
     this.#running++;
-    gunzip(bytes, { maxOutputLength: maxBytes }, (error, message) => {
+    gunzip(input.bytes, { maxOutputLength: maxBytes }, (error, message) => {
       this.#running--;
       const next = this.#waiting.shift();
       if (next) this.#run(next);

@@ -1,5 +1,7 @@
 /** An answer on the short way to /v2/keys: bytes for the socket, in one write where it can be. */
+
 import type { Socket } from "node:net";
+import { type Account, Claim } from "../../base/memory-account.ts";
 import type { AnswerHeads } from "./answer-heads.ts";
 import type { AnswerPosition, KeysAnswer } from "./keys-answer.ts";
 import type { TextWriter } from "./text-writer.ts";
@@ -10,23 +12,36 @@ export interface ResponseWriters {
   readonly output: TextWriter;
 }
 
+/** The connection. */
+export interface AnswerOwner {
+  readonly account: Account;
+  /** Something was written to the socket. */
+  wrote(): void;
+  answered(): void;
+}
+
 const nothing = (): void => {};
 
-export class HotAnswer implements KeysAnswer {
+export class HotAnswer extends Claim implements KeysAnswer {
   onDrain: () => void = nothing;
   onClose: () => void = nothing;
   readonly #hasBody: boolean;
   readonly #port: ResponseWriters;
   readonly #socket: Socket;
-  readonly #owner: { answered(): void };
+  readonly #owner: AnswerOwner;
   #isOver = false;
 
   /** One for each request: not in an object, which would be one more. */
-  constructor(hasBody: boolean, port: ResponseWriters, socket: Socket, owner: { answered(): void }) {
+  constructor(hasBody: boolean, port: ResponseWriters, socket: Socket, owner: AnswerOwner) {
+    super(owner.account);
     this.#hasBody = hasBody;
     this.#port = port;
     this.#socket = socket;
     this.#owner = owner;
+  }
+
+  get memory(): Claim {
+    return this;
   }
 
   whole(status: number, position: AnswerPosition, body: Uint8Array): void {
@@ -67,10 +82,12 @@ export class HotAnswer implements KeysAnswer {
   /** Copies the bytes: the socket may queue them, and the next response reuses the writer's buffer. */
   #send(output: TextWriter): void {
     this.#socket.write(Buffer.from(output.take()));
+    this.#owner.wrote();
   }
 
   #finish(): void {
     this.#isOver = true;
+    this.release();
     this.#owner.answered();
   }
 }

@@ -1,16 +1,22 @@
 /** An answer about keys by node's HTTP server. */
+
 import type { ServerResponse } from "node:http";
+import type { Claim } from "../../base/memory-account.ts";
+import { claimOf } from "../http-memory.ts";
 import type { AnswerPosition, KeysAnswer } from "./keys-answer.ts";
 
 export class HttpAnswer implements KeysAnswer {
   onDrain: () => void = () => {};
   onClose: () => void = () => {};
+  readonly memory: Claim;
   readonly #clusterId: string;
   readonly #response: ServerResponse;
 
   constructor(options: { readonly clusterId: string }, modules: { readonly response: ServerResponse }) {
     this.#clusterId = options.clusterId;
     this.#response = modules.response;
+    this.memory = claimOf(modules.response.req);
+    this.#response.on("drain", () => this.memory.holdUnsent(0));
     this.#response.on("drain", () => this.onDrain()).on("close", () => this.onClose());
   }
 
@@ -25,7 +31,9 @@ export class HttpAnswer implements KeysAnswer {
   }
 
   write(text: string): boolean {
-    return this.#response.write(text);
+    const isReady = this.#response.write(text);
+    if (!isReady) this.memory.holdUnsent(this.#response.writableLength);
+    return isReady;
   }
 
   end(text: string): void {

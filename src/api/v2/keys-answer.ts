@@ -1,4 +1,5 @@
 /** How an answer about keys leaves, whoever has the connection: node's HTTP server or our own (keys-connection.ts). */
+import type { Claim } from "../../base/memory-account.ts";
 
 /** Of the headers, those that differ from answer to answer (etcd.md 14.3). */
 export interface AnswerPosition {
@@ -9,6 +10,8 @@ export interface AnswerPosition {
 }
 
 export interface KeysAnswer {
+  /** What the request holds of the memory budget. */
+  readonly memory: Claim;
   /** All of it. The caller may overwrite `body` afterwards. */
   whole(status: number, position: AnswerPosition, body: Uint8Array): void;
   /** An answer whose end is not known: its headers leave at once. */

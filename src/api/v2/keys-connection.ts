@@ -1,10 +1,13 @@
 /** One client's connection on the short way to /v2/keys: its socket, driven by http1/'s state machine. */
+
 import type { Socket } from "node:net";
 import { Instant } from "../../base/ids.ts";
+import { type Account, Claim, MemoryKind } from "../../base/memory-account.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
 import { Http1Connection, type Http1Request, type Http1Sink } from "../../http/http1/connection.ts";
 import type { RequestHead } from "../../http/http1/request-head.ts";
 import { relayedHeader } from "../../store/kv.ts";
+import { accountOf } from "../connection-memory.ts";
 import type { InputReader, InputTurns } from "../transport/input-turns.ts";
 import { hasForm, isFormType } from "./form.ts";
 import { HotAnswer, type ResponseWriters } from "./hot-answer.ts";
@@ -13,6 +16,8 @@ import type { Credentials, Keys } from "./keys.ts";
 const limits = { path: "/v2/keys", headBytesMax: 8 * 1024, bodyBytesMax: 64 * 1024 };
 /** Of requests behind the one that is answered; then the client is not read any more. */
 const heldBytesMax = 128 * 1024;
+/** The objects of one request, or of the watcher that it makes. */
+const requestBytes = 2048;
 /** For the rest of a request whose beginning is there. */
 const requestTimeoutMs = 30_000;
 
@@ -48,6 +53,10 @@ interface Sender {
 }
 
 export class KeysConnection implements Http1Sink, InputReader {
+  readonly account: Account;
+  /** Input that is not handled yet, and output that waits in the socket. */
+  readonly #buffers: Claim;
+  #partialBytes = 0;
   readonly #user: string | null;
   readonly #address: string | undefined;
   readonly #port: ConnectionOwner;
@@ -62,11 +71,16 @@ export class KeysConnection implements Http1Sink, InputReader {
   /** What is for the other server: handed on when no more input waits, since all of it is. */
   #leaving: Buffer[] | null = null;
   #deadline: Timer | undefined;
-  readonly #onData = (chunk: Buffer): void => this.#port.input.read(this, chunk);
+  readonly #onData = (chunk: Buffer): void => {
+    this.#buffers.hold(MemoryKind.requests, chunk.length);
+    this.#port.input.read(this, chunk);
+  };
   readonly #onDrain = (): void => this.#drained();
   readonly #onClose = (): void => this.#closed();
 
   constructor(options: { readonly user: string | null }, modules: KeysConnectionModules) {
+    this.account = accountOf(modules.socket);
+    this.#buffers = new Claim(this.account);
     this.#user = options.user;
     this.#address = modules.socket.remoteAddress;
     this.#port = modules.port;
@@ -91,6 +105,8 @@ export class KeysConnection implements Http1Sink, InputReader {
       return;
     }
     this.#http1.receive(chunk);
+    this.#buffers.hold(MemoryKind.requests, -chunk.length);
+    this.#holdPartial();
     if (this.#http1.held > 0 || this.#deadline !== undefined) this.#watchRequest();
   }
 
@@ -119,6 +135,7 @@ export class KeysConnection implements Http1Sink, InputReader {
     const { credentials, sendsForms } = this.#senderOf(head);
     const answer = new HotAnswer(method !== "HEAD", this.#port, this.#socket, this);
     this.#answer = answer;
+    answer.hold(MemoryKind.requests, requestBytes + 2 * (target.length + body.length));
     const at = target.indexOf("?");
     const path = at < 0 ? target.slice(limits.path.length) : target.slice(limits.path.length, at);
     const query = at < 0 ? "" : target.slice(at + 1);
@@ -130,6 +147,16 @@ export class KeysConnection implements Http1Sink, InputReader {
     this.#socket.pause();
     this.#leaving = [bytes];
     this.#handOn(this.#leaving);
+  }
+
+  wrote(): void {
+    if (this.#socket.writableNeedDrain) this.#buffers.holdUnsent(this.#socket.writableLength);
+  }
+
+  #holdPartial(): void {
+    const { held } = this.#http1;
+    if (held !== this.#partialBytes) this.#buffers.hold(MemoryKind.requests, held - this.#partialBytes);
+    this.#partialBytes = held;
   }
 
   /** The answer has left, or is on its way. */
@@ -160,6 +187,7 @@ export class KeysConnection implements Http1Sink, InputReader {
   }
 
   #drained(): void {
+    this.#buffers.holdUnsent(0);
     if (this.#answer) this.#answer.onDrain();
     else if (this.#http1.isAnswering) this.#next();
   }
@@ -173,6 +201,7 @@ export class KeysConnection implements Http1Sink, InputReader {
     setImmediate(() => {
       if (this.#isGone || this.#answer !== null || !this.#http1.isAnswering) return;
       this.#http1.answered();
+      this.#holdPartial();
       this.#watchRequest();
       this.#readOn();
     });
@@ -204,6 +233,8 @@ export class KeysConnection implements Http1Sink, InputReader {
 
   #leave(): void {
     this.#isGone = true;
+    this.#buffers.release();
+    this.#answer?.release();
     this.#deadline?.cancel();
     this.#port.left(this);
   }

@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { relayedHeader } from "../../store/kv.ts";
 import { everyMethod, goError } from "../ops/go-text.ts";
-import { Bodies } from "./body.ts";
+import { readBody } from "./body.ts";
 import { isForm, percentDecoded } from "./form.ts";
 import { HttpAnswer } from "./http-answer.ts";
 import type { Credentials, Keys } from "./keys.ts";
@@ -25,7 +25,6 @@ export function keysRoutes(
   options: { readonly clusterId: string },
   modules: KeysRoutesModules,
 ): void {
-  const bodies = new Bodies();
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { method = "" } = request;
     const url = originForm(request);
@@ -35,14 +34,14 @@ export function keysRoutes(
     const answer = new HttpAnswer(options, { response });
     let form = "";
     if (isForm(method, request.headers["content-type"])) {
-      const body = await bodies.read(request);
-      if ("problem" in body) {
+      const body = await readBody(request);
+      if (body === null) {
         response.setHeader("connection", "close");
-        const { status, index, body: text } = refusalOf(new FieldError(210, `http: POST ${body.problem}`));
+        const { status, index, body: text } = refusalOf(new FieldError(210, "http: POST too large"));
         answer.whole(status, { etcdIndex: index }, Buffer.from(text));
         return;
       }
-      form = body.bytes.toString("latin1");
+      form = body.toString("latin1");
     } else request.resume();
     const asked: KeysRequest = { method, path, query, form };
     // Of requests that came together each sees what those before it have done.

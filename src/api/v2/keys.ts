@@ -104,7 +104,8 @@ export class Keys {
       this.#after(this.#watch(call.watch, caller, answer), exchange, () => {});
       return;
     }
-    const asked = call.type === "get" ? v2.get(call.get, { caller }) : v2.change(call.change, { caller });
+    const options = { caller, memory: answer.memory };
+    const asked = call.type === "get" ? v2.get(call.get, options) : v2.change(call.change, options);
     if (asked instanceof Promise) this.#after(asked, exchange, this.#answer);
     else this.#answer(asked, exchange);
   }

@@ -51,7 +51,8 @@ export function refusalOf(error: unknown): Refusal {
   if (error instanceof FieldError) return refusal(error.detail.errorCode, error.detail.cause, 0);
   if (!(error instanceof KvError)) throw error;
   if (error.code.startsWith("auth.")) return refusal(110, "Insufficient credentials", 0);
-  return refusal(300, statusOfKvError(error).message, 0);
+  const internal = refusal(300, statusOfKvError(error).message, 0);
+  return error.code === "kv.no-memory" ? { ...internal, status: 429 } : internal;
 }
 
 function refusal(code: RefusalCode, cause: string, index: number): Refusal {

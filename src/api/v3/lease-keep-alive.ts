@@ -3,6 +3,7 @@
  * so that a stream with many leases does not wait for each; an answer that is ready waits for those before it. Past a maximum
  * reading is paused, and a client that floods holds its requests itself.
  */
+import { MemoryKind } from "../../base/memory-account.ts";
 import type { Caller, KvClient } from "../../store/kv.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../store/wire/messages.ts";
@@ -13,6 +14,8 @@ import { decodeStreamed, streamStatus } from "./unary.ts";
 
 /** Requests of one stream that have no answer yet. */
 const openMax = 1000;
+/** The promises of one such request. */
+const openBytes = 1024;
 
 export function leaseKeepAlive(kv: KvClient, gate: Gate): StreamMethod {
   return admitted(
@@ -54,6 +57,7 @@ class KeepAliveCall {
 
   async #request(message: Uint8Array): Promise<void> {
     const open: Open = { answer: undefined };
+    this.#stream.memory?.hold(MemoryKind.requests, openBytes);
     if (this.#open.push(open) >= openMax) this.#stream.pause();
     try {
       const request = decodeStreamed(LeaseKeepAliveRequest, message);
@@ -76,6 +80,7 @@ class KeepAliveCall {
       count++;
     }
     this.#open.splice(0, count);
+    this.#stream.memory?.hold(MemoryKind.requests, -count * openBytes);
     if (this.#halfClosed && this.#open.length === 0) this.#stream.end({ code: GrpcCode.OK, message: "" });
     else if (full && this.#open.length < openMax) this.#stream.resume();
   }

@@ -3,6 +3,7 @@
  * meanwhile. `answerWithStream` serves an rpc of one request and many answers from an AsyncIterable, pulled only as fast as
  * the client reads.
  */
+import { MemoryKind } from "../../base/memory-account.ts";
 import { type Caller, type CallOptions, KvError } from "../../store/kv.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import type { Codec } from "../../store/wire/protobuf.ts";
@@ -62,7 +63,9 @@ export function answerWithStream<Request, Response>(
     stream.onMessage = (message) => {
       if (asked) return;
       asked = true;
-      void answer(message);
+      // A copy, so that a long stream does not keep the socket's whole chunk alive.
+      stream.memory?.hold(MemoryKind.streams, message.length);
+      void answer(new Uint8Array(message));
     };
     stream.onHalfClose = () => {
       if (!asked) stream.end(noMessage);
@@ -72,7 +75,8 @@ export function answerWithStream<Request, Response>(
     const answer = async (message: Uint8Array): Promise<void> => {
       try {
         const decoded = decodeStreamed(request, message);
-        for await (const piece of call(decoded, { signal: stream.signal, raw: message, caller })) {
+        const { signal, memory } = stream;
+        for await (const piece of call(decoded, { signal, raw: message, caller, memory })) {
           if (stream.signal.aborted) return;
           const encoded = response.encode(piece as Parameters<typeof response.encode>[0]);
           if (!stream.write(encoded)) await untilDrained(stream, (resume) => (drained = resume));

@@ -2,6 +2,7 @@
  * What all unary methods of api/v3 share: decode, call the KvClient, encode; store errors become etcd's statuses. A method
  * file says only which messages and which call.
  */
+import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type Caller, type CallOptions, KvError } from "../../store/kv.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
@@ -50,8 +51,11 @@ function admittedCall<Request, Response, Answer>(
   call: (request: Request, options: CallOptions) => Promise<Response>,
   encode: (response: Response) => Answer,
 ): (call: UnaryCall) => Promise<Answer> {
-  const make = ({ message, signal }: UnaryCall, caller: Caller): Promise<Response> =>
-    call(decodeRequest(request, message), { signal, raw: message, caller });
+  const make = (asked: UnaryCall, caller: Caller): Promise<Response> => {
+    const { message, signal, memory } = asked;
+    asked.message = emptyBytes;
+    return call(decodeRequest(request, message), { signal, raw: message, caller, memory });
+  };
   return (asked) => {
     try {
       const admitted = gate.admit(asked.path, asked.metadata);

@@ -4,6 +4,7 @@
  * answers cannot make the store queue more of them. A client that closes its half goes on receiving, as with etcd. Large
  * responses come from the store already cut, for watchers that asked for it (5.11).
  */
+import { MemoryKind } from "../../base/memory-account.ts";
 import type {
   Caller,
   EncodedEvents,
@@ -39,6 +40,8 @@ class WatchCall {
   #waiting = false;
   /** Reading is paused. */
   #held = false;
+  /** What the watchers hold of the memory budget. */
+  #bytes = 0;
 
   constructor(
     options: { caller: Caller },
@@ -97,6 +100,9 @@ class WatchCall {
 
   /** Reads on, or not, as things are. */
   #pace(): void {
+    const { bytes } = this.#backlog;
+    if (bytes !== this.#bytes) this.#stream.memory?.hold(MemoryKind.streams, bytes - this.#bytes);
+    this.#bytes = bytes;
     const hold = this.#waiting || this.#backlog.full;
     if (hold === this.#held) return;
     this.#held = hold;

@@ -55,6 +55,9 @@ const proxyOptions: Readonly<Record<string, Options>> = {
   "resolver-ttl": text("TTL of this proxy's registration, in seconds", "60"),
   "advertise-client-url": text("Address of this proxy to advertise to clients", "127.0.0.1:23790"),
   "metrics-addr": text("Additional URL for /metrics and /health"),
+  "memory-limit": text(
+    "Memory that the proxy plans with, such as 512M; by default the limit of the cgroup or the machine",
+  ),
   "max-concurrent-streams": text(
     "Maximum number of concurrent streams on one connection, up to 65536",
     "65536",

@@ -15,6 +15,7 @@ export function screen(status: AgentStatus): string {
     ...(status.warnings ?? []).map((warning) => `WARNING: ${warning}`),
     `${self.name} (${self.role}${self.memberId ? ` ${self.memberId}` : ""}, version ${self.version})`,
     `cluster ${cluster.id}, leader ${leads}, term ${cluster.term}, revision ${cluster.revision}`,
+    ...memoryLine(status),
     ...problems.map((problem) => `problem: ${problem}`),
   ]
     .map(printable)
@@ -27,6 +28,14 @@ export function screen(status: AgentStatus): string {
     units(status),
     subnetTable(status.subnets),
   ].join("\n");
+}
+
+function memoryLine({ memory }: AgentStatus): string[] {
+  if (memory === undefined) return [];
+  const sizeText = (bytes: number): string => `${Math.round(bytes / 2 ** 20)} MiB`;
+  const clients = `clients ${sizeText(memory.clientBytes)} of ${sizeText(memory.clientBytesMax)}`;
+  const index = `key index ${sizeText(memory.indexBytes)} of ${sizeText(memory.indexBytesMax)}`;
+  return [`memory limit ${sizeText(memory.limitBytes)} (${memory.source}), ${clients}, ${index}`];
 }
 
 /** An agent of an older release sends no hosts. */

@@ -138,6 +138,6 @@ function assertKeys({ success = [], failure = [] }: Init<wire.TxnRequest>): void
 
 /** The bytes that came are those of another request. */
 function changed(options: Options): CallOptions {
-  const { caller, signal } = options ?? {};
-  return { ...(caller ? { caller } : {}), ...(signal ? { signal } : {}) };
+  const { caller, signal, memory } = options ?? {};
+  return { ...(caller ? { caller } : {}), ...(signal ? { signal } : {}), ...(memory ? { memory } : {}) };
 }

@@ -25,6 +25,8 @@ export interface Http2Sink {
   opened(stream: Http2Stream, headers: RequestHeaders, ended: boolean): void;
   /** There is output again after all was taken. */
   outputReady(): void;
+  /** A buffer entered (1) or left (-1) the outbox of a stream. */
+  buffered?(buffer: Uint8Array, count: 1 | -1): void;
   /** Nothing more will happen: take the output and close. Called once. */
   over(failure: Http2Error | null): void;
 }
@@ -45,6 +47,7 @@ export class Http2Connection implements ReceiverHost {
       ended: (stream) => this.#answered(stream),
       sentLater: () => this.#receiver.earned(),
       outputReady: () => sink.outputReady(),
+      buffered: (buffer, count) => sink.buffered?.(buffer, count),
     });
     this.#receiver = new Receiver(options, { host: this, streams: this.#streams, sender: this.#sender });
     const settings = new Uint8Array(18);
@@ -69,6 +72,11 @@ export class Http2Connection implements ReceiverHost {
   /** Whether the peer's first SETTINGS have come. */
   get greeted(): boolean {
     return this.#receiver.greeted;
+  }
+
+  /** Memory held for an incomplete frame or header block. */
+  get partialBytes(): number {
+    return this.#receiver.partialBytes;
   }
 
   /** Asks the peer whether it is there; its answer is received like anything else. */
@@ -109,6 +117,18 @@ export class Http2Connection implements ReceiverHost {
     this.#overIfIdle();
   }
 
+  /**
+   * Ends the connection because the peer holds too much memory. Streams that can be reported as rejected are reset with the code
+   * that gRPC maps to RESOURCE_EXHAUSTED; the outcome of the others stays unknown to the peer.
+   */
+  shed(text: string): void {
+    for (const stream of this.#streams.all()) {
+      if (!stream.mayHaveWritten)
+        this.#sender.number(FrameType.RST_STREAM, stream.id, ErrorCode.ENHANCE_YOUR_CALM);
+    }
+    this.#fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, text));
+  }
+
   /** The transport is gone: aborts every stream. */
   lost(): void {
     if (this.state === "over") return;
@@ -128,7 +148,7 @@ export class Http2Connection implements ReceiverHost {
     const { outboxBytesMax, outboxTotalBytesMax } = this.#options;
     stream.wantsDrain =
       stream.outboxBytes >= outboxBytesMax ||
-      (stream.outboxBytes > 0 && this.#sender.isFull(outboxTotalBytesMax));
+      (stream.outboxBytes > 0 && this.#sender.outboxBytes >= outboxTotalBytesMax);
     return !stream.wantsDrain;
   }
 

@@ -24,14 +24,41 @@ export class FrameReader {
   #partial: Uint8Array | null = null;
   #filled = 0;
 
+  /** Memory held for an incomplete frame. */
+  get heldBytes(): number {
+    return (this.#partial?.length ?? 0) + (this.#chunk.length === 0 ? 0 : this.#chunk.buffer.byteLength);
+  }
+
   /** Gives the next chunk. All frames of the one before must have been taken. */
   push(chunk: Uint8Array): void {
-    this.#chunk = chunk;
+    const before = this.#chunk;
+    const left = before.length - this.#at;
+    if (
+      left > 0 &&
+      before.buffer === chunk.buffer &&
+      before.byteOffset + before.length === chunk.byteOffset
+    ) {
+      this.#chunk = Buffer.from(chunk.buffer, chunk.byteOffset - left, left + chunk.length);
+    } else {
+      if (left > 0) this.#beginGathering();
+      this.#chunk = chunk;
+    }
     this.#at = 0;
   }
 
   /** Whether a whole frame is there. Throws Http2Error for a wrong preface and for a frame that is too long. */
   next(): boolean {
+    if (this.#next()) return true;
+    // An idle connection must not keep its last chunk alive.
+    this.bytes = emptyBytes;
+    if (this.#at === this.#chunk.length) {
+      this.#chunk = emptyBytes;
+      this.#at = 0;
+    }
+    return false;
+  }
+
+  #next(): boolean {
     if (this.#prefaceBytes < preface.length && !this.#readPreface()) return false;
     if (this.#partial) return this.#gather(this.#partial);
     const left = this.#chunk.length - this.#at;
@@ -43,9 +70,13 @@ export class FrameReader {
         return true;
       }
     }
-    if (left === 0) return false;
+    // The rest stays in place: the next chunk is often the next slice of the same buffer.
+    return false;
+  }
+
+  #beginGathering(): void {
     this.#filled = 0;
-    return this.#gather(new Uint8Array(frameHeaderBytes));
+    this.#gather(new Uint8Array(frameHeaderBytes));
   }
 
   #readPreface(): boolean {
@@ -64,7 +95,7 @@ export class FrameReader {
     if (partial.length === frameHeaderBytes) {
       const bytes = frameHeaderBytes + payloadLength(partial, 0);
       if (bytes > frameHeaderBytes) {
-        const whole = new Uint8Array(bytes);
+        const whole = Buffer.allocUnsafe(bytes);
         whole.set(partial);
         this.#partial = whole;
         if (!this.#fill(whole)) return false;

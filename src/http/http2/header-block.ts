@@ -13,6 +13,12 @@ export class HeaderBlock {
   #pieces: Uint8Array[] = [];
   #bytes = 0;
 
+  /** Its bytes, a view for each frame, and the rest of the chunk that it began in. */
+  get heldBytes(): number {
+    const first = this.#pieces[0];
+    return first === undefined ? 0 : first.buffer.byteLength + this.#bytes + 256 * this.#pieces.length;
+  }
+
   begin(streamId: number, ended: boolean): void {
     this.streamId = streamId;
     this.ended = ended;

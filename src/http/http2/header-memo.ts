@@ -32,7 +32,8 @@ export class HeaderMemo {
       this.#entries = [];
       this.#next = 0;
     }
-    this.#entries[this.#next] = { block: bytes.slice(start, end), headers };
+    // Not `slice`: of a Buffer it is a view, which would keep the socket's chunk alive.
+    this.#entries[this.#next] = { block: new Uint8Array(bytes.subarray(start, end)), headers };
     this.#next = (this.#next + 1) % entriesMax;
   }
 }

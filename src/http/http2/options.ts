@@ -1,15 +1,5 @@
-/** What waits to be sent on all connections of a server together: clients that read slowly are many, memory is one. */
-export interface SharedOutboxes {
-  /** Counted by the connections. */
-  bytes: number;
-  /** From here on, connections that hold more than `fairBytes` themselves count as full; the others do not notice. */
-  readonly bytesMax: number;
-  readonly fairBytes: number;
-}
-
 /** The bounds of one connection. */
 export interface Http2Options {
-  readonly shared: SharedOutboxes;
   /** What a client may send ahead on a stream, and on the connection. */
   readonly streamWindowBytes: number;
   readonly connectionWindowBytes: number;

@@ -71,6 +71,10 @@ export class Receiver {
     while (this.#host.state !== "over" && this.#reader.next()) this.#frame(this.#reader);
   }
 
+  get partialBytes(): number {
+    return this.#reader.heldBytes + this.#block.heldBytes;
+  }
+
   /** Whether the peer's first SETTINGS have come. */
   get greeted(): boolean {
     return this.#greeted;
@@ -219,7 +223,7 @@ export class Receiver {
     const refused =
       this.#host.state === "closing" ||
       this.#streams.size >= this.#options.streamsMax ||
-      this.#sender.isFull(this.#options.outboxTotalBytesMax);
+      this.#sender.outboxBytes >= this.#options.outboxTotalBytesMax;
     if (refused) {
       this.#refuse(id, ErrorCode.REFUSED_STREAM);
       return;

@@ -10,6 +10,8 @@ export class RequestHeaders {
   /** What the body must be long, where the request says so (8.1.1). */
   readonly contentLength: number | null;
   readonly fields: readonly HeaderField[];
+  /** The size of the fields as HPACK counts it (RFC 7541, 4.1). */
+  readonly bytes: number = 0;
 
   constructor(
     request: { method: string; path: string; contentLength: number | null },
@@ -19,6 +21,7 @@ export class RequestHeaders {
     this.path = request.path;
     this.contentLength = request.contentLength;
     this.fields = fields;
+    for (const { name, value } of fields) this.bytes += name.length + value.length + 32;
   }
 
   /** The value; several values of one name are joined by comma, as in HTTP. */

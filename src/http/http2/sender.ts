@@ -14,7 +14,7 @@ import {
   writeUint32,
 } from "./frame.ts";
 import { emptyTableUpdate } from "./hpack/encode.ts";
-import type { Http2Options, SharedOutboxes } from "./options.ts";
+import type { Http2Options } from "./options.ts";
 import { copyBytesMax, Output } from "./output.ts";
 import type { Http2Stream } from "./stream.ts";
 
@@ -31,7 +31,7 @@ export class Sender {
   outboxBytes = 0;
   /** The next header block has to say that our compression table is empty. */
   tableUpdateDue = false;
-  readonly #shared: SharedOutboxes;
+  readonly #buffered: (buffer: Uint8Array, count: 1 | -1) => void;
   readonly #queue: BoundedQueue<Http2Stream>;
   readonly #ended: (stream: Http2Stream) => void;
   readonly #sentLater: () => void;
@@ -43,11 +43,16 @@ export class Sender {
    * may ping meanwhile, as grpc-go does to measure how much it should grant.
    */
   constructor(
-    options: Pick<Http2Options, "streamsMax" | "shared">,
-    modules: { ended: (stream: Http2Stream) => void; sentLater: () => void; outputReady: () => void },
+    options: Pick<Http2Options, "streamsMax">,
+    modules: {
+      ended: (stream: Http2Stream) => void;
+      sentLater: () => void;
+      outputReady: () => void;
+      buffered: (buffer: Uint8Array, count: 1 | -1) => void;
+    },
   ) {
     this.output = new Output(modules.outputReady);
-    this.#shared = options.shared;
+    this.#buffered = modules.buffered;
     this.#queue = new BoundedQueue(options.streamsMax * 2);
     this.#ended = modules.ended;
     this.#sentLater = modules.sentLater;
@@ -96,6 +101,7 @@ export class Sender {
       return;
     }
     stream.outbox.push(bytes);
+    this.#buffered(bytes, 1);
     this.#hold(stream, bytes.length);
     this.#enqueue(stream);
     this.pump();
@@ -133,16 +139,11 @@ export class Sender {
     this.#ended(stream);
   }
 
-  /** Whether so much waits here, or everywhere and here more than is fair, that the peer gets no new streams. */
-  isFull(bytesMax: number): boolean {
-    const { bytes, bytesMax: sharedMax, fairBytes } = this.#shared;
-    return this.outboxBytes >= bytesMax || (bytes >= sharedMax && this.outboxBytes > fairBytes);
-  }
-
   /** The stream sends no more. It leaves the queue when its turn comes. */
   drop(stream: Http2Stream): void {
     if (stream.outbox.length === 0) return;
     this.#hold(stream, -stream.outboxBytes);
+    for (const buffer of stream.outbox) this.#buffered(buffer, -1);
     stream.outbox = [];
   }
 
@@ -198,7 +199,6 @@ export class Sender {
   #hold(stream: Http2Stream, bytes: number): void {
     stream.outboxBytes += bytes;
     this.outboxBytes += bytes;
-    this.#shared.bytes += bytes;
   }
 
   #enqueue(stream: Http2Stream): void {
@@ -222,6 +222,7 @@ export class Sender {
     this.#sentLater();
     if (bytes < left) return;
     stream.outbox.shift();
+    this.#buffered(first, -1);
     stream.outboxAt = 0;
   }
 

@@ -32,6 +32,8 @@ const nobody: StreamListener = { data() {}, drained() {}, aborted() {} };
 export class Http2Stream {
   readonly id: number;
   listener: StreamListener = nobody;
+  /** Set by the application once the request may have changed something. */
+  mayHaveWritten = false;
   closed = false;
   remoteEnded = false;
   /** `end` was called; what is in the outbox still goes out. */

@@ -3,6 +3,7 @@ import type { MemberId } from "../../base/ids.ts";
 import type { Store } from "../../store/store.ts";
 import { AlarmType } from "../../store/wire/admin-messages.ts";
 import { admitLargeRequest, Features } from "../features.ts";
+import { IndexLimit, indexBytes } from "../kv/index-limit.ts";
 import { Member } from "../kv/member.ts";
 import { Quota } from "../kv/quota.ts";
 import { Slices } from "../kv/slices.ts";
@@ -55,7 +56,7 @@ export function leasesChanged({ expiry, checkpoints }: Services): void {
 
 /** The other services propose through `kv`, and `kv` consults them through `later` while it serves a request. */
 function createKv(
-  { options, parts, identity, clock, turn, logger, etcdVersion, timeoutMs }: ServerContext,
+  { options, parts, identity, clock, turn, logger, etcdVersion, timeoutMs, memory }: ServerContext,
   { store, pump, shell, transport, pending, timeouts, snapshots }: State & Replication,
   later: Forward<Services>,
 ): Pick<Services, "features" | "kv" | "v2"> {
@@ -71,6 +72,13 @@ function createKv(
       logger,
     },
   );
+  if (memory) memory.indexBytes = () => indexBytes(store);
+  const indexLimit =
+    memory &&
+    new IndexLimit(
+      { bytesMax: memory.shares.indexBytes },
+      { store, rejected: (bytes) => memory.rejected("index", bytes) },
+    );
   const features = new Features({
     peers: () => store.members.list().flatMap(({ ID }) => (ID === identity.memberId ? [] : [ID as MemberId])),
     call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
@@ -100,10 +108,11 @@ function createKv(
       isLearner: () => later.get().membership.isLearner,
       admitLarge: () => admitLargeRequest(features, logger),
       quota,
+      indexLimit,
       clock,
     },
   );
-  return { features, kv, v2: new V2Member({ kv, store, shell, slices, pump, quota }) };
+  return { features, kv, v2: new V2Member({ kv, store, shell, slices, pump, quota, indexLimit }) };
 }
 
 function createLeaseTimers(

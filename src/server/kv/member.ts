@@ -8,6 +8,7 @@ import { clusterVersion } from "../../api/ops/version.ts";
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { ClusterId, LeaseId, MemberId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Access } from "../../store/auth/access.ts";
 import {
   checkDeleteRange,
@@ -22,6 +23,8 @@ import type { CommandKind } from "../../store/command.ts";
 import { leaseGrantCostBytes, putCost, txnCost } from "../../store/cost.ts";
 import { KvError } from "../../store/errors.ts";
 import type { CallOptions, KvClient, WatchSink, WatchStream } from "../../store/kv.ts";
+import type { KeyIndex } from "../../store/mvcc/key-index.ts";
+import { previousSizeSteps, returnsKeys, txnSizeSteps } from "../../store/mvcc/range-size.ts";
 import { checkRangeStream } from "../../store/mvcc/range-stream.ts";
 import type { Store } from "../../store/store.ts";
 import { deletionPieces, hasManyPairs, hasManyPrevious, txnPieces } from "../../store/wire/answer-pieces.ts";
@@ -38,8 +41,10 @@ import type { PendingProposals } from "../replication/pending.ts";
 import { Proposals, type ProposalsModules } from "../replication/proposals.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
 import { ReadBarriers } from "../replication/read-barriers.ts";
+import type { IndexLimit } from "./index-limit.ts";
 import type { Quota } from "./quota.ts";
 import { Reads } from "./reads.ts";
+import { reserve, reserveSteps } from "./response-memory.ts";
 import type { Slices } from "./slices.ts";
 import type { WatchPump } from "./watch-pump.ts";
 
@@ -80,8 +85,12 @@ export interface MemberModules {
   readonly isLearner: () => boolean;
   readonly admitLarge: ProposalsModules["admitLarge"];
   readonly quota: Quota;
+  readonly indexLimit?: IndexLimit | undefined;
   readonly clock: Clock;
 }
+
+/** One lease ID or key in a list, decoded and encoded. */
+const listedBytes = 200;
 
 export class Member implements KvClient {
   readonly #options: MemberOptions;
@@ -148,7 +157,10 @@ export class Member implements KvClient {
       const request = wholeRequest(wire.PutRequest, init, options);
       checkPut(request);
       const full = this.#modules.quota.check(putCost(request));
-      return full ?? this.#propose("put", wire.PutRequest, request, options);
+      if (full) return full;
+      this.#modules.indexLimit?.checkPut(request.key, options.caller === undefined);
+      const size = request.prev_kv ? previousSizeSteps(this.#index, request.key) : null;
+      return this.#propose("put", wire.PutRequest, request, options, size);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -160,7 +172,8 @@ export class Member implements KvClient {
   ): Promise<wire.DeleteRangeResponse> {
     const request = wire.DeleteRangeRequest.create(init);
     checkDeleteRange(request);
-    return this.#propose("delete-range", wire.DeleteRangeRequest, request, options);
+    const size = request.prev_kv ? previousSizeSteps(this.#index, request.key, request.range_end) : null;
+    return this.#propose("delete-range", wire.DeleteRangeRequest, request, options, size);
   }
 
   async deleteRangeEncoded(
@@ -188,7 +201,15 @@ export class Member implements KvClient {
       const full = this.#modules.quota.check(txnCost(request));
       if (full) return full;
       if (isReadOnly(request)) return this.#readTxn(request, options);
-      return this.#propose("txn", wire.TxnRequest, request, options.raw ? options : { ...options, raw });
+      this.#modules.indexLimit?.checkTxn(request, options.caller === undefined);
+      const size = returnsKeys(request) ? txnSizeSteps(this.#index, request) : null;
+      return this.#propose(
+        "txn",
+        wire.TxnRequest,
+        request,
+        options.raw ? options : { ...options, raw },
+        size,
+      );
     } catch (error) {
       return Promise.reject(error);
     }
@@ -228,6 +249,7 @@ export class Member implements KvClient {
     checkLeaseGrant(request);
     const full = this.#modules.quota.check(leaseGrantCostBytes);
     if (full) await full;
+    this.#modules.indexLimit?.checkLeaseGrant(options.caller === undefined);
     return this.#propose("lease-grant", wire.LeaseGrantRequest, request, options);
   }
 
@@ -276,6 +298,8 @@ export class Member implements KvClient {
     options: CallOptions = {},
   ): Promise<wire.LeaseLeasesResponse> {
     await this.#permitted(() => this.#access.leases(options.caller), options);
+    const reserving = reserve(options.memory, this.#modules.store.leases.table.size * listedBytes);
+    if (reserving) await reserving;
     const answer = await this.#askLeader(
       "lease-leases",
       wire.LeaseLeasesRequest.encode(init),
@@ -349,6 +373,10 @@ export class Member implements KvClient {
     return this.#modules.watches.track(stream, sink);
   }
 
+  get #index(): KeyIndex {
+    return this.#modules.store.keyspace.index;
+  }
+
   get #access(): Access {
     return this.#modules.store.auth.access;
   }
@@ -392,7 +420,10 @@ export class Member implements KvClient {
     codec: Codec<Request>,
     request: Request,
     options: CallOptions,
+    responseSize: Steps<number> | null = null,
   ): Promise<Response> {
+    const reserving = responseSize && reserveSteps(responseSize, options, this.#modules.slices);
+    if (reserving) return reserving.then(() => this.#propose(kind, codec, request, options));
     const body = options.raw ?? codec.encode(request as Init<Request>);
     return this.proposals.proposeAs<Response>(kind, request, body, options).then(this.#withHeader);
   }

@@ -2,11 +2,23 @@
  * Reads of the local state that may be wide: in slices (slices.ts), as objects, as encoded bytes, or piece by piece. The
  * answers are those of the moment of the call. A get of one key takes none of this way.
  */
+import { MemoryKind } from "../../base/memory-account.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import { isSmall } from "../../store/mvcc/range.ts";
+import {
+  decodedForm,
+  encodedForm,
+  type ResponseForm,
+  rangeSizeSteps,
+  txnSizeSteps,
+} from "../../store/mvcc/range-size.ts";
 import type { Store } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
+import { reserve, reserveSteps } from "./response-memory.ts";
 import type { Slices } from "./slices.ts";
+
+/** One piece of a streamed range, decoded and encoded. A sorted range is in memory as a whole. */
+const streamBytes = 1024 * 1024;
 
 export interface ReadsModules {
   readonly store: Store;
@@ -23,27 +35,48 @@ export class Reads {
   }
 
   /** Throws KvError. The caller fills in the header's other fields. */
-  range(
-    request: wire.RangeRequest,
-    { signal }: CallOptions,
-  ): wire.RangeResponse | Promise<wire.RangeResponse> {
-    const { store, slices } = this.#modules;
-    return isSmall(request) ? store.range(request) : slices.run(store.rangeSteps(request), signal);
+  range(request: wire.RangeRequest, options: CallOptions): wire.RangeResponse | Promise<wire.RangeResponse> {
+    const reserving = this.#reserve(request, options, decodedForm);
+    return reserving ? reserving.then(() => this.#range(request, options)) : this.#range(request, options);
   }
 
-  txn(request: wire.TxnRequest, { signal }: CallOptions): Promise<wire.TxnResponse> {
+  #range(request: wire.RangeRequest, options: CallOptions): wire.RangeResponse | Promise<wire.RangeResponse> {
     const { store, slices } = this.#modules;
-    return slices.run(store.readTxnSteps(request), signal);
+    return isSmall(request)
+      ? this.#get(request, options)
+      : slices.run(store.rangeSteps(request), options.signal);
+  }
+
+  /** One key is charged after it is read, which saves a lookup. */
+  #get(request: wire.RangeRequest, { memory }: CallOptions): wire.RangeResponse {
+    const response = this.#modules.store.range(request);
+    memory?.hold(MemoryKind.responses, response.kvs[0]?.value.length ?? 0);
+    return response;
+  }
+
+  #reserve(request: wire.RangeRequest, options: CallOptions, form: ResponseForm): Promise<void> | null {
+    if (isSmall(request) && !options.memory?.isTight) return null;
+    const { store, slices } = this.#modules;
+    return reserveSteps(rangeSizeSteps(store.keyspace.index, request, form), options, slices);
+  }
+
+  async txn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
+    const { store, slices } = this.#modules;
+    const reserving = reserveSteps(txnSizeSteps(store.keyspace.index, request), options, slices);
+    if (reserving) await reserving;
+    return slices.run(store.readTxnSteps(request), options.signal);
   }
 
   /** Pieces of an encoded answer, header included. */
-  async encoded(request: wire.RangeRequest, { signal }: CallOptions): Promise<readonly Uint8Array[]> {
+  async encoded(request: wire.RangeRequest, options: CallOptions): Promise<readonly Uint8Array[]> {
     const { store, slices, header } = this.#modules;
+    const reserving = this.#reserve(request, options, encodedForm);
+    if (reserving) await reserving;
     if (isSmall(request)) {
-      const response = store.range(request);
+      const response = this.#get(request, options);
       return [wire.RangeResponse.encode({ ...response, header: header(response.header?.revision) })];
     }
-    const range = await slices.run(store.encodedRangeSteps(request), signal);
+    const range = await slices.run(store.encodedRangeSteps(request), options.signal);
     const head = wire.RangeResponse.encode({ header: header(range.header.revision) });
     const { more, count } = range;
     if (range.kvs.length > 1) return [head, ...range.kvs, wire.RangeResponse.encode({ more, count })];
@@ -52,8 +85,14 @@ export class Reads {
   }
 
   /** The answer piece by piece, as it is asked for; only the last has a header. */
-  async *pieces(request: wire.RangeRequest, { signal }: CallOptions): AsyncGenerator<wire.RangeResponse> {
+  async *pieces(request: wire.RangeRequest, options: CallOptions): AsyncGenerator<wire.RangeResponse> {
     const { store, slices, header } = this.#modules;
+    const { signal, memory } = options;
+    const reserving =
+      request.sort_target === wire.SortTarget.KEY
+        ? reserve(memory, streamBytes)
+        : this.#reserve(request, options, decodedForm);
+    if (reserving) await reserving;
     const pieces = store.rangePieces(request);
     try {
       for (let turn: "now" | "queued" = "now"; ; turn = "queued") {

@@ -2,8 +2,10 @@
  * The v2 tree as this server offers it: V2Client over the same member, log and store as v3 (docs/reference/keyspace.md). Changes are proposed and
  * answered when they are applied here; reads are of local state, after a read round if the client wants a quorum.
  */
+
 import { KvError } from "../../store/errors.ts";
 import type { Caller, CallOptions } from "../../store/kv.ts";
+import { directorySizeSteps } from "../../store/mvcc/range-size.ts";
 import type { Store } from "../../store/store.ts";
 import type { V2Outcome } from "../../store/v2/change-request.ts";
 import { requestOf, V2ChangeRequest } from "../../store/v2/change-request.ts";
@@ -23,8 +25,10 @@ import type {
 } from "../../store/v2/v2-client.ts";
 import type { V2Permit } from "../../store/v2/watches.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
+import type { IndexLimit } from "./index-limit.ts";
 import type { Member } from "./member.ts";
 import type { Quota } from "./quota.ts";
+import { reserve, reserveSteps } from "./response-memory.ts";
 import type { Slices } from "./slices.ts";
 import type { WatchPump } from "./watch-pump.ts";
 
@@ -35,6 +39,7 @@ export interface V2MemberModules {
   readonly slices: Slices;
   readonly pump: WatchPump;
   readonly quota: Quota;
+  readonly indexLimit?: IndexLimit | undefined;
 }
 
 /** What a change costs the quota beside its path and value, as a put does (store/cost.ts). */
@@ -52,7 +57,9 @@ export class V2Member implements V2Client {
     return later ? later.then(() => this.#read(request, options)) : this.#read(request, options);
   }
 
-  #read({ path, recursive }: V2Get, { caller, signal }: CallOptions): V2Answer | Promise<V2Answer> {
+  #read(request: V2Get, options: CallOptions, isReserved = false): V2Answer | Promise<V2Answer> {
+    const { path, recursive } = request;
+    const { caller, signal, memory } = options;
     const { store, slices } = this.#modules;
     store.checkReadable();
     const name = nameOf(path);
@@ -60,8 +67,20 @@ export class V2Member implements V2Client {
     if (!access.isOpen(caller)) access.nodes([needOfNode(name, store.tree.view())], caller);
     const position = this.#position(store.keyspace.eventIndex);
     const read = store.tree.read(name, recursive);
+    if (memory !== undefined && !isReserved) {
+      const reserving =
+        "path" in read
+          ? reserve(memory, read.value?.length ?? 0)
+          : reserveSteps(directorySizeSteps(store.keyspace.index, name, recursive), options, slices);
+      if (reserving) return this.#readAfter(reserving, request, options);
+    }
     if ("path" in read) return answerOfGet(read, position);
     return slices.run(read, signal).then((node) => answerOfGet(node, position));
+  }
+
+  /** A method of its own, so that the waiting closure does not hold the value that was read. */
+  #readAfter(reserving: Promise<void>, request: V2Get, options: CallOptions): Promise<V2Answer> {
+    return reserving.then(() => this.#read(request, options, true));
   }
 
   change(change: V2Change, options: CallOptions = {}): Promise<V2Answer> {
@@ -69,6 +88,11 @@ export class V2Member implements V2Client {
     const isGrowth = change.operation !== "delete" && change.operation !== "compare-and-delete";
     const full = quota.check(isGrowth ? changeOverheadBytes + change.path.length + change.value.length : 0);
     if (full) return full;
+    try {
+      if (isGrowth) this.#modules.indexLimit?.checkPut(change.path, options.caller === undefined);
+    } catch (error) {
+      return Promise.reject(error);
+    }
     const request = requestOf(change);
     return kv.proposals
       .proposeAs<V2Outcome>("v2-change", request, V2ChangeRequest.encode(request), options)

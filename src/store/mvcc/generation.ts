@@ -66,6 +66,15 @@ export function liveAt(newest: Generation, revision: number): Live | null {
   return null;
 }
 
+/** The size of the value that the key had at `revision`; 0 if it was absent then. */
+export function valueBytesAt(newest: Generation, revision: number): number {
+  for (let generation: Generation | null = newest; generation !== null; generation = generation.older) {
+    const at = lastMark(generation.marks, revision);
+    if (at >= 0) return generation.marks[at + 2]!;
+  }
+  return 0;
+}
+
 /**
  * Drops what no read at `revision` or later can see. Changes at exactly `revision` stay, tombstones and such that another
  * of the same txn overtook, because a watch may start there (etcd.md 5.5). Returns the newest generation, or null if nothing is

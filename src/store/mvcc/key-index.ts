@@ -34,6 +34,7 @@ export class KeyIndex {
   readonly #tree = new KeyTree();
   #bytes = 0;
   #rows = 0;
+  #nameBytes = 0;
   /** What `restore` has made: not in the tree yet. */
   #leaves: Leaf[] = [];
 
@@ -60,10 +61,16 @@ export class KeyIndex {
     return this.#rows;
   }
 
+  /** The length of all names together. */
+  get nameBytes(): number {
+    return this.#nameBytes;
+  }
+
   clear(): void {
     this.#tree.clear();
     this.#bytes = 0;
     this.#rows = 0;
+    this.#nameBytes = 0;
     this.#leaves = [];
   }
 
@@ -75,6 +82,7 @@ export class KeyIndex {
     const at = leaf.names.lowerBound(name);
     const { main, sub } = mark;
     if (!leaf.holds(at, name)) {
+      this.#nameBytes += name.length;
       leaf.insert(at, name, mark, main, 1);
       this.#tree.noted(leaf, main, 1);
       this.#tree.inserted(leaf, at);
@@ -127,6 +135,7 @@ export class KeyIndex {
       restoreNext(leaf, mark, change);
       return;
     }
+    this.#nameBytes += name.length;
     if (leaf === undefined || leaf.size === leafKeysMax) {
       leaf = new Leaf();
       this.#leaves.push(leaf);
@@ -167,6 +176,13 @@ export class KeyIndex {
     return at === null ? null : { at, next: leaf.names.at(place + 1) };
   }
 
+  /** The size of the value that the key had at `revision`; 0 if it was absent. */
+  valueBytes(name: string, revision: number): number {
+    const leaf = this.#tree.leafOf(name);
+    const at = leaf.find(name);
+    return at < 0 ? 0 : leaf.valueBytesAt(at, revision);
+  }
+
   /**
    * Visits the keys that existed at `revision`, in key order: a walk for up to `keysMax` keys, those that did not exist
    * included. Returns where the rest begins, or null at the end; `visit` returning false ends it behind that key. The index may not
@@ -176,7 +192,7 @@ export class KeyIndex {
     interval: Interval,
     revision: number,
     keysMax: number,
-    visit: (at: Live, name: string) => boolean,
+    visit: (at: Live, name: string, valueBytes: number) => boolean,
   ): string | null {
     let left = keysMax;
     let resume: string | null = null;
@@ -187,7 +203,7 @@ export class KeyIndex {
       }
       const live = leaf.liveAt(at, revision);
       const name = leaf.names.at(at);
-      if (live === null || visit(live, name)) return true;
+      if (live === null || visit(live, name, leaf.valueBytesAt(at, revision))) return true;
       resume = `${name}\0`;
       return false;
     });
@@ -239,7 +255,10 @@ export class KeyIndex {
           drop(main, sub);
         });
         if (kept) at += 1;
-        else leaf.remove(at);
+        else {
+          leaf.remove(at);
+          this.#nameBytes -= name.length;
+        }
       }
       if (leaf.size < before) this.#tree.removed(leaf, before - leaf.size);
     }

@@ -10,7 +10,16 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Live, Mark } from "./generation.ts";
-import { addMark, copyOf, type Drop, dropBelow, type Generation, liveAt, markSize } from "./generation.ts";
+import {
+  addMark,
+  copyOf,
+  type Drop,
+  dropBelow,
+  type Generation,
+  liveAt,
+  markSize,
+  valueBytesAt,
+} from "./generation.ts";
 import { NameList } from "./name-list.ts";
 
 /** Numbers of one key in `cells`. */
@@ -64,6 +73,14 @@ export class Leaf {
     const past = this.#past(at);
     if (past !== null) return liveAt(past, revision);
     return isSince ? this.#last(cell) : null;
+  }
+
+  /** The size of the value that the key had at `revision`. */
+  valueBytesAt(at: number, revision: number): number {
+    const cell = at * cellSize;
+    if (this.cells[cell]! <= revision && this.cells[cell + 3]! > 0) return this.cells[cell + 4]!;
+    const past = this.#past(at);
+    return past === null ? 0 : valueBytesAt(past, revision);
   }
 
   /** Whether the key existed at `revision`. */

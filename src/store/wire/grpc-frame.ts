@@ -35,6 +35,8 @@ export class GrpcDeframer {
   /** Of the frame whose prefix has been read; -1 while the prefix is awaited. */
   #frameBytes = -1;
   #compressed = false;
+  /** The final buffer of a frame that is at least half complete. The only chunk is a view of its beginning. */
+  #whole: Buffer | null = null;
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
@@ -43,6 +45,11 @@ export class GrpcDeframer {
   /** Whether the stream may end here: not inside a frame. */
   get atBoundary(): boolean {
     return this.#length === 0 && this.#frameBytes === -1;
+  }
+
+  /** The length of the incomplete frame, or 0 if none has begun. */
+  get awaitedBytes(): number {
+    return Math.max(0, this.#frameBytes);
   }
 
   /** Bytes that were pushed and not yet given as frames. */
@@ -63,7 +70,13 @@ export class GrpcDeframer {
     const chunks = this.#chunks;
     let from = chunks.length - 1;
     const last = chunks[from];
-    if (last === undefined) return;
+    if (last === undefined || this.#whole !== null) return;
+    if (this.#length < this.#frameBytes && 2 * this.#length >= this.#frameBytes) {
+      this.#whole = Buffer.allocUnsafeSlow(this.#frameBytes);
+      this.#length = 0;
+      for (const chunk of chunks.splice(0)) this.push(chunk);
+      return;
+    }
     let bytes = last.length;
     while (from > 0 && bytes < wholeBytes && chunks[from - 1]!.length < 2 * bytes) {
       bytes += chunks[--from]!.length;
@@ -80,7 +93,15 @@ export class GrpcDeframer {
 
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
-    this.#chunks.push(chunk);
+    const whole = this.#whole;
+    if (whole === null) this.#chunks.push(chunk);
+    else {
+      const part = Math.min(chunk.length, whole.length - this.#length);
+      whole.set(part === chunk.length ? chunk : chunk.subarray(0, part), this.#length);
+      this.#chunks[0] = whole.subarray(0, this.#length + part);
+      if (this.#length + part === whole.length) this.#whole = null;
+      if (part < chunk.length) this.#chunks.push(chunk.subarray(part));
+    }
     this.#length += chunk.length;
   }
 

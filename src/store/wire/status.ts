@@ -45,6 +45,7 @@ export const statusTable: Readonly<Record<KvErrorCode, StatusRow>> = {
     text: "etcdserver: mvcc: required revision is a future revision",
   },
   "kv.no-space": { grpc: GrpcCode.RESOURCE_EXHAUSTED, text: "etcdserver: mvcc: database space exceeded" },
+  "kv.no-memory": { grpc: GrpcCode.RESOURCE_EXHAUSTED, text: null },
   "kv.lease-not-found": { grpc: GrpcCode.NOT_FOUND, text: "etcdserver: requested lease not found" },
   "kv.lease-exists": { grpc: GrpcCode.FAILED_PRECONDITION, text: "etcdserver: lease already exists" },
   "kv.lease-ttl-too-large": { grpc: GrpcCode.OUT_OF_RANGE, text: "etcdserver: too large lease TTL" },
@@ -173,6 +174,10 @@ export const statusTable: Readonly<Record<KvErrorCode, StatusRow>> = {
   "kv.unknown": { grpc: GrpcCode.UNKNOWN, text: null },
 };
 
+/** The message of `kv.no-memory` for a response that does not fit. */
+export const responseRejected =
+  "argosy: not enough memory for the response; request fewer keys at a time, retry later, or raise --memory-limit";
+
 const codeByText: ReadonlyMap<string, KvErrorCode> = new Map(
   (Object.keys(statusTable) as KvErrorCode[]).flatMap((code) => {
     const { text } = statusTable[code];
@@ -189,7 +194,7 @@ export function statusOfKvError(error: KvError): GrpcStatus {
 
 /** What a remote client throws for a status that is not OK: by text first, since etcd's codes do not tell errors apart. */
 export function kvErrorOfStatus(status: GrpcStatus): KvError {
-  const code = codeByText.get(status.message) ?? codeByNumber(status.code);
+  const code = codeByText.get(status.message) ?? codeByNumber(status);
   return new KvError(code, status.message, code === "kv.unknown" ? { cause: new ForeignStatus(status) } : {});
 }
 
@@ -202,7 +207,8 @@ class ForeignStatus extends Error {
   }
 }
 
-function codeByNumber(code: number): KvErrorCode {
+function codeByNumber({ code, message }: GrpcStatus): KvErrorCode {
+  if (code === GrpcCode.RESOURCE_EXHAUSTED && message.includes("memory")) return "kv.no-memory";
   if (code === GrpcCode.UNAVAILABLE) return "kv.unavailable";
   if (code === GrpcCode.CANCELED) return "kv.canceled";
   if (code === GrpcCode.DEADLINE_EXCEEDED) return "kv.timeout";

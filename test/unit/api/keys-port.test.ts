@@ -105,6 +105,7 @@ test("a client that takes no answer gets no other", async (t) => {
 test("node's server gets a body of its own", async (t) => {
   const ended: Buffer[] = [];
   const response = {
+    req: { socket: new Duplex() },
     on: () => response,
     once: () => response,
     setHeader() {},

@@ -1,10 +1,13 @@
 /** docs/reference/metrics.md lists every metric of a server, and only those, in the words of /metrics. */
 import { readFileSync } from "node:fs";
 import { test } from "tap";
+import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
 import { grpcMetrics } from "../../../src/api/ops/grpc-metrics.ts";
+import { silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
 import { systemClock } from "../../../src/host/clock.ts";
+import { MemoryGuard } from "../../../src/host/memory-guard.ts";
 import { startCluster } from "../../support/agents.ts";
 
 const documented = /^\| `([a-z_]+)` \| (\w+) \| ([^|]*) \| (.+) \|$/gm;
@@ -16,6 +19,10 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
   t.teardown(() => scope.close());
   const metrics = new MetricsOfAgent({ scope, clock: systemClock });
   metrics.observe(cluster.agents[0]!.agent.server!);
+  memoryMetrics(
+    metrics.registry,
+    new MemoryGuard({ limitBytes: undefined, requestBytesMax: 1 }, { clock: systemClock, logger: silent }),
+  );
   grpcMetrics(metrics.registry, new Map(), { now: () => 0 });
 
   const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");

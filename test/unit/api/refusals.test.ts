@@ -1,5 +1,6 @@
 /** What the gRPC edge refuses, in grpc-go's words, and that the connection serves on afterwards. */
 import { once } from "node:events";
+import { createServer } from "node:http";
 import type { IncomingHttpHeaders } from "node:http2";
 import { connect } from "node:net";
 import { gzipSync } from "node:zlib";
@@ -183,7 +184,7 @@ async function openQuiet(t: Test, clock: HandClock) {
     { methods, keepaliveIntervalMs: 60_000, keepaliveTimeoutMs: 20_000 },
     { clock, logger: silent },
   );
-  const http = { emit() {}, close() {}, closeIdleConnections() {} } as never;
+  const http = createServer();
   const listener = new ClientListener(
     { listen: [{ host: "127.0.0.1", port: 0 }] },
     { grpc, http, clock, logger: silent },

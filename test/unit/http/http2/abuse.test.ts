@@ -143,15 +143,3 @@ test("streams of an even number are nobody's", async (t) => {
     t.ok(harness.events.includes("failed 1"), "PROTOCOL_ERROR");
   }
 });
-
-test("slow readers together: who holds much gets no new streams, the others do, and all is given back", async (t) => {
-  const shared = { bytes: 0, bytesMax: 300_000, fairBytes: 100_000 };
-  const [greedy, modest] = [Harness.greeted({ shared }), Harness.greeted({ shared })];
-  for (const harness of [greedy, modest]) harness.receive(headers(1));
-  greedy.streams.get(1)!.write(Buffer.alloc(400_000));
-  t.strictSame(greedy.receive(headers(3)).said().at(-1), "RST_STREAM 3 code=7");
-  modest.receive(headers(3));
-  t.ok(modest.streams.has(3));
-  greedy.connection.lost();
-  t.equal(shared.bytes, 0);
-});

@@ -14,7 +14,6 @@ export const options: Http2Options = {
   outboxTotalBytesMax: 1_000_000,
   headerListBytesMax: 64 * 1024,
   pingIntervalMsMin: 0,
-  shared: { bytes: 0, bytesMax: 1_000_000_000, fairBytes: 0 },
 };
 
 export function frame(type: number, flags: number, id: number, payload: Uint8Array | number[] = []): Buffer {

@@ -1,0 +1,131 @@
+/**
+ * Charges everything that Node's HTTP server holds for a client to the memory budget, whatever the route: headers and bodies as they
+ * arrive, and responses until they have left. Pipelined requests are handled one at a time, so that only one response is in memory.
+ */
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { Claim, droppedMessage, MemoryKind } from "../base/memory-account.ts";
+import { accountOf } from "./connection-memory.ts";
+
+/** The objects of Node and fastify for one request. */
+const requestBytes = 6 * 1024;
+/** Input is held as received and as parsed. */
+const copies = 2;
+/** Each read is a buffer of its own, however few bytes it has. */
+const chunkBytes = 256;
+
+/** The memory of one request, from its first byte until its response has left. */
+export class HttpClaim extends Claim {
+  #inputBytes = 0;
+
+  received(bytes: number): void {
+    this.#inputBytes += copies * bytes + chunkBytes;
+    this.hold(MemoryKind.requests, copies * bytes + chunkBytes);
+  }
+
+  /** For a request whose body is a stream of messages: `bytes` of it are handled and no longer held. */
+  consumed(bytes: number): void {
+    const freed = Math.min(copies * bytes + chunkBytes, this.#inputBytes);
+    this.#inputBytes -= freed;
+    this.hold(MemoryKind.requests, -freed);
+  }
+}
+
+const claims = new WeakMap<IncomingMessage, HttpClaim>();
+
+export function claimOf(request: IncomingMessage): HttpClaim {
+  return claims.get(request) ?? new HttpClaim(accountOf(request.socket));
+}
+
+/** Call it once the server has its request handler. */
+export function meterHttp(server: Server): void {
+  const meters = new WeakMap<Socket, SocketMeter>();
+  const handlers = server.listeners("request") as RequestListener[];
+  server.removeAllListeners("request");
+  server.on("connection", (socket: Socket) => meters.set(socket, new SocketMeter(socket)));
+  server.on("request", (request, response) => {
+    meters.get(request.socket)?.begin(request, response);
+    const handle = (): void => {
+      for (const handler of handlers) handler.call(server, request, response);
+    };
+    if (response.socket) handle();
+    else response.once("socket", () => setImmediate(() => request.socket.destroyed || handle()));
+  });
+  // Node treats an upgrade as an ordinary request unless the server has a listener for it.
+  if (server.listenerCount("upgrade") > 0)
+    server.prependListener("upgrade", (request) => meters.get(request.socket)?.begin(request, null));
+}
+
+class SocketMeter {
+  readonly #socket: Socket & { _paused?: boolean };
+  /** Requests whose response has not left, oldest first. A WebSocket has no response. */
+  readonly #open = new Map<HttpClaim, ServerResponse | null>();
+  /** The request whose headers are arriving. */
+  #next: HttpClaim | null = null;
+  /** The request whose body may still be arriving. */
+  #last: { readonly request: IncomingMessage | null; readonly claim: HttpClaim } | null = null;
+  #isPaused = false;
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+    socket.prependListener("data", (chunk: Buffer) => this.#received(chunk.length));
+    socket.on("data", () => this.#pace());
+    socket.on("close", () => {
+      this.#next?.release();
+      for (const claim of this.#open.keys()) claim.release();
+    });
+    if ("carriedBy" in socket) return;
+    const { holder } = accountOf(socket);
+    holder.resume = () => this.#resume();
+    holder.drop = () => this.#drop();
+  }
+
+  begin(request: IncomingMessage, response: ServerResponse | null): void {
+    const claim = this.#next ?? new HttpClaim(accountOf(this.#socket));
+    this.#next = null;
+    this.#last = { request: response && request, claim };
+    this.#open.set(claim, response);
+    claims.set(request, claim);
+    claim.hold(MemoryKind.requests, requestBytes + 32 * request.rawHeaders.length);
+    response?.on("prefinish", () => claim.holdUnsent(response.writableLength));
+    response?.on("close", () => {
+      claim.release();
+      this.#open.delete(claim);
+      if (this.#last?.claim === claim && request.complete) this.#last = null;
+    });
+  }
+
+  #received(bytes: number): void {
+    const last = this.#last;
+    if (last !== null && last.request?.complete !== true) last.claim.received(bytes);
+    else {
+      this.#next ??= new HttpClaim(accountOf(this.#socket));
+      this.#next.received(bytes);
+    }
+  }
+
+  #pace(): void {
+    const socket = this.#socket;
+    if ("carriedBy" in socket || socket.isPaused() || !accountOf(socket).mustPause()) return;
+    this.#isPaused = true;
+    socket.pause();
+  }
+
+  #resume(): void {
+    // Node asserts that no data arrives while its own flood protection has paused the socket, and resumes the socket itself.
+    if (this.#isPaused && !this.#socket._paused) this.#socket.resume();
+    this.#isPaused = false;
+  }
+
+  /** 503 and not 429: the request may have been a write that is applied all the same. */
+  #drop(): void {
+    const [response] = this.#open.values();
+    const isInHeaders = response === undefined && this.#next !== null;
+    if (isInHeaders || response?.headersSent === false) {
+      const status = isInHeaders ? "431 Request Header Fields Too Large" : "503 Service Unavailable";
+      const head = `connection: close\r\ncontent-type: text/plain\r\ncontent-length: ${droppedMessage.length}`;
+      this.#socket.write(`HTTP/1.1 ${status}\r\n${head}\r\n\r\n${droppedMessage}`);
+    }
+    this.#socket.destroy();
+  }
+}

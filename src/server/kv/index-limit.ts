@@ -1,0 +1,75 @@
+/**
+ * Rejects writes before the key index outgrows its share of the memory limit. The check is local and precedes the proposal, so
+ * members with different limits still apply the same entries. docs/guide/memory.md has the measurements behind the constants.
+ */
+import { toLatin1 } from "../../base/bytes.ts";
+import { KvError } from "../../store/errors.ts";
+import type { Store } from "../../store/store.ts";
+import type { TxnRequest } from "../../store/wire/messages.ts";
+
+const keyBytes = 100;
+/** A revision besides the key's newest. The first one costs more, later ones less. */
+const revisionBytes = 40;
+const historyBytes = 130;
+const leaseBytes = 400;
+
+/** Essential writes may exceed the limit by this factor. */
+const essentialFactor = 1.25;
+/** Keys that agents write through the client API, and the one that Kubernetes writes before each compaction. */
+const essentialKeys = /^(?:\/_coreos\.com\/|\/coreos\.com\/network\/|\/_argosy\/|compact_rev_key$)/;
+
+const message =
+  "argosy: the key index has reached its share of the memory limit; delete keys or revoke leases and then compact, or raise --memory-limit";
+
+/** An estimate of the memory that keys, their revisions and leases take. */
+export function indexBytes({ keyspace: { index }, leases }: Pick<Store, "keyspace" | "leases">): number {
+  const older = index.rows - index.size;
+  const history = older * revisionBytes + Math.min(older, index.size) * historyBytes;
+  return index.size * keyBytes + index.nameBytes + history + leases.table.size * leaseBytes;
+}
+
+export interface IndexLimitModules {
+  readonly store: Pick<Store, "keyspace" | "leases">;
+  readonly rejected: (bytes: number) => void;
+}
+
+/** The checks throw KvError `kv.no-memory`. `isOwn`: the agent itself makes the call. */
+export class IndexLimit {
+  readonly #bytesMax: number;
+  readonly #modules: IndexLimitModules;
+
+  constructor(options: { readonly bytesMax: number }, modules: IndexLimitModules) {
+    this.#bytesMax = options.bytesMax;
+    this.#modules = modules;
+  }
+
+  checkPut(key: Uint8Array | string, isOwn: boolean): void {
+    if (this.#isFull)
+      this.#reject(isOwn || essentialKeys.test(typeof key === "string" ? key : toLatin1(key)));
+  }
+
+  checkTxn({ success, failure }: TxnRequest, isOwn: boolean): void {
+    if (!this.#isFull) return;
+    for (const { request_put, request_txn } of [...success, ...failure]) {
+      if (request_put) this.checkPut(request_put.key, isOwn);
+      else if (request_txn) this.checkTxn(request_txn, isOwn);
+    }
+  }
+
+  /** Workers need leases too, so grants continue unless leases are a large part of the problem. */
+  checkLeaseGrant(isOwn: boolean): void {
+    if (!this.#isFull) return;
+    this.#reject(isOwn || this.#modules.store.leases.table.size * leaseBytes < this.#bytesMax / 10);
+  }
+
+  get #isFull(): boolean {
+    return indexBytes(this.#modules.store) >= this.#bytesMax;
+  }
+
+  #reject(isEssential: boolean): void {
+    const bytes = indexBytes(this.#modules.store);
+    if (isEssential && bytes < this.#bytesMax * essentialFactor) return;
+    this.#modules.rejected(bytes);
+    throw new KvError("kv.no-memory", message);
+  }
+}
