@@ -23,6 +23,7 @@ export const frameTypes = {
   resume: 14,
   piece: 15,
   progress: 16,
+  streamOffer: 17,
 } as const;
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
 

@@ -6,17 +6,18 @@ import { decodeBody, encodeFrame, frameTypes } from "./frame.ts";
 import type { SnapshotOffer } from "./snapshot-offer.ts";
 
 export function encodeOffer({ meta, bytes, checksum }: SnapshotOffer): Buffer {
-  return encodeFrame(frameTypes.offer, 128, (writer) => {
-    writer.u64(bytes).u32(checksum);
+  return encodeFrame(checksum === null ? frameTypes.streamOffer : frameTypes.offer, 128, (writer) => {
+    writer.u64(bytes);
+    if (checksum !== null) writer.u32(checksum);
     writeSnapshotMeta(writer, meta);
   });
 }
 
 /** Throws PeerCodecError, as all decoders here. */
-export function decodeOffer(body: Uint8Array): SnapshotOffer {
+export function decodeOffer(body: Uint8Array, isStream = false): SnapshotOffer {
   return decodeBody(body, (reader) => {
     const bytes = reader.u64();
-    const checksum = reader.u32();
+    const checksum = isStream ? null : reader.u32();
     return { bytes, checksum, meta: readSnapshotMeta(reader) };
   });
 }
@@ -33,22 +34,25 @@ export function decodeResume(body: Uint8Array, bytes: number): number {
   return offset;
 }
 
-/** `piece` as it stands in the file at `offset`. */
-export function encodePiece(offset: number, piece: Uint8Array): Buffer {
+/** `piece` as it stands in the file at `offset`. A stream has checksums of its own. */
+export function encodePiece(offset: number, piece: Uint8Array, isStream = false): Buffer {
   return encodeFrame(frameTypes.piece, piece.length + 12, (writer) =>
-    writer.u64(offset).u32(crc32c(0, piece)).raw(piece),
+    writer
+      .u64(offset)
+      .u32(isStream ? 0 : crc32c(0, piece))
+      .raw(piece),
   );
 }
 
 /** The bytes of the piece that must follow at `offset`. */
-export function decodePiece(body: Uint8Array, offset: number): Buffer {
+export function decodePiece(body: Uint8Array, offset: number, isStream = false): Buffer {
   return decodeBody(body, (reader) => {
     const at = reader.u64();
     const checksum = reader.u32();
     const piece = reader.rest();
     if (at !== offset) reader.fail(`chunk has offset ${at}, expected ${offset}`);
     if (piece.length === 0) reader.fail("empty chunk");
-    if (crc32c(0, piece) !== checksum) reader.fail("chunk checksum mismatch");
+    if (!isStream && crc32c(0, piece) !== checksum) reader.fail("chunk checksum mismatch");
     return piece;
   });
 }

@@ -8,7 +8,8 @@ import type { SnapshotMeta } from "../raft/entry.ts";
 export interface SnapshotOffer {
   readonly meta: SnapshotMeta;
   readonly bytes: number;
-  readonly checksum: number;
+  /** Null for a bare stream of rows in place of a file. It cannot be resumed, and `bytes` is only an estimate. */
+  readonly checksum: number | null;
 }
 
 /** The leader's side: a file that can be read from any byte, by many receivers at once. */

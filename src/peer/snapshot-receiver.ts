@@ -39,16 +39,18 @@ export class SnapshotReceiver {
 
   /** Throws PeerCodecError. */
   frame(frame: Frame): void {
-    if (this.#offer === null && frame.type === frameTypes.offer) {
-      this.#offer = decodeOffer(frame.body);
+    const isStream = this.#offer?.checksum === null;
+    if (this.#offer === null && (frame.type === frameTypes.offer || frame.type === frameTypes.streamOffer)) {
+      this.#offer = decodeOffer(frame.body, frame.type === frameTypes.streamOffer);
       void this.#receive(this.#offer);
     } else if (this.#next !== null && frame.type === frameTypes.piece) {
-      const piece = decodePiece(frame.body, this.#next);
+      const piece = decodePiece(frame.body, this.#next, isStream);
       this.#next += piece.length;
-      if (this.#next > this.#offer!.bytes) throw new PeerCodecError("snapshot is larger than announced");
+      if (!isStream && this.#next > this.#offer!.bytes)
+        throw new PeerCodecError("snapshot is larger than announced");
       this.#queue.push(piece);
     } else if (this.#next !== null && frame.type === frameTypes.end) {
-      if (this.#next !== this.#offer!.bytes) throw new PeerCodecError("snapshot is truncated");
+      if (!isStream && this.#next !== this.#offer!.bytes) throw new PeerCodecError("snapshot is truncated");
       this.#queue.end(null);
     } else throw new PeerCodecError(`unexpected frame type ${frame.type} in a snapshot`);
   }

@@ -81,7 +81,7 @@ async function pump(
   let at = offset;
   for await (const piece of source.read(offset)) {
     if (connection.isClosed) return;
-    connection.write(encodePiece(at, piece));
+    connection.write(encodePiece(at, piece, source.offer.checksum === null));
     at += piece.length;
     await connection.drained();
     progress();

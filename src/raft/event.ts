@@ -23,6 +23,8 @@ export type RaftEvent = { readonly now: Instant } & (
   | { readonly type: "applied"; readonly index: Index }
   /** The state machine's durable state covers `index`: the in-memory log may forget all up to `keepFrom` - 1. */
   | { readonly type: "compact"; readonly keepFrom: Index }
+  /** Like `compact` for any applied entries, but their terms and configurations stay known: a snapshot may still stand at one of them. */
+  | { readonly type: "trim"; readonly keepFrom: Index }
   /** A snapshot was received and made durable by the shell; the state machine stands at `snapshot.index`. */
   | { readonly type: "snapshot-installed"; readonly snapshot: SnapshotMeta }
   /** The shell finished, or gave up, streaming a snapshot to `to`. */

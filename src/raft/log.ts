@@ -44,6 +44,8 @@ export class RaftLog {
   #entries: Entry[] = [];
   /** Sum of `entryBytes` over the entries. */
   #bytes = 0;
+  /** The first trimmed entry of each term, back to the last compaction. */
+  #trimmed: EntryId[] = [];
 
   /** Takes entries that directly follow `base`. */
   constructor(base: EntryId, entries: readonly Entry[]) {
@@ -90,6 +92,12 @@ export class RaftLog {
     if (index < this.#base.index || index > this.lastIndex) return null;
     if (index >= this.#tailFrom) return this.#entries[index - this.#tailFrom]!.term;
     return this.#packOf(index).term(this.#placeOf(index));
+  }
+
+  /** Like `termAt`, but also for entries that were trimmed since the last compaction. */
+  knownTermAt(index: Index): Term | null {
+    if (index >= this.#base.index) return this.termAt(index);
+    return this.#trimmed.findLast((first) => first.index <= index)?.term ?? null;
   }
 
   /** Whether the log holds this entry, and so everything before it (Raft paper 5.3, log matching). */
@@ -188,6 +196,25 @@ export class RaftLog {
 
   /** Forgets all entries before `keepFrom`. */
   compact(keepFrom: Index): void {
+    const last = Index(keepFrom - 1);
+    const term = last < this.#base.index ? this.knownTermAt(last) : null;
+    if (last >= this.#base.index) this.#trimmed = [];
+    else if (term !== null) {
+      this.#trimmed = [{ index: last, term }, ...this.#trimmed.filter(({ index }) => index > last)];
+    }
+    this.#drop(keepFrom);
+  }
+
+  /** Forgets the entries before `keepFrom` except for their terms. */
+  trim(keepFrom: Index): void {
+    for (let index = this.#base.index; index < keepFrom - 1; index++) {
+      const term = this.termAt(index)!;
+      if (term !== this.#trimmed.at(-1)?.term) this.#trimmed.push({ index, term });
+    }
+    this.#drop(keepFrom);
+  }
+
+  #drop(keepFrom: Index): void {
     const newBase = Index(Math.min(keepFrom - 1, this.lastIndex));
     if (newBase <= this.#base.index) return;
     const term = this.termAt(newBase)!;
@@ -212,6 +239,7 @@ export class RaftLog {
     this.#packedFrom = base.index + 1;
     this.#entries = [];
     this.#bytes = 0;
+    this.#trimmed = [];
   }
 
   #push(entry: Entry): void {

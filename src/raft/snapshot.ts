@@ -7,7 +7,7 @@
  *     swaps the state machine -> snapshot-installed. Between that question and that event nothing else may be stepped.
  */
 import { assert } from "../base/assert.ts";
-import type { Index, MemberId } from "../base/ids.ts";
+import { Index, type MemberId } from "../base/ids.ts";
 import { acknowledge } from "./agreed.ts";
 import { address, trace } from "./effects.ts";
 import type { EntryId, SnapshotMeta } from "./entry.ts";
@@ -17,7 +17,7 @@ import type { Raft } from "./raft.ts";
 /** What a snapshot of the state machine at `index` stands for. `index` is not beyond what `apply` has handed out. */
 export function snapshotMeta(raft: Raft, index: Index): SnapshotMeta {
   assert(index <= raft.applyIssued, "a snapshot must contain only committed entries");
-  const term = raft.log.termAt(index);
+  const term = raft.log.knownTermAt(index);
   assert(term !== null, "a snapshot must not predate the start of the log");
   return { index, term, configuration: raft.configurations.at(index) };
 }
@@ -55,5 +55,11 @@ export function snapshotInstalled(raft: Raft, snapshot: SnapshotMeta): void {
 export function compactLog(raft: Raft, keepFrom: Index): void {
   assert(keepFrom <= raft.applied + 1, "only applied entries may be compacted");
   raft.log.compact(keepFrom);
-  raft.configurations.compact(raft.log.base.index);
+  raft.configurations.compact(Index(keepFrom - 1));
+}
+
+/** Frees the entries before `keepFrom`, which the durable state need not cover yet. */
+export function trimLog(raft: Raft, keepFrom: Index): void {
+  assert(keepFrom <= raft.applied + 1, "only applied entries may be trimmed");
+  raft.log.trim(keepFrom);
 }

@@ -13,7 +13,7 @@ import type { Raft } from "./raft.ts";
 import { read } from "./read-index.ts";
 import { receive } from "./receive/receive.ts";
 import { advanceCommit } from "./replication.ts";
-import { compactLog, snapshotInstalled } from "./snapshot.ts";
+import { compactLog, snapshotInstalled, trimLog } from "./snapshot.ts";
 import { transferLeadership } from "./transfer.ts";
 
 /** Changes `raft` by one event and says what has to be done, in order. */
@@ -47,6 +47,9 @@ export function step(raft: Raft, event: RaftEvent): RaftEffect[] {
       break;
     case "compact":
       compactLog(raft, event.keepFrom);
+      break;
+    case "trim":
+      trimLog(raft, event.keepFrom);
       break;
     case "snapshot-installed":
       snapshotInstalled(raft, event.snapshot);

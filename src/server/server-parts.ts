@@ -19,8 +19,6 @@ import type { StateStorage } from "./replication/state-machine.ts";
 
 /** The write-ahead log (storage/wal). */
 export interface ServerLog extends LogWriter, SnapshotRecorder {
-  /** Bytes of entries appended since it was opened. */
-  readonly bytesWritten: number;
   /** Writes what is still in memory. Idempotent. */
   close(): Promise<void>;
 }
@@ -30,6 +28,8 @@ export interface RecoveredLog {
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta;
   readonly entries: readonly Entry[];
+  /** For a database that is behind `snapshot`: reads the committed entries up to it, in batches. */
+  readonly backlog?: () => Iterable<readonly Entry[]>;
 }
 
 type Row = readonly [Uint8Array, Uint8Array];
@@ -137,6 +137,10 @@ export interface ForceMarker {
 /** What it needs of the write-ahead log. */
 export interface SnapshotRecorder {
   readonly bytesSinceSnapshot: number;
+  /** Bytes of entries appended since it was opened. */
+  readonly bytesWritten: number;
+  /** The first index of the oldest segment. */
+  readonly firstIndexKept: Index;
   /** About what it holds, at the start, beside the segment that is written to. */
   readonly bytesKept?: number;
   /** Keeps what is behind `keepBehind`, or behind the snapshot itself. */

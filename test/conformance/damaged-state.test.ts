@@ -124,6 +124,22 @@ test("without a snapshot file the log from its beginning is enough", async (t) =
   t.equal(await seen(agent), before);
 });
 
+test("a log that was compacted many times rebuilds the state, including compactions of history", async (t) => {
+  const cluster = await started(t, { "snapshot-count": "100" });
+  const agent = cluster.agents[0]!;
+  await write(agent, 2, "first");
+  await agent.agent.kv.compact({ revision: 150 });
+  await write(agent, 4, "second");
+  const before = await seen(agent);
+  await agent.stop();
+  t.ok(agent.said.includes("compacted Raft log"));
+  t.strictSame(filesOf(join(agent.dataDir, "member/snap"), ".snap"), []);
+  fs.rmSync(databaseOf(agent.dataDir), { recursive: true });
+  await agent.start();
+  t.equal(await seen(agent), before);
+  await t.rejects(agent.agent.kv.range({ key: key("k1"), revision: 149 }), { code: "kv.compacted" });
+});
+
 test("state and snapshot file damaged: refused with what to do, and nothing changed", async (t) => {
   const { agent } = await filled(t);
   const snapshot = filesOf(join(agent.dataDir, "member/snap"), ".snap")[0]!;

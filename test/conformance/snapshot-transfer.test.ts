@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { type Test, test } from "tap";
 import { startCluster, type TestAgent, type TestCluster } from "../support/agents.ts";
-import { filesOf } from "../support/damage.ts";
+import { databaseOf, filesOf } from "../support/damage.ts";
 import { until } from "../support/until.ts";
 
 const key = (name: string): Buffer => Buffer.from(name);
@@ -57,7 +57,7 @@ for (const [what, flags, count, bytes, snapshot] of [
   });
 }
 
-test("a follower keeps the file that it received, and sends it on when it leads", async (t) => {
+test("a follower keeps a streamed snapshot as a file, and rebuilds its database from it", async (t) => {
   const cluster = await started(t, { "snapshot-count": "100" });
   const { away, up } = await oneAway(cluster);
   await write(up, 6000, 10, "missed");
@@ -68,22 +68,35 @@ test("a follower keeps the file that it received, and sends it on when it leads"
     () => filesOf(join(away.dataDir, "member/snap"), ".snap").length === 1,
   );
   t.strictSame(filesOf(join(away.dataDir, "member/snap"), ".part"), []);
+  t.notOk(
+    cluster.agents.some(({ said }) => said.includes("saved snapshot")),
+    "the leader wrote no file",
+  );
+  await write(up, 300, 10, "later");
+  await same(t, away, up);
+  await away.stop();
+  fs.rmSync(databaseOf(away.dataDir), { recursive: true });
+  await away.start();
+  await same(t, away, up);
 });
 
-test("a receiver that lost its connection and was started again goes on with what it has", async (t) => {
+test("after a broken stream the leader sends a file, which a restarted receiver resumes", async (t) => {
   const cluster = await started(t, { "snapshot-count": "100" });
   const { away, up } = await oneAway(cluster);
   for (let i = 0; i < 30; i++) {
     await up.agent.kv.put({ key: key(`k${i}`), value: Buffer.alloc(1_000_000, i) });
   }
   await write(up, 5200, 10, "small");
-  await away.start();
   const snap = join(away.dataDir, "member/snap");
   const there = (): number => filesOf(snap, ".part").reduce((sum, file) => sum + fs.statSync(file).size, 0);
-  // Looked at in every turn of the loop that all members share, so that no moment is missed.
-  while (there() < 4_000_000) await new Promise((resolve) => setImmediate(resolve));
-  void away.agent.server!.transport.close();
-  await away.stop();
+  for (const isFile of [false, true]) {
+    await away.start();
+    // Looked at in every turn of the loop that all members share, so that no moment is missed.
+    while (there() < 4_000_000) await new Promise((resolve) => setImmediate(resolve));
+    void away.agent.server!.transport.close();
+    await away.stop();
+    if (!isFile) await until("the partial stream is removed", () => there() === 0);
+  }
   const had = there();
   t.ok(had >= 4_000_000, `${had} bytes are kept`);
   t.notOk(away.said.includes("snapshot installed"));

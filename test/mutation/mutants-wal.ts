@@ -85,6 +85,13 @@ const rotating: readonly OfLog[] = [
     find: "next.firstIndex - 1 > behind",
     replace: "next.firstIndex - 2 > behind",
   },
+  {
+    name: "released-before-recorded",
+    what: "segments are deleted while the snapshot record that covers them is still being written",
+    file: "src/storage/wal/wal.ts",
+    find: "    const lists = meta.configuration;\n",
+    replace: "    void this.#release(meta.index).catch(() => {});\n    const lists = meta.configuration;\n",
+  },
 ];
 
 const recovering: readonly OfLog[] = [

@@ -4,6 +4,7 @@ import { uncommittedBytesMax } from "../../config/limits.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { createRaft } from "../../raft/raft.ts";
 import { KvError } from "../../store/errors.ts";
+import { Features } from "../features.ts";
 import { AppendStatistics } from "../replication/append-statistics.ts";
 import { LogCompaction, snapshotMetaAt } from "../replication/log-compaction.ts";
 import { PendingProposals } from "../replication/pending.ts";
@@ -119,6 +120,11 @@ function createSnapshotting(
     {
       ...{ raft, shell, storage, log, clock, logger, fatal, meters },
       ...{ files: parts.snapshots, maker },
+      facts: {
+        databaseBytes: () => store.bytesInUse,
+        freeBytes: () => parts.disk?.freeBytes ?? Number.POSITIVE_INFINITY,
+        isConnected: (member) => transport.isReady(member),
+      },
     },
   );
   const snapshots = new SnapshotTransfer({
@@ -131,6 +137,10 @@ function createSnapshotting(
     compaction,
     files: parts.snapshots,
     maker,
+    acceptsStream: async (peer) => {
+      const features = new Features({ peers: () => [peer], call: transport.call.bind(transport), clock });
+      return (await features.lacking("snapshot-stream")).length === 0;
+    },
     announce: (message) => transport.send(message),
     send: (to, source) => transport.sendSnapshot(to, source),
     clock,

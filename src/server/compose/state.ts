@@ -4,6 +4,7 @@ import { receiveSlackBytes } from "../../config/limits.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { StoreWrite } from "../../store/storage.ts";
 import { Store } from "../../store/store.ts";
+import { applyBacklog } from "../disk/apply-backlog.ts";
 import {
   assertMember,
   bootstrap,
@@ -40,12 +41,15 @@ export async function recoverState(
   const { options, parts, identity, scope, clock, logger } = context;
   const storage = new StorageSlot(parts.database);
   scope.defer(() => storage.current.close());
-  const joined = await joinLogAndState({ ...parts, recovered: read });
+  // A database that is behind the log joins it only after the backlog is applied.
+  const early = read.backlog ? null : await joinLogAndState({ ...parts, recovered: read });
   const state = createStore(context, storage);
   const { store } = state;
   await loadStore(store, storage);
   assertMember(store, identity.memberId, parts.paths.data);
   bootstrap(store, storage, identity);
+  if (read.backlog) await applyBacklog(read.backlog(), { ...state, clock });
+  const joined = early ?? (await joinLogAndState({ ...parts, recovered: read }));
   const first = initialConfiguration(joined.snapshot, identity);
   const recovered =
     options.membership.forceNewCluster && parts.forced

@@ -6,7 +6,7 @@
  */
 
 import { messageOf } from "../../base/errors.ts";
-import { Index } from "../../base/ids.ts";
+import { Index, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
 import { everybody } from "../../raft/quorum.ts";
@@ -20,13 +20,20 @@ import type { SnapshotRecorder } from "../server-parts.ts";
 import { FilePace } from "../snapshot/file-pace.ts";
 import { LogHolds } from "../snapshot/log-holds.ts";
 import type { SnapshotMaker } from "../snapshot/snapshot-maker.ts";
+import { catchUpBytes, firstToKeep, holdBytes } from "./log-trimming.ts";
 import type { RaftShell } from "./raft-shell.ts";
 
-/** Entries kept behind the cut for slow followers, unless told otherwise (etcd.md 18: snapshot-catchup-entries), and what they may take. */
+/** Entries kept behind the cut for slow followers, unless told otherwise (etcd.md 18: snapshot-catchup-entries). */
 const catchUpEntriesDefault = 5000;
-const catchUpBytes = 32 << 20;
-/** What they may take while a snapshot is on its way to somebody who will need what follows it. */
-const holdBytes = 256 << 20;
+/** The log in memory is trimmed after this many applied entries, appended bytes or milliseconds, whichever comes first. */
+const trimEvery = { entries: 200, bytes: 512 * 1024, ms: 1000 };
+
+/** What compaction needs to know about the rest of the server. */
+export interface CompactionFacts {
+  databaseBytes(): number;
+  freeBytes(): number;
+  isConnected(member: MemberId): boolean;
+}
 
 type CutMeters = Pick<ServerMeters, "snapDatabaseSyncSeconds" | "snapSyncSeconds">;
 
@@ -43,9 +50,11 @@ export class LogCompaction {
   readonly #files: SnapshotFiles;
   readonly #maker: SnapshotMaker;
   readonly #pace: FilePace;
+  readonly #facts: CompactionFacts;
   /** Of those who are being sent a snapshot. */
   readonly holds: LogHolds;
   #last: Index;
+  #trimmedAt = { applied: 0, bytes: 0, ms: 0 };
   #running: Promise<void> | null = null;
 
   constructor(
@@ -66,6 +75,7 @@ export class LogCompaction {
       meters: CutMeters;
       files: SnapshotFiles;
       maker: SnapshotMaker;
+      facts: CompactionFacts;
     },
   ) {
     this.#options = options;
@@ -80,12 +90,14 @@ export class LogCompaction {
     this.#meters = modules.meters;
     this.#files = modules.files;
     this.#maker = modules.maker;
+    this.#facts = modules.facts;
     this.#pace = new FilePace({ bytesMin: options.bytes, bytes: modules.log.bytesKept ?? 0 });
     this.holds = new LogHolds(modules);
   }
 
-  /** Entries were applied: cuts in the background if it is time. */
+  /** Entries were applied: frees them, and cuts in the background if it is time. */
   consider(): void {
+    this.#trim();
     if (this.#running) return;
     const entries = this.#shell.applied - this.#last;
     if (entries < this.#options.entries && this.#log.bytesSinceSnapshot < this.#options.bytes) return;
@@ -107,6 +119,23 @@ export class LogCompaction {
   replaced(index: Index): void {
     this.#last = index;
     this.#pace.made();
+  }
+
+  #trim(): void {
+    const { applied } = this.#shell;
+    const bytes = this.#log.bytesWritten;
+    const now = this.#clock.now();
+    const last = this.#trimmedAt;
+    const isRecent = applied - last.applied < trimEvery.entries && bytes - last.bytes < trimEvery.bytes;
+    if (isRecent && now - last.ms < trimEvery.ms) return;
+    this.#trimmedAt = { applied, bytes, ms: now };
+    const keepFrom = firstToKeep(this.#raft, {
+      applied,
+      recentEntries: this.#options.catchUpEntries ?? catchUpEntriesDefault,
+      held: this.holds.keepFrom,
+      isConnected: this.#facts.isConnected,
+    });
+    if (keepFrom > this.#raft.log.firstIndex) this.#shell.post({ type: "trim", now, keepFrom });
   }
 
   async #cut(): Promise<void> {
@@ -134,7 +163,17 @@ export class LogCompaction {
     const keepFrom = Index(alone ? index + 1 : Math.min(Math.max(1, wanted), index + 1));
     this.#shell.post({ type: "compact", now: this.#clock.now(), keepFrom });
     this.#logger.info({ index, keepFrom }, "compacted Raft log");
-    if (this.#pace.isDue(this.#files.newest?.bytes ?? 0)) void this.#makeFile();
+    if (this.#isFileDue()) void this.#makeFile();
+  }
+
+  #isFileDue(): boolean {
+    // The log lacks the entries of a snapshot that was received or restored.
+    const logStart = Math.max(this.#log.firstIndexKept - 1, this.#storage.current.received?.index ?? 0);
+    return this.#pace.isDue({
+      databaseBytes: this.#facts.databaseBytes(),
+      freeBytes: this.#facts.freeBytes(),
+      canRebuild: logStart <= (this.#files.newest?.meta.index ?? 0),
+    });
   }
 
   /** Goes on beside the cuts: it may take minutes. A disk that refuses it refuses nothing else. */
@@ -152,5 +191,5 @@ export class LogCompaction {
 
 /** What a snapshot of the state at `index` stands for; null if raft's log no longer knows that entry. */
 export function snapshotMetaAt(raft: Raft, index: Index): SnapshotMeta | null {
-  return raft.log.termAt(index) === null ? null : snapshotMeta(raft, index);
+  return raft.log.knownTermAt(index) === null ? null : snapshotMeta(raft, index);
 }

@@ -156,7 +156,7 @@ export class EtcdSnapshots {
 
 /** See `EtcdSnapshotModules.raftAt`. Level is never behind the start of raft's log, so it knows the entry. */
 export function raftAt(raft: Raft, index: Index): { term: Term; configuration: Configuration } {
-  return { term: raft.log.termAt(index) ?? raft.term, configuration: raft.configurations.at(index) };
+  return { term: raft.log.knownTermAt(index) ?? raft.term, configuration: raft.configurations.at(index) };
 }
 
 /** Every bucket that etcd expects, over the same view. */

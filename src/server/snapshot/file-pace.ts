@@ -1,18 +1,29 @@
 /**
- * When a local snapshot file is due, and which part of the log on disk it lets go. The files and the log together can rebuild a damaged
- * database, so the log is kept back to the newest file. A file is made when the log since the former one has grown to the size of
- * that one: then files cost about as many bytes again as the log itself, whether keys are overwritten or the store grows.
+ * Decides when a snapshot file is due, and how much of the log stays on disk. The newest file and the log after it can rebuild a damaged
+ * database, and so can a complete log alone. A new file only serves to delete old log, so it waits until that log is several times
+ * larger than the file would be. A store that only grows never gets one.
  */
 import { Index } from "../../base/ids.ts";
 
-/** Log in front of a file: not less, so that a small store does not write files all the time; not more, so that the log stays bounded. */
-const logBytesMax = 1024 * 1024 * 1024;
+/** Files cost at most one byte for this many bytes of log. */
+const logPerDatabase = 4;
+/** A file of a database up to this size costs little, and is made after every `bytesMin` of log. */
+const smallDatabaseBytes = 4 << 20;
+/** Free space is short below twice the database plus this. Files are then made early, while they still fit. */
+const spareBytes = 512 << 20;
 
 export interface FilePaceOptions {
-  /** Log since the last file at which a small database gets one: `--snapshot-bytes`. */
+  /** No file is due after less log than this: `--snapshot-bytes`. */
   readonly bytesMin: number;
-  /** What the log holds behind the newest file at the start. */
+  /** Size of the retained log at startup. */
   readonly bytes: number;
+}
+
+export interface FileFacts {
+  readonly databaseBytes: number;
+  readonly freeBytes: number;
+  /** Whether the log reaches back to the newest file, or to the first entry if there is no file. */
+  readonly canRebuild: boolean;
 }
 
 export class FilePace {
@@ -30,9 +41,11 @@ export class FilePace {
     this.#bytes += bytes;
   }
 
-  /** Whether a file should be made now; the newest one has `fileBytes`, 0 if there is none. */
-  isDue(fileBytes: number): boolean {
-    return this.#bytes >= Math.max(this.#bytesMin, Math.min(fileBytes, logBytesMax));
+  isDue({ databaseBytes, freeBytes, canRebuild }: FileFacts): boolean {
+    if (this.#bytes < this.#bytesMin) return false;
+    if (!canRebuild || databaseBytes <= smallDatabaseBytes) return true;
+    const isShort = freeBytes < 2 * databaseBytes + spareBytes || freeBytes < this.#bytes;
+    return this.#bytes >= databaseBytes * (isShort ? 1 / 2 : logPerDatabase);
   }
 
   /** A file was made, or received. */

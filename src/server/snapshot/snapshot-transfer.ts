@@ -1,7 +1,7 @@
 /**
- * Snapshots between members (Raft paper 7): the leader sends a snapshot file, a recent one or one that it makes, to all followers
- * that are behind its log; a follower keeps what came over broken connections and restarts, makes a new database of the rows while they
- * come, and when the whole file is proven that takes the old one's place.
+ * Snapshots between members (Raft paper 7). The leader streams its rows from a pinned view. It sends a snapshot file instead if it has
+ * a recent one, if the follower runs an older release, or if a stream to that follower broke: only a file can be resumed. Either way the
+ * follower builds a new database and a snapshot file as the rows arrive, and installs them once the whole stream is verified.
  */
 import { AgentError, messageOf } from "../../base/errors.ts";
 import { hex, Index, type MemberId, type Term } from "../../base/ids.ts";
@@ -12,14 +12,13 @@ import type { SnapshotMeta } from "../../raft/entry.ts";
 import type { InstallSnapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { installSnapshot, isSnapshotNeeded } from "../../raft/snapshot.ts";
-import { spaced } from "../../storage/snapshot/pace.ts";
 import type { SnapshotFile } from "../../storage/snapshot/snapshot-file.ts";
 import type { SnapshotFiles } from "../../storage/snapshot/snapshot-files.ts";
 import type { Store } from "../../store/store.ts";
 import { loadStore } from "../disk/server-storage.ts";
 import type { StorageSlot } from "../disk/storage-slot.ts";
 import type { ServerMeters } from "../maintenance/server-meters.ts";
-import type { LogCompaction } from "../replication/log-compaction.ts";
+import { type LogCompaction, snapshotMetaAt } from "../replication/log-compaction.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
 import type { SnapshotRecorder, StateDatabases } from "../server-parts.ts";
 import type { LogHold } from "./log-holds.ts";
@@ -27,11 +26,6 @@ import type { SnapshotMaker } from "./snapshot-maker.ts";
 
 /** Pieces of a file, or slices of rows, after which the sender hears that something happens here. */
 const itemsPerProgress = 64;
-/**
- * Between two pieces that a leader sends, at least. One costs it half a millisecond of the loop, so a transfer takes a quarter of its time, and
- * goes at 128 MiB a second at most.
- */
-const msPerPiece = 2;
 
 /** Why a transfer did not happen; the leader tries again. */
 export class SnapshotError extends AgentError<{
@@ -55,6 +49,8 @@ export interface SnapshotModules {
   readonly compaction: LogCompaction;
   readonly files: SnapshotFiles;
   readonly maker: SnapshotMaker;
+  /** Whether the peer has confirmed that it accepts a stream in place of a file. */
+  readonly acceptsStream: (peer: MemberId) => Promise<boolean>;
   /** Tells the peer what is coming. */
   readonly announce: (message: InstallSnapshot) => void;
   readonly send: (to: MemberId, source: SnapshotSource) => Promise<void>;
@@ -66,6 +62,8 @@ export interface SnapshotModules {
 
 export class SnapshotTransfer {
   readonly #modules: SnapshotModules;
+  /** Followers to which a stream broke midway, until a transfer to them succeeds. */
+  readonly #needFile = new Set<MemberId>();
   #receiving = false;
   #installing: Promise<void> | null = null;
 
@@ -85,7 +83,10 @@ export class SnapshotTransfer {
     let index = Index(0);
     let ok = false;
     try {
-      index = await this.#stream(to, term);
+      const streams =
+        !this.#needFile.has(to) && this.#recentFile() === null && (await this.#modules.acceptsStream(to));
+      index = await (streams ? this.#sendStream(to, term) : this.#sendFile(to, term));
+      this.#needFile.delete(to);
       ok = true;
       logger.info({ peer: hex(to), index }, "snapshot sent");
     } catch (error) {
@@ -131,15 +132,15 @@ export class SnapshotTransfer {
   async #take(from: MemberId, offer: SnapshotOffer, delivery: SnapshotDelivery): Promise<SnapshotFile> {
     const { databases, files, logger } = this.#modules;
     const { meta, bytes, checksum } = offer;
-    const file = await files.incoming({ ...meta, bytes, checksum });
+    const file = await (checksum === null
+      ? files.streamed(meta, from, bytes)
+      : files.incoming({ ...meta, bytes, checksum }));
     const { offset } = file;
     const progress = (): void => delivery.progress();
     try {
       await databases.receive(meta, watched(file.stream(delivery.from(offset), progress), progress));
     } catch (error) {
-      await file.suspend();
-      // It would be as bad the next time.
-      if (isDamage(error)) await file.remove();
+      await file.abandon(isDamage(error));
       throw error;
     }
     logger.info({ peer: hex(from), index: meta.index, bytes, offset }, "snapshot received");
@@ -166,26 +167,49 @@ export class SnapshotTransfer {
     await files.discard(file);
   }
 
-  async #stream(to: MemberId, term: Term): Promise<Index> {
-    const { raft, announce, send, files, clock } = this.#modules;
+  async #sendStream(to: MemberId, term: Term): Promise<Index> {
+    const { raft, store, storage, compaction } = this.#modules;
+    // Before the view is pinned: it may take a moment, and stands at this index or a later one.
+    const hold = compaction.holds.hold(storage.current.appliedIndex);
+    let rows: AsyncGenerator<Uint8Array> | undefined;
+    try {
+      const { appliedIndex, chunks } = await storage.current.snapshotChunks();
+      rows = chunks;
+      // A generator that was never started does not release its view when it is returned.
+      const first = await chunks.next();
+      const meta = snapshotMetaAt(raft, appliedIndex);
+      if (meta === null) throw unknownIndex();
+      const read = (): AsyncIterable<Uint8Array> => {
+        this.#needFile.add(to);
+        return prepended(first.value, chunks);
+      };
+      await this.#offer(to, term, { offer: { meta, bytes: store.bytesInUse, checksum: null }, read });
+      return meta.index;
+    } finally {
+      hold.release();
+      await rows?.return(undefined);
+    }
+  }
+
+  async #offer(to: MemberId, term: Term, source: SnapshotSource): Promise<void> {
+    const { raft, announce, send } = this.#modules;
+    const { meta } = source.offer;
+    if (raft.role !== "leader" || raft.term !== term) {
+      throw new SnapshotError("this member is no longer the leader", { code: "snapshot.not-leader" });
+    }
+    if (!this.#followsFrom(meta)) throw unknownIndex();
+    const announcement = installSnapshot(raft, to, meta.index);
+    if (announcement) announce(announcement);
+    await send(to, source);
+  }
+
+  async #sendFile(to: MemberId, term: Term): Promise<Index> {
+    const { files } = this.#modules;
     const { file, hold } = await this.#fileToSend();
     const release = files.use(file);
     try {
       const { meta, bytes, checksum } = file;
-      if (raft.role !== "leader" || raft.term !== term) {
-        throw new SnapshotError("this member is no longer the leader", { code: "snapshot.not-leader" });
-      }
-      if (!this.#followsFrom(meta)) {
-        throw new SnapshotError("the snapshot index is no longer in the log", {
-          code: "snapshot.unknown-index",
-        });
-      }
-      const announcement = installSnapshot(raft, to, meta.index);
-      if (announcement) announce(announcement);
-      await send(to, {
-        offer: { meta, bytes, checksum },
-        read: (offset) => spaced(file.read(offset), msPerPiece, clock),
-      });
+      await this.#offer(to, term, { offer: { meta, bytes, checksum }, read: (offset) => file.read(offset) });
       return meta.index;
     } catch (error) {
       // It would be as bad for everybody, every time: the next attempt makes another.
@@ -253,6 +277,15 @@ export class SnapshotTransfer {
       throw error;
     }
   }
+}
+
+function unknownIndex(): SnapshotError {
+  return new SnapshotError("the snapshot index is no longer in the log", { code: "snapshot.unknown-index" });
+}
+
+async function* prepended<Item>(first: Item, rest: AsyncIterable<Item>): AsyncGenerator<Item> {
+  yield first;
+  yield* rest;
 }
 
 /** Whether the file itself is no good, and not the way that it came, or a disk. */

@@ -99,6 +99,12 @@ export class IncomingFile {
     }
   }
 
+  /** The transfer failed. What came is kept for the next one, unless it is damaged. */
+  async abandon(isDamaged: boolean): Promise<void> {
+    await this.suspend();
+    if (isDamaged) await this.remove();
+  }
+
   /** Stops for now and keeps what came. */
   async suspend(): Promise<void> {
     try {

@@ -26,21 +26,7 @@ export async function* halfTime<Item>(
   }
 }
 
-/** The same items, `everyMs` apart at least. Who takes them more slowly waits for nothing. */
-export async function* spaced<Item>(
-  items: AsyncIterable<Item>,
-  everyMs: number,
-  clock: Clock,
-): AsyncGenerator<Item> {
-  for await (const item of items) {
-    const started = clock.now();
-    yield item;
-    await pause(clock, started + everyMs - clock.now());
-  }
-}
-
 function pause(clock: Clock, ms: number): Promise<void> {
-  if (ms <= 0) return Promise.resolve();
   return new Promise((resolve) => {
     clock.at(Instant(clock.now() + ms), resolve);
   });

@@ -25,6 +25,7 @@ import { encodeHead, encodeTrailer, trailerBytes } from "./format.ts";
 import { IncomingFile } from "./incoming-file.ts";
 import { halfTime } from "./pace.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
+import { StreamedFile } from "./streamed-file.ts";
 import { FileWriter, type SyncPace, syncPaces } from "./writer.ts";
 
 export interface SnapshotFilesOptions {
@@ -113,9 +114,7 @@ export class SnapshotFiles {
     const name = incomingName(of);
     const path = this.#path(name);
     try {
-      for (const other of await disk.list(this.#options.directory)) {
-        if (isIncomingName(other) && other !== name) await remove(disk, this.#path(other));
-      }
+      await this.#removeIncoming(name);
       const file = await IncomingFile.open({ path, of, clusterId }, disk);
       try {
         // What is to come, and the rows again in the database.
@@ -127,6 +126,28 @@ export class SnapshotFiles {
       return file;
     } catch (error) {
       throw diskRefused(path, error);
+    }
+  }
+
+  /** The file for a stream of about `bytes` that another member sends; partial files are removed. Throws SnapshotFileError. */
+  async streamed(meta: SnapshotMeta, maker: MemberId, bytes: number): Promise<StreamedFile> {
+    const { disk } = this.#modules;
+    const path = this.#path(makingName(meta));
+    try {
+      await this.#removeIncoming(null);
+      await remove(disk, path);
+      // The file, and the rows again in the database.
+      await this.#assertRoom(2 * bytes);
+      return await StreamedFile.create(path, { clusterId: this.#options.clusterId, maker, meta }, disk);
+    } catch (error) {
+      throw diskRefused(path, error);
+    }
+  }
+
+  async #removeIncoming(except: string | null): Promise<void> {
+    const { disk } = this.#modules;
+    for (const name of await disk.list(this.#options.directory)) {
+      if (isIncomingName(name) && name !== except) await remove(disk, this.#path(name));
     }
   }
 

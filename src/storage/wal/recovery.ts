@@ -6,7 +6,7 @@
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import { hex } from "../../base/ids.ts";
-import type { SnapshotMeta } from "../../raft/entry.ts";
+import type { Entry, SnapshotMeta } from "../../raft/entry.ts";
 import type { LastWrite } from "./confirm.ts";
 import { copyEnd } from "./copy-end.ts";
 import { StorageError, WalError } from "./errors.ts";
@@ -50,7 +50,8 @@ const noSegment: SegmentEnd = {
 
 /**
  * Throws WalError. Files it may change: leftovers of a rotation that did not finish, and a torn last segment. With a `base` everything
- * behind that snapshot is read; without, only the segments behind the snapshot that the log records.
+ * behind that snapshot is verified; without, only the segments behind the snapshot that the log records. Either way the state holds
+ * only the entries after the newer of the two snapshots. `readBacklog` reads those in between.
  */
 export async function recover(
   files: LogFiles,
@@ -92,7 +93,7 @@ export async function recover(
   if (gap !== null) throw corrupt(join(directory, segmentFile(segments[0]!)), 0, gap);
   // Also where there is no entry whose index could tell: a lone head promises what went before it.
   const first = segments[start]?.firstIndex ?? 1;
-  const { index } = replay.state().snapshot;
+  const { index } = base ?? replay.state().snapshot;
   if (first - 1 > index) {
     const lost = `entries ${index + 1} to ${first - 1} are missing`;
     throw corrupt(join(directory, segmentFile(segments[start]!)), 0, lost);
@@ -107,6 +108,36 @@ export async function recover(
     repaired,
     lastWrites,
   };
+}
+
+/**
+ * The entries after `base` up to the snapshot `end`, of a log that `recover` accepted with that base. Each batch holds the entries
+ * between two compactions, so memory does not grow with the length of the log. Throws WalError.
+ */
+export function* readBacklog(
+  files: LogFiles,
+  directory: string,
+  segments: readonly SegmentName[],
+  { base, end }: { readonly base: SnapshotMeta; readonly end: SnapshotMeta },
+): Generator<Entry[], void> {
+  const replay = new Replay(base);
+  for (const name of segments) {
+    const path = join(directory, segmentFile(name));
+    const reader = new SegmentReader(files, path, name.sequence);
+    try {
+      for (const { record, offset } of reader.records(null)) {
+        const problem = replay.add(record);
+        if (problem !== null) throw corrupt(path, offset, problem);
+        if (record.type !== "snapshot") continue;
+        const entries = replay.takeCommitted();
+        if (entries.length > 0) yield entries;
+        if (entries.at(-1)?.index === end.index) return;
+      }
+    } finally {
+      reader.close();
+    }
+  }
+  throw corrupt(directory, 0, `entries up to ${end.index} are missing`);
 }
 
 /** Whether there is a log to recover. Changes nothing; the directory need not exist. */
@@ -186,6 +217,7 @@ function readSegment(
       if (count === 0) checkHead(path, name, step.value, reading.metadata);
       const problem = reading.replay.add(step.value.record);
       if (problem !== null) throw corrupt(path, step.value.offset, problem);
+      if (step.value.record.type === "snapshot") reading.replay.takeCommitted();
       sealed = step.value.record.type === "seal";
       count++;
     }

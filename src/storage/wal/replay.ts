@@ -62,6 +62,18 @@ export class Replay {
     }
   }
 
+  /**
+   * With a base: removes and returns the entries up to the last recorded snapshot, which are committed, and makes that snapshot the
+   * base. Returns nothing if they are incomplete; `gap` reports that.
+   */
+  takeCommitted(): Entry[] {
+    const count = this.#recorded.index - this.#snapshot.index;
+    if (count <= 0 || this.#entries[0]?.index !== this.#snapshot.index + 1) return [];
+    if (this.#entries[count - 1]?.term !== this.#recorded.term) return [];
+    this.#snapshot = this.#recorded;
+    return this.#entries.splice(0, count);
+  }
+
   /** Why the entries do not join the snapshot, or null. Asked once, at the end: a later snapshot may close a gap. */
   gap(): string | null {
     const first = this.#entries[0];

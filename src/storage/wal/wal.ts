@@ -22,7 +22,7 @@ import { realFiles, realLoop } from "./real-files.ts";
 import { recordBytes } from "./record.ts";
 import { RecordBatch, writeBytesMax } from "./record-batch.ts";
 import { entryRecordBytes, type WalMetadata, type WalRecord } from "./record-body.ts";
-import { holdsLog, type Recovered, type Repair, recover } from "./recovery.ts";
+import { holdsLog, type Recovered, type Repair, readBacklog, recover } from "./recovery.ts";
 import type { WalState } from "./replay.ts";
 import { type SegmentName, segmentFile } from "./segment-name.ts";
 import { nameSegment, SegmentWriter, writeFailed } from "./segment-writer.ts";
@@ -51,6 +51,12 @@ export interface WalModules {
   readonly loop?: LoopTimes;
   /** Without it a full disk fails the rotation, and with it the log. */
   readonly room?: LogRoom;
+}
+
+export interface OpenedWalState extends WalState {
+  readonly repaired: Repair | null;
+  /** Present if `base` is older than `snapshot`: reads the entries in between. Valid until the next `recordSnapshot`. */
+  readonly backlog?: () => Iterable<Entry[]>;
 }
 
 /** What raft wants durable. */
@@ -89,6 +95,8 @@ export class Wal {
   #failure: StorageError | null = null;
   #tail: Promise<void> = Promise.resolve();
   #unfinished = 0;
+  /** Deleting gigabytes of segments takes seconds, so appends do not wait for it. */
+  #releasing: Promise<void> = Promise.resolve();
 
   /**
    * Opens the log, or begins one. Throws WalError for a log that must not be used (nothing is changed then) and
@@ -97,7 +105,7 @@ export class Wal {
   static async open(
     options: WalOptions,
     modules: WalModules,
-  ): Promise<{ wal: Wal; recovered: WalState & { readonly repaired: Repair | null } }> {
+  ): Promise<{ wal: Wal; recovered: OpenedWalState }> {
     const { directory, metadata } = options;
     const { files = realFiles } = modules;
     if (options.existing && !(await holdsLog(files, directory))) throw missing(directory);
@@ -116,7 +124,12 @@ export class Wal {
     if (repaired)
       modules.logger.warn(repaired, "truncated a torn write at the end of the log; kept a backup");
     modules.logger.info(fields, "opened WAL");
-    return { wal, recovered: { ...state, repaired } };
+    const { base } = options;
+    if (!base || base.index >= state.snapshot.index) return { wal, recovered: { ...state, repaired } };
+    const { segments } = recovered;
+    const backlog = (): Iterable<Entry[]> =>
+      readBacklog(files, directory, segments, { base, end: state.snapshot });
+    return { wal, recovered: { ...state, repaired, backlog } };
   }
 
   private constructor(options: WalOptions, modules: WalModules, recovered: Recovered) {
@@ -144,9 +157,19 @@ export class Wal {
     return this.#bytes;
   }
 
-  /** About the bytes in segments beside the one that is written to. */
+  /** Size of the segments before the one that is written to. Opens each of them. */
   get bytesKept(): number {
-    return this.#older.length * segmentBytesDefault;
+    let bytes = 0;
+    for (const name of this.#older) {
+      const file = this.#files.openToRead(join(this.#directory, segmentFile(name)));
+      bytes += file.size;
+      file.close();
+    }
+    return bytes;
+  }
+
+  get firstIndexKept(): Index {
+    return (this.#older[0] ?? this.#segment.name).firstIndex;
   }
 
   /**
@@ -162,8 +185,9 @@ export class Wal {
    * nothing newer than `keepBehind`, which is `meta.index` unless given. A snapshot ahead of the log, or of another history
    * (Raft paper 7), replaces the log. One that is older than the last recorded changes nothing.
    */
-  recordSnapshot(meta: SnapshotMeta, keepBehind: Index = meta.index): Promise<void> {
-    return this.#inOrder(() => this.#recordSnapshot(meta, keepBehind));
+  async recordSnapshot(meta: SnapshotMeta, keepBehind: Index = meta.index): Promise<void> {
+    await this.#inOrder(() => this.#recordSnapshot(meta, keepBehind));
+    await this.#releasing;
   }
 
   /** Waits for what was asked before, writes a commit that is still in memory, and closes. Idempotent. */
@@ -178,6 +202,7 @@ export class Wal {
         path: this.#directory,
       });
       this.#segment.close();
+      await this.#releasing.catch(() => {});
       await this.#next.close();
     }
   }
@@ -233,7 +258,12 @@ export class Wal {
     await this.#write([{ type: "snapshot", meta }], recordBytes(28 + 8 * ids));
     this.#snapshot = meta;
     this.#lastIndex = Index(Math.max(this.#lastIndex, meta.index));
-    await this.#release(Index(Math.min(meta.index, keepBehind)));
+    this.#releasing = this.#releasing
+      .then(() => this.#release(Index(Math.min(meta.index, keepBehind))))
+      .catch((cause) => {
+        this.#failure ??= writeFailed(this.#directory, cause);
+        throw this.#failure;
+      });
   }
 
   /** Writes `records`, which take `bytes`, with the hard state in front if it changed. */

@@ -6,37 +6,40 @@ import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const mib = 1 << 20;
 
-test("a file is due when the log has grown by the size of the former one, within bounds", async (t) => {
-  for (const [log, file, due] of [
-    [63, 0, false],
-    [64, 0, true],
-    [64, 100, false],
-    [100, 100, true],
-    [1023, 5000, false],
-    [1024, 5000, true],
+test("a file is due when the log is four times the database, or earlier if needed", async (t) => {
+  for (const [log, database, free, canRebuild, due] of [
+    [63, 1, 1e6, true, false],
+    [64, 1, 1e6, true, true],
+    [399, 100, 1e6, true, false],
+    [400, 100, 1e6, true, true],
+    [64, 5000, 1e6, false, true],
+    [99, 200, 800, true, false],
+    [100, 200, 800, true, true],
+    [3000, 1000, 2900, true, true],
   ] as const) {
     const pace = new FilePace({ bytesMin: 64 * mib, bytes: 0 });
+    const facts = { databaseBytes: database * mib, freeBytes: free * mib, canRebuild };
     pace.grew(log * mib);
-    t.equal(pace.isDue(file * mib), due, `${log} MiB of log, a file of ${file}`);
+    t.equal(pace.isDue(facts), due, `${log} MiB of log, a database of ${database}, ${free} free`);
     pace.made();
-    t.notOk(pace.isDue(file * mib));
+    t.notOk(pace.isDue(facts));
   }
 });
 
-test("files cost at most twice the log, however the store grows", async (t) => {
-  for (const growth of [0, 0.1, 0.5, 1]) {
+test("files cost at most a quarter of the log, and nothing if the store only grows", async (t) => {
+  for (const growth of [0, 0.1, 0.2, 1]) {
     const pace = new FilePace({ bytesMin: 64 * mib, bytes: 0 });
-    let [log, file, store, written] = [0, 0, 100 * mib, 0];
+    let [log, databaseBytes, written] = [0, 100 * mib, 0];
     for (let cut = 0; cut < 2000; cut++) {
       pace.grew(8 * mib);
       log += 8 * mib;
-      store += 8 * mib * growth;
-      if (!pace.isDue(file)) continue;
+      databaseBytes += 8 * mib * growth;
+      if (!pace.isDue({ databaseBytes, freeBytes: 2 ** 50, canRebuild: true })) continue;
       pace.made();
-      file = Math.min(store, 1024 * mib);
-      written += file;
+      written += databaseBytes;
     }
-    t.ok(written <= 2.1 * log, `growth ${growth}: ${(written / log).toFixed(2)} of the log`);
+    t.ok(written <= log / 4, `growth ${growth}: ${(written / log).toFixed(2)} of the log`);
+    t.equal(written === 0, growth === 1);
   }
 });
 

@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { type Test, test } from "tap";
 import { Index } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import type { Entry } from "../../../../src/raft/entry.ts";
 import { emptySnapshot, Replay } from "../../../../src/storage/wal/replay.ts";
 import { Wal } from "../../../../src/storage/wal/wal.ts";
 import { batch, entry, metadata, openWal, segmentPaths, snapshot, story } from "./support.ts";
@@ -35,9 +36,15 @@ test("a start begins at the newest snapshot, and with a base at that", async (t)
   t.equal(usual.recovered.entries.length, 20);
   await usual.wal.close();
   const { wal, recovered } = await openAt(directory, 20);
-  t.equal(recovered.snapshot.index, 20);
+  const backlog = [...recovered.backlog!()];
+  t.equal(recovered.snapshot.index, 80);
   t.strictSame(
-    recovered.entries.map(({ index }) => index),
+    backlog.map(({ length }) => length),
+    [20, 40],
+    "one batch per compaction",
+  );
+  t.strictSame(
+    [...backlog.flat(), ...recovered.entries].map(({ index }) => index),
     Array.from({ length: 80 }, (_, i) => 21 + i),
   );
   t.ok(recovered.hardState.commit >= 80, "what a snapshot covered is committed");
@@ -49,7 +56,7 @@ test("a start begins at the newest snapshot, and with a base at that", async (t)
   await wal.recordSnapshot(snapshot(101), Index(90));
   await wal.close();
   const again = await openAt(directory, 90);
-  t.equal(again.recovered.entries[0]?.index, 91);
+  t.equal([...again.recovered.backlog!()][0]?.[0]?.index, 91);
   await again.wal.close();
 });
 
@@ -106,11 +113,15 @@ test("law: behind a base the replay has the entries that a plain replay had, wha
       const all = full.state().entries;
       const base = Math.min(at, committed);
       const replay = new Replay(base === 0 ? emptySnapshot : snapshot(base, all[base - 1]!.term));
-      for (const record of records) if (replay.add(record) !== null) return false;
+      const taken: Entry[] = [];
+      for (const record of records) {
+        if (replay.add(record) !== null) return false;
+        taken.push(...replay.takeCommitted());
+      }
       const tail = plain.state();
       return (
         replay.gap() === null &&
-        story(replay.state().entries) === story(all.slice(base)) &&
+        story([...taken, ...replay.state().entries]) === story(all.slice(base)) &&
         story(tail.entries) === story(all.slice(tail.snapshot.index))
       );
     }),
