@@ -2,8 +2,9 @@
  * The memory that clients make the agent hold, over all connections and APIs. Each connection has an account (memory-account.ts).
  * As use grows:
  *
+ *   1/2 in requests     connections with many request bytes are not read
  *   3/4 of the budget   large responses wait before they are built; one at a time may be built outside the budget
- *   the budget          connections with many request bytes are not read; stalled connections are dropped
+ *   the budget          stalled connections are dropped, as they are whenever others wait
  *   5/4 of the budget   the largest holders are dropped at once
  *
  * This is a core: host/memory-guard.ts calls `enforce` after `wake`, and `review` while `isUnderPressure`.
@@ -94,9 +95,10 @@ export class MemoryBudget implements Ledger {
   }
 
   mustPause(account: Account): boolean {
-    if (this.#used <= this.bytesMax || account === this.#favored) return false;
+    if (this.#inputRoom >= 0 || account === this.#favored) return false;
     if (account.bytes[MemoryKind.requests]! <= fairBytes) return false;
     this.#paused.add(account);
+    this.#wake();
     return true;
   }
 
@@ -131,16 +133,15 @@ export class MemoryBudget implements Ledger {
     if (this.#used > this.bytesMax * 1.25) this.#shed(nowMs);
     this.#isDue = false;
     if (this.#fits(this.#smallestWaiting) || this.#isOutsideFree) this.#admitWaiters(false);
-    if (this.#used > this.bytesMax) return;
-    this.#overSinceMs = null;
-    for (const account of [...this.#paused]) this.#resume(account);
+    if (this.#used <= this.bytesMax) this.#overSinceMs = null;
+    if (this.#paused.size > 0) this.#resumeSome();
   }
 
   /** The decisions that depend on time. Call it a few times a second. */
   review(nowMs: number): void {
     this.#admitWaiters(true);
     for (const account of this.#stalled(nowMs)) {
-      if (this.#used <= this.bytesMax && this.#waiters.size === 0) break;
+      if (!this.isUnderPressure) break;
       this.#drop(account, "stalled");
       this.#admitWaiters(false);
     }
@@ -152,14 +153,17 @@ export class MemoryBudget implements Ledger {
       this.#overSinceMs ??= nowMs;
       if (nowMs - this.#overSinceMs > 2 * stallMs) this.#shed(nowMs);
     }
-    this.#favored = this.#bySize(this.#paused)[0] ?? null;
-    if (this.#favored) this.#resume(this.#favored);
+    this.#favored = null;
     this.enforce(nowMs);
   }
 
   /** Bytes that count against the budget. */
   get #used(): number {
     return this.#total - this.#outsideBytes;
+  }
+
+  get #inputRoom(): number {
+    return Math.min(this.bytesMax - this.#used, this.bytesMax / 2 - this.bytes[MemoryKind.requests]!);
   }
 
   get #outsideBytes(): number {
@@ -199,9 +203,17 @@ export class MemoryBudget implements Ledger {
     waiter.settle(false);
   }
 
-  #resume(account: Account): void {
-    this.#paused.delete(account);
-    account.holder.resume();
+  /** Only as many as there is room for, and the largest first, since their requests are the nearest to completion. */
+  #resumeSome(): void {
+    const needsFavored = (this.#favored?.bytes[MemoryKind.requests] ?? 0) <= fairBytes;
+    const count = Math.max(Math.ceil(this.#inputRoom / fairBytes), Number(needsFavored));
+    if (count <= 0) return;
+    const resumed = this.#bySize(this.#paused).slice(0, count);
+    if (needsFavored) this.#favored = resumed[0]!;
+    for (const account of resumed) {
+      this.#paused.delete(account);
+      account.holder.resume();
+    }
   }
 
   /** Largest first. The response outside the budget is in the way only of other responses. */

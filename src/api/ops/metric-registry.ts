@@ -3,8 +3,10 @@
  * nothing but its own variable; only histograms are fed. One registry per agent, made by the composition root: no
  * module-level state, several agents in one process do not mix.
  */
+
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/ports.ts";
+import { SharedRun } from "../../base/shared-run.ts";
 import { finish, type Steps } from "../../base/steps.ts";
 import { runSliced } from "../../base/time-slice.ts";
 import { Histogram, HistogramFamily } from "./histogram.ts";
@@ -27,6 +29,7 @@ interface Metric extends MetricInfo {
 export class MetricRegistry {
   readonly #metrics = new Map<string, Metric>();
   readonly #refreshers: (() => Promise<void>)[] = [];
+  #scrape: SharedRun<string> | undefined;
 
   counter(name: string, help: string, read: () => Reading): void {
     this.#add({ name, help, type: "counter", lines: () => readingLines(name, read()) });
@@ -82,7 +85,13 @@ export class MetricRegistry {
    * The same in slices: over two thousand lines, of which a first scrape would hold the loop for some 10 ms. Does first what
    * `beforeScrape` was given.
    */
-  async renderInSlices(clock: Clock): Promise<string> {
+  renderInSlices(clock: Clock): Promise<string> {
+    // Concurrent scrapes share one text, and one slice of each event-loop iteration.
+    this.#scrape ??= new SharedRun(() => this.#refreshAndRender(clock));
+    return this.#scrape.run();
+  }
+
+  async #refreshAndRender(clock: Clock): Promise<string> {
     await Promise.allSettled(this.#refreshers.map((refresh) => refresh()));
     return runSliced(this.#renderSteps(), sliceMs, clock);
   }

@@ -7,11 +7,11 @@ import { KvError } from "../../store/errors.ts";
 import type { Store } from "../../store/store.ts";
 import type { TxnRequest } from "../../store/wire/messages.ts";
 
-const keyBytes = 100;
-/** A revision besides the key's newest. The first one costs more, later ones less. */
+const keyBytes = 120;
+/** A revision besides the key's newest. The first two of a key cost `historyBytes` more. */
 const revisionBytes = 40;
-const historyBytes = 130;
-const leaseBytes = 400;
+const historyBytes = 140;
+const leaseBytes = 600;
 
 /** Essential writes may exceed the limit by this factor. */
 const essentialFactor = 1.25;
@@ -24,7 +24,7 @@ const message =
 /** An estimate of the memory that keys, their revisions and leases take. */
 export function indexBytes({ keyspace: { index }, leases }: Pick<Store, "keyspace" | "leases">): number {
   const older = index.rows - index.size;
-  const history = older * revisionBytes + Math.min(older, index.size) * historyBytes;
+  const history = older * revisionBytes + Math.min(older, 2 * index.size) * historyBytes;
   return index.size * keyBytes + index.nameBytes + history + leases.table.size * leaseBytes;
 }
 
