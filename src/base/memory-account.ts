@@ -119,6 +119,10 @@ export class Claim {
     this.account = account;
   }
 
+  get isReleased(): boolean {
+    return this.#isReleased;
+  }
+
   /** See Ledger. */
   get isTight(): boolean {
     return this.account.ledger.isTight;

@@ -1,5 +1,6 @@
 /** Runs the memory budget (base/memory-budget.ts) of this process: its timer, its log lines and its figures. */
-import { getHeapStatistics } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { Instant } from "../base/ids.ts";
 import { LimitedLog } from "../base/limited-log.ts";
 import { MemoryKind } from "../base/memory-account.ts";
@@ -8,6 +9,8 @@ import type { Clock, Logger, Timer } from "../base/ports.ts";
 import { type MemoryLimit, type MemoryShares, memoryLimit, memoryShares } from "./memory-limit.ts";
 
 const reviewMs = 250;
+/** Under pressure, garbage is collected at once if the process has reached this share of its limit. */
+const collectAbove = 0.6;
 
 const actions: Readonly<Record<Rejection, string>> = {
   stalled: "closed a stalled connection",
@@ -36,6 +39,8 @@ export class MemoryGuard {
   readonly #clock: Clock;
   readonly #log: LimitedLog;
   #timer: Timer | null = null;
+  #collectAfterMs = 0;
+  #gc: (() => void) | undefined;
 
   constructor(
     options: { readonly limitBytes: number | undefined; readonly requestBytesMax: number },
@@ -84,9 +89,26 @@ export class MemoryGuard {
     };
   }
 
+  /**
+   * V8 does not know the limit, and would keep the buffers of dropped clients until the kernel kills the process. The collection
+   * blocks the event loop, so it gets at most a fifth of the time.
+   */
+  #collectNearLimit(startMs: number): void {
+    if (process.memoryUsage.rss() > this.limit.bytes * collectAbove) {
+      if (this.#gc === undefined) {
+        setFlagsFromString("--expose-gc");
+        this.#gc = runInNewContext("gc") as () => void;
+      }
+      this.#gc();
+    }
+    const now = this.#clock.now();
+    this.#collectAfterMs = now + Math.max(20, 4 * (now - startMs));
+  }
+
   #enforce(): void {
     const now = this.#clock.now();
     this.budget.enforce(now);
+    if (now >= this.#collectAfterMs) this.#collectNearLimit(now);
     if (this.#timer !== null || !this.budget.isUnderPressure) return;
     this.#timer = this.#clock.at(Instant(now + reviewMs), () => {
       this.#timer = null;

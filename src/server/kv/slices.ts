@@ -16,6 +16,9 @@ const firstMs = 1;
 /** With this many jobs queued, a new job gets only one step on arrival. Otherwise each arrival would block the loop longer. */
 const firstWaitingMax = 4;
 
+/** Polled before each slice. */
+type Abortable = Pick<CancelSignal, "aborted">;
+
 interface Job {
   /** Runs until the deadline. True once the job has settled. */
   readonly work: (deadline: number) => boolean;
@@ -39,7 +42,7 @@ export class Slices {
   }
 
   /** Runs `steps` to the end, within the call if the work is small. Rejects with what the work throws, or `kv.canceled`. */
-  async run<Result>(steps: Generator<void, Result>, signal?: CancelSignal): Promise<Result> {
+  async run<Result>(steps: Generator<void, Result>, signal?: Abortable): Promise<Result> {
     return (await this.next(steps, { signal })).value as Result;
   }
 
@@ -49,7 +52,7 @@ export class Slices {
    */
   next<Chunk, Result>(
     steps: Generator<Chunk, Result>,
-    { signal, turn = "now" }: { signal?: CancelSignal | undefined; turn?: "now" | "queued" } = {},
+    { signal, turn = "now" }: { signal?: Abortable | undefined; turn?: "now" | "queued" } = {},
   ): Promise<IteratorResult<NonNullable<Chunk>, Result>> {
     return new Promise((resolve, reject) => {
       const work = (deadline: number): boolean => {

@@ -75,7 +75,13 @@ export class V2Member implements V2Client {
       if (reserving) return this.#readAfter(reserving, request, options);
     }
     if ("path" in read) return answerOfGet(read, position);
-    return slices.run(read, signal).then((node) => answerOfGet(node, position));
+    // The v2 API has no signal. A directory must not be built on once its memory was given back.
+    const abortable = {
+      get aborted(): boolean {
+        return signal?.aborted === true || memory?.isReleased === true;
+      },
+    };
+    return slices.run(read, abortable).then((node) => answerOfGet(node, position));
   }
 
   /** A method of its own, so that the waiting closure does not hold the value that was read. */
