@@ -49,6 +49,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   readonly #observer: GrpcObserver;
   readonly #flusher: Flusher;
   readonly #input: InputTurns;
+  readonly scratch: Buffer = Buffer.allocUnsafeSlow(8 * 1024);
   readonly inflater = new Inflater();
   readonly #connections = new Set<GrpcConnection>();
   readonly #streaming = new Set<GrpcCall>();
@@ -77,6 +78,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     const { keepaliveIntervalMs: intervalMs, keepaliveTimeoutMs: timeoutMs } = set;
     this.#http2 = {
       ...http2Bounds,
+      spareBlocks: [],
       streamsMax: set.streamsMax,
       pingIntervalMsMin: set.keepaliveMinTimeMs,
     };

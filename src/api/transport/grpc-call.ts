@@ -51,6 +51,8 @@ export interface CallContext {
   /** Longest request message (etcd.md section 1). */
   readonly receiveBytesMax: number;
   readonly inflater: Inflater;
+  /** Where one small frame after the other is put together. */
+  readonly scratch: Buffer;
   /** A unary call has its message: handles and answers it. */
   serve(call: GrpcCall, method: UnaryMethod): void;
   /** The call is over, one way or the other. */
@@ -137,8 +139,8 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, StreamList
   writePieces(pieces: readonly Uint8Array[]): boolean {
     if (this.#done) return true;
     this.#respond();
-    const { front, large } = grpcPieces(pieces);
-    let ready = this.#stream.write(front);
+    const { front, large } = grpcPieces(pieces, this.#context.scratch);
+    let ready = this.#stream.writeBorrowed(front);
     for (const piece of large) ready = this.#stream.write(piece);
     return ready;
   }

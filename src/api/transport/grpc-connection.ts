@@ -204,6 +204,7 @@ export class GrpcConnection implements Http2Sink, InputReader {
       return;
     }
     const waiting = socket.writableLength;
+    this.#http2.recycleOutput(waiting === 0);
     this.#holdUnsent(socket.writableNeedDrain ? waiting : 0);
     if (waiting >= unreadBytesMax) socket.pause();
     this.#http2.pump(waiting < socketBytesMax || !socket.writableNeedDrain);

@@ -89,6 +89,11 @@ export class Http2Connection implements ReceiverHost {
     return this.#sender.output.take();
   }
 
+  /** See `Output.recycle`. */
+  recycleOutput(isSent: boolean): void {
+    this.#sender.output.recycle(isSent);
+  }
+
   /** Sends on from the outboxes, unless the transport is not ready. */
   pump(transportReady: boolean): void {
     this.#sender.transportReady = transportReady;
@@ -148,8 +153,13 @@ export class Http2Connection implements ReceiverHost {
     const { outboxBytesMax, outboxTotalBytesMax } = this.#options;
     stream.wantsDrain =
       stream.outboxBytes >= outboxBytesMax ||
-      (stream.outboxBytes > 0 && this.#sender.outboxBytes >= outboxTotalBytesMax);
+      (stream.outboxBytes > 0 &&
+        this.#sender.outboxBytes >= Math.min(outboxTotalBytesMax, 2 * outboxBytesMax));
     return !stream.wantsDrain;
+  }
+
+  copies(stream: Http2Stream, bytes: number): boolean {
+    return this.#sender.copies(stream, bytes);
   }
 
   end(stream: Http2Stream, block: Uint8Array): void {

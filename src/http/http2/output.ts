@@ -1,10 +1,12 @@
 /**
  * What is to be sent next, gathered into few pieces: small frames are written side by side into blocks, large payloads are
- * taken as they are. A piece that was handed out is never written again, so the socket may hold it.
+ * taken as they are. A piece that was handed out is not written again before `recycle`, so the socket may hold it.
  */
+import { emptyBytes } from "../../base/bytes.ts";
 
 const firstBlockBytes = 512;
 const blockBytesMax = 32 * 1024;
+const spareBlocksMax = 32;
 /** Copying less than this is cheaper than one more piece in a vectored write. */
 export const copyBytesMax = 4096;
 
@@ -21,9 +23,13 @@ export class Output {
   #nextBlockBytes = firstBlockBytes;
 
   readonly #filled: () => void;
+  readonly #spare: Uint8Array[];
+  /** Blocks of the full size that were begun since the last `recycle`. */
+  readonly #used: Uint8Array[] = [];
 
   /** `filled` is called when there is something after all was taken. */
-  constructor(filled: () => void) {
+  constructor(filled: () => void, spare: Uint8Array[] = []) {
+    this.#spare = spare;
     this.#filled = filled;
   }
 
@@ -31,7 +37,9 @@ export class Output {
   reserve(bytes: number): number {
     if (this.#at + bytes > this.block.length) {
       this.#seal();
-      this.block = Buffer.allocUnsafeSlow(Math.max(this.#nextBlockBytes, bytes));
+      const size = Math.max(this.#nextBlockBytes, bytes);
+      this.block = (size === blockBytesMax && this.#spare.pop()) || Buffer.allocUnsafeSlow(size);
+      if (size === blockBytesMax && this.#used.length < spareBlocksMax) this.#used.push(this.block);
       this.#nextBlockBytes = Math.min(this.#nextBlockBytes * 2, blockBytesMax);
       this.#start = 0;
       this.#at = 0;
@@ -61,6 +69,19 @@ export class Output {
     this.#pieces = [];
     this.length = 0;
     return pieces;
+  }
+
+  /** Call it after `take`. `isSent`: the transport holds nothing that was ever taken, so the blocks can be written again. */
+  recycle(isSent: boolean): void {
+    const isFree = isSent && this.length === 0;
+    for (let block = this.#used.pop(); block !== undefined; block = this.#used.pop()) {
+      if (!isFree || this.#spare.length === spareBlocksMax) continue;
+      this.#spare.push(block);
+      if (block === this.block) this.block = emptyBytes;
+    }
+    if (!isFree) return;
+    this.#start = 0;
+    this.#at = 0;
   }
 
   #count(bytes: number): void {

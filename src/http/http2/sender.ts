@@ -43,7 +43,7 @@ export class Sender {
    * may ping meanwhile, as grpc-go does to measure how much it should grant.
    */
   constructor(
-    options: Pick<Http2Options, "streamsMax">,
+    options: Pick<Http2Options, "streamsMax" | "spareBlocks">,
     modules: {
       ended: (stream: Http2Stream) => void;
       sentLater: () => void;
@@ -51,7 +51,7 @@ export class Sender {
       buffered: (buffer: Uint8Array, count: 1 | -1) => void;
     },
   ) {
-    this.output = new Output(modules.outputReady);
+    this.output = new Output(modules.outputReady, options.spareBlocks);
     this.#buffered = modules.buffered;
     this.#queue = new BoundedQueue(options.streamsMax * 2);
     this.#ended = modules.ended;
@@ -105,6 +105,11 @@ export class Sender {
     this.#hold(stream, bytes.length);
     this.#enqueue(stream);
     this.pump();
+  }
+
+  /** True if `write` would copy these bytes at once, and keep no reference to them. */
+  copies(stream: Http2Stream, bytes: number): boolean {
+    return bytes <= copyBytesMax && this.#fits(stream, bytes);
   }
 
   /** The block that ends the answer, behind the outbox. */
@@ -230,7 +235,7 @@ export class Sender {
     const bytes = end - start;
     const at = this.output.reserve(frameHeaderBytes);
     writeFrameHeader(this.output.block, at, bytes, FrameType.DATA, 0, stream.id);
-    this.output.append(from.subarray(start, end));
+    this.output.append(bytes === from.length ? from : from.subarray(start, end));
     this.window -= bytes;
     stream.sendWindow -= bytes;
   }

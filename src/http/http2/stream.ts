@@ -20,6 +20,7 @@ export interface StreamListener {
 export interface StreamOwner {
   respond(stream: Http2Stream, block: Uint8Array): void;
   write(stream: Http2Stream, bytes: Uint8Array): boolean;
+  copies(stream: Http2Stream, bytes: number): boolean;
   end(stream: Http2Stream, block: Uint8Array): void;
   answer(stream: Http2Stream, headers: Uint8Array, body: Uint8Array, trailers: Uint8Array): void;
   reset(stream: Http2Stream, errorCode: number): void;
@@ -75,6 +76,11 @@ export class Http2Stream {
   /** Sends a piece of the body. False: it is in the outbox, which is at its maximum; `drained` will follow. */
   write(bytes: Uint8Array): boolean {
     return this.closed || this.ending || this.#owner.write(this, bytes);
+  }
+
+  /** As `write`, for bytes that the caller overwrites afterwards. */
+  writeBorrowed(bytes: Uint8Array): boolean {
+    return this.write(this.#owner.copies(this, bytes.length) ? bytes : Buffer.from(bytes));
   }
 
   /** Ends the answer with a header block: trailers, or the only one. An empty block ends it without trailers. */
