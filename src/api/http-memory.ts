@@ -64,17 +64,20 @@ class SocketMeter {
   #next: HttpClaim | null = null;
   /** The request whose body may still be arriving. */
   #last: { readonly request: IncomingMessage | null; readonly claim: HttpClaim } | null = null;
+  /** By the budget. */
   #isPaused = false;
+  /** The server would read if the budget let it. */
+  #wantsInput = false;
 
   constructor(socket: Socket) {
     this.#socket = socket;
     socket.prependListener("data", (chunk: Buffer) => this.#received(chunk.length));
-    socket.on("data", () => this.#pace());
     socket.on("close", () => {
       this.#next?.release();
       for (const claim of this.#open.keys()) claim.release();
     });
     if ("carriedBy" in socket) return;
+    socket.on("data", () => this.#pace()).on("resume", () => this.#keepPaused());
     const { holder } = accountOf(socket);
     holder.resume = () => this.#resume();
     holder.drop = () => this.#drop();
@@ -106,15 +109,23 @@ class SocketMeter {
 
   #pace(): void {
     const socket = this.#socket;
-    if ("carriedBy" in socket || socket.isPaused() || !accountOf(socket).mustPause()) return;
+    if (this.#isPaused || !accountOf(socket).mustPause()) return;
     this.#isPaused = true;
+    this.#wantsInput = !socket.isPaused();
     socket.pause();
   }
 
+  /** Node resumes the socket whenever a handler reads the body. */
+  #keepPaused(): void {
+    if (!this.#isPaused) return;
+    this.#wantsInput = true;
+    this.#socket.pause();
+  }
+
   #resume(): void {
-    // Node asserts that no data arrives while its own flood protection has paused the socket, and resumes the socket itself.
-    if (this.#isPaused && !this.#socket._paused) this.#socket.resume();
     this.#isPaused = false;
+    // Node asserts that no data arrives while its own flood protection has paused the socket, and resumes the socket itself.
+    if (this.#wantsInput && !this.#socket._paused) this.#socket.resume();
   }
 
   /** 503 and not 429: the request may have been a write that is applied all the same. */

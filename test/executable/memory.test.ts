@@ -1,5 +1,6 @@
 /** The built agent under the smallest memory limit: 21 MiB for clients, 32 MiB for the key index, 53 MiB for one response. */
 import { once } from "node:events";
+import { connect as connectHttp2, constants } from "node:http2";
 import { connect } from "node:net";
 import { test } from "tap";
 import { BuiltAgent, base64, notBuilt } from "../support/built-agent.ts";
@@ -47,6 +48,22 @@ test("an agent with a small memory limit", { skip: notBuilt }, async (t) => {
       "the memory is given back",
       async () => (await metric('used_bytes{kind="requests"}')) < 20_000,
     );
+  });
+
+  await t.test("unfinished gRPC messages are reset with the code for RESOURCE_EXHAUSTED", async (t) => {
+    const session = connectHttp2(`http://${agent.endpoint}`, { maxSessionMemory: 100 }).on("error", () => {});
+    t.teardown(() => session.destroy());
+    const unfinished = Buffer.alloc(900_000);
+    unfinished.writeUInt32BE(1_000_000, 1);
+    const headers = {
+      ":method": "POST",
+      ":path": "/etcdserverpb.KV/Put",
+      "content-type": "application/grpc",
+    };
+    const streams = Array.from({ length: 40 }, () => session.request(headers).on("error", () => {}));
+    for (const stream of streams) stream.write(unfinished);
+    await until("the connection is closed", () => streams[0]!.destroyed);
+    t.equal(streams[0]!.rstCode, constants.NGHTTP2_ENHANCE_YOUR_CALM);
   });
 
   await t.test("a full key index rejects puts until keys are deleted and compacted", async (t) => {
