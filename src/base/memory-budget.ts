@@ -221,7 +221,9 @@ export class MemoryBudget implements Ledger {
     const stalled: Account[] = [];
     for (const account of this.#accounts) {
       const transferred = account.holder.transferred();
-      if (account.activeMs === null || transferred - account.transferred >= progressBytes) {
+      const hasProgressed = transferred - account.transferred >= progressBytes;
+      // A connection that the budget has paused cannot progress.
+      if (account.activeMs === null || hasProgressed || this.#paused.has(account)) {
         account.transferred = transferred;
         account.activeMs = nowMs;
       }

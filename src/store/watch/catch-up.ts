@@ -33,6 +33,8 @@ export interface CatchUp {
 
 /** Watchers served in one slice. */
 const companyMax = 64;
+/** Bytes of events that count as one unit of work. Otherwise one slice could read megabytes for each of a thousand streams. */
+const bytesPerWork = 4096;
 
 /** Returns the work done, in revisions read and events matched. The stream must be able to take something. */
 export function catchUp(stream: Stream, options: CatchUp): number {
@@ -118,5 +120,5 @@ function collect(
       });
     });
   }
-  return { until: main, isWide: false, collected, work };
+  return { until: main, isWide: false, collected, work: work + Math.floor(bytes / bytesPerWork) };
 }

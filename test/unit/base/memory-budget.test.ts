@@ -118,6 +118,19 @@ test("large senders pause and take turns; far over the budget, the largest is dr
   t.same(events, ["largest a", "resumed b"]);
 });
 
+test("a connection that the budget has paused does not count as stalled", async (t) => {
+  const { budget, connect } = world();
+  const [sender, paused] = [connect("a"), connect("b")];
+  sender.claim.hold(MemoryKind.requests, 60 * mib);
+  paused.claim.hold(MemoryKind.requests, mib);
+  for (let now = 0; now <= 2 * stallMs; now += 1000) {
+    sender.socket.transferred += mib;
+    paused.account.mustPause();
+    budget.review(now);
+  }
+  t.notOk(paused.socket.isDropped);
+});
+
 test("a flood of connections displaces idle ones, not the busiest client", async (t) => {
   const { budget, connect, events, total } = world();
   connect("busy").claim.hold(MemoryKind.streams, 10 * mib);
