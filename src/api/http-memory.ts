@@ -13,6 +13,8 @@ const requestBytes = 6 * 1024;
 const copies = 2;
 /** Each read is a buffer of its own, however few bytes it has. */
 const chunkBytes = 256;
+/** A connection is not read while more requests than this wait for their response. */
+const pipelinedMax = 16;
 
 /** The memory of one request, from its first byte until its response has left. */
 export class HttpClaim extends Claim {
@@ -64,9 +66,9 @@ class SocketMeter {
   #next: HttpClaim | null = null;
   /** The request whose body may still be arriving. */
   #last: { readonly request: IncomingMessage | null; readonly claim: HttpClaim } | null = null;
-  /** By the budget. */
+  /** By the budget, or because of pipelined requests. */
   #isPaused = false;
-  /** The server would read if the budget let it. */
+  /** The server would read if it were not paused here. */
   #wantsInput = false;
 
   constructor(socket: Socket) {
@@ -94,6 +96,7 @@ class SocketMeter {
     response?.on("close", () => {
       claim.release();
       this.#open.delete(claim);
+      if (this.#open.size === pipelinedMax) this.#resume();
       if (this.#last?.claim === claim && request.complete) this.#last = null;
     });
   }
@@ -109,7 +112,7 @@ class SocketMeter {
 
   #pace(): void {
     const socket = this.#socket;
-    if (this.#isPaused || !accountOf(socket).mustPause()) return;
+    if (this.#isPaused || (this.#open.size <= pipelinedMax && !accountOf(socket).mustPause())) return;
     this.#isPaused = true;
     this.#wantsInput = !socket.isPaused();
     socket.pause();
@@ -123,6 +126,7 @@ class SocketMeter {
   }
 
   #resume(): void {
+    if (!this.#isPaused || this.#open.size > pipelinedMax) return;
     this.#isPaused = false;
     // Node asserts that no data arrives while its own flood protection has paused the socket, and resumes the socket itself.
     if (this.#wantsInput && !this.#socket._paused) this.#socket.resume();

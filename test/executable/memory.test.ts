@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { connect as connectHttp2, constants } from "node:http2";
 import { connect } from "node:net";
+import { text } from "node:stream/consumers";
 import { test } from "tap";
 import { BuiltAgent, base64, notBuilt } from "../support/built-agent.ts";
 import { until } from "../support/until.ts";
@@ -64,6 +65,13 @@ test("an agent with a small memory limit", { skip: notBuilt }, async (t) => {
     for (const stream of streams) stream.write(unfinished);
     await until("the connection is closed", () => streams[0]!.destroyed);
     t.equal(streams[0]!.rstCode, constants.NGHTTP2_ENHANCE_YOUR_CALM);
+  });
+
+  await t.test("a deep pipeline is answered completely", async (t) => {
+    const socket = connect(Number(agent.endpoint.split(":")[1]), "127.0.0.1");
+    const request = `GET /version HTTP/1.1\r\nHost: x\r\nX: ${"a".repeat(1000)}\r\n`;
+    socket.write(`${`${request}\r\n`.repeat(499)}${request}Connection: close\r\n\r\n`);
+    t.equal((await text(socket)).split("HTTP/1.1 200").length - 1, 500);
   });
 
   await t.test("a full key index rejects puts until keys are deleted and compacted", async (t) => {
