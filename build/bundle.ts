@@ -127,6 +127,7 @@ function addonPlugin(arch: Arch): esbuild.Plugin {
           ? { path: "koffi", namespace: "argosy-addon" }
           : { path, namespace: "argosy-absent" };
       });
+      build.onResolve({ filter: /^@node-rs\/crc32$/ }, () => ({ path: "crc32", namespace: "argosy-addon" }));
       build.onLoad({ filter: /.*/, namespace: "argosy-absent" }, () => ({ contents: "" }));
       build.onLoad({ filter: /.*/, namespace: "argosy-addon" }, ({ path }) => ({
         contents: addonModule(path, arch),

@@ -49,7 +49,7 @@ const listings: Readonly<Record<Arch, string>> = {
     31d2                      xor     edx, edx
     41ba08000000              mov     r10d, 8
     0f05                      syscall
-    bb02000000                mov     ebx, 2          ; one for each addon
+    bb03000000                mov     ebx, 3          ; one for each addon
     b83f010000      file:     mov     eax, 319        ; memfd_create(MFD_CLOEXEC)
     488d3d3e000000            lea     rdi, [rip+data+16]
     be01000000                mov     esi, 1
@@ -96,7 +96,7 @@ const listings: Readonly<Record<Arch, string>> = {
     030180d2            mov     x3, 8
     e81080d2            mov     x8, 135         ; rt_sigprocmask(SIG_BLOCK)
     010000d4            svc     0
-    550080d2            mov     x21, 2          ; one for each addon
+    750080d2            mov     x21, 3          ; one for each addon
     80420091  file:     add     x0, x20, 16
     210080d2            mov     x1, 1
     e82280d2            mov     x8, 279         ; memfd_create(MFD_CLOEXEC)

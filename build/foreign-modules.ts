@@ -1,4 +1,4 @@
-/** Installs the runtime and the koffi addon of another architecture, at the versions of the lock file. */
+/** Installs the runtime and the addons of another architecture, at the versions of the lock file. */
 import { execFile } from "node:child_process";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { promisify } from "node:util";
@@ -10,7 +10,11 @@ export async function installForeignModules(arch: Arch, report: Report): Promise
   const locked = JSON.parse(await readFile(`${root}package-lock.json`, "utf8")).packages;
   const dependencies: Record<string, string> = {};
   const packages: Record<string, unknown> = { "": { dependencies } };
-  for (const name of [`node-linux-${arch}`, `@koromix/koffi-linux-${arch}`]) {
+  for (const name of [
+    `node-linux-${arch}`,
+    `@koromix/koffi-linux-${arch}`,
+    `@node-rs/crc32-linux-${arch}-gnu`,
+  ]) {
     const { version, integrity } = locked[`node_modules/${name}`];
     dependencies[name] = version;
     packages[`node_modules/${name}`] = { version, integrity };

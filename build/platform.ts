@@ -1,4 +1,4 @@
-/** What the executable is made of on one platform: the runtime and the two native addons, all from npm packages. */
+/** What the executable is made of on one platform: the runtime and the three native addons, all from npm packages. */
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 
@@ -38,6 +38,7 @@ export function platform(arch: Arch): Platform {
     addons: {
       "classic-level": `${root}node_modules/classic-level/prebuilds/${level}`,
       koffi: `${modules}@koromix/koffi-linux-${arch}/linux_${arch}/koffi.node`,
+      crc32: `${modules}@node-rs/crc32-linux-${arch}-gnu/crc32.linux-${arch}-gnu.node`,
     },
   };
 }

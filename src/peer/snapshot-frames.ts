@@ -1,5 +1,5 @@
 /** The frames of a connection that carries a snapshot file (docs/internals/format-peer.md). */
-import { crc32c } from "../base/crc32c.ts";
+import { crc32c } from "../host/crc32c.ts";
 import { readSnapshotMeta, writeSnapshotMeta } from "../storage/codec/raft-values.ts";
 import { PeerCodecError } from "./errors.ts";
 import { decodeBody, encodeFrame, frameTypes } from "./frame.ts";

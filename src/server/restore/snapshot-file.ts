@@ -4,8 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { crc32c } from "../../base/crc32c.ts";
 import { errnoOf } from "../../base/errors.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import { BboltError } from "../../storage/bbolt/errors.ts";
 import { BboltFile } from "../../storage/bbolt/read.ts";
 import { RowError } from "../../store/errors.ts";

@@ -6,7 +6,7 @@
  *     blocks of 32 KiB; in them records: u32 masked CRC-32C of type and data | u16 length | u8 type | data
  *     types: 1 whole, 2 first, 3 middle, 4 last part; a block's last bytes, fewer than 7, are zero
  */
-import { crc32c } from "../../base/crc32c.ts";
+import { crc32c } from "../../host/crc32c.ts";
 
 const blockBytes = 32 * 1024;
 const headBytes = 7;

@@ -6,7 +6,7 @@
  *     block: contents | u8 compression | u32 masked CRC-32C of both
  *     index block: entries (shared, own and value length as variable numbers, key, value = place of a block) | u32 restart ... | u32 restarts
  */
-import { crc32c } from "../../base/crc32c.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import { unmasked } from "./audit-log.ts";
 import type { RowPacker } from "./packed-rows.ts";
 import { VarintReader } from "./varint-reader.ts";

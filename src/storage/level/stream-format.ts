@@ -10,8 +10,8 @@
  * reordered, and without 'E' with the right count the stream was cut.
  */
 
-import { crc32c } from "../../base/crc32c.ts";
 import { Index } from "../../base/ids.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import { ByteReader, ByteReaderError } from "../codec/byte-reader.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";
 import { LevelError } from "./errors.ts";

@@ -7,8 +7,9 @@
  *     the stream
  *     u64 bytes of the file | u32 checksum of head and stream | "ARGOSEND"                the trailer
  */
-import { crc32c } from "../../base/crc32c.ts";
+
 import { ClusterId, MemberId } from "../../base/ids.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
 import { ByteReader, ByteReaderError } from "../codec/byte-reader.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";

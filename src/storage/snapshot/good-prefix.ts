@@ -2,7 +2,7 @@
  * How much of a file that was being received is worth keeping. After a crash the end of it may be anything: bytes that were
  * never synced. The chained checksums of the stream say where the good part ends, so nothing has to be written beside it.
  */
-import { crc32c } from "../../base/crc32c.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import type { SnapshotDisk } from "./disk.ts";
 import { SnapshotFileError } from "./errors.ts";
 import type { FileIdentity } from "./file-name.ts";

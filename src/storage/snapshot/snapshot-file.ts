@@ -2,8 +2,9 @@
  * One whole snapshot file on the disk: to be sent, from any offset, to be read back, and to be turned into rows again. Reads in
  * pieces, so memory is bounded however large the file is.
  */
-import { crc32c } from "../../base/crc32c.ts";
+
 import type { Index } from "../../base/ids.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
 import { decodeStream } from "../level/stream-format.ts";
 import type { ReadFile, SnapshotDisk } from "./disk.ts";

@@ -2,7 +2,7 @@
  * Writes a file from its first byte to its last: appends, syncs now and then so that no mass of dirty pages stands in front of
  * the log's own syncs, and keeps the checksum of all it wrote.
  */
-import { crc32c } from "../../base/crc32c.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import type { FillableFile } from "../wal/log-files.ts";
 import type { SnapshotDisk } from "./disk.ts";
 

@@ -11,7 +11,7 @@
  * checksum because a client may store bytes that look like a record, a copy of one for example: they are none where they lie.
  */
 
-import { crc32c } from "../../base/crc32c.ts";
+import { crc32c } from "../../host/crc32c.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";
 
 export const recordHeaderBytes = 16;

@@ -6,7 +6,7 @@
  *     file row in LevelDB      key: u8 0 | u32 file, big-endian      value: u32 length | u32 live bytes
  */
 import { asBuffer } from "../../../base/bytes.ts";
-import { crc32c } from "../../../base/crc32c.ts";
+import { crc32c } from "../../../host/crc32c.ts";
 import type { RowScan } from "../../../store/mvcc/row-scan.ts";
 import { Table } from "../../../store/tables.ts";
 
