@@ -9,14 +9,14 @@ export interface StoreOptions extends CheckOptions, KeyspaceOptions, WatchOption
 }
 
 /**
- * Recent past: 4 MiB spares watchers that are a little late a read from the database. Fragments: the largest
+ * Recent past: 2 MiB spares watchers that are a little late a read from the database. Fragments: the largest
  * request plus 512 KiB, as in etcd.
  */
 export const defaultStoreOptions: StoreOptions = {
   txnOperationsMax: 128,
   leaseMinTtlSeconds: 2,
   keysPerStep: 512,
-  recentBytesMax: 4 * 1024 * 1024,
+  recentBytesMax: 2 * 1024 * 1024,
   recentRevisionsMax: 4096,
   watchAnswersPendingMax: 4096,
   watchFragmentBytes: 1_572_864 + 512 * 1024,

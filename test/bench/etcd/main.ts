@@ -114,7 +114,9 @@ async function catchUp(subject: Subject): Promise<Figures> {
   const started = performance.now();
   await cluster.run(replaced);
   await cluster.caughtUp(replaced);
-  return { seconds: (performance.now() - started) / 1000 };
+  const seconds = (performance.now() - started) / 1000;
+  const [leaderMb, newMb] = [leader, replaced].map((i) => usageOf(cluster.pid(i)).peakMb);
+  return { seconds, leaderMb: leaderMb!, newMb: newMb! };
 }
 
 /** Medians of each figure: ours, and etcd's. */
@@ -182,5 +184,10 @@ for (const total of chosen.includes("keys") ? [300_000, 3_000_000] : []) {
       `restart in ${pair(both, "seconds", 1)} s with a peak of ${pair(both, "restartedMb")} MB`,
   );
 }
-if (chosen.includes("catch-up"))
-  console.log(`\nA new member has 1 GiB after ${pair(await byTurns(runs, catchUp), "seconds", 1)} s`);
+if (chosen.includes("catch-up")) {
+  const both = await byTurns(runs, catchUp);
+  console.log(
+    `\nA new member has 1 GiB after ${pair(both, "seconds", 1)} s; ` +
+      `peak ${pair(both, "newMb")} MB, and ${pair(both, "leaderMb")} MB on the leader`,
+  );
+}
