@@ -62,7 +62,7 @@ export interface SnapshotModules {
 
 export class SnapshotTransfer {
   readonly #modules: SnapshotModules;
-  /** Followers to which a stream broke midway, until a transfer to them succeeds. */
+  /** Followers to which a stream broke midway, until a transfer to them succeeds or no file can be created. */
   readonly #needFile = new Set<MemberId>();
   #receiving = false;
   #installing: Promise<void> | null = null;
@@ -205,7 +205,11 @@ export class SnapshotTransfer {
 
   async #sendFile(to: MemberId, term: Term): Promise<Index> {
     const { files } = this.#modules;
-    const { file, hold } = await this.#fileToSend();
+    const { file, hold } = await this.#fileToSend().catch((error) => {
+      // A stream needs no disk space here. Without this, a leader that cannot create a file would never send anything.
+      this.#needFile.delete(to);
+      throw error;
+    });
     const release = files.use(file);
     try {
       const { meta, bytes, checksum } = file;

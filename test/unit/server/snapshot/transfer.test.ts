@@ -40,6 +40,29 @@ test("a file in which a receiver finds damage is not offered again", async (t) =
   t.strictSame(fs.readdirSync(t.testdirName), []);
 });
 
+test("after a broken stream, a leader that cannot create a file streams again", async (t) => {
+  const attempts: string[] = [];
+  const { index, term } = entryId("100@2");
+  const snapshotChunks = async () => ({ appliedIndex: index, chunks: streamOf(100, 10) });
+  const make = (): Promise<never> => {
+    attempts.push("file");
+    return Promise.reject(new Error("not enough disk space"));
+  };
+  const fakes = { store: { bytesInUse: 0 }, storage: { current: { snapshotChunks } }, maker: { make } };
+  const transfer = transferOf({
+    ...(fakes as unknown as Partial<Modules>),
+    files: await openFiles(t.testdir()),
+    acceptsStream: async () => true,
+    send: (peer, source) => {
+      attempts.push("stream");
+      source.read(0);
+      return Promise.reject(new PeerError("gone", { code: "peer.disconnected", peer }));
+    },
+  });
+  for (let i = 0; i < 3; i++) await transfer.send(m(2), term);
+  t.strictSame(attempts, ["stream", "file", "stream"]);
+});
+
 test("a snapshot that the log has overtaken on its way leaves nothing behind", async (t) => {
   const directory = t.testdir({ from: {}, to: {} });
   const source = await (await openFiles(join(directory, "from"))).make(metaAt(100), streamOf(100, 10), 0);
