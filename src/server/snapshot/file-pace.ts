@@ -11,6 +11,8 @@ const logPerDatabase = 4;
 const smallDatabaseBytes = 4 << 20;
 /** Free space is short below twice the database plus this. Files are then made early, while they still fit. */
 const spareBytes = 512 << 20;
+/** Log after which a file is always due when free space is short: the log's disk may be much smaller than the database. */
+const shortLogBytesMax = 1 << 30;
 
 export interface FilePaceOptions {
   /** No file is due after less log than this: `--snapshot-bytes`. */
@@ -45,7 +47,8 @@ export class FilePace {
     if (this.#bytes < this.#bytesMin) return false;
     if (!canRebuild || databaseBytes <= smallDatabaseBytes) return true;
     const isShort = freeBytes < 2 * databaseBytes + spareBytes || freeBytes < this.#bytes;
-    return this.#bytes >= databaseBytes * (isShort ? 1 / 2 : logPerDatabase);
+    if (isShort) return this.#bytes >= Math.min(databaseBytes / 2, shortLogBytesMax);
+    return this.#bytes >= databaseBytes * logPerDatabase;
   }
 
   /** A file was made, or received. */

@@ -16,6 +16,8 @@ test("a file is due when the log is four times the database, or earlier if neede
     [99, 200, 800, true, false],
     [100, 200, 800, true, true],
     [3000, 1000, 2900, true, true],
+    [1023, 8000, 1000, true, false],
+    [1024, 8000, 1000, true, true],
   ] as const) {
     const pace = new FilePace({ bytesMin: 64 * mib, bytes: 0 });
     const facts = { databaseBytes: database * mib, freeBytes: free * mib, canRebuild };
