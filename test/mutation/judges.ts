@@ -31,6 +31,11 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
     command: (first, count) => ["test/mutation/judge-values.ts", ...range(first, count)],
     secondsPerSeedMax: 30,
   },
+  unit: {
+    about: "the unit tests of log trimming, streamed snapshots and the rebuild from the log",
+    command: () => ["test/mutation/judge-unit.ts"],
+    secondsPerSeedMax: 60,
+  },
   cluster: {
     about: "whole agents under a plan of faults, the history of their clients judged",
     command: (first, count) => ["test/simulation/cluster/run.ts", "--quiet", ...range(first, count)],

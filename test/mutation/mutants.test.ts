@@ -17,9 +17,10 @@ const quickServiceMutants = [
   "stop-without-confirmation",
   "tick-not-claimed",
 ];
-const chosen = mutants.filter(({ name, judge }) =>
-  judge === "services" ? quickServiceMutants.includes(name) : judge !== "cluster" || known.get(name) === 1,
-);
+const chosen = mutants.filter(({ name, judge }) => {
+  if (judge === "services") return quickServiceMutants.includes(name);
+  return judge === "cluster" ? known.get(name) === 1 : judge !== "unit";
+});
 
 test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (t) => {
   for (const mutant of chosen) {

@@ -3,6 +3,7 @@ import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { raftMutants } from "./mutants-raft.ts";
 import { serviceMutants } from "./mutants-services.ts";
+import { snapshotMutants } from "./mutants-snapshots.ts";
 import { valueMutants } from "./mutants-values.ts";
 import { walMutants } from "./mutants-wal.ts";
 
@@ -10,6 +11,7 @@ export const mutants: readonly Mutant[] = [
   ...raftMutants,
   ...walMutants,
   ...valueMutants,
+  ...snapshotMutants,
   ...clusterMutants,
   ...serviceMutants,
 ];

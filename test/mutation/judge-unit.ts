@@ -1,0 +1,9 @@
+/** The checker for mutants that unit tests detect. It runs the files below as seed 1, and names each test that fails. */
+import root from "tap";
+
+root.on("subtestEnd", (test) => {
+  if (!test.passing()) console.error(`\nseed 1: ${test.name}`);
+});
+await import("../unit/server/replication/log-trimming.test.ts");
+await import("../unit/storage/snapshot/crash.test.ts");
+await import("../unit/storage/wal/base.test.ts");
