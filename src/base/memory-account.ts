@@ -54,6 +54,8 @@ export class Account {
   /** When the budget last saw progress, and `holder.transferred()` at that time. */
   activeMs: number | null = null;
   transferred = 0;
+  /** Since when the budget has seen data pending. Idle time before that is no stall. */
+  pendingSinceMs: number | null = null;
   #buffers: Map<Uint8Array, number> | null = null;
   #isClosed = false;
 

@@ -228,7 +228,8 @@ export class MemoryBudget implements Ledger {
         account.activeMs = nowMs;
       }
       const pending = account.bytes[MemoryKind.requests]! + account.bytes[MemoryKind.responses]!;
-      if (pending < progressBytes || nowMs - account.activeMs < stallMs) continue;
+      account.pendingSinceMs = pending < progressBytes ? null : (account.pendingSinceMs ?? nowMs);
+      if (nowMs - Math.max(account.activeMs, account.pendingSinceMs ?? nowMs) < stallMs) continue;
       if (account !== this.#outside?.account || this.#waiters.size > 0) stalled.push(account);
     }
     return this.#bySize(stalled);

@@ -131,6 +131,23 @@ test("a connection that the budget has paused does not count as stalled", async 
   t.notOk(paused.socket.isDropped);
 });
 
+test("idle time before a request does not count as a stall", async (t) => {
+  const { budget, connect } = world();
+  const [reader, idle] = [connect("a"), connect("b")];
+  void reader.claim.reserve(400 * mib);
+  void connect("c").claim.reserve(400 * mib);
+  const review = (now: number): void => {
+    reader.socket.transferred += mib;
+    budget.review(now);
+  };
+  review(0);
+  idle.claim.hold(MemoryKind.responses, mib);
+  review(stallMs);
+  t.notOk(idle.socket.isDropped);
+  review(2 * stallMs);
+  t.ok(idle.socket.isDropped);
+});
+
 test("a flood of connections displaces idle ones, not the busiest client", async (t) => {
   const { budget, connect, events, total } = world();
   connect("busy").claim.hold(MemoryKind.streams, 10 * mib);
