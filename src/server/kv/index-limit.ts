@@ -13,8 +13,10 @@ const revisionBytes = 40;
 const historyBytes = 140;
 const leaseBytes = 600;
 
-/** Essential writes may exceed the limit by this factor. */
+/** Essential writes are accepted until keys and leases exceed the limit by this factor. */
 const essentialFactor = 1.25;
+/** The same with history. Deleting every key, the first step of a recovery, multiplies the index by up to 2.5 until compaction. */
+const essentialHistoryFactor = 3;
 /** Keys that agents write through the client API, and the one that Kubernetes writes before each compaction. */
 const essentialKeys = /^(?:\/_coreos\.com\/|\/coreos\.com\/network\/|\/_argosy\/|compact_rev_key$)/;
 
@@ -22,10 +24,14 @@ const message =
   "argosy: the key index has reached its share of the memory limit; delete keys or revoke leases and then compact, or raise --memory-limit";
 
 /** An estimate of the memory that keys, their revisions and leases take. */
-export function indexBytes({ keyspace: { index }, leases }: Pick<Store, "keyspace" | "leases">): number {
+export function indexBytes(store: Pick<Store, "keyspace" | "leases">): number {
+  const { index } = store.keyspace;
   const older = index.rows - index.size;
-  const history = older * revisionBytes + Math.min(older, 2 * index.size) * historyBytes;
-  return index.size * keyBytes + index.nameBytes + history + leases.table.size * leaseBytes;
+  return bytesWithoutHistory(store) + older * revisionBytes + Math.min(older, 2 * index.size) * historyBytes;
+}
+
+function bytesWithoutHistory({ keyspace: { index }, leases }: Pick<Store, "keyspace" | "leases">): number {
+  return index.size * keyBytes + index.nameBytes + leases.table.size * leaseBytes;
 }
 
 export interface IndexLimitModules {
@@ -33,7 +39,7 @@ export interface IndexLimitModules {
   readonly rejected: (bytes: number) => void;
 }
 
-/** The checks throw KvError `kv.no-memory`. `isOwn`: the agent itself makes the call. */
+/** The checks throw KvError `kv.no-memory`. `isOwn`: the agent itself makes the call, which is never rejected. */
 export class IndexLimit {
   readonly #bytesMax: number;
   readonly #modules: IndexLimitModules;
@@ -44,8 +50,8 @@ export class IndexLimit {
   }
 
   checkPut(key: Uint8Array | string, isOwn: boolean): void {
-    if (this.#isFull)
-      this.#reject(isOwn || essentialKeys.test(typeof key === "string" ? key : toLatin1(key)));
+    if (!isOwn && this.#isFull)
+      this.#reject(essentialKeys.test(typeof key === "string" ? key : toLatin1(key)));
   }
 
   checkTxn({ success, failure }: TxnRequest, isOwn: boolean): void {
@@ -58,8 +64,8 @@ export class IndexLimit {
 
   /** Workers need leases too, so grants continue unless leases are a large part of the problem. */
   checkLeaseGrant(isOwn: boolean): void {
-    if (!this.#isFull) return;
-    this.#reject(isOwn || this.#modules.store.leases.table.size * leaseBytes < this.#bytesMax / 10);
+    if (isOwn || !this.#isFull) return;
+    this.#reject(this.#modules.store.leases.table.size * leaseBytes < this.#bytesMax / 10);
   }
 
   get #isFull(): boolean {
@@ -67,8 +73,12 @@ export class IndexLimit {
   }
 
   #reject(isEssential: boolean): void {
-    const bytes = indexBytes(this.#modules.store);
-    if (isEssential && bytes < this.#bytesMax * essentialFactor) return;
+    const { store } = this.#modules;
+    const bytes = indexBytes(store);
+    const hasReserve =
+      bytesWithoutHistory(store) < this.#bytesMax * essentialFactor &&
+      bytes < this.#bytesMax * essentialHistoryFactor;
+    if (isEssential && hasReserve) return;
     this.#modules.rejected(bytes);
     throw new KvError("kv.no-memory", message);
   }
