@@ -19,17 +19,24 @@ const pipelinedMax = 16;
 /** The memory of one request, from its first byte until its response has left. */
 export class HttpClaim extends Claim {
   #inputBytes = 0;
+  #chunks = 0;
 
   received(bytes: number): void {
-    this.#inputBytes += copies * bytes + chunkBytes;
+    this.#inputBytes += copies * bytes;
+    this.#chunks++;
     this.hold(MemoryKind.requests, copies * bytes + chunkBytes);
   }
 
-  /** For a request whose body is a stream of messages: `bytes` of it are handled and no longer held. */
-  consumed(bytes: number): void {
-    const freed = Math.min(copies * bytes + chunkBytes, this.#inputBytes);
+  /**
+   * For a request whose body is a stream of messages: `bytes` of it are handled and no longer held. A message may have arrived in any
+   * number of reads, so by default all of them are given back.
+   */
+  consumed(bytes: number, chunks: number = this.#chunks): void {
+    const freed = Math.min(copies * bytes, this.#inputBytes);
     this.#inputBytes -= freed;
-    this.hold(MemoryKind.requests, -freed);
+    const freedChunks = Math.min(chunks, this.#chunks);
+    this.#chunks -= freedChunks;
+    this.hold(MemoryKind.requests, -freed - freedChunks * chunkBytes);
   }
 }
 
@@ -91,7 +98,8 @@ class SocketMeter {
     this.#last = { request: response && request, claim };
     this.#open.set(claim, response);
     claims.set(request, claim);
-    claim.hold(MemoryKind.requests, requestBytes + 32 * request.rawHeaders.length);
+    // Not `requests`: an HTTP/2 connection with three idle long polls would count as stalled.
+    claim.hold(MemoryKind.streams, requestBytes + 32 * request.rawHeaders.length);
     response?.on("prefinish", () => claim.holdUnsent(response.writableLength));
     response?.on("close", () => {
       claim.release();

@@ -98,9 +98,9 @@ class WebSocketCarrier implements Carrier, InputSink {
     // The pong is queued already. A ping stays charged while the client does not read.
     socket.on(
       "ping",
-      ({ length }) => socket.bufferedAmount > 0 || this.memory.consumed(length + frameHeaderBytes),
+      ({ length }) => socket.bufferedAmount > 0 || this.memory.consumed(length + frameHeaderBytes, 1),
     );
-    socket.on("pong", ({ length }) => this.memory.consumed(length + frameHeaderBytes));
+    socket.on("pong", ({ length }) => this.memory.consumed(length + frameHeaderBytes, 1));
   }
 
   start(listener: CarrierListener): void {
