@@ -129,7 +129,9 @@ async function serve(
   { clock, logger, scope }: { clock: Clock; logger: Logger; scope: Scope },
   add: (app: FastifyInstance) => PromiseLike<unknown>,
 ): Promise<void> {
-  const app = fastify({ logger: false, forceCloseConnections: true });
+  // Only the health port listens on TCP. It takes no bodies, and anyone can reach it.
+  const limits = address.path === undefined ? { bodyLimit: 1024 } : {};
+  const app = fastify({ logger: false, forceCloseConnections: true, ...limits });
   await add(app);
   await app.ready();
   if (address.path !== undefined) {
