@@ -164,6 +164,8 @@ function addonModule(name: string, arch: Arch): string {
   const { addons } = platform(arch);
   const file = addons[name];
   if (file === undefined) throw new Error(`build/platform.ts lists no file for the addon ${name}`);
-  const load = `require("./build/runtime/native-addon.ts").loadNativeAddon("${name}",${Object.keys(addons).indexOf(name)},"${sha256(readFileSync(file))}")`;
+  const [runtime, index] = ['require("./build/runtime/native-addon.ts")', Object.keys(addons).indexOf(name)];
+  if (name === "crc32") return `module.exports=${runtime}.loadOptionalAddon("${name}",${index});`;
+  const load = `${runtime}.loadNativeAddon("${name}",${index},"${sha256(readFileSync(file))}")`;
   return name === "classic-level" ? `module.exports=()=>${load};` : `module.exports=${load};`;
 }

@@ -10,6 +10,8 @@ chmod 1777 "$root/tmp"
 ln -s ../run "$root/var/run"
 cp "$agent" "$root/usr/bin/agent"
 libraries=$(ldd "$agent" /usr/sbin/nft | grep -o '/[^ ]* (0x' | cut -d ' ' -f 1 | sort -u)
+# The checksum addon needs librt, which lies beside libc.
+libraries="$libraries $(dirname "$(echo "$libraries" | grep -m 1 '/libc\.so')")/librt.so.1"
 cp -L --parents /usr/sbin/nft /etc/protocols /etc/ssl/certs/ca-certificates.crt $libraries "$root"
 printf '127.0.0.1 localhost\n::1 localhost\n' >"$root/etc/hosts"
 printf 'root:x:0:0:root:/:/usr/bin/agent\n' >"$root/etc/passwd"

@@ -36,3 +36,15 @@ export function loadNativeAddon(name: string, index: number, digest: string): un
     { code: "addon.not-loaded" },
   );
 }
+
+/** For an addon that only makes the agent faster: tries the memory file alone, and exports nothing if that fails. */
+export function loadOptionalAddon(name: string, index: number): unknown {
+  const module = { exports: {} };
+  try {
+    const file = memoryFile(index, new Uint8Array(getRawAsset(`${name}.node`)));
+    process.dlopen(module, file, constants.dlopen.RTLD_NOW);
+  } catch {
+    // A minimal root file system may lack librt.so.1, which Node itself does not need.
+  }
+  return module.exports;
+}

@@ -7,6 +7,7 @@ const nativeBytesMin = 512;
 
 /** The checksum of `bytes` from `from` to `to`, continued from `previous`. */
 export function crc32c(previous: number, bytes: Uint8Array, from = 0, to: number = bytes.length): number {
-  if (to - from < nativeBytesMin) return portable(previous, bytes, from, to);
+  // The executable also runs where the addon does not load (build/runtime/native-addon.ts).
+  if (to - from < nativeBytesMin || native === undefined) return portable(previous, bytes, from, to);
   return native(to - from === bytes.length ? bytes : bytes.subarray(from, to), previous);
 }
