@@ -96,7 +96,7 @@ export function createReplication(
 }
 
 function createSnapshotting(
-  { options, parts, clock, logger, fatal, meters }: ServerContext,
+  { options, parts, clock, logger, fatal, meters, memory }: ServerContext,
   { storage, store }: State,
   { raft, shell, transport }: Pick<Replication, "raft" | "shell" | "transport">,
   lastSnapshot: Index,
@@ -121,6 +121,7 @@ function createSnapshotting(
       ...{ raft, shell, storage, log, clock, logger, fatal, meters },
       ...{ files: parts.snapshots, maker },
       facts: {
+        memoryLimitBytes: memory?.limit.bytes,
         databaseBytes: () => store.bytesInUse,
         freeBytes: () => parts.disk?.freeBytes ?? Number.POSITIVE_INFINITY,
         isConnected: (member) => transport.isReady(member),

@@ -30,6 +30,7 @@ const trimEvery = { entries: 200, bytes: 512 * 1024, ms: 1000 };
 
 /** What compaction needs to know about the rest of the server. */
 export interface CompactionFacts {
+  readonly memoryLimitBytes: number | undefined;
   databaseBytes(): number;
   freeBytes(): number;
   isConnected(member: MemberId): boolean;
@@ -133,6 +134,7 @@ export class LogCompaction {
       applied,
       recentEntries: this.#options.catchUpEntries ?? catchUpEntriesDefault,
       held: this.holds.keepFrom,
+      memoryLimitBytes: this.#facts.memoryLimitBytes,
       isConnected: this.#facts.isConnected,
     });
     if (keepFrom > this.#raft.log.firstIndex) this.#shell.post({ type: "trim", now, keepFrom });
@@ -158,7 +160,10 @@ export class LogCompaction {
     const wanted =
       held === null
         ? spared
-        : Math.min(spared, Math.max(held, this.#raft.log.firstIndexWithinBytes(holdBytes)));
+        : Math.min(
+            spared,
+            Math.max(held, this.#raft.log.firstIndexWithinBytes(holdBytes(this.#facts.memoryLimitBytes))),
+          );
     const alone = everybody(this.#raft.configurations.inForce).size === 1;
     const keepFrom = Index(alone ? index + 1 : Math.min(Math.max(1, wanted), index + 1));
     this.#shell.post({ type: "compact", now: this.#clock.now(), keepFrom });

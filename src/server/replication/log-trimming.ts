@@ -11,7 +11,9 @@ const recentBytes = 4 << 20;
 /** Kept for a member that is behind or unreachable. */
 export const catchUpBytes: number = 32 << 20;
 /** Kept for a member that is being sent a snapshot, and will need the entries that follow it. */
-export const holdBytes: number = 256 << 20;
+export function holdBytes(memoryLimitBytes: number = Number.POSITIVE_INFINITY): number {
+  return Math.max(catchUpBytes, Math.min(256 << 20, memoryLimitBytes / 8));
+}
 
 export interface TrimFacts {
   /** Entries after this one stay. */
@@ -20,6 +22,7 @@ export interface TrimFacts {
   readonly recentEntries: number;
   /** The first entry after a snapshot that is being sent. */
   readonly held: Index | null;
+  readonly memoryLimitBytes?: number | undefined;
   readonly isConnected: (member: MemberId) => boolean;
 }
 
@@ -33,7 +36,7 @@ export function firstToKeep(raft: Raft, facts: TrimFacts): Index {
     return log.firstIndex === 1 && log.bytes <= recentBytes ? log.firstIndex : Index(applied + 1);
   }
   const needed = Math.min(applied + 1, ...others.map((member) => firstNeededBy(raft, member, facts)));
-  let limit = log.firstIndexWithinBytes(held === null ? catchUpBytes : holdBytes);
+  let limit = log.firstIndexWithinBytes(held === null ? catchUpBytes : holdBytes(facts.memoryLimitBytes));
   if (limit < needed) {
     const recent = Math.max(applied + 1 - facts.recentEntries, log.firstIndexWithinBytes(recentBytes));
     limit = Index(Math.min(needed, recent));

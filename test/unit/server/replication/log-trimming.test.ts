@@ -38,6 +38,7 @@ test("the first entry to keep", async (t) => {
     ["and what a follower lacks", leader(80), {}, 81],
     ["up to 32 MiB", leader(10), {}, 69],
     ["or more during a snapshot transfer", leader(10), { held: Index(20) }, 11],
+    ["but only an eighth of the memory", leader(10), { held: Index(20), memoryLimitBytes: 2 ** 29 }, 37],
     ["a follower keeps 4 MiB", filled(100, [1, 2, 3]), {}, 97],
     ["or 32 MiB while a member is unreachable", filled(100, [1, 2, 3]), { isConnected: () => false }, 69],
   ];
