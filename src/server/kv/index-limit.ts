@@ -43,6 +43,11 @@ export interface IndexLimitModules {
 export class IndexLimit {
   readonly #bytesMax: number;
   readonly #modules: IndexLimitModules;
+  /**
+   * Keys deleted at exactly the compacted revision stay in the index until a later revision is compacted. They do not count, because
+   * without another write there would be no later revision.
+   */
+  #deleted: { readonly compactRevision: number; readonly bytes: number } | null = null;
 
   constructor(options: { readonly bytesMax: number }, modules: IndexLimitModules) {
     this.#bytesMax = options.bytesMax;
@@ -69,7 +74,16 @@ export class IndexLimit {
   }
 
   get #isFull(): boolean {
-    return indexBytes(this.#modules.store) >= this.#bytesMax;
+    const { store } = this.#modules;
+    const bytes = indexBytes(store);
+    if (bytes < this.#bytesMax) return false;
+    const { index, revision, compactRevision } = store.keyspace;
+    if (compactRevision === revision && index.size > 0) {
+      const deletedShare = 1 - index.liveKeys / index.size;
+      this.#deleted = { compactRevision, bytes: bytes * deletedShare };
+    }
+    const deletedBytes = this.#deleted?.compactRevision === compactRevision ? this.#deleted.bytes : 0;
+    return bytes - deletedBytes >= this.#bytesMax;
   }
 
   #reject(isEssential: boolean): void {

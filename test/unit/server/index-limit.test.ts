@@ -3,7 +3,10 @@ import { IndexLimit, type IndexLimitModules } from "../../../src/server/kv/index
 
 /** A limit that 1,000 keys without history reach. */
 function limitWith(size: number, rows: number): IndexLimit {
-  const store = { keyspace: { index: { size, rows, nameBytes: 20 * size } }, leases: { table: { size: 0 } } };
+  const store = {
+    keyspace: { revision: 9, compactRevision: 0, index: { size, rows, nameBytes: 20 * size } },
+    leases: { table: { size: 0 } },
+  };
   return new IndexLimit(
     { bytesMax: 140_000 },
     { store: store as unknown as IndexLimitModules["store"], rejected() {} },
@@ -25,4 +28,18 @@ test("far above the limit, only the agent's own writes are accepted", async (t) 
     t.doesNotThrow(() => limit.checkPut("key", true));
     t.doesNotThrow(() => limit.checkLeaseGrant(true));
   }
+});
+
+test("keys deleted at the compacted revision do not block writes", async (t) => {
+  const index = { size: 1000, rows: 1000, liveKeys: 0, nameBytes: 20_000 };
+  const keyspace = { revision: 9, compactRevision: 8, index };
+  const store = { keyspace, leases: { table: { size: 0 } } };
+  const limit = new IndexLimit({ bytesMax: 140_000 }, { store, rejected() {} });
+  t.throws(() => limit.checkPut("key", false), full, "the deletion must be compacted first");
+  keyspace.compactRevision = 9;
+  t.doesNotThrow(() => limit.checkPut("key", false));
+  keyspace.revision = 10;
+  t.doesNotThrow(() => limit.checkPut("key", false), "also after the next write");
+  Object.assign(index, { size: 2000, rows: 2000, liveKeys: 1000, nameBytes: 40_000 });
+  t.throws(() => limit.checkPut("key", false), full, "new keys still count");
 });
