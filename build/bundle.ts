@@ -165,7 +165,9 @@ function addonModule(name: string, arch: Arch): string {
   const file = addons[name];
   if (file === undefined) throw new Error(`build/platform.ts lists no file for the addon ${name}`);
   const [runtime, index] = ['require("./build/runtime/native-addon.ts")', Object.keys(addons).indexOf(name)];
-  if (name === "crc32") return `module.exports=${runtime}.loadOptionalAddon("${name}",${index});`;
+  // Loaded by the first large checksum, which an idle agent never computes.
+  if (name === "crc32")
+    return `let addon;module.exports={get crc32c(){return(addon??=${runtime}.loadOptionalAddon("${name}",${index})).crc32c}};`;
   const load = `${runtime}.loadNativeAddon("${name}",${index},"${sha256(readFileSync(file))}")`;
   return name === "classic-level" ? `module.exports=()=>${load};` : `module.exports=${load};`;
 }

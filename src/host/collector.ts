@@ -1,5 +1,5 @@
 /**
- * Settings of V8's collector and of malloc. A busy store passes its values through the old generation as buffers. By default V8 counts
+ * Settings of V8's collector. A busy store passes its values through the old generation as buffers. By default V8 counts
  * those against a fixed limit of 64 MB, and finishes a collection that reaches it in one long pause. Counted with the heap, they are
  * collected in the background.
  */
@@ -7,20 +7,6 @@ import { setFlagsFromString } from "node:v8";
 
 /** How much heap and buffers may grow between full collections. Less saves memory and costs CPU time. */
 const growthPercent = 50;
-/** mallopt(3). */
-const M_ARENA_MAX = -8;
-
-/**
- * Makes threads share one malloc arena. Each thread of the pool would otherwise keep the largest LevelDB batch and write buffer that it has
- * ever handled. A thread keeps its first arena, so call this before the pool starts.
- */
-export async function shareMallocArena(): Promise<void> {
-  try {
-    (await import("./libc.ts")).libc.func("int mallopt(int, int)")(M_ARENA_MAX, 1);
-  } catch {
-    // Without the addon, the agent only uses more memory.
-  }
-}
 
 /**
  * For a process that has started and now serves. Not in sea-config.json: V8 rejects code caches that were made under other flags, Node's own

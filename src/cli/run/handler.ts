@@ -6,7 +6,6 @@ import { flagsOf, lineError, readConfigFile, type Setting } from "../../config/c
 import type { RunFlags } from "../../config/flags.ts";
 import { read } from "../../config/flags.ts";
 import { ConfigError } from "../../config/values.ts";
-import { shareMallocArena } from "../../host/collector.ts";
 import { storedPeerUrls, withPeerUrls } from "../../server/membership/later-start.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
 import { securedFlags } from "../../trust/host/run-flags.ts";
@@ -16,7 +15,6 @@ import { runOptions } from "./options.ts";
 
 /** Throws ConfigError for a flag that cannot stand, before anything on the machine is touched. */
 export const handleRun: Handler = async (given) => {
-  await shareMallocArena();
   const first = readSettings(given);
   const { role, dataDir, name } = configOf(given, first, null);
   const stored = role === "server" ? await storedPeerUrls(dataDir, name) : null;
