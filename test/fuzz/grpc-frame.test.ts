@@ -56,7 +56,9 @@ test("compressed messages, damaged or not", async (t) => {
   await fuzz(2000, async (random) => {
     const valid = gzipSync(randomBytes(random, random.below(200)));
     const bytes = random.chance(0.2) ? valid : mutated(random, valid);
-    const outcome = await new Promise<Uint8Array | GrpcError>((done) => inflater.inflate({ bytes }, 150, done));
+    const outcome = await new Promise<Uint8Array | GrpcError>((done) =>
+      inflater.inflate({ bytes }, 150, done),
+    );
     if (outcome instanceof GrpcError) return;
     if (outcome.length > 150) throw new Error("larger than the maximum");
     read++;
