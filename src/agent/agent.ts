@@ -226,7 +226,10 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     dns.useOverlay({ attacher, directory, network, units: units.module, balancer });
   };
   scope.defer(await openCni({ socket: config.cniSocket, subnetFile }, { clock, logger, opened }));
-  logger.info({ name: config.name, role: config.role, client: api.addresses }, "agent started");
+  logger.info(
+    { name: config.name, role: config.role, client: api.addresses, memory: memory.limit },
+    "agent started",
+  );
   return {
     kv,
     server,

@@ -77,7 +77,7 @@ async function open(
   scope.defer(() => shared.close());
   const kv = namespace === "" ? shared : new NamespacedKv({ prefix: namespace }, { kv: shared });
   const metrics = new MetricsOfAgent({ scope, clock });
-  const { budget } = openMemory(agent, { registry: metrics.registry, clock, logger });
+  const { budget, limit } = openMemory(agent, { registry: metrics.registry, clock, logger });
   const ops = {
     ...opsOf({ kv: shared, server: null, metrics, clock }),
     serverMetrics: serverMetrics(endpoints, tls),
@@ -117,7 +117,7 @@ async function open(
   scope.defer(() => listener.close(drainMs));
   scope.defer(await openMonitors(agent.metrics.listen, { ...ops, tls: port, budget, logger }));
   const { addresses } = listener;
-  logger.info({ client: addresses, endpoints }, "ready to proxy client requests");
+  logger.info({ client: addresses, endpoints, memory: limit }, "ready to proxy client requests");
   return {
     addresses,
     get storeWatchers() {

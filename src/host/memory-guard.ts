@@ -62,8 +62,6 @@ export class MemoryGuard {
         rejected: (reason, bytes, address) => this.rejected(reason, bytes, address),
       },
     );
-    const { limitBytes, source, clientBytesMax, indexBytesMax } = this.status();
-    modules.logger.info({ limitBytes, source, clientBytesMax, indexBytesMax }, "memory limit");
   }
 
   rejected(reason: Rejection, bytes: number, remoteAddress?: string): void {
