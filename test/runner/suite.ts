@@ -1,6 +1,5 @@
 /** Runs the tests of some groups side by side and prints what came of them. Shared by `npm test` and `npm run check`. */
-import { availableParallelism, cpus } from "node:os";
-import { setTimeout as delay } from "node:timers/promises";
+import { availableParallelism } from "node:os";
 import { type Group, wide } from "./groups.ts";
 import { type Failure, type FileOutcome, runTogether, type Skip } from "./test-run.ts";
 
@@ -16,18 +15,6 @@ interface Task {
 const processors = availableParallelism();
 /** Many files wait most of their time, for elections, leases and downloads. */
 const room = processors + 1;
-/** While the CPUs are idle for this share of a sample, one more task starts, up to `extraTasksMax`. */
-const idleShareMin = 0.25;
-const sampleMs = 2000;
-const extraTasksMax = 2;
-
-/** Waits for one sample, and returns the share of it that the CPUs were idle. */
-async function idleShare(): Promise<number> {
-  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0) / cpus().length;
-  const before = idleMs();
-  await delay(sampleMs, undefined, { ref: false });
-  return (idleMs() - before) / sampleMs;
-}
 
 /** Starts what stands first and still has room, until all have run. A line is printed at the end of each file. */
 export async function runGroups(selection: Selection): Promise<FileOutcome[]> {
@@ -35,14 +22,11 @@ export async function runGroups(selection: Selection): Promise<FileOutcome[]> {
   // A task that needs several CPUs would otherwise wait until the end, and then run alone.
   const waiting = selection.flatMap(tasksOf).sort((a, b) => b.load - a.load);
   const running = new Map<Task, Promise<void>>();
-  let isIdle = false;
   while (waiting.length > 0 || running.size > 0) {
     const busy = [...running.keys()].reduce((sum, { load }) => sum + load, 0);
-    const limit = isIdle ? room + extraTasksMax : room;
-    const next = waiting.findIndex(({ load }) => busy + load <= limit);
-    isIdle = false;
+    const next = waiting.findIndex(({ load }) => busy + load <= room);
     if (next < 0) {
-      isIdle = ((await Promise.race([idleShare(), ...running.values()])) ?? 0) >= idleShareMin;
+      await Promise.race(running.values());
       continue;
     }
     const [task] = waiting.splice(next, 1) as [Task];
