@@ -301,12 +301,15 @@ export async function unitStories(t: Test, init: Init): Promise<void> {
     if (init !== "systemd") await cluster.configure(named(home!), "--on-stop leave");
     await allLive();
     const started = performance.now();
+    const drains = () => named(home!).read("/var/log/argosy.log").split("draining machine").length;
+    const before = drains();
     await serviceOf(named(home!)).shutDown(named(home!));
+    // If the restart above outlasted the TTL, db has moved already and says nothing about the drain.
+    await until("the host drains", () => drains() > before);
     await units.runs("db", 1, [home!]);
     t.comment(`db runs elsewhere after ${Math.round(performance.now() - started)} ms`);
     await named(home!).powerOff();
     const log = named(home!).read("/var/log/argosy.log");
-    t.match(log, /draining machine/);
     t.notMatch(log, /after the agent TTL|until the agent TTL expires/, "nobody waited for the TTL");
     t.strictSame(overlaps(units.lives("db")), []);
   });
