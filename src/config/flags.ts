@@ -190,6 +190,7 @@ const network = {
   "iptables-forward-rules": [boolean(true), "Accept overlay traffic in the iptables FORWARD chain, where Docker sets a drop policy"],
   "ip-forward": [boolean(true), "Enable IP forwarding in the kernel once an overlay is configured"],
   "ip-blackhole-route": [boolean(false), "Add a blackhole route for this host's subnet, which drops packets to it until a bridge exists"],
+  "udp-offloads": [string("all"), "Kernel offloads that the udp backend may use: all, none, or a list of tso, uso, gso and gro. With none, it moves one packet per system call"],
   dns: [boolean(true), "Serve DNS on this host's overlay gateway address once the cluster has a service. If set explicitly, or after agent init, a SkyDNS key starts it too"],
   "cni-socket": [path("/run/argosy/cni.sock"), "Path to the unix socket that the CNI plugin connects to, or off"],
 } as const satisfies Record<string, Flag>;

@@ -4,6 +4,7 @@ import { isIPv4, isIPv6 } from "node:net";
 import { goRegExp } from "../base/go-regexp.ts";
 import { type AddressText, addressBytes, addressText } from "../network/core/address.ts";
 import type { ExternalChoice } from "../network/core/kernel-port.ts";
+import { allOffloads, type Offload } from "../network/core/udp-tunnel/offloads.ts";
 import type { NetworkFlags, NetworkPlace } from "../network/shell/options.ts";
 import { parseFirewall } from "./firewall.ts";
 import { type FlagName, type RunFlags, read } from "./flags.ts";
@@ -37,6 +38,7 @@ export function parseNetwork(flags: RunFlags): NetworkFlags {
       ipv6: address(flags, "public-ipv6", isIPv6, "an IPv6 address such as fd00::1"),
     },
     renewMarginMinutes: read(flags, "subnet-lease-renew-margin"),
+    udpOffloads: parseOffloads(flags),
     firewall: parseFirewall(flags),
   };
 }
@@ -56,6 +58,19 @@ function placeOf(word: string): NetworkPlace {
     throw new ConfigError("network", `"${word}" must be auto, off or NAME=/KEY/PREFIX`);
   }
   return { name, prefix, subnetFile: `/run/flannel/networks/${name}.env` };
+}
+
+function parseOffloads(flags: RunFlags): readonly Offload[] {
+  const words = wordsOf(read(flags, "udp-offloads").toLowerCase());
+  if (words.length === 1 && words[0] === "none") return [];
+  if (words.length === 0 || (words.length === 1 && words[0] === "all")) return allOffloads;
+  const unknown = words.find((word) => !allOffloads.includes(word as Offload));
+  if (unknown !== undefined)
+    throw new ConfigError(
+      "udp-offloads",
+      `"${unknown}" is not an offload; use all, none, or a list of ${allOffloads.join(", ")}`,
+    );
+  return allOffloads.filter((offload) => words.includes(offload));
 }
 
 function parseChoice(flags: RunFlags): ExternalChoice {

@@ -70,6 +70,14 @@ export class Lab implements AsyncDisposable {
     return () => this.#switch.heal();
   }
 
+  /** Packets cross the switch at their size on a wire, and the hosts merge them again with GRO. */
+  async segmentPackets(): Promise<void> {
+    for (const [at, host] of this.hosts.entries()) {
+      await this.#switch.segment(at + 1);
+      await host.must("ethtool -K eth0 gro on");
+    }
+  }
+
   /** Gives process `pid`, which must have a network namespace of its own, a port of the switch. */
   uplink(pid: number): Promise<void> {
     return this.#switch.uplink(pid);

@@ -71,6 +71,11 @@ export class Switch {
     await this.#ip("link", "set", `p${number}`, state);
   }
 
+  /** Makes the port split large packets and finish their checksums, as a real network card does. Needs ethtool. */
+  async segment(number: number): Promise<void> {
+    await must(["ip", "netns", "exec", this.#space, "ethtool", "-K", port(number), "tx", "off"]);
+  }
+
   /** Loses every frame between the two, both ways. */
   async cut(one: number, other: number): Promise<void> {
     const ways: Way[] = [

@@ -2,6 +2,7 @@
 
 import { escaping, printable } from "../../base/printable.ts";
 import type { HostReport, LeaseReport, NetworkReport } from "../../network/api/network.ts";
+import type { PacketPath } from "../../network/core/udp-tunnel/offloads.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { table } from "../table.ts";
@@ -34,6 +35,7 @@ function statusScreen(report: NetworkReport): string {
     ["subnet", subnet === null ? waiting : `${subnet}${on}`],
     ["", subnet6],
     ["MTU", mtu === null ? null : String(mtu)],
+    ["path", report.packetPath ? describePath(report.packetPath) : null],
     ["public IP", publicIp],
     ["peers", subnet && String(peers)],
   ];
@@ -41,6 +43,11 @@ function statusScreen(report: NetworkReport): string {
     .filter(([, value]) => value !== null)
     .map(([name, value]) => escaping`${name.padEnd(9)}  ${value!}\n`);
   return lines.length > 0 ? lines.join("") : "the overlay is disabled on this host\n";
+}
+
+function describePath({ mode, offloads }: PacketPath): string {
+  if (mode === "single") return "one packet per system call";
+  return `batched, ${offloads.length > 0 ? `with ${offloads.join(", ")}` : "without offloads"}`;
 }
 
 export const handleLeases: Handler = async (given, terminal) => {

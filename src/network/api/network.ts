@@ -6,6 +6,7 @@ import type { FastifyInstance } from "fastify";
 import { AgentApiError, replyWithError } from "../../api/argosy-errors.ts";
 import type { PeerState } from "../core/check/verdict.ts";
 import type { Explanation } from "../core/explain.ts";
+import type { PacketPath } from "../core/udp-tunnel/offloads.ts";
 import { type CheckRequest, readAddress, readCheck } from "./network-request.ts";
 
 /** How far this host's overlay is. What is not known yet is null. */
@@ -20,6 +21,8 @@ export interface NetworkReport {
   readonly publicIp: string | null;
   readonly device: string | null;
   readonly mtu: number | null;
+  /** Only with the udp backend. */
+  readonly packetPath?: PacketPath;
   /** How many other hosts it reaches by the overlay. */
   readonly peers: number;
   /** What is missing or wrong, in one line. */

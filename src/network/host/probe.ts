@@ -9,6 +9,7 @@ import { Commands } from "../../host/command/commands.ts";
 import type { BackendNeed } from "../core/backends/backend.ts";
 import type { FirewallPort } from "../core/firewall/port.ts";
 import type { KernelPort } from "../core/kernel-port.ts";
+import type { Offload } from "../core/udp-tunnel/offloads.ts";
 import { HostFirewall } from "./firewall/host-firewall.ts";
 import { Hooks } from "./hooks.ts";
 import { NetlinkKernel } from "./kernel.ts";
@@ -33,7 +34,10 @@ export type ProbeVerdict =
 const capNetAdmin = 12n;
 
 /** Opens the kernel. The caller closes it. Never throws for an operating error. */
-export async function probeNetwork(modules: { clock: Clock; logger: Logger }): Promise<ProbeVerdict> {
+export async function probeNetwork(
+  options: { udpOffloads: readonly Offload[] },
+  modules: { clock: Clock; logger: Logger },
+): Promise<ProbeVerdict> {
   if (!mayAdminister()) {
     return {
       ok: false,
@@ -42,7 +46,7 @@ export async function probeNetwork(modules: { clock: Clock; logger: Logger }): P
   }
   try {
     const libc = await openLibc();
-    const tunnels = new Tunnels({ ...modules, libc });
+    const tunnels = new Tunnels(options.udpOffloads, { ...modules, libc });
     const keyPath = process.env.WIREGUARD_KEY_FILE || keyPathDefault;
     const wireguard = new Wireguard({ keyPath }, { libc });
     const hooks = new Hooks({ ...modules, commands: new Commands() });

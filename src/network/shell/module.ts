@@ -2,6 +2,7 @@
 import type { LeaseReport } from "../api/network.ts";
 import type { NetworkConfig } from "../core/config.ts";
 import type { Explanation } from "../core/explain.ts";
+import type { PacketPath } from "../core/udp-tunnel/offloads.ts";
 
 /** A host that the data plane reaches. */
 export interface PeerStatus {
@@ -27,6 +28,8 @@ export interface NetworkStatus {
   readonly backend: string | null;
   readonly device: string | null;
   readonly mtu: number | null;
+  /** Only with the udp backend. */
+  readonly packetPath?: PacketPath;
   readonly publicIp: string | null;
   readonly peers: readonly PeerStatus[];
   /** One line about what is missing or wrong; null when all is well. */

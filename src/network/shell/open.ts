@@ -3,7 +3,7 @@
 import type { TunnelStatistics } from "../core/udp-tunnel/counters.ts";
 import { probeNetwork } from "../host/probe.ts";
 import { Firewall } from "./firewall.ts";
-import type { NetworkModule } from "./module.ts";
+import type { NetworkModule, NetworkStatus } from "./module.ts";
 import type { NetworkModules, NetworkOptions } from "./network.ts";
 import { startNetworks } from "./networks.ts";
 import type { NetworkFlags } from "./options.ts";
@@ -18,7 +18,7 @@ export async function openNetwork(
   options: Omit<NetworkFlags, "mode"> & Pick<NetworkOptions, "machineId">,
   modules: Omit<NetworkModules, "kernel" | "firewall">,
 ): Promise<OpenNetwork> {
-  const verdict = await probeNetwork(modules);
+  const verdict = await probeNetwork(options, modules);
   if (!verdict.ok) {
     modules.logger.warn({ problem: verdict.problem }, "overlay network disabled");
     return absentNetwork(verdict.problem);
@@ -29,9 +29,13 @@ export async function openNetwork(
     firewall: verdict.firewall,
   });
   const network = startNetworks(options.places, options, { ...modules, kernel, firewall, prepare });
+  const withPath = (status: NetworkStatus): NetworkStatus => {
+    const packetPath = tunnels.get(status.device ?? "")?.path;
+    return packetPath ? { ...status, packetPath } : status;
+  };
   return {
-    status: () => network.status(),
-    others: () => network.others(),
+    status: () => withPath(network.status()),
+    others: () => network.others().map(withPath),
     leases: () => network.leases(),
     explain: (destination) => network.explain(destination),
     tunnels: () => tunnels.statistics(),

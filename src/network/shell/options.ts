@@ -3,6 +3,7 @@
 import type { AddressText, PerFamily } from "../core/address.ts";
 import type { FirewallOptions } from "../core/firewall/rules.ts";
 import type { ExternalChoice } from "../core/kernel-port.ts";
+import type { Offload } from "../core/udp-tunnel/offloads.ts";
 
 /** Where one network has its keys, and tells its subnet. */
 export interface NetworkPlace {
@@ -19,5 +20,7 @@ export interface NetworkFlags {
   readonly publicIps: PerFamily<AddressText | null>;
   /** How long before its end a lease is renewed. */
   readonly renewMarginMinutes: number;
+  /** The offloads that the udp backend may use. With none, it moves one packet per system call. */
+  readonly udpOffloads: readonly Offload[];
   readonly firewall: FirewallOptions;
 }

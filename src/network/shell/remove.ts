@@ -34,7 +34,7 @@ export async function removeOverlay(
 ): Promise<OverlayRemoval> {
   const territories = await recordedTerritories();
   if (territories.length === 0) return "absent";
-  const probe = await probeNetwork(modules);
+  const probe = await probeNetwork({ udpOffloads: [] }, modules);
   if (!probe.ok) return { problem: probe.problem };
   const { kernel, firewall } = probe;
   try {

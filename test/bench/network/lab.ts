@@ -11,7 +11,7 @@ export class NetworkLab implements AsyncDisposable {
   private constructor(lab: Lab) {
     this.lab = lab;
     this.cluster = new Cluster(lab);
-    this.overlay = new Overlay(this.cluster);
+    this.overlay = new Overlay(lab);
   }
 
   /** Boots so many hosts with an agent each. Throws where that is not possible. */

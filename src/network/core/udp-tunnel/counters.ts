@@ -21,6 +21,8 @@ export const tunnelCounter = {
   malformed: 6,
   /** Dropped: the kernel refused to send or to take it. */
   failed: 7,
+  /** Dropped: wrong IP, TCP or UDP checksum. The one-packet path leaves that check to the kernel. */
+  corrupt: 8,
 } as const;
 
 /** Packets and bytes since the tunnel was opened. */

@@ -9,9 +9,9 @@ const headerBytesMin = 20;
 const at = { version: 0, ttl: 8, checksum: 10, source: 12, destination: 16 } as const;
 
 /** Bytes of the header; 0 if the first `length` bytes are not an IPv4 packet with a whole header. */
-export function headerLength(packet: Uint8Array, length: number): number {
-  if (length < headerBytesMin || packet[at.version]! >> 4 !== 4) return 0;
-  const bytes = (packet[at.version]! & 15) * 4;
+export function headerLength(packet: Uint8Array, length: number, start = 0): number {
+  if (length < headerBytesMin || packet[start + at.version]! >> 4 !== 4) return 0;
+  const bytes = (packet[start + at.version]! & 15) * 4;
   return bytes < headerBytesMin || bytes > length ? 0 : bytes;
 }
 
@@ -35,14 +35,14 @@ function signedWord(packet: Uint8Array, offset: number): number {
  * One hop less to live. False if that was the last: the packet is to be dropped. The TTL is the upper half of a word of the
  * header, so the checksum rises by 0x0100, and what it carries over comes in again below (RFC 1141).
  */
-export function takeHop(packet: Uint8Array): boolean {
-  const ttl = packet[at.ttl]!;
+export function takeHop(packet: Uint8Array, start = 0): boolean {
+  const ttl = packet[start + at.ttl]!;
   if (ttl <= 1) return false;
-  packet[at.ttl] = ttl - 1;
-  const sum = ((packet[at.checksum]! << 8) | packet[at.checksum + 1]!) + 0x0100;
+  packet[start + at.ttl] = ttl - 1;
+  const sum = ((packet[start + at.checksum]! << 8) | packet[start + at.checksum + 1]!) + 0x0100;
   const folded = sum + (sum >> 16);
-  packet[at.checksum] = folded >> 8;
-  packet[at.checksum + 1] = folded;
+  packet[start + at.checksum] = folded >> 8;
+  packet[start + at.checksum + 1] = folded;
   return true;
 }
 

@@ -16,6 +16,8 @@ export interface Libc {
   recv(fd: number, bytes: Buffer, length: number, flags: number): number;
   close(fd: number): number;
   ioctl(fd: number, request: number, argument: Buffer): number;
+  /** An ioctl whose argument is a number instead of a pointer. */
+  ioctlValue(fd: number, request: number, argument: number): number;
   eventfd(count: number, flags: number): number;
   errno(): number;
   /** Calls back on the event loop whenever `fd` can be read. Does not keep the process alive. */
@@ -34,6 +36,7 @@ export async function openLibc(): Promise<Libc> {
       recv: libc.func("long recv(int, void *, size_t, int)"),
       close: libc.func("int close(int)"),
       ioctl: libc.func("int ioctl(int, unsigned long, void *)"),
+      ioctlValue: libc.func("int ioctl(int, unsigned long, unsigned long)"),
       eventfd: libc.func("int eventfd(unsigned int, int)"),
       errno,
       onReadable,

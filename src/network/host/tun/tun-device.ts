@@ -5,6 +5,7 @@
 import { closeSync, constants, openSync, writeFileSync } from "node:fs";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { errnoName } from "../../../host/errno.ts";
+import type { Offload } from "../../core/udp-tunnel/offloads.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { TunError } from "./errors.ts";
 
@@ -12,6 +13,11 @@ const path = "/dev/net/tun";
 const setInterface = 0x400454ca;
 /** IFF_TUN | IFF_NO_PI: bare IP packets. */
 const bareIp = 0x1001;
+const TUNGETFEATURES = 0x800454cf;
+const TUNSETOFFLOAD = 0x400454d0;
+const IFF_VNET_HDR = 0x4000;
+/** TUN_F_CSUM with TUN_F_TSO4, and with TUN_F_USO4 and TUN_F_USO6, which the kernel only accepts together. */
+const offloadFlags = { tso: 0x03, uso: 0x61 } as const;
 const nameBytes = 16;
 const requestBytes = 40;
 
@@ -22,11 +28,11 @@ const refusals = new Map([
 ]);
 
 /** Makes the device `name` and returns its descriptor, which the caller closes. Throws TunError. */
-export function openTun(name: string, libc: Libc): number {
+export function openTun(name: string, libc: Libc, { virtioHeaders = false } = {}): number {
   const descriptor = openPath();
   const request = Buffer.alloc(requestBytes);
   request.write(name.slice(0, nameBytes - 1));
-  request.writeUInt16LE(bareIp, nameBytes);
+  request.writeUInt16LE(bareIp | (virtioHeaders ? IFF_VNET_HDR : 0), nameBytes);
   if (libc.ioctl(descriptor, setInterface, request) < 0) {
     const errno = libc.errno();
     closeSync(descriptor);
@@ -35,6 +41,26 @@ export function openTun(name: string, libc: Libc): number {
   }
   withoutIpv6(name);
   return descriptor;
+}
+
+/** False in sandboxes that emulate the kernel. Throws TunError. */
+export function hasVirtioHeaders(libc: Libc): boolean {
+  const descriptor = openPath();
+  const features = Buffer.alloc(4);
+  libc.ioctl(descriptor, TUNGETFEATURES, features);
+  closeSync(descriptor);
+  return (features.readUInt32LE() & IFF_VNET_HDR) !== 0;
+}
+
+/** Enables the device's offloads among `wanted`, and returns those that the kernel has. */
+export function enableTunOffloads(descriptor: number, wanted: readonly Offload[], libc: Libc): Offload[] {
+  let enabled = 0;
+  return wanted.filter((offload) => {
+    if (offload !== "tso" && offload !== "uso") return false;
+    if (libc.ioctlValue(descriptor, TUNSETOFFLOAD, enabled | offloadFlags[offload]) < 0) return false;
+    enabled |= offloadFlags[offload];
+    return true;
+  });
 }
 
 /** Why this process can make no TUN device; null if nothing is known against it. */

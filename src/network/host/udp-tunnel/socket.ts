@@ -2,6 +2,7 @@
 
 import { errnoName } from "../../../host/errno.ts";
 import { formatIpv4 } from "../../core/ipv4.ts";
+import type { Offload } from "../../core/udp-tunnel/offloads.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { TunnelError } from "./errors.ts";
 import { AF_INET, socketAddress, type TunnelAddress } from "./socket-address.ts";
@@ -14,6 +15,9 @@ const SO_REUSEADDR = 2;
 /** SO_SNDBUFFORCE and SO_RCVBUFFORCE: beyond the host's usual limits, so that a burst waits instead of being lost. */
 const forceBuffers = [32, 33] as const;
 const bufferBytes = 7 * 1024 * 1024;
+export const SOL_UDP = 17;
+export const UDP_SEGMENT = 103;
+export const UDP_GRO = 104;
 
 const refusals = new Map([
   [98, "port is in use by another process; check whether flanneld is still running"],
@@ -26,13 +30,8 @@ const refusals = new Map([
  */
 export function openTunnelSocket(at: TunnelAddress, libc: Libc): number {
   const descriptor = libc.socket(AF_INET, datagrams, 0);
-  const setOption = (option: number, value: number): void => {
-    const bytes = Buffer.alloc(4);
-    bytes.writeUInt32LE(value);
-    libc.setsockopt(descriptor, SOL_SOCKET, option, bytes, bytes.length);
-  };
-  setOption(SO_REUSEADDR, 1);
-  for (const option of forceBuffers) setOption(option, bufferBytes);
+  setOption(descriptor, SOL_SOCKET, SO_REUSEADDR, 1, libc);
+  for (const option of forceBuffers) setOption(descriptor, SOL_SOCKET, option, bufferBytes, libc);
   const address = socketAddress(at);
   if (descriptor >= 0 && libc.bind(descriptor, address, address.length) === 0) return descriptor;
   const errno = libc.errno();
@@ -43,4 +42,19 @@ export function openTunnelSocket(at: TunnelAddress, libc: Libc): number {
     ...place,
     errno,
   });
+}
+
+/** Enables the socket's offloads among `wanted`, and returns those that the kernel has. */
+export function enableSocketOffloads(descriptor: number, wanted: readonly Offload[], libc: Libc): Offload[] {
+  return wanted.filter((offload) => {
+    // A segment size of 0 only probes: each message states its own.
+    if (offload === "gso") return setOption(descriptor, SOL_UDP, UDP_SEGMENT, 0, libc);
+    return offload === "gro" && setOption(descriptor, SOL_UDP, UDP_GRO, 1, libc);
+  });
+}
+
+function setOption(descriptor: number, level: number, option: number, value: number, libc: Libc): boolean {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(value);
+  return libc.setsockopt(descriptor, level, option, bytes, bytes.length) === 0;
 }

@@ -10,10 +10,17 @@ import type { AddressText, PrefixText } from "../../core/address.ts";
 import { type Ipv4, type Prefix, parseIpv4, parsePrefix } from "../../core/ipv4.ts";
 import type { TunDevice, TunnelPeer } from "../../core/kernel-state.ts";
 import { newCounters, readCounters, type TunnelStatistics } from "../../core/udp-tunnel/counters.ts";
+import {
+  type Offload,
+  type PacketPath,
+  readOffloads,
+  type SharedOffloads,
+  shareOffloads,
+} from "../../core/udp-tunnel/offloads.ts";
 import type { Libc } from "../netlink/libc.ts";
-import { openTun } from "../tun/tun-device.ts";
+import { enableTunOffloads, hasVirtioHeaders, openTun } from "../tun/tun-device.ts";
 import { TunnelError } from "./errors.ts";
-import { openTunnelSocket } from "./socket.ts";
+import { enableSocketOffloads, openTunnelSocket } from "./socket.ts";
 import { TunnelThread } from "./thread.ts";
 
 /** EFD_CLOEXEC | EFD_NONBLOCK */
@@ -23,10 +30,11 @@ export class Tunnel {
   readonly device: TunDevice;
   readonly #counters = newCounters();
   readonly #peers = new Map<PrefixText, TunnelPeer>();
+  readonly #offloads: SharedOffloads | null;
   readonly #thread: TunnelThread;
 
   /** Makes device and socket; packets move some milliseconds later. Throws TunError and TunnelError, and leaves nothing then. */
-  constructor(device: TunDevice, modules: { readonly libc: Libc }) {
+  constructor(device: TunDevice, wanted: readonly Offload[], modules: { readonly libc: Libc }) {
     const { libc } = modules;
     const { name, local, port } = device;
     const open: number[] = [];
@@ -39,12 +47,22 @@ export class Tunnel {
     };
     this.device = device;
     try {
+      const isBatched = wanted.length > 0 && hasVirtioHeaders(libc);
+      const tun = keep(openTun(name, libc, { virtioHeaders: isBatched }));
+      const socket = keep(openTunnelSocket({ address: ipv4(local), port }, libc));
+      this.#offloads = isBatched
+        ? shareOffloads([
+            ...enableTunOffloads(tun, wanted, libc),
+            ...enableSocketOffloads(socket, wanted, libc),
+          ])
+        : null;
       const task = {
-        device: keep(openTun(name, libc)),
-        socket: keep(openTunnelSocket({ address: ipv4(local), port }, libc)),
+        device: tun,
+        socket,
         bell: keep(openBell(libc)),
         port,
         counters: this.#counters,
+        offloads: this.#offloads,
       };
       // Not before the thread has ended: the numbers of closed descriptors are soon somebody else's.
       this.#thread = new TunnelThread(task, closeAll);
@@ -56,6 +74,12 @@ export class Tunnel {
 
   get peers(): readonly TunnelPeer[] {
     return [...this.#peers.values()];
+  }
+
+  get path(): PacketPath {
+    return this.#offloads
+      ? { mode: "batched", offloads: readOffloads(this.#offloads) }
+      : { mode: "single", offloads: [] };
   }
 
   get statistics(): TunnelStatistics {

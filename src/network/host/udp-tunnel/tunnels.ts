@@ -2,17 +2,20 @@
 import type { Logger } from "../../../base/ports.ts";
 import type { TunDevice, TunnelPeer } from "../../core/kernel-state.ts";
 import type { TunnelStatistics } from "../../core/udp-tunnel/counters.ts";
+import type { Offload } from "../../core/udp-tunnel/offloads.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { TunnelError } from "./errors.ts";
 import { Tunnel } from "./tunnel.ts";
 
 export class Tunnels {
+  readonly #offloads: readonly Offload[];
   readonly #modules: { readonly libc: Libc; readonly logger: Logger };
   readonly #open = new Map<string, Tunnel>();
   /** Of those that are being closed. */
   readonly #closing = new Set<Promise<void>>();
 
-  constructor(modules: { readonly libc: Libc; readonly logger: Logger }) {
+  constructor(offloads: readonly Offload[], modules: { readonly libc: Libc; readonly logger: Logger }) {
+    this.#offloads = offloads;
     this.#modules = modules;
   }
 
@@ -20,7 +23,7 @@ export class Tunnels {
   open(device: TunDevice): void {
     this.close(device.name);
     this.#refuseSharedPort(device);
-    const tunnel = new Tunnel(device, this.#modules);
+    const tunnel = new Tunnel(device, this.#offloads, this.#modules);
     this.#open.set(device.name, tunnel);
     void tunnel.ended().then((failure) => {
       if (this.#open.get(device.name) === tunnel) this.#open.delete(device.name);

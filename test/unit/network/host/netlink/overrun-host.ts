@@ -14,7 +14,7 @@ import { Wireguard } from "../../../../../src/network/host/wireguard/wireguard.t
 const ip = (input: string): unknown => execFileSync("ip", ["-batch", "-"], { input });
 ip("link add flannel.1 type vxlan id 1 dstport 8472\nlink set flannel.1 up\n");
 const libc = await openLibc();
-const tunnels = new Tunnels({ libc, logger: silent });
+const tunnels = new Tunnels([], { libc, logger: silent });
 const wireguard = new Wireguard({ keyPath: "/nowhere" }, { libc });
 const hooks = new Hooks({ commands: new Commands(), logger: silent });
 const kernel = new NetlinkKernel({ libc, clock: systemClock, tunnels, wireguard, hooks });

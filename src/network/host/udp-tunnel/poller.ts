@@ -1,0 +1,57 @@
+/** The blocking calls of the tunnel's thread. */
+import { errno, libc } from "../../../host/libc.ts";
+import type { TunnelTask } from "./protocol.ts";
+
+/** The error of a TUN descriptor whose device was deleted. */
+const EBADFD = 77;
+const POLLIN = 1;
+const POLLOUT = 4;
+const pollfdBytes = 8;
+/** The `revents` of the third descriptor. */
+const bellEvents = 2 * pollfdBytes + 6;
+/** How long a send may wait for space in the socket's buffer before its packets are dropped. */
+const sendWaitMsMax = 10;
+
+export class Poller {
+  readonly #task: TunnelTask;
+  readonly #inputs: Buffer;
+  readonly #output: Buffer;
+  readonly #scratch = Buffer.alloc(16);
+  readonly #read: (fd: number, bytes: Uint8Array, length: number) => number = libc.func(
+    "int read(int, void *, size_t)",
+  );
+  readonly #poll: (descriptors: Buffer, count: number, timeoutMs: number) => number = libc.func(
+    "int poll(void *, unsigned long, int)",
+  );
+
+  constructor(task: TunnelTask) {
+    this.#task = task;
+    this.#inputs = pollfds([task.device, task.socket, task.bell], POLLIN);
+    this.#output = pollfds([task.socket], POLLOUT);
+  }
+
+  /** Sleeps until there is a packet or a message from the agent. True if there is a message. */
+  wait(): boolean {
+    this.#poll(this.#inputs, 3, -1);
+    if (this.#inputs[bellEvents] === 0) return false;
+    this.#read(this.#task.bell, this.#scratch, 8);
+    return true;
+  }
+
+  waitUntilWritable(): void {
+    this.#poll(this.#output, 1, sendWaitMsMax);
+  }
+
+  isDeviceGone(): boolean {
+    return this.#read(this.#task.device, this.#scratch, 0) < 0 && errno() === EBADFD;
+  }
+}
+
+function pollfds(descriptors: readonly number[], events: number): Buffer {
+  const bytes = Buffer.alloc(descriptors.length * pollfdBytes);
+  descriptors.forEach((descriptor, at) => {
+    bytes.writeInt32LE(descriptor, at * pollfdBytes);
+    bytes.writeInt16LE(events, at * pollfdBytes + 4);
+  });
+  return bytes;
+}
