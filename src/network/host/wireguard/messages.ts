@@ -76,9 +76,11 @@ export function encodePeer(device: WireguardAccess, peer: Omit<WireguardPeer, "d
   const parts = [
     attribute(PEER.PUBLIC_KEY, Buffer.from(peer.publicKey, "base64")),
     u32(PEER.FLAGS, REPLACE_ALLOWEDIPS),
-    ...(peer.presharedKey === null
-      ? []
-      : [attribute(PEER.PRESHARED_KEY, Buffer.from(peer.presharedKey, "base64"))]),
+    // Without the attribute the kernel keeps the old key; 32 zero bytes remove it.
+    attribute(
+      PEER.PRESHARED_KEY,
+      peer.presharedKey === null ? Buffer.alloc(32) : Buffer.from(peer.presharedKey, "base64"),
+    ),
     attribute(PEER.ENDPOINT, socketAddress(peer.address, peer.port)),
     u16(PEER.KEEPALIVE, peer.keepalive),
     list(PEER.ALLOWEDIPS, peer.subnets.map(allowedIp)),
@@ -125,6 +127,16 @@ export function decodeWireguard(body: Buffer): WireguardPart {
     port: attributes.get(DEVICE.LISTEN_PORT)?.readUInt16LE(0) ?? null,
     peers: peers ? decodeAttributeList(peers).map(decodePeer) : [],
   };
+}
+
+/** The peers of a whole dump. A peer that continues in the next part repeats only its public key, followed by more subnets. */
+export function mergePeers(parts: readonly WireguardPart[]): Omit<WireguardPeer, "device">[] {
+  const peers = new Map<string, Omit<WireguardPeer, "device">>();
+  for (const peer of parts.flatMap((part) => part.peers)) {
+    const first = peers.get(peer.publicKey);
+    peers.set(peer.publicKey, first ? { ...first, subnets: [...first.subnets, ...peer.subnets] } : peer);
+  }
+  return [...peers.values()];
 }
 
 function decodePeer(bytes: Buffer): Omit<WireguardPeer, "device"> {

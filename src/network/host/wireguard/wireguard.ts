@@ -12,6 +12,7 @@ import {
   encodeFamilyQuery,
   encodePeer,
   encodePeerRemoval,
+  mergePeers,
   nlctrl,
   type WireguardAccess,
 } from "./messages.ts";
@@ -65,18 +66,15 @@ export class Wireguard {
     const parts = this.#open().dump({ ...request, parts: encodeDeviceQuery(name) }, decodeWireguard);
     const port = parts.find((part) => part.port !== null)?.port ?? null;
     if (port !== null) this.#ports.set(name, port);
-    const peers = new Map<string, WireguardPeer>();
-    for (const found of parts.flatMap((part) => part.peers)) {
-      // A peer whose subnets do not fit into one part goes on in the next.
-      const subnets = [...(peers.get(found.publicKey)?.subnets ?? []), ...found.subnets];
-      const told = this.#told.get(placeOf({ device: name, publicKey: found.publicKey }));
-      const { address, port } = told ?? found;
-      peers.set(found.publicKey, { ...found, device: name, address, port, subnets });
-    }
+    const peers = mergePeers(parts).map((found) => {
+      const { address, port } =
+        this.#told.get(placeOf({ device: name, publicKey: found.publicKey })) ?? found;
+      return { ...found, device: name, address, port };
+    });
     return {
       publicKey: parts.find((part) => part.publicKey !== null)?.publicKey ?? null,
       port,
-      peers: [...peers.values()],
+      peers,
     };
   }
 

@@ -9,6 +9,7 @@ import {
   encodeFamilyQuery,
   encodePeer,
   encodePeerRemoval,
+  mergePeers,
 } from "../../../../../src/network/host/wireguard/messages.ts";
 
 const hex = (...lines: string[]): string => lines.join("").replaceAll(" ", "");
@@ -68,10 +69,11 @@ test("requests, byte for byte", async (t) => {
       encodePeer(device, peer),
       hex(
         ...access,
-        "7000 0880", // PEERS, nested
-        "6c00 0080", // the first
+        "9400 0880", // PEERS, nested
+        "9000 0080", // the first
         `2400 0100 ${"22".repeat(32)}`, // PUBLIC_KEY
         "0800 0300 02000000", // FLAGS REPLACE_ALLOWEDIPS
+        `2400 0200 ${"00".repeat(32)}`, // PRESHARED_KEY: zeros remove an earlier one
         "1400 0400 0200 ca6c c0a84d0c 0000000000000000", // ENDPOINT sockaddr_in
         "0600 0500 1900 0000", // PERSISTENT_KEEPALIVE_INTERVAL
         "2000 0980", // ALLOWEDIPS, nested
@@ -135,4 +137,17 @@ test("answers", async (t) => {
     { publicKey: null, port: null, peers: [] },
     "a part of little",
   );
+});
+
+test("a peer that is split across two parts of a dump keeps its settings", async (t) => {
+  const whole = { ...peer, presharedKey: key("44") };
+  const continuation = hex(
+    "00 01 0000",
+    "4c00 0880", // PEERS
+    "4800 0080",
+    `2400 0100 ${"22".repeat(32)}`, // PUBLIC_KEY, and no other setting
+    "2000 0980 1c00 0080 0600 0100 0200 0000 0800 0200 0a052800 0500 0300 18 000000", // ALLOWEDIPS
+  );
+  const parts = [Buffer.concat(encodePeer(device, whole)), Buffer.from(continuation, "hex")];
+  t.same(mergePeers(parts.map(decodeWireguard)), [{ ...whole, subnets: ["10.5.39.0/24", "10.5.40.0/24"] }]);
 });
