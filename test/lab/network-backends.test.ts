@@ -42,6 +42,8 @@ test("one backend after the other", { skip: reason ?? false }, async (t) => {
   });
   const overlay = new Overlay(lab);
   await cluster.start();
+  // The udp backend's batched path then has a peer on the one-packet path.
+  await cluster.configure(lab.host(2), "--udp-offloads=none");
   let running = false;
   for (const { backend, mtu, device, ...rest } of steps) {
     const families = "ipv6" in rest ? ([4, 6] as const) : ([4] as const);
@@ -64,6 +66,8 @@ test("one backend after the other", { skip: reason ?? false }, async (t) => {
         });
         await Promise.all(lengths);
       }
+      if (backend === "udp")
+        t.match(await cluster.agent(lab.host(1), "net", "status"), /^path +batched, with tso, /m);
       const devices = "ls /sys/class/net | grep ^flannel";
       await until("no other device is left", async () => {
         const { stdout } = await lab.host(1).exec(devices);

@@ -154,6 +154,12 @@ const refused: [RunFlags, flag: string, says: RegExp][] = [
   [{ "iface-regex": "eth(" }, "iface-regex", /eth\(/],
   [{ "iface-can-reach": "gateway" }, "iface-can-reach", /not an IP address/],
   [{ "subnet-lease-renew-margin": "1440" }, "subnet-lease-renew-margin", /1 to 1439/],
+  [
+    { "udp-offloads": "tso,tos" },
+    "udp-offloads",
+    /"tos" is not an offload; use all, none, or a list of tso, uso, gso, gro/,
+  ],
+  [{ "udp-offloads": "none,tso" }, "udp-offloads", /"none" is not an offload/],
   [{ "log-level": "loud" }, "log-level", /debug, info/],
   [{ units: "maybe" }, "units", /auto, off/],
 ];

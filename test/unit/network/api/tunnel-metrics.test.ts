@@ -25,5 +25,6 @@ test("a tunnel's packets by what became of them", async (t) => {
     'argosy_tunnel_packets_total{device="flannel0",outcome="expired"} 105',
     'argosy_tunnel_packets_total{device="flannel0",outcome="malformed"} 106',
     'argosy_tunnel_packets_total{device="flannel0",outcome="failed"} 107',
+    'argosy_tunnel_packets_total{device="flannel0",outcome="corrupt"} 108',
   ]);
 });
