@@ -2,10 +2,10 @@
 import fastify, { type HTTPMethods } from "fastify";
 import { test } from "tap";
 import { agentApi } from "../../../src/agent/argosy-routes.ts";
-import { BalancerOfAgent } from "../../../src/agent/balancer-of-agent.ts";
 import { guardHttp, needs } from "../../../src/agent/route-permissions.ts";
 import type { HttpKeys, HttpNeed } from "../../../src/api/http-guard.ts";
 import { opsPlugin } from "../../../src/api/ops/plugin.ts";
+import { BalancerOfAgent } from "../../../src/services/discovery/balancer/open.ts";
 import { logRoutes } from "../../../src/services/logs/routes.ts";
 import { unitsPeerApi } from "../../../src/units/api/peer.ts";
 import { fleetApi } from "../../../src/units/api/plugin.ts";

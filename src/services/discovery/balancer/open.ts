@@ -1,18 +1,18 @@
 /** Starts this host's service balancer once it is needed, and reports its state to the leader. */
 import { isDeepStrictEqual } from "node:util";
 import type { FastifyInstance } from "fastify";
-import { replyWithError } from "../api/argosy-errors.ts";
-import { messageOf } from "../base/errors.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import { SharedRun } from "../base/shared-run.ts";
-import type { NetworkSource } from "../network/api/network.ts";
-import { openLibc } from "../network/host/netlink/libc.ts";
-import { hasServiceTable } from "../network/host/service-routing.ts";
-import { type OverlayAttacher, readOverlayAddresses } from "../network/shell/cni/attacher.ts";
-import type { Balancer } from "../services/discovery/balancer/balancer.ts";
-import type { Directory } from "../services/discovery/directory.ts";
-import type { BalancerReport } from "../units/core/report.ts";
-import type { UnitsModule } from "../units/shell/units.ts";
+import { replyWithError } from "../../../api/argosy-errors.ts";
+import { messageOf } from "../../../base/errors.ts";
+import type { Clock, Logger } from "../../../base/ports.ts";
+import { SharedRun } from "../../../base/shared-run.ts";
+import type { NetworkSource } from "../../../network/api/network.ts";
+import { openLibc } from "../../../network/host/netlink/libc.ts";
+import { hasServiceTable } from "../../../network/host/service-routing.ts";
+import { type OverlayAttacher, readOverlayAddresses } from "../../../network/shell/cni/attacher.ts";
+import type { BalancerReport } from "../../../units/core/report.ts";
+import type { UnitsModule } from "../../../units/shell/units.ts";
+import type { Directory } from "../directory.ts";
+import type { Balancer } from "./balancer.ts";
 
 export interface BalancerOfAgentModules {
   readonly directory: Directory;
@@ -62,7 +62,7 @@ export class BalancerOfAgent {
     const { directory, units } = this.#modules;
     const path = "/argosy/v1/network/explain-service";
     http.get<{ Querystring: { destination?: unknown } }>(path, async ({ query }, reply) => {
-      const { explainDestination } = await import("../services/discovery/balancer/explain.ts");
+      const { explainDestination } = await import("./explain.ts");
       // Without a leader, hosts can still be given by address.
       const hostNames = (await units.machines().catch(() => [])).map(({ name }) => name);
       const sources = { directory, network, hostNames, host: this.#balancer?.host, report: this.#report };
@@ -91,7 +91,7 @@ export class BalancerOfAgent {
       if (directory.revision === 0) return;
       if (directory.services.size === 0 && !this.#hasOldTable)
         return this.#publish({ revision: directory.revision, busyPorts: [] });
-      const { Balancer } = await import("../services/discovery/balancer/balancer.ts");
+      const { Balancer } = await import("./balancer.ts");
       const report = (next: BalancerReport): void => this.#publish(next);
       this.#balancer = new Balancer(overlay, { ...this.#modules, libc, report });
     } catch (error) {

@@ -1,18 +1,18 @@
 /** Starts this host's DNS server once the cluster has a service or a SkyDNS key. Until then it is not loaded, and port 53 stays free. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "../base/errors.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import { followPrefix } from "../client/follow-prefix.ts";
-import { addressBytes, addressText, baseOf } from "../network/core/address.ts";
-import { skydnsPrefix } from "../network/core/skydns-prefix.ts";
-import { type OverlayAttacher, readOverlayAddresses } from "../network/shell/cni/attacher.ts";
-import type { NetworkModule } from "../network/shell/module.ts";
-import type { Directory } from "../services/discovery/directory.ts";
-import type { DnsPlace, DnsServer } from "../services/discovery/dns/server.ts";
-import type { ClusterDns } from "../services/host/replica-host.ts";
-import type { KvClient } from "../store/kv.ts";
-import type { UnitsService } from "../units/core/service.ts";
+import { messageOf } from "../../../base/errors.ts";
+import type { Clock, Logger } from "../../../base/ports.ts";
+import { followPrefix } from "../../../client/follow-prefix.ts";
+import { addressBytes, addressText, baseOf } from "../../../network/core/address.ts";
+import { skydnsPrefix } from "../../../network/core/skydns-prefix.ts";
+import { type OverlayAttacher, readOverlayAddresses } from "../../../network/shell/cni/attacher.ts";
+import type { NetworkModule } from "../../../network/shell/module.ts";
+import type { KvClient } from "../../../store/kv.ts";
+import type { UnitsService } from "../../../units/core/service.ts";
+import type { ClusterDns } from "../../host/replica-host.ts";
+import type { Directory } from "../directory.ts";
+import type { DnsPlace, DnsServer } from "./server.ts";
 
 export interface DnsOfAgentOptions {
   readonly isEnabled: boolean;
@@ -114,7 +114,7 @@ export class DnsOfAgent implements ClusterDns {
     if (!sources) return;
     const { directory, network, units, balancer } = sources;
     this.#skydns?.close();
-    const { DnsServer } = await import("../services/discovery/dns/server.ts");
+    const { DnsServer } = await import("./server.ts");
     this.#server = new DnsServer(
       { stateDirectory: this.#stateDirectory, resolverFile: "/etc/resolv.conf", port: 53 },
       {
