@@ -22,6 +22,8 @@ const afterStartMs = 100;
 const lookEveryMs = 3_000;
 /** How often in a row it has to be found idle and too large: bursts that follow each other closely count as one. */
 const spareLooksMin = 3;
+/** V8 compiles the periodic work of an agent during its first minute, which loads the pages of its compilers again. */
+const warmUpLooks = 15;
 /** Event-loop utilization from which a collection would delay clients. A Kubernetes control plane never stops, but stays below it. */
 const busyShareMin = 0.5;
 /** Less than this is not worth the pages of the executable that have to come back. */
@@ -33,6 +35,7 @@ export class MemoryKeeper {
   /** The least that the idle process had since the last release. Before the first one, any size is too large. */
   #leastBytes = 0;
   #spareLooks = 0;
+  #idleLooks = 0;
   #collecting = false;
   #timer: Timer;
 
@@ -71,8 +74,7 @@ export class MemoryKeeper {
     const bytes = this.#host.anonymousBytes();
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     this.#spareLooks = bytes > this.#leastBytes + growthBytesMin ? this.#spareLooks + 1 : 0;
-    if (this.#spareLooks < spareLooksMin) return;
-    this.#collect();
+    if (++this.#idleLooks === warmUpLooks || this.#spareLooks >= spareLooksMin) this.#collect();
   }
 
   #collect(): void {

@@ -33,7 +33,7 @@ class FakeHost {
 async function started(): Promise<{ clock: HandClock; host: FakeHost }> {
   const [clock, host] = [new HandClock(), new FakeHost()];
   new MemoryKeeper({ clock, host });
-  await clock.advance(20_000);
+  await clock.advance(62_000);
   host.acts.length = 0;
   return { clock, host };
 }
@@ -46,9 +46,11 @@ test("free memory is returned right after the start, and again when the loop has
   t.same(host.acts.splice(0), ["release", "collect"], "nothing more while it is busy");
   host.busy = 0.02;
   await clock.advance(20_000);
-  t.same(host.acts, ["release"]);
+  t.same(host.acts.splice(0), ["release"]);
+  await clock.advance(40_000);
+  t.same(host.acts.splice(0), ["collect", "release"], "once more after the warm-up");
   await clock.advance(3_600_000);
-  t.same(host.acts, ["release"], "an idle hour changes nothing");
+  t.same(host.acts, [], "an idle hour changes nothing");
   keeper.stop();
   t.equal(clock.pending, 0);
 });
