@@ -68,6 +68,8 @@ test("one backend after the other", { skip: reason ?? false }, async (t) => {
       }
       if (backend === "udp")
         t.match(await cluster.agent(lab.host(1), "net", "status"), /^path +batched, with tso, /m);
+      if (backend === "udp")
+        t.match(await cluster.agent(lab.host(2), "net", "status"), /^path +one packet per system call$/m);
       const devices = "ls /sys/class/net | grep ^flannel";
       await until("no other device is left", async () => {
         const { stdout } = await lab.host(1).exec(devices);

@@ -12,7 +12,7 @@ import type { SharedOffloads } from "./offloads.ts";
 import { destinationOf, headerLength, takeHop } from "./packet.ts";
 import { type PacketMemory, region, slotBytes } from "./packet-memory.ts";
 import { noHost, RouteTable } from "./route-table.ts";
-import { segment } from "./segment.ts";
+import { segment, segmentCount } from "./segment.ts";
 import { type MessageSink, SendBatch } from "./send-batch.ts";
 import { answerBytesMax, writeUnreachable } from "./unreachable.ts";
 
@@ -99,12 +99,12 @@ export class BatchPump {
     }
     const host = this.routes.find(destinationOf(packet));
     if (host === noHost) this.#reject(length);
-    else if (!takeHop(packet)) this.#counters[tunnelCounter.expired]!++;
+    else if (!takeHop(packet)) this.#counters[tunnelCounter.expired]! += segmentCount(this.#memory, length);
     else if (!segment(this.#memory, length, host, this.#batch)) this.#counters[tunnelCounter.malformed]!++;
   }
 
   #reject(length: number): void {
-    this.#counters[tunnelCounter.unrouted]!++;
+    this.#counters[tunnelCounter.unrouted]! += segmentCount(this.#memory, length);
     const icmpBytes = writeUnreachable(this.#packet, length, this.#icmp);
     if (icmpBytes === 0) return;
     this.#memory.bytes.fill(0, region.toDevice - virtio.bytes, region.toDevice);

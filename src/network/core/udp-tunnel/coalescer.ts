@@ -20,7 +20,7 @@ import {
 } from "./headers.ts";
 import { offloadBit, type SharedOffloads } from "./offloads.ts";
 import { headerLength, takeHop } from "./packet.ts";
-import { fold, type PacketMemory, region } from "./packet-memory.ts";
+import { fold, type PacketMemory, pseudoHeaderSum, region } from "./packet-memory.ts";
 
 export interface DeviceSink {
   /** Writes the packet in `region.toDevice` with its virtio header. `invalid` if the kernel rejects that header. */
@@ -97,7 +97,7 @@ export class Coalescer {
     if (!continues) this.flush();
     const to = merged + (continues ? this.#length : headerBytes);
     const sum =
-      pseudoHeaderSum(this.#memory, at, length) +
+      pseudoHeaderSum(this.#memory, at, length - ip.bytes) +
       copyAndSum(at + ip.bytes, at + ip.bytes, headerBytes - ip.bytes) +
       copyAndSum(at + headerBytes, to, payloadBytes);
     if (fold(sum) !== validSum) return false;
@@ -160,7 +160,10 @@ export class Coalescer {
     view.setUint16(merged + ip.checksum, 0);
     view.setUint16(merged + ip.checksum, ~copyAndSum(merged, merged, ip.bytes));
     if (!isTcp) view.setUint16(merged + ip.bytes + udp.length, this.#length - ip.bytes);
-    view.setUint16(merged + ip.bytes + field, fold(pseudoHeaderSum(this.#memory, merged, this.#length)));
+    view.setUint16(
+      merged + ip.bytes + field,
+      fold(pseudoHeaderSum(this.#memory, merged, this.#length - ip.bytes)),
+    );
     bytes[merged + virtio.flags] = needsChecksum;
     bytes[merged + virtio.type] = isTcp ? segmentation.tcp : segmentation.udp;
     view.setUint16(merged + virtio.headerBytes, this.#headerBytes, true);
@@ -198,10 +201,6 @@ function isPlainData(bytes: Uint8Array, at: number): boolean {
     bytes[at + ip.protocol] === udp.protocol ||
     (bytes[at + ip.bytes + tcp.flags]! & ~tcpFlag.push) === tcpFlag.ack
   );
-}
-
-function pseudoHeaderSum({ bytes, copyAndSum }: PacketMemory, at: number, length: number): number {
-  return copyAndSum(at + ip.source, at + ip.source, 8) + bytes[at + ip.protocol]! + length - ip.bytes;
 }
 
 /** Compares an even range of the headers at `at` with the merged packet's. */

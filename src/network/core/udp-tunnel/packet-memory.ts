@@ -3,6 +3,8 @@
  * object, and WebAssembly can copy them.
  */
 
+import { ip } from "./headers.ts";
+
 /** No IPv4 packet and no message of the socket is longer. */
 export const slotBytes = 65_536;
 /** Messages per recvmmsg call. */
@@ -40,6 +42,11 @@ export function fold(sum: number): number {
 /** The checksum field for a sum. Zero means "no checksum" in UDP, so it is written in its other form. */
 export function transportChecksum(sum: number): number {
   return ~fold(sum) & 0xffff || 0xffff;
+}
+
+/** Of the packet at `at`, whose transport header and payload have `length` bytes. */
+export function pseudoHeaderSum({ bytes, copyAndSum }: PacketMemory, at: number, length: number): number {
+  return copyAndSum(at + ip.source, at + ip.source, 8) + bytes[at + ip.protocol]! + length;
 }
 
 /** For hosts that cannot run WebAssembly SIMD. */

@@ -3,7 +3,7 @@
  * completes checksums. The result is what a device without offloads would have received.
  */
 import { ip, needsChecksum, segmentation, tcp, tcpFlag, udp, virtio } from "./headers.ts";
-import { type PacketMemory, region, transportChecksum } from "./packet-memory.ts";
+import { fold, type PacketMemory, pseudoHeaderSum, region, transportChecksum } from "./packet-memory.ts";
 
 /** Where the packets go: `add` returns the offset at which to write one. */
 export interface DatagramSink {
@@ -18,6 +18,20 @@ export function segment(memory: PacketMemory, length: number, host: number, sink
   if (type === segmentation.none) return passWhole(memory, length, host, sink);
   if (type === segmentation.tcp) return split(memory, tcp.protocol, length, host, sink);
   return type === segmentation.udp && split(memory, udp.protocol, length, host, sink);
+}
+
+/** The number of packets on the wire that the packet in `region.fromDevice` stands for. */
+export function segmentCount({ bytes, view }: PacketMemory, length: number): number {
+  const segmentBytes = view.getUint16(packet + virtio.segmentBytes, true);
+  if (segmentBytes === 0) return 1;
+  const ipBytes = (bytes[packet]! & 15) * 4;
+  return Math.max(1, Math.ceil((length - ipBytes - transportHeaderBytes(bytes, ipBytes)) / segmentBytes));
+}
+
+function transportHeaderBytes(bytes: Uint8Array, ipBytes: number): number {
+  return bytes[packet + ip.protocol] === tcp.protocol
+    ? (bytes[packet + ipBytes + tcp.offset]! >> 4) * 4
+    : udp.bytes;
 }
 
 function passWhole(
@@ -49,7 +63,7 @@ function split(
   const { bytes, view, copyAndSum } = memory;
   const isTcp = protocol === tcp.protocol;
   const ipBytes = (bytes[packet]! & 15) * 4;
-  const transportBytes = isTcp ? (bytes[packet + ipBytes + tcp.offset]! >> 4) * 4 : udp.bytes;
+  const transportBytes = transportHeaderBytes(bytes, ipBytes);
   const headerBytes = ipBytes + transportBytes;
   const segmentBytes = view.getUint16(packet + virtio.segmentBytes, true);
   if (bytes[packet + ip.protocol] !== protocol || segmentBytes === 0 || headerBytes >= length) return false;
@@ -58,6 +72,9 @@ function split(
   // The checksum field holds the sum of the pseudo-header, with the length of the whole. Replacing that length, as the
   // kernel does, is also right for a source route, where the pseudo-header has another destination than the IP header.
   const field = ipBytes + (isTcp ? tcp.checksum : udp.checksum);
+  // A packet that a network card merged and this host forwards can lack that sum.
+  if ((bytes[packet + virtio.flags]! & needsChecksum) === 0)
+    view.setUint16(packet + field, fold(pseudoHeaderSum(memory, packet, length - ipBytes)));
   const lengthRemoved = 0xffff - (length - ipBytes);
   let id = view.getUint16(packet + ip.id);
   for (let from = headerBytes; from < length; from += segmentBytes) {

@@ -39,6 +39,8 @@ export function openTun(name: string, libc: Libc, { virtioHeaders = false } = {}
     const why = refusals.get(errno) ?? `failed to create device: ${errnoName(errno)}`;
     throw new TunError(`${name}: ${why}`, { code: "tun.refused", device: name, errno });
   }
+  // A persistent device keeps the offloads of its previous user.
+  libc.ioctlValue(descriptor, TUNSETOFFLOAD, 0);
   withoutIpv6(name);
   return descriptor;
 }

@@ -4,6 +4,7 @@ import type { BatchPort } from "../../core/udp-tunnel/batch-pump.ts";
 import { virtio } from "../../core/udp-tunnel/headers.ts";
 import { type PacketMemory, receiveSlots, region, slotBytes } from "../../core/udp-tunnel/packet-memory.ts";
 import { type Message, messagesMax } from "../../core/udp-tunnel/send-batch.ts";
+import { DontFragment } from "./dont-fragment.ts";
 import type { Poller } from "./poller.ts";
 import type { TunnelTask } from "./protocol.ts";
 import { SOL_UDP, UDP_GRO, UDP_SEGMENT } from "./socket.ts";
@@ -12,6 +13,7 @@ import { AF_INET } from "./socket-address.ts";
 const EIO = 5;
 const EAGAIN = 11;
 const EINVAL = 22;
+const EMSGSIZE = 90;
 
 /** struct mmsghdr on a 64-bit machine. */
 const header = {
@@ -76,6 +78,7 @@ type Transfer = (fd: number, bytes: Uint8Array, length: number) => number;
 export class KernelBatchPort implements BatchPort {
   readonly #task: TunnelTask;
   readonly #poller: Poller;
+  readonly #dontFragment: DontFragment;
   readonly #base: number;
   readonly #fromDevice: Uint8Array;
   readonly #toDevice: Uint8Array;
@@ -99,6 +102,7 @@ export class KernelBatchPort implements BatchPort {
   constructor(task: TunnelTask, { memory, poller }: { memory: PacketMemory; poller: Poller }) {
     this.#task = task;
     this.#poller = poller;
+    this.#dontFragment = new DontFragment(task.socket);
     this.#base = Number(addressOf(memory.bytes));
     this.#fromDevice = memory.bytes.subarray(region.fromDevice - virtio.bytes);
     this.#toDevice = memory.bytes.subarray(region.toDevice - virtio.bytes);
@@ -169,6 +173,12 @@ export class KernelBatchPort implements BatchPort {
       sent = this.#sendmmsg(this.#task.socket, bytes, count, 0);
     }
     if (sent > 0) return sent;
+    if (errno() === EMSGSIZE && messages[first]!.length === messages[first]!.segmentBytes) {
+      this.#dontFragment.allowFragments();
+      sent = this.#sendmmsg(this.#task.socket, bytes, 1, 0);
+      this.#dontFragment.enforce();
+      return sent > 0 ? sent : "failed";
+    }
     // Before Linux 6.11, UDP_SEGMENT needs a device that computes checksums.
     return errno() === EIO ? "unsupported" : "failed";
   }

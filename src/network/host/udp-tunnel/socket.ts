@@ -12,8 +12,11 @@ const datagrams = 0o2004002;
 const SOL_SOCKET = 1;
 /** A tunnel that was just closed may still have the port for a moment. A real flanneld does not share, so it is noticed. */
 const SO_REUSEADDR = 2;
-/** SO_SNDBUFFORCE and SO_RCVBUFFORCE: beyond the host's usual limits, so that a burst waits instead of being lost. */
-const forceBuffers = [32, 33] as const;
+/** Large buffers let a burst wait. SO_SNDBUFFORCE and SO_RCVBUFFORCE exceed the host's limits, but fail in a user namespace. */
+const bufferOptions = [
+  { forced: 32, limited: 7 },
+  { forced: 33, limited: 8 },
+] as const;
 const bufferBytes = 7 * 1024 * 1024;
 export const SOL_UDP = 17;
 export const UDP_SEGMENT = 103;
@@ -31,7 +34,10 @@ const refusals = new Map([
 export function openTunnelSocket(at: TunnelAddress, libc: Libc): number {
   const descriptor = libc.socket(AF_INET, datagrams, 0);
   setOption(descriptor, SOL_SOCKET, SO_REUSEADDR, 1, libc);
-  for (const option of forceBuffers) setOption(descriptor, SOL_SOCKET, option, bufferBytes, libc);
+  for (const { forced, limited } of bufferOptions) {
+    if (!setOption(descriptor, SOL_SOCKET, forced, bufferBytes, libc))
+      setOption(descriptor, SOL_SOCKET, limited, bufferBytes, libc);
+  }
   const address = socketAddress(at);
   if (descriptor >= 0 && libc.bind(descriptor, address, address.length) === 0) return descriptor;
   const errno = libc.errno();

@@ -16,6 +16,14 @@ test("a large TCP packet leaves in as few messages as the kernel allows", async 
   t.same(world.counted(), { sent: 46, sentBytes: 65_000 + 46 * 40 });
 });
 
+test("a large packet whose checksum field is not a pseudo-header sum is split correctly", async (t) => {
+  const world = batchWorld();
+  const frame = offloaded(build({ payload: data(2500) }), 1000);
+  world.device.push(frame.fill(0, 0, 1).fill(7, 46, 48));
+  world.drain();
+  t.same(world.sent(), run({ payload: data(2500), ttl: 63 }, 1000));
+});
+
 test("small packets share a message while host and size allow", async (t) => {
   const world = batchWorld();
   const packets = [
@@ -69,7 +77,7 @@ test("a packet without a lease gets one ICMP error", async (t) => {
   world.drain();
   const icmp = world.written[1]!;
   t.same([world.written.length, icmp.subarray(0, 10), icmp[19], icmp[30]], [2, Buffer.alloc(10), 1, 3]);
-  t.match(world.counted(), { unrouted: 1, sent: undefined });
+  t.match(world.counted(), { unrouted: 5, sent: undefined });
 });
 
 test("consecutive packets of a flow are written as one", async (t) => {

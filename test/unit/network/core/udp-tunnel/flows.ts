@@ -27,7 +27,9 @@ export type Fields = Partial<typeof defaults>;
 
 /** Bytes that differ from one position to the next. */
 export function data(length: number, seed = 0) {
-  return Buffer.from(Array.from({ length }, (_, at) => ((at + seed) * 167 + ((at + seed) >> 8)) & 255));
+  const bytes = Buffer.alloc(length);
+  for (let at = 0; at < length; at++) bytes[at] = (at + seed) * 167 + ((at + seed) >> 8);
+  return bytes;
 }
 
 /** A packet with correct checksums. */

@@ -27,7 +27,7 @@ const port = 8285;
 writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
 const container = openTun("container", libc, { virtioHeaders: true });
 const hasUso = enableTunOffloads(openTun("probe", libc, { virtioHeaders: true }), ["uso"], libc).length > 0;
-ip("link set lo up", "link set container txqueuelen 5000 up", "addr add 10.5.1.1/24 dev container");
+ip("link set lo mtu 1500 up", "link set container txqueuelen 5000 up", "addr add 10.5.1.1/24 dev container");
 const peer = openTunnelSocket({ address: parseIpv4("127.0.0.2")!, port }, libc);
 
 /** Reads until `count` packets have arrived. */
@@ -40,7 +40,7 @@ async function capture(descriptor: number, count: number) {
       packets.push(Buffer.from(buffer.subarray(descriptor === container ? 10 : 0, length)));
     return packets.length >= count;
   });
-  return packets.map((packet) => packet.toString("hex"));
+  return hex(packets);
 }
 
 /** Sends equally long packets in one message, so that the tunnel gets them in one batch. */
@@ -51,7 +51,8 @@ function fromPeer(packets: Buffer[]) {
   sendto(peer, bytes, bytes.length, 0, socketAddress({ address: parseIpv4("127.0.0.1")!, port }), 16);
 }
 
-const hex = (packets: Buffer[]) => packets.map((packet) => packet.toString("hex"));
+/** One line per packet. */
+const hex = (packets: Buffer[]) => packets.map((packet) => packet.toString("hex")).join("\n");
 const deviceWrites = () =>
   Number(/flannel0:\s*\d+\s+(\d+)/.exec(readFileSync("/proc/self/net/dev", "utf8"))![1]);
 const inbound = { from: "10.5.2.3", to: "10.5.1.2" };
@@ -95,13 +96,13 @@ for (const wanted of [[], ...allOffloads.map((offload) => [offload]), allOffload
     // Routing takes one hop and the tunnel another.
     for (const fields of singles)
       writeSync(container, fields.fragment ? complete(build(fields)) : offloaded(build(fields)));
-    t.same(
+    t.equal(
       await capture(peer, singles.length),
       hex(singles.map((fields) => build({ ...fields, ttl: 62 }))),
       "sent: all sizes, flags, options and fragments",
     );
     for (const fields of singles) fromPeer([build({ ...fields, ...inbound })]);
-    t.same(
+    t.equal(
       await capture(container, singles.length),
       hex(singles.map((fields) => build({ ...fields, ...inbound, ttl: 62 }))),
       "received: the same",
@@ -109,7 +110,7 @@ for (const wanted of [[], ...allOffloads.map((offload) => [offload]), allOffload
 
     for (const [fields, size] of large) writeSync(container, offloaded(build(fields), size));
     const segments = large.flatMap(([fields, size]) => run({ ...fields, ttl: 62 }, size));
-    t.same(
+    t.equal(
       await capture(peer, segments.length),
       hex(segments),
       "sent: large packets as their segments, in order",
@@ -117,18 +118,34 @@ for (const wanted of [[], ...allOffloads.map((offload) => [offload]), allOffload
     const writesBefore = deviceWrites();
     for (const [fields, size] of large) fromPeer(run({ ...fields, ...inbound }, size));
     const parts = large.flatMap(([fields, size]) => run({ ...fields, ...inbound, ttl: 62 }, size));
-    t.same(await capture(container, parts.length), hex(parts), "received: runs, in order");
+    t.equal(await capture(container, parts.length), hex(parts), "received: runs, in order");
     if (wanted === allOffloads)
       t.ok(deviceWrites() - writesBefore < parts.length / 4, "and they were merged on the way");
 
-    for (const ttl of [2, 3]) writeSync(container, complete(build({ ttl })));
+    // SOCK_RAW | SOCK_NONBLOCK for UDP: receives the outer IP headers.
+    const raw = libc.socket(2, 0o4003, 17);
+    writeSync(container, offloaded(build({ payload: data(5600) }), 1400));
+    const fullSize = hex(run({ payload: data(5600), ttl: 62 }, 1400));
+    t.equal(await capture(peer, 4), fullSize);
     t.same(
+      new Set((await capture(raw, 1)).split("\n").map((packet) => packet.slice(12, 16))),
+      new Set(["4000"]),
+      "datagrams have the DF flag",
+    );
+    libc.close(raw);
+    ip("route add local 127.0.0.2 dev lo table local mtu 1300");
+    writeSync(container, offloaded(build({ payload: data(5600) }), 1400));
+    t.equal(await capture(peer, 4), fullSize, "datagrams above the path MTU arrive as fragments");
+    ip("route del local 127.0.0.2 dev lo table local");
+
+    for (const ttl of [2, 3]) writeSync(container, complete(build({ ttl })));
+    t.equal(
       await capture(peer, 1),
       hex([build({ ttl: 1 })]),
       "a packet that reaches the tunnel with TTL 1 is not sent",
     );
     fromPeer([1, 3].map((ttl) => build({ ...inbound, ttl })));
-    t.same(await capture(container, 1), hex([build({ ...inbound, ttl: 1 })]), "nor delivered");
+    t.equal(await capture(container, 1), hex([build({ ...inbound, ttl: 1 })]), "nor delivered");
     t.equal(tunnel.statistics.expired, 2);
 
     if (wanted.length === 0) return;
@@ -139,7 +156,7 @@ for (const wanted of [[], ...allOffloads.map((offload) => [offload]), allOffload
     const survivors = run({ ...inbound, payload: data(7000), ttl: 62 }, 1000).filter(
       (_, at) => at !== 2 && at !== 4,
     );
-    t.same(await capture(container, 5), hex(survivors), "packets with a wrong checksum are dropped");
+    t.equal(await capture(container, 5), hex(survivors), "packets with a wrong checksum are dropped");
     t.match(tunnel.statistics, { corrupt: 2, malformed: 0, failed: 0 });
   });
 }
