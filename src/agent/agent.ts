@@ -156,10 +156,18 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const { fetchSecrets } = secrets;
   const shell = { kv, leader, pass, tls: servers, scope, clock, logger };
   const services = openServices(config, { ...shell, server, secrets });
+  const left = async (): Promise<void> => {
+    if ((await network?.leave()) === false)
+      logger.warn(
+        {},
+        "failed to delete the subnet lease; other hosts accept this host's WireGuard key until it expires",
+      );
+    given.left?.();
+  };
   units = await openUnits(
     config,
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
-    { ...shell, fetchSecrets, dns, startController: services.startController, left: () => given.left?.() },
+    { ...shell, fetchSecrets, dns, startController: services.startController, left },
   );
   const directory = new Directory(units.module.view);
   balancer = new BalancerOfAgent(

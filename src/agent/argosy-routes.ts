@@ -1,6 +1,7 @@
 /** The agent's own API, /argosy/v1: what the CLI needs beyond etcd's, fleet's and flannel's interfaces. */
 import type { FastifyInstance, FastifyPluginAsync } from "fastify";
 import { replyWithError } from "../api/argosy-errors.ts";
+import { keyRotationRoutes } from "../network/api/key-rotation.ts";
 import { type NetworkSource, networkRoutes } from "../network/api/network.ts";
 import { type NetworkConfigOptions, networkConfigRoutes } from "../network/api/network-config.ts";
 import { patience } from "../network/api/patience.ts";
@@ -33,6 +34,8 @@ export function agentApi(options: NetworkConfigOptions, modules: AgentApiModules
         networkRoutes(api, modules.network);
 
         networkConfigRoutes(api, options, modules.kv);
+
+        keyRotationRoutes(api, options, modules.kv);
       },
       { prefix: "/argosy/v1" },
     );

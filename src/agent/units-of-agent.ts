@@ -87,7 +87,7 @@ export async function openUnits(
     clock: Clock;
     logger: Logger;
     /** This host has left, as an operator asked: the agent is to end. */
-    left: () => void;
+    left: () => void | Promise<void>;
   },
 ): Promise<UnitsOfAgent> {
   const { scope, clock } = modules;

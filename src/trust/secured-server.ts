@@ -6,6 +6,7 @@ import { repeat } from "../base/repeat.ts";
 import { sleep } from "../base/sleep.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
+import { isEncrypted } from "../network/core/config.ts";
 import { skydnsPrefix } from "../network/core/skydns-prefix.ts";
 import type { Server } from "../server/server-types.ts";
 import { openAnonymous } from "./api/anonymous.ts";
@@ -15,7 +16,7 @@ import { TrustError } from "./core/errors.ts";
 import { hostNameOf, workerServerName } from "./core/identity.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { mayUseRoute, type RouteRule } from "./core/policy.ts";
-import { clientUrlOf, type HostRecord, trustPrefix } from "./core/records.ts";
+import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
 import { type CallerKind, callerKindOf, roleOfHost } from "./core/roles.ts";
 import { callAny, callHost } from "./host/call.ts";
 import { type CallLeader, localUser, type Security, type SecurityModules } from "./security.ts";
@@ -68,7 +69,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
   const anonymous = await openAnonymous({
     ...modules,
     joining: {
-      hello: () => authority.hello(),
+      hello: async () => ({ ...(await authority.hello()), encrypted: await hasEncryptedOverlay(server) }),
       join: (request) => hosts.join(request, (taken) => isRunning(taken, listHosts, modules)),
     },
   });
@@ -127,6 +128,11 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       return { hosts: await listHosts(), problems: [...(link.problem ? [link.problem] : []), ...expiring] };
     },
   };
+}
+
+async function hasEncryptedOverlay({ kv }: Server): Promise<boolean> {
+  const { kvs } = await kv.range({ key: utf8.encode(`${networkPrefix}/config`), serializable: true });
+  return kvs.some(({ value }) => isEncrypted(utf8.decode(value)));
 }
 
 function routeCheck(kindOf: (user: string) => CallerKind | null, records: RecordStore): RouteCheck {

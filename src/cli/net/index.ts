@@ -144,6 +144,21 @@ export const net: Group = {
       ],
       load: async () => (await import("./check.ts")).handleCheck,
     },
+    {
+      name: "rotate-keys",
+      positionals: "",
+      summary: "Replace the WireGuard keys of all hosts",
+      options: {
+        ...askingOptions,
+        timeout: {
+          type: "string",
+          default: "60s",
+          describe: "Time to wait for the hosts to publish new keys; 0 waits forever",
+        },
+      },
+      examples: [["net rotate-keys", "Replace the keys; exits with 1 if a host has not done so in time"]],
+      load: async () => (await import("./rotate-keys.ts")).handleRotateKeys,
+    },
     config,
     cni,
     {

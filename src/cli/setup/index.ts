@@ -32,6 +32,10 @@ export const init: Action = {
       describe: "Address range of the overlay network, such as 10.200.0.0/16, or off",
       defaultDescription: "a private range that no route of this host overlaps",
     },
+    encrypt: {
+      type: "boolean",
+      describe: "Encrypt the overlay with WireGuard, which every host's kernel must support",
+    },
     "from-snapshot": { type: "string", describe: "Start from a snapshot of an Argosy or etcd cluster" },
     "recovery-key-file": {
       type: "string",
@@ -49,6 +53,7 @@ export const init: Action = {
       "init --advertise 10.0.0.1 --network 10.200.0.0/16",
       "Choose the host's address and the overlay's range",
     ],
+    ["init --encrypt", "Encrypt the traffic between containers on different hosts"],
     ["init --from-snapshot backup.db --recovery-key-file recovery.key", "Bring back a lost cluster"],
   ],
   load: async () => (await import("./init.ts")).handleInit,

@@ -1,8 +1,9 @@
 /** `agent init`. */
 import { createCluster } from "../../agent/create-cluster.ts";
 import { primaryAddress } from "../../host/primary-address.ts";
-import { parseNetworkConfig } from "../../network/core/config.ts";
+import { isEncrypted, parseNetworkConfig } from "../../network/core/config.ts";
 import { formatPrefix, networkOf, type Prefix, parsePrefix } from "../../network/core/ipv4.ts";
+import { encryptionProblem } from "../../network/host/wireguard/support.ts";
 import { machineIdOf } from "../../server/identity.ts";
 import { collidingRoute, freeRange } from "../../trust/core/overlay-range.ts";
 import { parseClusterKey } from "../../trust/host/ca.ts";
@@ -39,6 +40,10 @@ export const handleInit: Handler = async (given, terminal) => {
     const advice = "see agent status, or run agent reset to take it out";
     throw failure(`this host is already in a cluster, as ${existing.role} ${existing.name}; ${advice}`);
   }
+  if (existing && given.flag("encrypt") && !existing.isEncrypted)
+    throw failure(
+      "an interrupted agent init created this cluster without --encrypt; run agent reset --force, then repeat the command",
+    );
   if (!existing) await prepare(setup, given, terminal);
   if (!setup.withService) {
     await endAttempt(files);
@@ -71,7 +76,7 @@ async function prepare(setup: Setup, given: Arguments, terminal: Terminal): Prom
     throw usageError("--new-ca cannot be combined with --recovery-key-file");
   const recoveryKey =
     keyFile === undefined ? null : parseClusterKey(await readSecret("recovery-key-file", keyFile, terminal));
-  const networkConfig = overlayChoice(given.maybe("network"), terminal);
+  const networkConfig = await withEncryption(overlayChoice(given.maybe("network"), terminal), given);
   const address = given.maybe("advertise") ?? primaryAddress();
   if (address === "127.0.0.1" && given.maybe("advertise") === undefined)
     throw failure(
@@ -90,7 +95,12 @@ async function prepare(setup: Setup, given: Arguments, terminal: Terminal): Prom
       newCa,
       networkConfig,
     };
-    await files.writeSettings({ ...(await createCluster(files, founding, snapshot)), isFounder: true });
+    const settings = await createCluster(files, founding, snapshot);
+    await files.writeSettings({
+      ...settings,
+      isFounder: true,
+      ...(given.flag("encrypt") && { isEncrypted: true }),
+    });
   } catch (error) {
     await undo(setup);
     throw error;
@@ -132,6 +142,35 @@ function overlayChoice(flag: string | undefined, terminal: Terminal): Founding["
       `warning: --network ${flag} overlaps this host's route to ${formatPrefix(networkOf(route))}`,
     );
   return () => configOf(range);
+}
+
+/** Selects the wireguard backend for `--encrypt`. The overlay of an encrypted snapshot stays encrypted. Throws CliError. */
+async function withEncryption(
+  choose: Founding["networkConfig"],
+  given: Arguments,
+): Promise<Founding["networkConfig"]> {
+  const isRequested = given.flag("encrypt");
+  if (isRequested && given.maybe("network") === "off")
+    throw usageError("--encrypt cannot be combined with --network off");
+  if (!isRequested && given.maybe("from-snapshot") === undefined) return choose;
+  const problem = await encryptionProblem();
+  if (isRequested && problem !== null) throw failure(`cannot encrypt the overlay: ${problem}`);
+  return (stored) => {
+    const chosen = choose(stored);
+    const wasEncrypted = stored !== null && isEncrypted(stored);
+    if (!isRequested && !wasEncrypted) return chosen;
+    if (problem !== null) throw failure(`the snapshot's overlay is encrypted, but ${problem}`);
+    if (chosen === null && wasEncrypted) return null;
+    const text = chosen ?? stored!;
+    if (!parseNetworkConfig(text).ok)
+      throw failure("the snapshot's network configuration is invalid; replace it with --network CIDR");
+    const isBackend = ([name]: [string, unknown]): boolean => name.toLowerCase() === "backend";
+    const backend = wasEncrypted
+      ? Object.entries(JSON.parse(stored)).filter(isBackend)
+      : [["Backend", { Type: "wireguard" }]];
+    const others = Object.entries(JSON.parse(text)).filter((field) => !isBackend(field));
+    return JSON.stringify(Object.fromEntries([...others, ...backend]));
+  };
 }
 
 async function printNextSteps(terminal: Terminal): Promise<void> {

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { AgentError } from "../../base/errors.ts";
 import { silent } from "../../base/ports.ts";
 import { agentVersion } from "../../base/version.ts";
+import { encryptionProblem } from "../../network/host/wireguard/support.ts";
 import { machineIdOf } from "../../server/identity.ts";
 import { TrustError } from "../../trust/core/errors.ts";
 import { votersMax } from "../../trust/core/records.ts";
@@ -44,6 +45,11 @@ export const handleJoin: Handler = async (given, terminal) => {
     );
     return 0;
   }
+  const problem = found.isEncrypted ? await encryptionProblem() : null;
+  if (problem !== null)
+    throw failure(
+      `the cluster's overlay is encrypted, but ${problem}; then repeat agent join with the same token`,
+    );
   const isNew = existing === null || isUnfinished(setup);
   const settings = isAccepted ? existing : await obtainIdentity({ setup, given, token, found, existing });
   terminal.complain(`Received a ${settings.role} certificate for ${settings.name} at ${settings.address}`);

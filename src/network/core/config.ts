@@ -132,3 +132,9 @@ function readBackend(options: Options): BackendConfig {
     options.refuse("Type", `${JSON.stringify(name)} is not supported; use one of ${backendTypes.join(", ")}`);
   return backend.parse(options);
 }
+
+/** True if `text` is a valid configuration whose backend encrypts. */
+export function isEncrypted(text: string): boolean {
+  const verdict = parseNetworkConfig(text);
+  return verdict.ok && verdict.config.backend.type === "wireguard";
+}

@@ -72,7 +72,8 @@ function whyUnusable(found: ActualDevice, device: Device): string | null {
   const { kind, name, mac, mtu, ...traits } = device;
   if (found.kind !== kind) return `device type is ${found.kind || "unknown"}`;
   for (const [trait, value] of Object.entries(traits)) {
-    if (value !== null && found.traits[trait] !== value) return `${trait} is ${found.traits[trait]}`;
+    if (trait !== "publicKey" && value !== null && found.traits[trait] !== value)
+      return `${trait} is ${found.traits[trait]}`;
   }
   return null;
 }
@@ -81,14 +82,24 @@ function whyUnusable(found: ActualDevice, device: Device): string | null {
 function correctionsOf(found: ActualDevice, device: Device): Change[] {
   const mac = found.mac === device.mac ? null : device.mac;
   const mtu = found.mtu === device.mtu ? null : device.mtu;
+  const isRekeyed = device.kind === "wireguard" && found.traits.publicKey !== device.publicKey;
+  const key = isRekeyed ? { publicKey: device.publicKey } : {};
   const flaws = [
+    isRekeyed && `public key is ${found.traits.publicKey}`,
     mac && `MAC is ${found.mac}`,
     mtu && `MTU is ${found.mtu}`,
     !found.up && "link is down",
   ].filter(Boolean);
   if (flaws.length === 0) return [];
   return [
-    { type: "set-device", device: device.name, mac, mtu, reason: `${device.name}: ${flaws.join(", ")}` },
+    {
+      type: "set-device",
+      device: device.name,
+      mac,
+      mtu,
+      ...key,
+      reason: `${device.name}: ${flaws.join(", ")}`,
+    },
   ];
 }
 

@@ -58,7 +58,7 @@ export interface TunDevice {
   readonly port: number;
 }
 
-/** A device of ours. Beside name, MAC (null: it has none) and MTU, all of it is fixed for the device's life. */
+/** A device of ours. Beside name, MAC (null: it has none), MTU and key, all of it is fixed for the device's life. */
 export type Device = VxlanDevice | IpipDevice | WireguardDevice | TunDevice;
 
 /** An address of a device. */
@@ -218,6 +218,8 @@ export type DeviceChange =
       readonly device: string;
       readonly mac: Mac | null;
       readonly mtu: number | null;
+      /** Replaces a WireGuard device's key. Recreating the device would end the connections that are masqueraded through it. */
+      readonly publicKey?: string;
     };
 
 /** One step towards the desired state. `reason` is for the log. */

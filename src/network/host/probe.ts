@@ -53,7 +53,10 @@ export async function probeNetwork(
     return {
       ok: true,
       kernel: new NetlinkKernel({ ...modules, libc, tunnels, wireguard, hooks }),
-      prepare: async (need) => (need.type === "command" ? hooks.output(need.command) : wireguard.publicKey),
+      prepare: async (need) => {
+        if (need.type === "command") return hooks.output(need.command);
+        return need.rotation ? wireguard.rotate(need.rotation) : wireguard.publicKey;
+      },
       tunnels,
       firewall: new HostFirewall({ ...modules, libc }),
     };

@@ -32,7 +32,7 @@ import { Appointment } from "./appointment.ts";
 import { ChangeLog } from "./change-log.ts";
 import { Contest } from "./contest.ts";
 import { checkMs, ExternalWatch, othersEveryMs } from "./external-watch.ts";
-import { leftovers, withLeftovers } from "./leftovers.ts";
+import { leftovers, plainLeftovers, withLeftovers } from "./leftovers.ts";
 import { TaskQueue } from "./task-queue.ts";
 
 /** /run/flannel/subnet.env: who starts containers reads it, and a restarted agent finds its subnet there. */
@@ -218,6 +218,8 @@ export class DataPlane {
       if (left.length === 0) this.#former = this.#former.filter((other) => other !== former);
       removals.push(...left);
     }
+    if (this.#options.config.backend.type === "wireguard" && removals.length === 0)
+      removals.push(...(yield* plainLeftovers(kernel, territory.networks)));
     this.#modules.territoryFile?.write(this.territories);
     const changes = withLeftovers(removals, yield* diffSteps(yield* kernel.readSteps(territory), state));
     if (changes.length === 0) this.#contest.fine(clock.now());

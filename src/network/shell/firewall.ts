@@ -4,6 +4,7 @@
  */
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { plaintextRules, type Tunnel } from "../core/firewall/plaintext.ts";
 import type { FirewallPort, FirewallVerdict } from "../core/firewall/port.ts";
 import { desiredRules, type FirewallOptions, type OverlayNetwork } from "../core/firewall/rules.ts";
 
@@ -26,6 +27,8 @@ export interface FirewallModules {
 export interface Coverage {
   /** One for each family. */
   readonly networks: readonly OverlayNetwork[];
+  /** One for each family of an encrypted network. */
+  readonly tunnels?: readonly Tunnel[];
   /** Told when `masquerades` has another answer. */
   readonly changed: () => void;
 }
@@ -98,22 +101,27 @@ export class Firewall {
     this.#stale = false;
     this.#subscription ??= firewall.onChange(() => this.#notified());
     const networks = [...this.#coverage.values()].flatMap((coverage) => coverage.networks);
-    const verdict = await firewall.keep(desiredRules(networks, this.#options));
+    const tunnels = [...this.#coverage.values()].flatMap((coverage) => coverage.tunnels ?? []);
+    const rules = desiredRules(networks, this.#options);
+    const verdict = await firewall.keep(
+      tunnels.length > 0 ? { ...rules, plaintext: plaintextRules(tunnels) } : rules,
+    );
     this.#looking = false;
     if (this.#closed) return;
     this.#judge(verdict);
+    // An encrypted network is covered before it has a subnet, which says nothing about its masquerade yet.
+    if (networks.length > 0) this.#answer(verdict.masquerades ?? this.#masquerades ?? false);
     if (this.#stale) this.#notified();
     else this.#wake(verdict.problem === null ? firewall.checkMs : Math.min(this.#pauseMs, firewall.checkMs));
   }
 
-  #judge({ mended, problem, obstacle, masquerades }: FirewallVerdict): void {
+  #judge({ mended, problem, obstacle }: FirewallVerdict): void {
     const { logger, clock } = this.#modules;
     for (const change of mended) logger.info({ change }, "updated overlay firewall rules");
     if (mended.length > 0) this.#repairs.push(clock.now());
     if (this.#repairs.length > repairsMax) this.#repairs.shift();
     this.#pauseMs = problem === null ? retryMs : 2 * this.#pauseMs;
     this.#report(problem ?? (this.#isContested() ? contested : obstacle));
-    this.#answer(masquerades ?? this.#masquerades ?? false);
   }
 
   #report(problem: string | null): void {

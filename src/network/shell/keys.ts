@@ -17,6 +17,15 @@ export class NetworkKeys {
     return `${this.root}config`;
   }
 
+  /** Each write of this key makes every host replace its WireGuard key. */
+  get rotation(): string {
+    return `${this.root}key-rotation`;
+  }
+
+  isRotation(key: Uint8Array): boolean {
+    return utf8.decode(key) === this.rotation;
+  }
+
   lease(name: string): Buffer {
     return utf8.encode(this.root + subnets + name);
   }

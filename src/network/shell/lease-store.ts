@@ -6,6 +6,7 @@ import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import { LeaseId } from "../../base/ids.ts";
 import { storeFailure } from "../../client/store-problem.ts";
 import { type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
+import { formatIpv4 } from "../core/ipv4.ts";
 import type { SubnetLease } from "../core/lease.ts";
 import { parseLeaseRecord } from "../core/lease-set.ts";
 import type { SubnetEffect } from "../core/subnet-event.ts";
@@ -59,6 +60,24 @@ export class LeaseStore {
       return await this.#write(effect);
     } catch (error) {
       return { type: "failed", problem: storeFailure(error, this.#keys.root) };
+    }
+  }
+
+  /** Deletes the leases of this public IP, except reservations. Resolves to false if it has to be repeated. */
+  async release(publicIp: string): Promise<boolean> {
+    const options = { signal: this.#signal };
+    try {
+      for (const lease of this.#read((await this.#kv.range(this.#all, options)).kvs)) {
+        if (formatIpv4(lease.attributes.publicIp) !== publicIp || lease.storeLease === 0n) continue;
+        const success = [{ request_delete_range: { key: this.#keys.lease(lease.name) } }];
+        if (!(await this.#kv.txn({ compare: [this.#unchanged(lease)], success }, options)).succeeded)
+          return false;
+        await this.#giveBack(lease.storeLease);
+      }
+      return true;
+    } catch (error) {
+      if (error instanceof KvError || this.#signal.aborted) return false;
+      throw error;
     }
   }
 

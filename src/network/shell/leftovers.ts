@@ -38,6 +38,18 @@ export function* leftovers(kernel: KernelPort, former: Territory, present: Terri
   ];
 }
 
+/** The default devices of the backends that do not encrypt. */
+const plainDevices = ["flannel.1", "flannel-v6.1", "flannel.ipip"];
+
+/** Removes such devices from an encrypted network even if flanneld made them. Their address tells which network they belong to. */
+export function* plainLeftovers(kernel: KernelPort, networks: readonly PrefixText[]): Steps<Change[]> {
+  const territory = { devices: plainDevices, networks, external: null };
+  const { addresses } = yield* kernel.readSteps(territory);
+  return plainDevices
+    .filter((name) => addresses.some(({ device, prefix }) => device === name && covers(territory, prefix)))
+    .map((device) => ({ type: "delete-device", device, reason: "the network is encrypted" }));
+}
+
 /**
  * Leftovers go first, since they may be in the way. Addresses go last, when the new ones are there: with its last IPv4 address
  * a device loses all its routes and ARP entries, also those that are to stay.

@@ -44,6 +44,8 @@ export interface NetworkModule {
   leases(): LeaseReport[];
   /** Where a packet to this address, in canonical text, would go. Null without a subnet. Rejects with AgentError. */
   explain(destination: string): Promise<Explanation | null>;
+  /** Gives up the lease in an encrypted network, so that the other hosts drop this host's key. False if the store did not delete it. */
+  leave(): Promise<boolean>;
   /** Stops; leaves lease, device, routes and subnet.env in place (flannel.md 3.6). */
   close(): Promise<void>;
 }

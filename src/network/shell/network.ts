@@ -27,6 +27,7 @@ import { claimOf, deviceKindsOf, type HostVerdict, subnetsOf, thisHost } from ".
 import { SubnetEnvFile } from "../host/subnet-env-file.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
 import type { SubnetFile } from "./data-plane.ts";
+import { Exclusion } from "./exclusion.ts";
 import type { Firewall } from "./firewall.ts";
 import { NetworkKeys } from "./keys.ts";
 import { LeaseStore } from "./lease-store.ts";
@@ -101,6 +102,11 @@ class Network implements NetworkModule {
   #overlay: Overlay | null = null;
   /** Why `#wanted` is not in force yet, if that takes a restart. */
   #restart: string | null = null;
+  /** Set while the network is encrypted and this host has no tunnel. */
+  #exclusion: Exclusion | null = null;
+  /** Identifies the latest request to rotate the WireGuard keys. */
+  #rotation: string | null = null;
+  #hasLeft = false;
   #timer: Timer | null = null;
   #problems = { store: null as string | null, config: null as string | null, lease: null as string | null };
 
@@ -120,6 +126,7 @@ class Network implements NetworkModule {
     const sink = {
       configured: (text: string | null) => this.#configured(text),
       leased: (name: string | undefined, isOther: boolean) => this.#leased(name, isOther),
+      rotated: (id: string) => this.#rotated(id),
       setBack: () => this.#overlay?.setBack(),
       problem: (problem: string | null) => this.#report("store", problem),
     };
@@ -171,6 +178,14 @@ class Network implements NetworkModule {
     return (await this.#overlay?.plane?.explain(destination)) ?? null;
   }
 
+  async leave(): Promise<boolean> {
+    const overlay = this.#overlay;
+    if (overlay?.config.backend.type !== "wireguard") return true;
+    this.#hasLeft = true;
+    overlay.retire();
+    return this.#store.release(overlay.host.publicIps.ipv4!);
+  }
+
   close(): Promise<void> {
     return this.#scope.close();
   }
@@ -184,6 +199,12 @@ class Network implements NetworkModule {
   #leased(name: string | undefined, isOther: boolean): void {
     if (isOther) this.#overlay?.plane?.wake(name);
     this.#overlay?.changed(name);
+  }
+
+  #rotated(id: string): void {
+    if (id === this.#rotation) return;
+    this.#rotation = id;
+    if (this.#wanted?.backend.type === "wireguard") this.#follow();
   }
 
   /** A bad configuration changes nothing on a host that has a good one. */
@@ -210,16 +231,44 @@ class Network implements NetworkModule {
    */
   #follow(): void {
     const overlay = this.#overlay;
-    if (this.#scope.signal.aborted || !this.#wanted) return;
+    if (this.#scope.signal.aborted || this.#hasLeft || !this.#wanted) return;
     const restart = overlay?.subnets ? needsRestart(this.#wanted, overlay.subnets) : null;
     if (restart !== null && restart !== this.#restart)
       this.#modules.logger.warn({ problem: restart }, "network configuration change requires a restart");
     this.#restart = restart;
     const config = restart !== null && overlay ? overlay.config : this.#wanted;
     const verdict = this.#findHost(config);
-    this.#report("config", verdict.ok ? null : verdict.problem);
+    const isExcluded = this.#failClosed(config, verdict.ok);
+    const cause = isExcluded ? "this host stays out of the encrypted overlay: " : "";
+    this.#report("config", verdict.ok ? null : cause + verdict.problem);
     if (!verdict.ok) this.#followLater();
     else if (!overlay || !isSame(overlay, config, verdict.host)) this.#begin(config, verdict.host);
+  }
+
+  /** An encrypted network never keeps another backend. Returns true if this host cannot encrypt, and has left the network. */
+  #failClosed(config: NetworkConfig, canJoin: boolean): boolean {
+    const overlay = this.#overlay;
+    const isEncrypted = config.backend.type === "wireguard";
+    if (!isEncrypted || overlay?.config.backend.type === "wireguard") {
+      this.#exclusion = null;
+      return false;
+    }
+    const modules = { ...this.#modules, store: this.#store, territoryFile: this.#territoryFile };
+    const exclusion = this.#exclusion ?? new Exclusion({ name: this.#name }, modules);
+    this.#exclusion = canJoin ? null : exclusion;
+    const found = this.#findExternal();
+    const external = found.ok ? found.external : overlay?.host.external;
+    if (external) exclusion.block(config, external, overlay?.subnets ?? this.#previous());
+    // A host that is still waiting for its key or its interface keeps its lease, unless it would go on sending plain text.
+    const isWaiting = this.#preparation.isPending || (!found.ok && !overlay);
+    if (canJoin || isWaiting) return false;
+    overlay?.close();
+    this.#overlay = null;
+    this.#report("lease", null);
+    exclusion.clear(config, overlay?.plane?.territories ?? []);
+    const publicIp = this.#options.publicIps?.ipv4 ?? external?.addresses.ipv4;
+    if (publicIp) exclusion.release(publicIp);
+    return true;
   }
 
   #followLater(): void {
@@ -260,7 +309,10 @@ class Network implements NetworkModule {
     const { machineId, order, publicIps = { ipv4: null, ipv6: null } } = this.#options;
     const verdict = this.#findExternal();
     if (!verdict.ok) return verdict;
-    const preparation = this.#preparation.of(config.backend);
+    const lack = config.backend.type === "wireguard" ? this.#modules.kernel.lacks("wireguard") : null;
+    if (lack !== null) return { ok: false, problem: lack };
+    const rotation = this.#rotation === null ? null : { network: this.#name, id: this.#rotation };
+    const preparation = this.#preparation.of(config.backend, rotation);
     if (!preparation.ok) return preparation;
     const { prepared } = preparation;
     const found = thisHost(config, verdict.external, { machineId, order, publicIps, prepared });
@@ -299,11 +351,14 @@ class Network implements NetworkModule {
   }
 }
 
-/** Whether an overlay is of this configuration and these addresses; what else an interface has may change under it. */
+/** Whether an overlay is of this configuration, key and addresses; what else an interface has may change under it. */
 function isSame(overlay: Overlay, config: NetworkConfig, host: BackendHost): boolean {
   const addresses = ({ networks, publicIps, external }: BackendHost): unknown => [
     publicIps,
     families.map((family) => networks[family] && external.addresses[family]),
   ];
-  return isDeepStrictEqual([overlay.config, addresses(overlay.host)], [config, addresses(host)]);
+  return (
+    overlay.host.prepared === host.prepared &&
+    isDeepStrictEqual([overlay.config, addresses(overlay.host)], [config, addresses(host)])
+  );
 }

@@ -64,6 +64,12 @@ class Networks implements NetworkModule {
     return (this.#others.find(isOf) ?? this.#first).explain(destination);
   }
 
+  async leave(): Promise<boolean> {
+    return (await Promise.all([this.#first, ...this.#others].map((network) => network.leave()))).every(
+      Boolean,
+    );
+  }
+
   async close(): Promise<void> {
     await Promise.all([this.#first, ...this.#others].map((network) => network.close()));
   }

@@ -38,6 +38,7 @@ export async function openNetwork(
     others: () => network.others().map(withPath),
     leases: () => network.leases(),
     explain: (destination) => network.explain(destination),
+    leave: () => network.leave(),
     tunnels: () => tunnels.statistics(),
     async close() {
       await network.close();
@@ -66,6 +67,7 @@ export function absentNetwork(problem: string | null): OpenNetwork {
     }),
     leases: () => [],
     explain: async () => null,
+    leave: async () => true,
     tunnels: () => new Map(),
     close: async () => {},
   };

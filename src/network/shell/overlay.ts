@@ -8,6 +8,7 @@ import { families } from "../core/address.ts";
 import type { BackendHost, BackendSelf } from "../core/backends/backend.ts";
 import { backendOf } from "../core/backends/table.ts";
 import type { NetworkConfig } from "../core/config.ts";
+import { tunnelsOf } from "../core/firewall/plaintext.ts";
 import type { ExternalChoice, ExternalInterface, KernelPort } from "../core/kernel-port.ts";
 import type { LeaseAttributes, SubnetLease, Subnets } from "../core/lease.ts";
 import { newSubnetManager, watchedName } from "../core/subnet-state.ts";
@@ -142,12 +143,17 @@ export class Overlay {
   }
 
   /** Tells the firewall what is the overlay's. */
-  #cover({ networks, subnets }: BackendSelf): void {
+  #cover({ networks, subnets, external }: BackendSelf): void {
     this.#modules.firewall?.cover(this.#options.name, {
       networks: families.flatMap((family) => {
         const [network, subnet] = [networks[family], subnets[family]];
         return network !== null && subnet !== null ? [{ network, subnet }] : [];
       }),
+      tunnels: tunnelsOf(
+        this.config,
+        external,
+        families.flatMap((family) => subnets[family] ?? []),
+      ),
       changed: () => this.#plane?.wake(),
     });
   }

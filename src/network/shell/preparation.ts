@@ -1,17 +1,23 @@
 /** What the configured backend needs made on the host before it can tell its peers anything: asked for once for each configuration. */
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../../base/errors.ts";
-import type { BackendNeed } from "../core/backends/backend.ts";
+import type { BackendNeed, KeyRotation } from "../core/backends/backend.ts";
 import { type BackendConfig, backendOf } from "../core/backends/table.ts";
 
 export type PreparationVerdict =
   | { readonly ok: true; readonly prepared: string | null }
   | { readonly ok: false; readonly problem: string };
 
+interface Request {
+  readonly config: BackendConfig;
+  readonly need: BackendNeed | null;
+}
+
 export class Preparation {
   readonly #prepare: (need: BackendNeed) => Promise<string>;
   readonly #changed: () => void;
-  #config: BackendConfig | null = null;
+  #request: Request | null = null;
+  #isPending = false;
   #verdict: PreparationVerdict = { ok: true, prepared: null };
 
   /** `changed` is called when there is another verdict. */
@@ -23,28 +29,37 @@ export class Preparation {
     this.#changed = modules.changed;
   }
 
+  /** True while an attempt is under way. */
+  get isPending(): boolean {
+    return this.#isPending;
+  }
+
   /** What came of it, or why there is nothing yet. After a failure the next call tries again. */
-  of(config: BackendConfig): PreparationVerdict {
-    if (isDeepStrictEqual(config, this.#config)) return this.#verdict;
-    this.#config = config;
-    const need = backendOf(config).needs?.(config) ?? null;
+  of(config: BackendConfig, rotation: KeyRotation | null = null): PreparationVerdict {
+    const asked = backendOf(config).needs?.(config) ?? null;
+    const need = asked?.type === "wireguard-key" && rotation ? { ...asked, rotation } : asked;
+    const request = { config, need };
+    if (isDeepStrictEqual(request, this.#request)) return this.#verdict;
+    this.#request = request;
+    this.#isPending = need !== null;
     this.#verdict = need
       ? { ok: false, problem: `the ${config.type} backend is initializing` }
       : { ok: true, prepared: null };
-    if (need) void this.#make(config, need);
+    if (need) void this.#make(request, need);
     return this.#verdict;
   }
 
-  async #make(config: BackendConfig, need: BackendNeed): Promise<void> {
+  async #make(request: Request, need: BackendNeed): Promise<void> {
     let verdict: PreparationVerdict;
     try {
       verdict = { ok: true, prepared: await this.#prepare(need) };
     } catch (error) {
       verdict = { ok: false, problem: messageOf(error) };
     }
-    if (this.#config !== config) return;
+    if (this.#request !== request) return;
+    this.#isPending = false;
     this.#verdict = verdict;
     this.#changed();
-    if (!verdict.ok) this.#config = null;
+    if (!verdict.ok) this.#request = null;
   }
 }

@@ -16,6 +16,8 @@ export interface StoreViewSink {
   configured(text: string | null): void;
   /** The lease of that name was written or went; without a name, any may have. `isOther`: it says something else than before. */
   leased(name: string | undefined, isOther: boolean): void;
+  /** The latest request to rotate the keys. May be repeated, and precedes the configuration of the same listing. */
+  rotated(id: string): void;
   /** The store is at an earlier revision than it was, or has another cluster id: it was restored from a backup. Told after the rest. */
   setBack(): void;
   /** The store cannot be reached, or can again (null). */
@@ -73,6 +75,8 @@ export class StoreView {
     this.#revision = revision;
     const leases = kvs.map((kv) => this.#parse(kv)).filter((lease) => lease !== null);
     const isOther = this.#leases.replace(leases);
+    const rotation = kvs.find((kv) => this.#keys.isRotation(kv.key));
+    if (rotation) this.#sink.rotated(String(rotation.mod_revision));
     const config = kvs.find((kv) => this.#keys.isConfig(kv.key));
     this.#sink.configured(config ? utf8.decode(config.value) : null);
     this.#sink.leased(undefined, isOther);
@@ -82,6 +86,7 @@ export class StoreView {
   #put(kv: KeyValue): void {
     this.#revision = kv.mod_revision;
     if (this.#keys.isConfig(kv.key)) this.#sink.configured(utf8.decode(kv.value));
+    if (this.#keys.isRotation(kv.key)) this.#sink.rotated(String(kv.mod_revision));
     const name = this.#keys.leaseName(kv.key);
     if (name === null) return;
     const lease = this.#parse(kv);

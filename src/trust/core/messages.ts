@@ -10,6 +10,8 @@ export interface Hello {
   readonly cluster: string;
   readonly authorities: readonly string[];
   readonly time: number;
+  /** Lets `agent join` fail early. The agent itself follows the stored network configuration. */
+  readonly encrypted?: boolean;
 }
 
 export interface Issued {

@@ -91,6 +91,7 @@ export const routeRules: ReadonlyMap<string, RouteRule> = new Map([
     onWorker: "local",
   }),
   ...routes(api, "/network/config /networks/:name/config", { read: viewers, write: admins }),
+  ...routes(api, "/network/rotate-keys", { read: admins, write: admins }),
   ...routes(api, "/network/check /leave", { read: nobody, write: operators, onWorker: "local" }),
   ...routes(api, "/units/:name/explain /units/:name/settled", { read: viewers, write: nobody }),
   ...routes(api, "/machines/:id", { read: nobody, write: operators }),

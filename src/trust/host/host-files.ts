@@ -21,6 +21,8 @@ export interface HostSettings {
   readonly servers: readonly string[];
   /** Set on the host where `agent init` ran. */
   readonly isFounder?: true;
+  /** Set if it ran with `--encrypt`, so that resuming it cannot ignore that flag. */
+  readonly isEncrypted?: true;
 }
 
 export class HostFiles {

@@ -24,6 +24,7 @@ export interface FoundCluster {
   readonly servers: readonly string[];
   /** The CA whose key matches the token's pin. */
   readonly authority: string;
+  readonly isEncrypted?: boolean;
 }
 
 /** Asks all of the token's servers at once, and sends them nothing secret. Throws TrustError. */
@@ -71,7 +72,12 @@ async function greet(address: string, token: JoinToken): Promise<FoundCluster> {
   }
   const servers = [...new Set([url, ...token.servers.map(clientUrlOf)])];
   // Re-encoded, because the text could hold more certificates than the one that was checked.
-  return { cluster: String(hello.cluster), servers, authority: new X509Certificate(authority).toString() };
+  return {
+    cluster: String(hello.cluster),
+    servers,
+    authority: new X509Certificate(authority).toString(),
+    ...(hello.encrypted === true && { isEncrypted: true }),
+  };
 }
 
 function hasPin(certificate: unknown, pin: string): boolean {

@@ -14,7 +14,7 @@ import type { HostFiles, HostSettings } from "../host/host-files.ts";
 import { localUser } from "../security.ts";
 import { addRole, addUser, deleteUser } from "./accounts.ts";
 import { Authority } from "./authority.ts";
-import { Hosts } from "./hosts.ts";
+import { Hosts, releaseSubnet } from "./hosts.ts";
 import { RecordStore } from "./record-store.ts";
 
 export interface Founding extends Pick<HostRecord, "name" | "address" | "machineId"> {
@@ -108,6 +108,7 @@ async function establishAuthority(
     const ownUsers = credentials.filter(({ role }) => role !== "existing").map(({ name }) => name);
     for (const user of [...hosts.map(({ role, name }) => userOf({ kind: role, name })), ...ownUsers])
       await deleteUser(server.admin, user);
+    for (const host of hosts) await releaseSubnet(server.kv, host, true);
     // The new cluster key cannot decrypt them, and a deploy must not find them.
     const secrets = utf8.encode(secretsPrefix);
     await server.kv.deleteRange({ key: secrets, range_end: prefixEnd(secrets) });

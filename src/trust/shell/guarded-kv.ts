@@ -178,7 +178,14 @@ class WorkerWrites {
       result: 2 /* LESS */,
       mod_revision: (header?.revision ?? 0) + 1,
     };
-    return kv.txn({ ...request, compare: [...(request.compare ?? []), unchanged] });
+    // A host that was removed after the check must not get its lease back.
+    const isMember = {
+      key: utf8.encode(`${trustPrefix}hosts/${worker}`),
+      target: 0 /* VERSION */,
+      result: 1 /* GREATER */,
+      version: 0,
+    };
+    return kv.txn({ ...request, compare: [...(request.compare ?? []), unchanged, isMember] });
   }
 
   #limit(worker: string): void {

@@ -3,8 +3,9 @@ import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import { hex } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
+import { formatLeaseValue, parseLeaseValue } from "../../network/core/lease.ts";
 import type { Server } from "../../server/server-types.ts";
-import { KvError, type Member } from "../../store/kv.ts";
+import { type KvClient, KvError, type Member } from "../../store/kv.ts";
 import { TrustError } from "../core/errors.ts";
 import { userOf } from "../core/identity.ts";
 import { acceptedToken, hostsToReplace, type JoinRequest } from "../core/join.ts";
@@ -130,13 +131,15 @@ export class Hosts {
     const { server, records, clock } = this.#modules;
     if (!keepsMember) await this.#removeMember(host);
     await deleteUser(server.admin, userOf({ kind: host.role, name: host.name }));
-    if (!keepsSubnet) await this.#releaseSubnet(host);
+    await releaseSubnet(server.kv, host, keepsSubnet);
     await records.change((state) => {
       if (!state.hosts.some(({ id }) => id === host.id)) return [];
       const revoked: Change[] =
         host.role === "server" ? [["revoked", host.id, { id: host.id, at: clock.wallMs() }]] : [];
       return [["hosts", host.name, null], ...revoked, ...(mayRetry ? [] : spendToken(state, host))];
     });
+    // A write that was admitted before the user was deleted may have added a lease. None can follow the record's deletion.
+    if (!keepsSubnet) await releaseSubnet(server.kv, host, false);
   }
 
   async #removeMember(host: HostRecord): Promise<void> {
@@ -162,13 +165,25 @@ export class Hosts {
       }
     }
   }
+}
 
-  async #releaseSubnet({ address }: HostRecord): Promise<void> {
-    const { kv } = this.#modules.server;
-    const key = utf8.encode(subnetsPrefix);
-    const { kvs } = await kv.range({ key, range_end: prefixEnd(key) });
-    for (const lease of kvs)
-      if (isLeaseOf(address, utf8.decode(lease.value))) await kv.deleteRange({ key: lease.key });
+/** Deletes the host's subnet lease. With `keepsSubnet`, it deletes only the lease's WireGuard key, which the other hosts then drop. */
+export async function releaseSubnet(
+  kv: KvClient,
+  { address }: HostRecord,
+  keepsSubnet: boolean,
+): Promise<void> {
+  const prefix = utf8.encode(subnetsPrefix);
+  const { kvs } = await kv.range({ key: prefix, range_end: prefixEnd(prefix) });
+  for (const { key, value, lease } of kvs) {
+    const text = utf8.decode(value);
+    if (!isLeaseOf(address, text)) continue;
+    const attributes = parseLeaseValue(text)!;
+    if (!keepsSubnet) await kv.deleteRange({ key });
+    else if (attributes.backendType === "wireguard") {
+      const keyless = formatLeaseValue({ ...attributes, backendData: undefined, backendV6Data: undefined });
+      await kv.put({ key, value: utf8.encode(keyless), lease });
+    }
   }
 }
 

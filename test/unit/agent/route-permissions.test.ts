@@ -37,6 +37,7 @@ const expected: Record<string, readonly [read: string, change: string]> = {
   "/argosy/v1/network/leases": [network, "root"],
   "/argosy/v1/network/explain": [network, "root"],
   "/argosy/v1/network/explain-service": [`${fleet} ${network}`, "root"],
+  "/argosy/v1/network/rotate-keys": ["root", "root"],
   "/argosy/v1/network/check": ["root", "probe"],
   "/argosy/v1/machines/:id/report": ["agent", "agent"],
   "/argosy/v1/logs/:name": ["root", "root"],

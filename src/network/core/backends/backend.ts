@@ -29,8 +29,14 @@ export interface BackendSelf extends BackendHost {
 
 /** What has to be made on the host first: a key pair, whose public key is the result, or a command's output. */
 export type BackendNeed =
-  | { readonly type: "wireguard-key" }
+  | { readonly type: "wireguard-key"; readonly rotation?: KeyRotation }
   | { readonly type: "command"; readonly command: string };
+
+/** A request to replace the hosts' keys. A host replaces its key once for each `id`. */
+export interface KeyRotation {
+  readonly network: string;
+  readonly id: string;
+}
 
 /** What a lease's value says of the backend (flannel.md 2). */
 export interface BackendAttributes {

@@ -88,11 +88,11 @@ export const wireguard: Backend<WireguardConfig> = {
       external: null,
       problems: [],
       addresses: used.map((family) => ({
-        device: deviceName(config, family),
+        device: wireguardDeviceName(config, family),
         prefix: hostPrefix(baseOf(self.subnets[family]!)),
       })),
       routes: used.map((family) => ({
-        device: deviceName(config, family),
+        device: wireguardDeviceName(config, family),
         destination: self.networks[family]!,
         gateway: null,
         onlink: false,
@@ -107,7 +107,7 @@ function isMode(text: string): text is Mode {
   return (modes as readonly string[]).includes(text);
 }
 
-function deviceName({ mode }: WireguardConfig, family: Family): string {
+export function wireguardDeviceName({ mode }: WireguardConfig, family: Family): string {
   return mode === "separate" && family === "ipv6" ? "flannel-wg-v6" : "flannel-wg";
 }
 
@@ -118,7 +118,7 @@ function portOf({ mode, port, portV6 }: WireguardConfig, family: Family): number
 function deviceOf(config: WireguardConfig, self: BackendSelf, family: Family): WireguardDevice {
   return {
     kind: "wireguard",
-    name: deviceName(config, family),
+    name: wireguardDeviceName(config, family),
     mac: null,
     mtu: wireguard.mtu(config, self),
     publicKey: self.prepared ?? "",
@@ -138,7 +138,7 @@ function peersOfLease(config: WireguardConfig, self: BackendSelf, lease: SubnetL
     const port = isObject(data) ? fieldOf(data, "Port") : undefined;
     return [
       {
-        device: deviceName(config, family),
+        device: wireguardDeviceName(config, family),
         publicKey,
         presharedKey: config.presharedKey,
         address: publicIp,

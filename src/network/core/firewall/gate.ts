@@ -15,7 +15,7 @@ import type { Rule, Ruleset } from "./rules.ts";
 
 /** A chain of the kernel's, and ours behind it. */
 export interface Gate {
-  readonly table: "filter" | "raw" | "nat";
+  readonly table: "filter" | "raw" | "nat" | "mangle";
   readonly base: string;
   readonly own: string;
 }
@@ -23,9 +23,18 @@ export interface Gate {
 export const forwardGate: Gate = { table: "filter", base: "FORWARD", own: "ARGOSY-FORWARD" };
 export const directGate: Gate = { table: "raw", base: "PREROUTING", own: "ARGOSY-PREROUTING" };
 export const masqueradeGate: Gate = { table: "nat", base: "POSTROUTING", own: "ARGOSY-POSTROUTING" };
+/** For `Ruleset.plaintext` on hosts without nftables. */
+export const plaintextGates: readonly Gate[] = [
+  { table: "mangle", base: "PREROUTING", own: "ARGOSY-PLAINTEXT-IN" },
+  { table: "mangle", base: "POSTROUTING", own: "ARGOSY-PLAINTEXT-OUT" },
+];
 
 /** The rules that belong behind a gate. */
-export function rulesAt({ table }: Gate, { forward, direct, masquerade }: Ruleset): readonly Rule[] {
+export function rulesAt(
+  { table, base }: Gate,
+  { forward, direct, masquerade, plaintext }: Ruleset,
+): readonly Rule[] {
+  if (table === "mangle") return plaintext?.[base === "PREROUTING" ? "inbound" : "outbound"] ?? [];
   return { filter: forward, raw: direct, nat: masquerade }[table];
 }
 
@@ -83,8 +92,9 @@ export function repairGate(gate: Gate, state: GateState, rules: readonly Rule[])
   const remove = everywhere
     .filter(({ rule }) => isJump(rule) && rule !== kept)
     .map(({ chain, rule }) => ({ chain, at: rule.at }));
-  const jump =
-    wanted.length > 0 && !kept ? { chain: home.chain, before: home.rules[last]?.at ?? null } : null;
+  // Rules that drop go first, ahead of any rule that accepts.
+  const before = home.rules[gate.table === "mangle" ? 0 : last]?.at ?? null;
+  const jump = wanted.length > 0 && !kept ? { chain: home.chain, before } : null;
   const isFilled = holds(state.own, wanted);
   if (isFilled && remove.length === 0 && !jump) return null;
   return { refill: isFilled ? null : wanted, remove, jump };
@@ -92,7 +102,7 @@ export function repairGate(gate: Gate, state: GateState, rules: readonly Rule[])
 
 /** Where nothing drops, as in an empty FORWARD chain that accepts, no exception is needed, and the chain stays as it is. */
 function isNeeded(gate: Gate, { base, drops, docker }: GateState): boolean {
-  if (gate === masqueradeGate) return true;
+  if (gate === masqueradeGate || gate.table === "mangle") return true;
   if (gate === directGate) return drops || base.some((rule) => rule.drops);
   return drops || docker !== null || base.some((rule) => rule.jump !== gate.own);
 }

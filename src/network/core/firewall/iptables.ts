@@ -86,15 +86,21 @@ function jumpStart({ chain, before }: { chain: string; before: number | null }):
 const targets = {
   return: "RETURN",
   accept: "ACCEPT",
+  drop: "DROP",
   masquerade: "MASQUERADE",
   "masquerade-random": "MASQUERADE --random-fully",
 } as const;
 
-function ruleText({ comment, source, destination, marked, verdict }: Rule): string {
+function ruleText(rule: Rule): string {
+  const { comment, source, destination, marked, verdict } = rule;
   const mark = `0x${foreignMark.toString(16)}`;
   return [
     ...(source ? [sideText("-s", source)] : []),
     ...(destination ? [sideText("-d", destination)] : []),
+    ...(rule.input ? [`-i ${rule.input}`] : []),
+    ...(rule.output ? [`-o ${rule.output}`] : []),
+    ...(rule.icmpv6 ? ["-p 58"] : []),
+    ...(rule.reversePath ? ["-m rpfilter"] : []),
     ...(marked ? [`-m mark --mark ${mark}/${mark}`] : []),
     `-m comment --comment "${comment}"`,
     `-j ${targets[verdict]}`,

@@ -25,8 +25,16 @@ function expressionOf(rule: Rule): object[] {
     ...(rule.marked ? [{ match: { op: "==", left: mark, right: foreignMark } }] : []),
     ...(rule.source ? [matchSide("saddr", rule.source)] : []),
     ...(rule.destination ? [matchSide("daddr", rule.destination)] : []),
+    ...(rule.input ? [equals({ meta: { key: "iifname" } }, rule.input)] : []),
+    ...(rule.output ? [equals({ meta: { key: "oifname" } }, rule.output)] : []),
+    ...(rule.icmpv6 ? [equals({ meta: { key: "l4proto" } }, 58)] : []),
+    ...(rule.reversePath ? [equals({ fib: { result: "oif", flags: ["saddr", "iif"] } }, true)] : []),
     verdictOf(rule),
   ];
+}
+
+function equals(left: object, right: unknown): object {
+  return { match: { op: "==", left, right } };
 }
 
 function matchSide(field: "saddr" | "daddr", { prefix, inside }: Side): object {
@@ -41,6 +49,8 @@ function verdictOf({ verdict }: Rule): object {
       return { return: null };
     case "accept":
       return { accept: null };
+    case "drop":
+      return { drop: null };
     case "masquerade":
       return { masquerade: null };
     case "masquerade-random":

@@ -42,7 +42,13 @@ export interface Rule {
   readonly destination: Side | null;
   /** Only packets that Kubernetes marked for its own masquerade; a second one breaks checksums (flannel.md 4.1). */
   readonly marked: boolean;
-  readonly verdict: "return" | "accept" | "masquerade" | "masquerade-random";
+  /** Only packets that arrive on, or leave by, the interface of this name. */
+  readonly input?: string;
+  readonly output?: string;
+  /** Only packets that arrive on the interface by which their source address is routed. */
+  readonly reversePath?: true;
+  readonly icmpv6?: true;
+  readonly verdict: "return" | "accept" | "drop" | "masquerade" | "masquerade-random";
 }
 
 /** What is wanted of the host. Rules are in their order; the first that fits counts. */
@@ -55,6 +61,14 @@ export interface Ruleset {
   readonly forwarding: readonly Family[];
   /** Subnets that get a route to nowhere, which counts while there is no other. */
   readonly deadEnds: readonly string[];
+  /** Drops the unencrypted packets of encrypted networks. Absent if there is no such network. */
+  readonly plaintext?: PlaintextRules;
+}
+
+/** Both lists see packets before address translation in their hook. */
+export interface PlaintextRules {
+  readonly inbound: readonly Rule[];
+  readonly outbound: readonly Rule[];
 }
 
 /** Kubernetes' mark: value and mask. */

@@ -14,7 +14,7 @@ import { extensionNames } from "../nft/extension-names.ts";
 import { Nft } from "../nft/nft.ts";
 import { DeadEnds } from "./dead-ends.ts";
 import { forwardingSwitch } from "./forwarding.ts";
-import { formerPlaces, forwardPlaces, isSilent, masqueradePlaces } from "./places.ts";
+import { formerPlaces, forwardPlaces, isSilent, masqueradePlaces, plaintextPlaces } from "./places.ts";
 import type { RulePlace } from "./rule-place.ts";
 import { watchFirewall } from "./watch.ts";
 
@@ -32,6 +32,8 @@ export class HostFirewall implements FirewallPort {
   #obstacle: string | null = null;
   /** How many former places of the masquerade were cleared at the last look. */
   #tidied = 0;
+  /** False once iptables is known to hold no rules against unencrypted packets, so that other backends do not list its chains again. */
+  #mayDropPlaintext = true;
 
   constructor(modules: { libc: Libc; clock: Clock }) {
     this.#modules = modules;
@@ -59,6 +61,10 @@ export class HostFirewall implements FirewallPort {
     let masquerades: boolean | null = rules.masquerade.length > 0;
     // First what takes no program.
     for (const place of this.#switches) await attempt(place);
+    if (rules.plaintext || this.#mayDropPlaintext) {
+      this.#mayDropPlaintext = rules.plaintext !== undefined;
+      for (const place of plaintextPlaces(tools)) if (!(await attempt(place))) this.#mayDropPlaintext = true;
+    }
     for (const place of masqueradePlaces(tools)) if (!(await attempt(place))) masquerades = null;
     await Promise.all(forwardPlaces(tools).map(attempt));
     const former = formerPlaces(tools);

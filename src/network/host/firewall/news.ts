@@ -1,5 +1,11 @@
 /** What a notification of the kernel has to do with the overlay's rules. A busy host changes others' tables and routes all the time. */
-import { directGate, dockerChain, forwardGate, masqueradeGate } from "../../core/firewall/gate.ts";
+import {
+  directGate,
+  dockerChain,
+  forwardGate,
+  masqueradeGate,
+  plaintextGates,
+} from "../../core/firewall/gate.ts";
 import { ownTable } from "../../core/firewall/own-table.ts";
 import { decodeAttributes, type Message, readString } from "../netlink/message.ts";
 import { decodeRoute, isDeadEnd, routeType } from "../netlink/route.ts";
@@ -16,7 +22,7 @@ const attribute = { TABLE: 1, CHAIN: 2 } as const;
 const NEWNETCONF = 80;
 const netconf = { IFINDEX: 1, FORWARDING: 2 } as const;
 
-const gates = [forwardGate, directGate, masqueradeGate];
+const gates = [forwardGate, directGate, masqueradeGate, ...plaintextGates];
 const ownChains = new Set(gates.map(({ own }) => own));
 const othersChains = new Set([...gates.map(({ base }) => base), dockerChain]);
 const othersTables = new Set<string>(gates.map(({ table }) => table));

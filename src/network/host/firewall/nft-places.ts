@@ -12,9 +12,12 @@ import type { RulePlace } from "./rule-place.ts";
 export function nftMasquerade(nft: Nft): RulePlace {
   return {
     name: "masquerade",
-    async keep({ masquerade }) {
-      if (ownTableFits(await listOwnTable(nft), masquerade)) return false;
-      await nft.apply("set masquerade rules", replaceOwnTable(masquerade));
+    async keep({ masquerade, plaintext }) {
+      if (ownTableFits(await listOwnTable(nft), masquerade, plaintext)) return false;
+      await nft.apply(
+        `set masquerade${plaintext ? " and encryption" : ""} rules`,
+        replaceOwnTable(masquerade, plaintext),
+      );
       return true;
     },
   };

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { release } from "node:os";
 import type { Commands } from "../../../host/command/commands.ts";
-import { directGate, forwardGate, masqueradeGate } from "../../core/firewall/gate.ts";
+import { directGate, forwardGate, masqueradeGate, plaintextGates } from "../../core/firewall/gate.ts";
 import type { Family } from "../../core/firewall/rules.ts";
 import type { Nft } from "../nft/nft.ts";
 import { iptablesGate } from "./iptables-place.ts";
@@ -24,17 +24,27 @@ export function masqueradePlaces({ commands, nft }: Tools): RulePlace[] {
   return families.map((family) => iptablesGate(commands, { family, variant: "" }, masqueradeGate));
 }
 
+/** The iptables chains that drop unencrypted packets. With nftables, the masquerade's table holds these rules. */
+export function plaintextPlaces({ commands }: Tools): RulePlace[] {
+  if (usesNft(commands)) return [];
+  return families.flatMap((family) =>
+    plaintextGates.map((gate) => iptablesGate(commands, { family, variant: "" }, gate)),
+  );
+}
+
 /** Where the masquerade stood while there was only iptables. Nothing belongs there once nftables has it. */
 export function formerPlaces({ commands, nft }: Tools): RulePlace[] {
   if (!usesNft(commands)) return [];
-  const legacy = commands.find("iptables-legacy") === null ? [] : families.filter(hasLegacy("nat"));
-  const places = [
-    ...(commands.find("nft") === null ? [] : families.map((family) => nftGate(nft, family, masqueradeGate))),
-    ...legacy.map((family) => iptablesGate(commands, { family, variant: "-legacy" }, masqueradeGate)),
-  ];
+  const places = [masqueradeGate, ...plaintextGates].flatMap((gate) => {
+    const legacy = commands.find("iptables-legacy") === null ? [] : families.filter(hasLegacy(gate.table));
+    return [
+      ...(commands.find("nft") === null ? [] : families.map((family) => nftGate(nft, family, gate))),
+      ...legacy.map((family) => iptablesGate(commands, { family, variant: "-legacy" }, gate)),
+    ];
+  });
   return places.map(({ name, keep }) => ({
     name,
-    keep: (rules) => keep({ ...rules, masquerade: [] }),
+    keep: (rules) => keep({ ...rules, masquerade: [], plaintext: { inbound: [], outbound: [] } }),
   }));
 }
 

@@ -3,9 +3,20 @@
  * use (flannel.md 4.5). Peers know the host by the public key, so it must survive a restart.
  */
 import { createPrivateKey, createPublicKey, randomBytes } from "node:crypto";
-import { linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  fsyncSync,
+  linkSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
+import type { KeyRotation } from "../../core/backends/backend.ts";
 import { WireguardError } from "./errors.ts";
 
 /** Both base64 of 32 bytes. */
@@ -31,6 +42,43 @@ export function wireguardKey(path: string): WireguardKey {
   return { privateKey, publicKey: publicKey.toString("base64") };
 }
 
+/**
+ * Replaces the key once for each request, which a file beside the key records. That file is written last: after a crash in between, the
+ * key is replaced again. Throws WireguardError.
+ */
+export function rotatedKey(path: string, { network, id }: KeyRotation): WireguardKey {
+  const record = `${path}.rotation-${encodeURIComponent(network)}`;
+  if (readKey(record) === id) return wireguardKey(path);
+  try {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
+    replaceFile(path, randomKey());
+    replaceFile(record, id);
+  } catch (error) {
+    throw unusable(path, error);
+  }
+  return wireguardKey(path);
+}
+
+function replaceFile(path: string, text: string): void {
+  const draft = `${path}.new`;
+  rmSync(draft, { force: true });
+  writeFileSync(draft, text, { mode: 0o400, flag: "wx", flush: true });
+  renameSync(draft, path);
+  const directory = openSync(dirname(path), "r");
+  try {
+    fsyncSync(directory);
+  } finally {
+    closeSync(directory);
+  }
+}
+
+function randomKey(): string {
+  const bytes = randomBytes(32);
+  bytes[0]! &= 248;
+  bytes[31] = (bytes[31]! & 127) | 64;
+  return bytes.toString("base64");
+}
+
 function readKey(path: string): string | null {
   try {
     return readFileSync(path, "utf8").trim();
@@ -42,15 +90,13 @@ function readKey(path: string): string | null {
 
 /** Never half a file, and never over another's: the name appears with its content, and who comes second reads it. */
 function makeKey(path: string): string {
-  const bytes = randomBytes(32);
-  bytes[0]! &= 248;
-  bytes[31] = (bytes[31]! & 127) | 64;
+  const key = randomKey();
   const draft = `${path}.${randomBytes(4).toString("hex")}`;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-    writeFileSync(draft, bytes.toString("base64"), { mode: 0o400, flag: "wx" });
+    writeFileSync(draft, key, { mode: 0o400, flag: "wx" });
     linkSync(draft, path);
-    return bytes.toString("base64");
+    return key;
   } catch (error) {
     const made = (error as NodeJS.ErrnoException).code === "EEXIST" ? readKey(path) : null;
     if (made !== null) return made;

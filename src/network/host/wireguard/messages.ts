@@ -71,6 +71,11 @@ export function encodeDeviceSetup(device: WireguardAccess): Buffer[] {
   return [...access(device), u32(DEVICE.FLAGS, REPLACE_PEERS)];
 }
 
+/** Replaces the device's key, and keeps its peers. */
+export function encodeKeyChange(device: WireguardAccess): Buffer[] {
+  return access(device);
+}
+
 /** One peer, in the place of what the device knows under its key. */
 export function encodePeer(device: WireguardAccess, peer: Omit<WireguardPeer, "device">): Buffer[] {
   const parts = [

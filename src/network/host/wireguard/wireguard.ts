@@ -1,15 +1,17 @@
 /** WireGuard devices by generic netlink: what rtnetlink does not say of them. Methods throw NetlinkError and WireguardError. */
+import type { KeyRotation } from "../../core/backends/backend.ts";
 import type { WireguardDevice, WireguardPeer } from "../../core/kernel-state.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { RequestSocket } from "../netlink/request-socket.ts";
 import { NETLINK_GENERIC } from "../netlink/socket.ts";
-import { type WireguardKey, wireguardKey } from "./key-file.ts";
+import { rotatedKey, type WireguardKey, wireguardKey } from "./key-file.ts";
 import {
   decodeFamily,
   decodeWireguard,
   encodeDeviceQuery,
   encodeDeviceSetup,
   encodeFamilyQuery,
+  encodeKeyChange,
   encodePeer,
   encodePeerRemoval,
   mergePeers,
@@ -27,6 +29,8 @@ export class Wireguard {
   #socket: RequestSocket | null = null;
   #family = 0;
   #key: WireguardKey | null = null;
+  /** The key of each device. After a rotation, a device keeps its old key until the host's lease has the new one. */
+  readonly #deviceKeys = new Map<string, WireguardKey>();
   /** Ports of our devices. */
   readonly #ports = new Map<string, number>();
   /**
@@ -44,9 +48,21 @@ export class Wireguard {
     return this.#ownKey().publicKey;
   }
 
+  /** Replaces the key file unless this request has been carried out before. Returns the public key. */
+  rotate(rotation: KeyRotation): string {
+    this.#key = rotatedKey(this.#keyPath, rotation);
+    return this.#key.publicKey;
+  }
+
+  setKey(name: string, publicKey: string): void {
+    this.#useKey(name, publicKey);
+    this.#set(`replace the key of ${name}`, encodeKeyChange(this.#access(name)));
+  }
+
   /** Gives a new device its key and port. */
   setUp(device: WireguardDevice): void {
     this.#ports.set(device.name, device.port);
+    this.#useKey(device.name, device.publicKey);
     this.#set(`set up ${device.name}`, encodeDeviceSetup(this.#access(device.name)));
   }
 
@@ -87,7 +103,13 @@ export class Wireguard {
   }
 
   #access(name: string): WireguardAccess {
-    return { name, privateKey: this.#ownKey().privateKey, port: this.#ports.get(name) ?? 0 };
+    const key = this.#deviceKeys.get(name) ?? this.#ownKey();
+    this.#deviceKeys.set(name, key);
+    return { name, privateKey: key.privateKey, port: this.#ports.get(name) ?? 0 };
+  }
+
+  #useKey(name: string, publicKey: string): void {
+    if (this.#deviceKeys.get(name)?.publicKey !== publicKey) this.#deviceKeys.set(name, this.#ownKey());
   }
 
   #ownKey(): WireguardKey {

@@ -24,7 +24,7 @@ export function world(
   kv = new MemoryKv(),
 ): {
   kv: MemoryKv;
-  start(at: number, rest?: object, kernel?: MemoryKernel): Host;
+  start(at: number, rest?: object, kernel?: MemoryKernel, modules?: object): Host;
 } {
   const directory = mkdtempSync(join(tmpdir(), "argosy-network-"));
   const hosts: Host[] = [];
@@ -34,7 +34,7 @@ export function world(
   });
   return {
     kv,
-    start(at, rest = {}, before) {
+    start(at, rest = {}, before, modules = {}) {
       const addresses = { ipv4: `192.168.0.${at}`, ipv6: null };
       const kernel =
         before ??
@@ -45,7 +45,7 @@ export function world(
       const subnetFile = join(directory, `${at}.env`);
       const network = startNetwork(
         { machineId: `machine-${at}`, subnetFile, ...rest },
-        { kv, kernel, clock: systemClock, random: new SystemRandom(), logger: silent },
+        { kv, kernel, clock: systemClock, random: new SystemRandom(), logger: silent, ...modules },
       );
       const host = { network, kernel, subnetFile };
       hosts.push(host);

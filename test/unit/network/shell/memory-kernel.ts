@@ -48,10 +48,16 @@ export function applied(state: ActualState, change: Change, index = 10): ActualS
       };
     }
     case "set-device": {
-      const { mac, mtu } = change;
+      const { mac, mtu, publicKey } = change;
       const set = (device: ActualDevice): ActualDevice =>
         device.name === change.device
-          ? { ...device, up: true, mac: mac ?? device.mac, mtu: mtu ?? device.mtu }
+          ? {
+              ...device,
+              up: true,
+              mac: mac ?? device.mac,
+              mtu: mtu ?? device.mtu,
+              traits: { ...device.traits, ...(publicKey && { publicKey }) },
+            }
           : device;
       return { ...state, devices: state.devices.map(set) };
     }

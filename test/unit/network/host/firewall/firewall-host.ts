@@ -20,5 +20,12 @@ const networks = [
   { network: "10.5.0.0/16", subnet: "10.5.34.0/24" },
   { network: "fc00:5::/48", subnet: "fc00:5:0:34::/64" },
 ];
-firewall.cover("test", { networks, changed: () => console.log(firewall.masquerades, firewall.problem) });
+const tunnels = process.argv.includes("encrypted")
+  ? networks.map(({ network, subnet }) => ({ device: "tunnel", ranges: [network], subnet, external: "wan" }))
+  : [];
+firewall.cover("test", {
+  networks,
+  tunnels,
+  changed: () => console.log(firewall.masquerades, firewall.problem),
+});
 process.stdin.on("end", () => firewall.close()).resume();

@@ -106,12 +106,14 @@ class Place {
   keep({
     without,
     path = "",
+    mode = "",
   }: {
     without?: string;
     path?: string;
+    mode?: string;
   } = {}): ChildProcessByStdio<Writable, Readable, null> {
     const hidden = without ? `mount --bind /dev/null "$(command -v ${without})" && ` : "";
-    const command = `${hidden}PATH=${path && `${path}:`}$PATH exec ${process.execPath} ${helper}`;
+    const command = `${hidden}PATH=${path && `${path}:`}$PATH exec ${process.execPath} ${helper} ${mode}`;
     const args = ["netns", "exec", this.namespace, "unshare", "-m", "sh", "-c", command];
     return spawn("ip", args, { stdio: ["pipe", "pipe", "inherit"] });
   }
@@ -338,3 +340,76 @@ test("a host's firewall", { skip: whyNot() }, async (t) => {
     await once(agent, "exit");
   });
 });
+
+for (const tool of ["nft", "iptables"]) {
+  const skip = whyNot() || (!isThere(`${tool} --version`) && `needs ${tool}`);
+  test(`unencrypted packets are dropped by ${tool}`, { skip }, async (t) => {
+    const places = ["guarded", "box", "wan", "tunnel"].map((name) => new Place(name));
+    const [host, box, wan, tunnel] = places as [Place, Place, Place, Place];
+    t.teardown(() => {
+      for (const { namespace } of places) run(`ip netns del ${namespace}`);
+    });
+    host.attach([box]);
+    host.join(wan, "192.168.77.1/24 fc00:77::1/64", "192.168.77.9/24 fc00:77::9/64");
+    // A veth pair stands in for the WireGuard device: the rules know only its name.
+    host.join(tunnel, "10.5.99.1/24 fc00:5:0:99::1/64", "10.5.99.2/24 fc00:5:0:99::2/64");
+    const families = [
+      {
+        own: "10.5.34.2",
+        peer: "10.5.99.2",
+        gate: "10.5.99.1",
+        host: "192.168.77.1",
+        wan: "192.168.77.9",
+        forged: "10.5.34.9",
+      },
+      {
+        own: "fc00:5:0:34::2",
+        peer: "fc00:5:0:99::2",
+        gate: "fc00:5:0:99::1",
+        host: "fc00:77::1",
+        wan: "fc00:77::9",
+        forged: "fc00:5:0:34::9",
+      },
+    ];
+    for (const each of families) {
+      host.run(`ip route add default via ${each.wan}`);
+      wan.run(`ip route add default via ${each.host}`);
+      tunnel.run(`ip route add default via ${each.gate}`);
+    }
+    for (const place of places) place.noteSources();
+    const keep = async (mode: string): Promise<void> => {
+      const agent = host.keep({ mode, ...(tool === "iptables" && { without: "nft" }) });
+      t.equal(await firstWords(agent), "true null\n");
+      agent.stdin.end();
+      await once(agent, "exit");
+    };
+    const send = (from: Place, words: string): boolean =>
+      isThere(`ip netns exec ${from.namespace} ping -c 1 -W 0.05 ${words}`);
+    await keep("encrypted");
+
+    for (const each of families) {
+      await until(t, "a container reaches a peer", () => box.reaches(each.peer));
+      await until(t, "and an external address", () => box.reaches(each.wan));
+      await until(t, "the host reaches its container", () => host.reaches(each.own));
+      for (const place of places) place.heardFrom();
+      send(wan, each.own);
+      t.same(box.heardFrom(), [], "no packet for the overlay is accepted");
+      for (const source of [each.peer, each.forged]) {
+        wan.run(`ip addr add ${source} dev lo${nodad(source)}`);
+        send(wan, `-I ${source} ${each.host}`);
+      }
+      t.same(host.heardFrom(), [], "nor one that claims to come from it");
+    }
+    host.nft(
+      "add table ip ports; add chain ip ports in { type nat hook prerouting priority -100; }; add rule ip ports in ip daddr 192.168.77.1 dnat to 10.5.34.2",
+    );
+    await until(t, "destination NAT to a container works", () => wan.reaches("192.168.77.1"));
+    t.same(box.heardFrom(), ["192.168.77.9"]);
+
+    host.run("ip link del tunnel");
+    for (const { peer } of families) for (const from of [box, host]) send(from, peer);
+    t.same(wan.heardFrom(), [], "without the tunnel, nothing takes the default route");
+    await keep("plain");
+    for (const { peer } of families) await until(t, "with another backend it does", () => box.reaches(peer));
+  });
+}

@@ -1,7 +1,7 @@
-import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { wireguardKey } from "../../../../../src/network/host/wireguard/key-file.ts";
+import { rotatedKey, wireguardKey } from "../../../../../src/network/host/wireguard/key-file.ts";
 
 test("the public key of a private one, as RFC 7748 6.1 has them", async (t) => {
   const path = join(t.testdir(), "wgkey");
@@ -32,4 +32,23 @@ test("what is no key is refused, and stays", async (t) => {
   }
   chmodSync(path, 0o600);
   t.throws(() => wireguardKey(join(path, "below")), { message: /cannot use WireGuard key file/ });
+});
+
+test("a key is replaced once for each request", async (t) => {
+  const path = join(t.testdir(), "wgkey");
+  const first = wireguardKey(path);
+  writeFileSync(`${path}.new`, "left by a crash", { mode: 0o400 });
+  const second = rotatedKey(path, { network: "default", id: "7" });
+  t.not(second.publicKey, first.publicKey);
+  t.equal(readFileSync(path, "utf8"), second.privateKey, "the file keeps flannel's format");
+  t.equal(statSync(path).mode & 0o777, 0o400);
+  t.same(rotatedKey(path, { network: "default", id: "7" }), second, "a restart keeps the key");
+  const third = rotatedKey(path, { network: "default", id: "9" });
+  t.not(third.publicKey, second.publicKey);
+  rmSync(`${path}.rotation-default`);
+  t.not(
+    rotatedKey(path, { network: "default", id: "9" }).publicKey,
+    third.publicKey,
+    "an unrecorded rotation is repeated",
+  );
 });

@@ -1,0 +1,92 @@
+/** `agent net rotate-keys`. */
+import type { AgentStatus } from "../../agent/status-document.ts";
+import { AgentError } from "../../base/errors.ts";
+import { printable } from "../../base/printable.ts";
+import { sleep } from "../../base/sleep.ts";
+import { systemClock as clock } from "../../host/clock.ts";
+import type { HostKey } from "../../network/api/key-rotation.ts";
+import type { ApiClient } from "../client.ts";
+import type { Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { durationMs } from "../duration.ts";
+import { failure } from "../errors.ts";
+import { table } from "../table.ts";
+import { show } from "./output.ts";
+
+const path = "/argosy/v1/network/rotate-keys";
+const pollMs = 250;
+
+interface HostRotation extends Omit<HostKey, "publicKey"> {
+  /** Null unless the cluster was created by `agent init`. */
+  readonly name: string | null;
+  /** `removed`: the host's lease ended, and its old key with it. */
+  readonly state: "rotated" | "pending" | "removed";
+  readonly publicKey: string | null;
+}
+
+export const handleRotateKeys: Handler = async (given, terminal) => {
+  const timeoutMs = durationMs("timeout", given.text("timeout")) || Number.POSITIVE_INFINITY;
+  const client = await connect(given, terminal);
+  const response = await client.send("POST", path);
+  if (response.status === 404)
+    throw failure(
+      `the agent at ${client.endpoint} cannot rotate keys; run the command on an upgraded server`,
+    );
+  if (response.status !== 200) throw client.refusal(response);
+  const before = client.json<{ keys: HostKey[] }>(response).keys;
+  const status = await tryGet<AgentStatus>(client, "/argosy/v1/status");
+  const names = new Map(status?.hosts?.map(({ address, name }) => [address, name]));
+
+  let hosts = progressOf(before, before, names);
+  const pending = (): HostRotation[] => hosts.filter(({ state }) => state === "pending");
+  const end = clock.now() + timeoutMs;
+  for (let reported = 0; pending().length > 0 && clock.now() < end; ) {
+    if (pending().length !== reported)
+      terminal.complain(`Waiting for new keys from ${pending().length} of ${hosts.length} hosts`);
+    reported = pending().length;
+    await sleep(clock, pollMs);
+    const current = await tryGet<{ keys: HostKey[] }>(client, path);
+    if (current) hosts = progressOf(before, current.keys, names);
+  }
+  show({ complete: pending().length === 0, hosts }, screen, given, terminal);
+  if (pending().length === 0) return 0;
+  const late = pending().map(({ name, publicIp }) => printable(name ?? publicIp));
+  throw failure(
+    `no new key from ${late.join(", ")}. A host that is down replaces its key when it returns, and the old key is accepted until then; ` +
+      "on a running host, see agent net status. flanneld and older agents do not rotate keys",
+  );
+};
+
+function progressOf(
+  before: readonly HostKey[],
+  current: readonly HostKey[],
+  names: ReadonlyMap<string, string>,
+): HostRotation[] {
+  const inUse = new Set(current.map(({ publicKey }) => publicKey));
+  const byHost = new Map(current.map((key) => [`${key.network} ${key.publicIp}`, key.publicKey]));
+  return before.map((old) => {
+    const name = names.get(old.publicIp) ?? null;
+    if (inUse.has(old.publicKey)) return { name, ...old, state: "pending" };
+    const publicKey = byHost.get(`${old.network} ${old.publicIp}`) ?? null;
+    return { name, ...old, publicKey, state: publicKey === null ? "removed" : "rotated" };
+  });
+}
+
+/** The rotation continues through a leader election or an agent's restart, so the wait does too. */
+function tryGet<Body>(client: ApiClient, route: string): Promise<Body | null> {
+  return client.get<Body>(route).catch((error: unknown) => {
+    if (error instanceof AgentError) return null;
+    throw error;
+  });
+}
+
+function screen({ hosts }: { hosts: readonly HostRotation[] }): string {
+  if (hosts.length === 0) return "No host has published a key\n";
+  const rows = hosts.map((host) => [
+    host.name ?? host.publicIp,
+    host.subnet,
+    host.state,
+    host.publicKey ?? "-",
+  ]);
+  return table(["HOST", "SUBNET", "STATE", "PUBLIC KEY"], rows);
+}

@@ -1,0 +1,130 @@
+/**
+ * The rules that keep an encrypted network's packets inside its tunnel. They name the tunnel's device instead of referring to its index, so
+ * they also hold while the device or its route is missing.
+ *
+ * Inbound rules run before destination NAT. Requests to a published port and replies to masqueraded connections still carry the host's own
+ * address there, so they do not match.
+ */
+import { doOverlap, type Family, isWithin, type PrefixText } from "../address.ts";
+import { wireguardDeviceName } from "../backends/wireguard.ts";
+import type { NetworkConfig } from "../config.ts";
+import { formatPrefix, Ipv4 } from "../ipv4.ts";
+import { formatPrefix6, Ipv6 } from "../ipv6.ts";
+import type { ExternalInterface } from "../kernel-port.ts";
+import { familyOf, type PlaintextRules, type Rule, type Side } from "./rules.ts";
+
+/** One address family of an encrypted network. */
+export interface Tunnel {
+  readonly device: string;
+  /** The addresses that may travel between hosts only through `device`. */
+  readonly ranges: readonly PrefixText[];
+  /** Null if this host has no subnet. */
+  readonly subnet: PrefixText | null;
+  readonly external: string;
+}
+
+/** Empty unless the network is encrypted. `subnets` are this host's, of either family. */
+export function tunnelsOf(
+  config: NetworkConfig,
+  external: Pick<ExternalInterface, "name" | "neighbourhood">,
+  subnets: readonly PrefixText[],
+): Tunnel[] {
+  const { backend, ipv6 } = config;
+  if (backend.type !== "wireguard") return [];
+  const tunnel = (family: Family, network: PrefixText, pool: Pool): Tunnel => {
+    const subnetSize = 1n << BigInt(widths[family] - pool.subnetLength);
+    const [start, first] = [BigInt(pool.network.address), BigInt(pool.subnetMin)];
+    const end = BigInt(pool.subnetMax) + subnetSize;
+    const networkEnd = start + (1n << BigInt(widths[family] - pool.network.length));
+    // SubnetMin and SubnetMax may leave part of the network to the hosts themselves, whose traffic must pass.
+    const isShared =
+      first > start + subnetSize ||
+      end < networkEnd ||
+      external.neighbourhood.some((lan) => doOverlap(lan, network));
+    return {
+      device: wireguardDeviceName(backend, family),
+      ranges: isShared ? prefixesBetween(family, first, end) : [network],
+      subnet: subnets.find((subnet) => isWithin(subnet, network)) ?? null,
+      external: external.name,
+    };
+  };
+  return [
+    tunnel("ipv4", formatPrefix(config.network), config),
+    ...(ipv6 ? [tunnel("ipv6", formatPrefix6(ipv6.network), ipv6)] : []),
+  ];
+}
+
+interface Pool {
+  readonly network: { readonly address: number | bigint; readonly length: number };
+  readonly subnetMin: number | bigint;
+  readonly subnetMax: number | bigint;
+  readonly subnetLength: number;
+}
+
+const widths = { ipv4: 32, ipv6: 128 } as const;
+
+/** The fewest prefixes that cover the addresses from `first` up to, but not including, `end`. */
+function prefixesBetween(family: Family, first: bigint, end: bigint): PrefixText[] {
+  const prefixes: PrefixText[] = [];
+  for (let at = first; at < end; ) {
+    let [size, length]: [bigint, number] = [1n, widths[family]];
+    while (at % (2n * size) === 0n && at + 2n * size <= end) [size, length] = [2n * size, length - 1];
+    prefixes.push(
+      family === "ipv4"
+        ? formatPrefix({ address: Ipv4(Number(at)), length })
+        : formatPrefix6({ address: Ipv6(at), length }),
+    );
+    at += size;
+  }
+  return prefixes;
+}
+
+export function plaintextRules(tunnels: readonly Tunnel[]): PlaintextRules {
+  const devices = [...new Set(["lo", ...tunnels.map(({ device }) => device)])];
+  const ranges = tunnels.flatMap((tunnel) => tunnel.ranges);
+  return {
+    inbound: [
+      ...devices.map((input) => rule(`in on ${input}`, { input }, "return")),
+      ...tunnels.flatMap(fromContainers),
+      ...ranges.flatMap((range) => [
+        rule(`unencrypted from ${range}`, { source: within(range) }, "drop"),
+        rule(`unencrypted to ${range}`, { destination: within(range) }, "drop"),
+      ]),
+    ],
+    outbound: [
+      ...devices.map((output) => rule(`out on ${output}`, { output }, "return")),
+      ...tunnels.flatMap(toContainers),
+      ...ranges.map((range) => rule(`unencrypted to ${range}`, { destination: within(range) }, "drop")),
+    ],
+  };
+}
+
+/** The containers' bridge can have any name, so the route to the source identifies it. */
+function fromContainers({ subnet }: Tunnel): Rule[] {
+  if (subnet === null) return [];
+  const own = rule(`containers in ${subnet}`, { source: within(subnet), reversePath: true }, "return");
+  if (familyOf(subnet) === "ip") return [own];
+  const discovery = { source: within("fe80::/10"), destination: within(subnet), icmpv6: true } as const;
+  return [own, rule(`neighbour discovery in ${subnet}`, discovery, "return")];
+}
+
+/** Without a bridge and a tunnel, the host's own subnet would follow the default route too. */
+function toContainers({ subnet, external }: Tunnel): Rule[] {
+  if (subnet === null) return [];
+  const destination = within(subnet);
+  return [
+    rule(`unencrypted to ${subnet} on ${external}`, { destination, output: external }, "drop"),
+    rule(`containers in ${subnet}`, { destination }, "return"),
+  ];
+}
+
+function rule(comment: string, match: Partial<Rule>, verdict: Rule["verdict"]): Rule {
+  const side = match.source ?? match.destination;
+  const family = side ? familyOf(side.prefix) : null;
+  const any = { source: null, destination: null, marked: false };
+  return { comment: `argosy: ${comment}`, family, ...any, ...match, verdict };
+}
+
+function within(prefix: PrefixText): Side {
+  return { prefix, inside: true };
+}
