@@ -22,8 +22,11 @@ const afterStartMs = 100;
 const lookEveryMs = 3_000;
 /** How often in a row it has to be found idle and too large: bursts that follow each other closely count as one. */
 const spareLooksMin = 3;
-/** V8 compiles the periodic work of an agent during its first minute, which loads the pages of its compilers again. */
-const warmUpLooks = 15;
+/**
+ * V8 compiles an idle agent's periodic work bit by bit, less and less often, and each time loads the pages of its compilers. They are
+ * released after this many idle checks, and again whenever that number has doubled.
+ */
+const warmUpLooks = 8;
 /** Event-loop utilization from which a collection would delay clients. A Kubernetes control plane never stops, but stays below it. */
 const busyShareMin = 0.5;
 /** Less than this is not worth the pages of the executable that have to come back. */
@@ -36,6 +39,7 @@ export class MemoryKeeper {
   #leastBytes = 0;
   #spareLooks = 0;
   #idleLooks = 0;
+  #releaseAtLook = warmUpLooks;
   #collecting = false;
   #timer: Timer;
 
@@ -74,7 +78,11 @@ export class MemoryKeeper {
     const bytes = this.#host.anonymousBytes();
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     this.#spareLooks = bytes > this.#leastBytes + growthBytesMin ? this.#spareLooks + 1 : 0;
-    if (++this.#idleLooks === warmUpLooks || this.#spareLooks >= spareLooksMin) this.#collect();
+    if (this.#spareLooks >= spareLooksMin) this.#collect();
+    else if (this.#spareLooks === 0 && ++this.#idleLooks === this.#releaseAtLook) {
+      this.#releaseAtLook *= 2;
+      void this.#host.release();
+    }
   }
 
   #collect(): void {

@@ -33,7 +33,7 @@ class FakeHost {
 async function started(): Promise<{ clock: HandClock; host: FakeHost }> {
   const [clock, host] = [new HandClock(), new FakeHost()];
   new MemoryKeeper({ clock, host });
-  await clock.advance(62_000);
+  await clock.advance(7_000_000);
   host.acts.length = 0;
   return { clock, host };
 }
@@ -47,10 +47,12 @@ test("free memory is returned right after the start, and again when the loop has
   host.busy = 0.02;
   await clock.advance(20_000);
   t.same(host.acts.splice(0), ["release"]);
-  await clock.advance(40_000);
-  t.same(host.acts.splice(0), ["collect", "release"], "once more after the warm-up");
   await clock.advance(3_600_000);
-  t.same(host.acts, [], "an idle hour changes nothing");
+  t.same(
+    host.acts,
+    Array(8).fill("release"),
+    "an idle hour has no collection, and releases at doubling intervals",
+  );
   keeper.stop();
   t.equal(clock.pending, 0);
 });
