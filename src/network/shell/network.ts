@@ -106,6 +106,8 @@ class Network implements NetworkModule {
   #exclusion: Exclusion | null = null;
   /** Identifies the latest request to rotate the WireGuard keys. */
   #rotation: string | null = null;
+  /** The subnets that this host gave up because it could not encrypt. */
+  #released: Subnets | null = null;
   #hasLeft = false;
   #timer: Timer | null = null;
   #problems = { store: null as string | null, config: null as string | null, lease: null as string | null };
@@ -263,6 +265,7 @@ class Network implements NetworkModule {
     const isWaiting = this.#preparation.isPending || (!found.ok && !overlay);
     if (canJoin || isWaiting) return false;
     overlay?.close();
+    this.#released = overlay?.subnets ?? this.#released;
     this.#overlay = null;
     this.#report("lease", null);
     exclusion.clear(config, overlay?.plane?.territories ?? []);
@@ -344,7 +347,7 @@ class Network implements NetworkModule {
   /** A file that cannot be read is as good as none; writing it will tell. */
   #previous(): Subnets | null {
     try {
-      return previousSubnets(this.#subnetFile.read() ?? "");
+      return this.#released ?? previousSubnets(this.#subnetFile.read() ?? "");
     } catch {
       return null;
     }

@@ -42,17 +42,17 @@ for (const { kind, device } of [
       return;
     }
     t.comment(`this kernel has no ${kind} devices: only the refusal is tested`);
-    const advice = new RegExp(
-      `the kernel does not support ${kind} devices; load the module \\(modprobe ${kind}\\) or choose another backend`,
-    );
+    const advice = new RegExp(`the kernel does not support .*; load the module \\(modprobe ${kind}\\)`);
     const isSaid = async (host: Host): Promise<boolean> =>
       advice.test((await host.ask()).status.problem ?? "");
     await until("both say so", async () => (await isSaid(a)) && (await isSaid(b)));
-    await until("vxlan goes on", () => a.ping(peer));
+    const isEncrypted = kind === "wireguard";
+    if (isEncrypted) t.notMatch(a.ip("link"), "flannel", "an encrypted network does not keep vxlan");
+    else await until("vxlan goes on", () => a.ping(peer));
     await a.stop();
     const again = pair.start(0, "eth0");
     await until("a new agent says so", () => isSaid(again));
-    await until("vxlan goes on without its agent", () => again.ping(peer));
+    if (!isEncrypted) await until("vxlan goes on without its agent", () => again.ping(peer));
     t.notMatch(again.ip("link"), "flannel-probe", "the question leaves no device");
     await pair.configure({ Network: "10.5.0.0/16" });
     await until("it is taken back", async () => (await again.ask()).status.problem === null);

@@ -1,0 +1,75 @@
+/** An encrypted overlay on a kernel without WireGuard: every path fails closed. `npm run kernel` covers kernels that have it. */
+import tap, { test } from "tap";
+import { encryptionProblem } from "../../src/network/host/wireguard/support.ts";
+import { skipReason } from "./cluster.ts";
+import { Lab } from "./hosts.ts";
+import { attempt, eventually, footprintOf, overlayCarries, run } from "./secured-hosts.ts";
+
+tap.setTimeout(600_000);
+
+const skip =
+  (await skipReason()) ?? ((await encryptionProblem()) === null && "needs a kernel without WireGuard");
+
+test("hosts that cannot encrypt", { skip }, async (t) => {
+  await using lab = await Lab.up(3);
+  const [server, worker, spare] = lab.hosts;
+  const rejects = async (host, command, message) => {
+    const before = await footprintOf(host);
+    t.match(await attempt(host, command), { code: 1, stderr: message }, command.slice(0, 25));
+    t.equal(await footprintOf(host), before, "the host is unchanged");
+  };
+  const configure = (Type) =>
+    run(server, `agent net config set '${JSON.stringify({ Network: "10.200.0.0/16", Backend: { Type } })}'`);
+
+  await rejects(server, "agent init --encrypt", /cannot encrypt the overlay: .*modprobe wireguard/);
+  t.match(await attempt(server, "agent init --encrypt --network off"), { code: 2 });
+  await run(server, "agent init --network 10.200.0.0/16");
+  const token = await run(server, "agent token create --role worker");
+  await run(worker, `agent join ${token}`);
+  await rejects(server, "agent net rotate-keys", /the overlay is not encrypted/);
+
+  await configure("wireguard");
+  await eventually(
+    "both leases are deleted",
+    async () => (await run(server, "agent net leases")) === "no leases",
+  );
+  for (const host of [server, worker]) {
+    t.match(await attempt(host, "agent net status"), {
+      code: 1,
+      stdout: /stays out of the encrypted overlay: .*modprobe wireguard/,
+    });
+    t.notMatch(await run(host, "ip link"), /flannel/);
+    await eventually("the rules are installed", async () =>
+      (await run(host, "nft list ruleset")).includes("unencrypted to 10.200.0.0/16"),
+    );
+  }
+  await rejects(spare, `agent join ${token}`, /the cluster's overlay is encrypted, but .*modprobe wireguard/);
+  await rejects(worker, "agent net rotate-keys", /this host is a worker/);
+
+  // This lease stands for a host with WireGuard. Nothing connects to its address.
+  const publish = (letter) => {
+    const lease = {
+      PublicIP: worker.ip.replace(/\d+$/, "200"),
+      BackendType: "wireguard",
+      BackendData: { PublicKey: `${letter.repeat(42)}A=` },
+    };
+    return run(server, `agent put /coreos.com/network/subnets/10.200.200.0-24 '${JSON.stringify(lease)}'`);
+  };
+  const request = () =>
+    run(server, "agent get /coreos.com/network/key-rotation -w fields | grep ModRevision");
+  await publish("A");
+  const late = await attempt(server, "agent net rotate-keys --timeout 1ms -o json");
+  t.match(late, { code: 1, stderr: /no new key from [\d.]+200\./ });
+  t.match(JSON.parse(late.stdout), { complete: false, hosts: [{ state: "pending" }] });
+  const first = await request();
+  const rotation = attempt(server, "agent net rotate-keys");
+  await eventually("the rotation is requested", async () => (await request()) !== first);
+  await publish("B");
+  t.match(await rotation, { code: 0, stdout: /10\.200\.200\.0\/24 +rotated +BBB/ });
+
+  await run(worker, "agent reset");
+  t.notMatch(await run(worker, "nft list ruleset"), /argosy/, "reset removes the rules");
+  await configure("vxlan");
+  await run(spare, `agent join ${token}`);
+  await overlayCarries(server, spare);
+});
