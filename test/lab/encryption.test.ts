@@ -72,4 +72,5 @@ test("hosts that cannot encrypt", { skip }, async (t) => {
   await configure("vxlan");
   await run(spare, `agent join ${token}`);
   await overlayCarries(server, spare);
+  t.match(await run(spare, "agent leave"), /has handed over its units/, "leave finds the local socket");
 });
