@@ -61,6 +61,7 @@ export class Wireguard {
 
   /** Gives a new device its key and port. */
   setUp(device: WireguardDevice): void {
+    this.#family = 0;
     this.#ports.set(device.name, device.port);
     this.#useKey(device.name, device.publicKey);
     this.#set(`set up ${device.name}`, encodeDeviceSetup(this.#access(device.name)));
@@ -78,6 +79,7 @@ export class Wireguard {
 
   /** What the device of that name is like. */
   read(name: string): { publicKey: string | null; port: number | null; peers: WireguardPeer[] } {
+    this.#family = 0;
     const request = { type: this.#familyNumber(), flags: 0, operation: `read ${name}` };
     const parts = this.#open().dump({ ...request, parts: encodeDeviceQuery(name) }, decodeWireguard);
     const port = parts.find((part) => part.port !== null)?.port ?? null;
@@ -122,7 +124,7 @@ export class Wireguard {
     return this.#socket;
   }
 
-  /** The kernel gives families their numbers as their modules are loaded. */
+  /** The number changes when the module is reloaded, so `setUp` and `read` discard it: one of them comes first for any new device. */
   #familyNumber(): number {
     if (this.#family !== 0) return this.#family;
     const request = { operation: "look up WireGuard", type: nlctrl, flags: 0 };
