@@ -12,12 +12,14 @@ const probeMs = 10_000;
 const timeoutExitCode = 124;
 
 function machineFlags(accelerator: Accelerator): string[] {
-  return [
-    ...["-nodefaults", "-no-reboot", "-display", "none", "-nic", "none", "-m", "4096"],
-    // Emulated AVX is slower than the code that programs use without it.
-    ...["-accel", accelerator, "-cpu", accelerator === "kvm" ? "host" : "Westmere"],
-    ...["-smp", String(Math.min(availableParallelism(), 4)), "-kernel", kernelPath],
-  ];
+  const cpus = {
+    kvm: `-accel kvm -cpu host -smp ${Math.min(availableParallelism(), 4)}`,
+    // With -icount, the clock of a busy guest advances by 1 ns per instruction, so slow emulation causes no timeouts.
+    // The CPU model has no AVX, which is slower to emulate than the code that programs use without it.
+    tcg: "-accel tcg -cpu Westmere -icount shift=0",
+  };
+  const flags = `-nodefaults -no-reboot -display none -nic none -m 4096 ${cpus[accelerator]}`;
+  return [...flags.split(" "), "-kernel", kernelPath];
 }
 
 /** Inside another virtual machine, /dev/kvm can open and still never run a guest. Only a boot shows whether it works. */

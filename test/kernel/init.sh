@@ -25,6 +25,12 @@ for dir in run dev/shm var/tmp; do mount -t tmpfs tmpfs $dir; done
 mkdir -p lib/modules
 mount --bind "./$checkout/dist/kernel/linux/lib/modules" lib/modules
 cp /job run/job
+# Lab hosts boot faster without console output and without the units that the tests do not need.
+mount --bind dev/null dev/console
+rm -rf lib/systemd/system-generators
+for unit in lib/systemd/system/*.target.wants/*; do
+  case $unit in *journald* | *dbus* | *systemd-sysctl*) ;; *) rm "$unit" ;; esac
+done
 
 export HOME=/root TMPDIR=/var/tmp
 export PATH="${checkout}dist:${checkout}node_modules/.bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
