@@ -73,6 +73,13 @@ export function formatLeaseValue(attributes: LeaseAttributes): string {
   });
 }
 
+/** The value without its WireGuard key; null if it has none. */
+export function keylessValue(attributes: LeaseAttributes): string | null {
+  const { backendType, backendData, backendV6Data } = attributes;
+  if (backendType !== "wireguard" || (backendData ?? backendV6Data) === undefined) return null;
+  return formatLeaseValue({ ...attributes, backendData: undefined, backendV6Data: undefined });
+}
+
 /** Reads a value of any flannel version; null if it is not JSON or has no usable PublicIP. */
 export function parseLeaseValue(text: string): LeaseAttributes | null {
   const parsed = parseJson(text);

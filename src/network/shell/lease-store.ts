@@ -7,7 +7,7 @@ import { LeaseId } from "../../base/ids.ts";
 import { storeFailure } from "../../client/store-problem.ts";
 import { type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
 import { formatIpv4 } from "../core/ipv4.ts";
-import type { SubnetLease } from "../core/lease.ts";
+import { keylessValue, type SubnetLease } from "../core/lease.ts";
 import { parseLeaseRecord } from "../core/lease-set.ts";
 import type { SubnetEffect } from "../core/subnet-event.ts";
 import type { NetworkKeys } from "./keys.ts";
@@ -63,13 +63,17 @@ export class LeaseStore {
     }
   }
 
-  /** Deletes the leases of this public IP, except reservations. Resolves to false if it has to be repeated. */
+  /** Deletes the leases of this public IP; a reservation only loses its WireGuard key. Resolves to false if it has to be repeated. */
   async release(publicIp: string): Promise<boolean> {
     const options = { signal: this.#signal };
     try {
       for (const lease of this.#read((await this.#kv.range(this.#all, options)).kvs)) {
-        if (formatIpv4(lease.attributes.publicIp) !== publicIp || lease.storeLease === 0n) continue;
-        const success = [{ request_delete_range: { key: this.#keys.lease(lease.name) } }];
+        if (formatIpv4(lease.attributes.publicIp) !== publicIp) continue;
+        const key = this.#keys.lease(lease.name);
+        const keyless = keylessValue(lease.attributes);
+        const rewrite = keyless === null ? [] : [{ request_put: { key, value: utf8.encode(keyless) } }];
+        const success = lease.storeLease === 0n ? rewrite : [{ request_delete_range: { key } }];
+        if (success.length === 0) continue;
         if (!(await this.#kv.txn({ compare: [this.#unchanged(lease)], success }, options)).succeeded)
           return false;
         await this.#giveBack(lease.storeLease);

@@ -3,6 +3,7 @@ import { equalBytes, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { isCompatible } from "../../network/core/allocate.ts";
 import type { NetworkConfig } from "../../network/core/config.ts";
 import { formatIpv4, overlaps } from "../../network/core/ipv4.ts";
+import { fieldOf, isObject } from "../../network/core/json.ts";
 import { formatLeaseName, parseLeaseName, parseLeaseValue, type Subnets } from "../../network/core/lease.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { networkPrefix } from "./records.ts";
@@ -47,7 +48,7 @@ export function leaseTxnProblem(
     after.delete(name);
     if (!put) continue;
     const value = utf8.decode(put.value ?? new Uint8Array());
-    const problem = newLeaseProblem(name, value, { ...facts, leases: after });
+    const problem = newLeaseProblem(name, value, { ...facts, leases: after }) ?? keyProblem(value, facts);
     if (problem !== null) return problem;
     after.set(name, value);
   }
@@ -72,6 +73,23 @@ function newLeaseProblem(
     } else if (isCompatible(config, other)) return "the host already has a lease";
   }
   return null;
+}
+
+/** WireGuard identifies a peer by its key, so a copy would take the owner's subnet away. A key that the worker already publishes may stay. */
+function keyProblem(value: string, { address, leases }: LeaseFacts): string | null {
+  for (const key of publicKeysOf(value)) {
+    const holders = [...leases.values()].filter((other) => publicKeysOf(other).includes(key));
+    if (holders.length > 0 && !holders.some((holder) => isLeaseOf(address, holder)))
+      return "the public key belongs to another host";
+  }
+  return null;
+}
+
+function publicKeysOf(value: string): string[] {
+  const attributes = parseLeaseValue(value);
+  return [attributes?.backendData, attributes?.backendV6Data]
+    .map((data) => (isObject(data) ? fieldOf(data, "PublicKey") : undefined))
+    .filter((key) => typeof key === "string");
 }
 
 function collide(one: Subnets, other: Subnets): boolean {

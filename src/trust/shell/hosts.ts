@@ -3,7 +3,7 @@ import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import { hex } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
-import { formatLeaseValue, parseLeaseValue } from "../../network/core/lease.ts";
+import { keylessValue, parseLeaseValue } from "../../network/core/lease.ts";
 import type { Server } from "../../server/server-types.ts";
 import { type KvClient, KvError, type Member } from "../../store/kv.ts";
 import { TrustError } from "../core/errors.ts";
@@ -138,8 +138,8 @@ export class Hosts {
         host.role === "server" ? [["revoked", host.id, { id: host.id, at: clock.wallMs() }]] : [];
       return [["hosts", host.name, null], ...revoked, ...(mayRetry ? [] : spendToken(state, host))];
     });
-    // A write that was admitted before the user was deleted may have added a lease. None can follow the record's deletion.
-    if (!keepsSubnet) await releaseSubnet(server.kv, host, false);
+    // A write that was admitted before the user was deleted may have added a lease or a key. None can follow the record's deletion.
+    await releaseSubnet(server.kv, host, keepsSubnet);
   }
 
   async #removeMember(host: HostRecord): Promise<void> {
@@ -168,22 +168,18 @@ export class Hosts {
 }
 
 /** Deletes the host's subnet lease. With `keepsSubnet`, it deletes only the lease's WireGuard key, which the other hosts then drop. */
-export async function releaseSubnet(
-  kv: KvClient,
-  { address }: HostRecord,
-  keepsSubnet: boolean,
-): Promise<void> {
+export async function releaseSubnet(kv: KvClient, host: HostRecord, keepsSubnet: boolean): Promise<void> {
   const prefix = utf8.encode(subnetsPrefix);
   const { kvs } = await kv.range({ key: prefix, range_end: prefixEnd(prefix) });
-  for (const { key, value, lease } of kvs) {
+  for (const { key, value, lease, mod_revision } of kvs) {
     const text = utf8.decode(value);
-    if (!isLeaseOf(address, text)) continue;
-    const attributes = parseLeaseValue(text)!;
-    if (!keepsSubnet) await kv.deleteRange({ key });
-    else if (attributes.backendType === "wireguard") {
-      const keyless = formatLeaseValue({ ...attributes, backendData: undefined, backendV6Data: undefined });
-      await kv.put({ key, value: utf8.encode(keyless), lease });
-    }
+    if (!isLeaseOf(host.address, text)) continue;
+    const keyless = keylessValue(parseLeaseValue(text)!);
+    const rewrite = keyless === null ? [] : [{ request_put: { key, value: utf8.encode(keyless), lease } }];
+    const success = keepsSubnet ? rewrite : [{ request_delete_range: { key } }];
+    const compare = [{ key, target: 2 /* MOD */, result: 0 /* EQUAL */, mod_revision }];
+    if (success.length > 0 && !(await kv.txn({ compare, success })).succeeded)
+      return releaseSubnet(kv, host, keepsSubnet);
   }
 }
 

@@ -39,3 +39,19 @@ test("and does nothing else", async (t) => {
   ];
   for (const [txn, expected] of rows) t.match(problem(txn), expected);
 });
+
+test("a worker cannot publish another host's public key", async (t) => {
+  const value = (PublicIP, PublicKey, field = "BackendData") =>
+    JSON.stringify({ PublicIP, [field]: { PublicKey } });
+  const leases = new Map([["10.5.1.0-24", value("10.0.0.1", "theirs")]]);
+  const publish = (key, field) =>
+    leaseTxnProblem(
+      { success: [put("10.5.4.0-24", value("10.0.0.4", key, field))] },
+      { address: "10.0.0.4", config, leases },
+    );
+  t.equal(publish("mine"), null);
+  for (const field of ["BackendData", "BackendV6Data"])
+    t.match(publish("theirs", field), /belongs to another host/);
+  leases.set("10.5.4.0-24", value("10.0.0.4", "mine")).set("10.5.2.0-24", value("10.0.0.2", "mine"));
+  t.equal(publish("mine"), null, "an earlier copy does not block the owner's renewal");
+});

@@ -26,3 +26,29 @@ test("a removed or replaced host loses its WireGuard key, and other hosts keep t
   t.equal(await read(1), undefined);
   t.match(`${(await read(2)).value}`, /PublicKey/);
 });
+
+test("a lease that changes meanwhile is read again", async (t) => {
+  const kv = new MemoryKv();
+  const key = Buffer.from("/coreos.com/network/subnets/10.5.1.0-24");
+  const publish = (PublicIP: string) =>
+    kv.put({
+      key,
+      value: Buffer.from(
+        JSON.stringify({ PublicIP, BackendType: "wireguard", BackendData: { PublicKey: "key" } }),
+      ),
+    });
+  for (const [writer, keepsKey] of [
+    ["192.0.2.1", false],
+    ["192.0.2.2", true],
+  ] as const) {
+    await publish("192.0.2.1");
+    const writers = [writer];
+    const txn = async (request) => {
+      for (const address of writers.splice(0)) await publish(address);
+      return kv.txn(request);
+    };
+    await releaseSubnet({ range: (request) => kv.range(request), txn }, { address: "192.0.2.1" }, true);
+    const { PublicIP, BackendData } = JSON.parse(`${(await kv.range({ key })).kvs[0].value}`);
+    t.same([PublicIP, BackendData !== undefined], [writer, keepsKey]);
+  }
+});
