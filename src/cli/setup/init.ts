@@ -76,7 +76,7 @@ async function prepare(setup: Setup, given: Arguments, terminal: Terminal): Prom
     throw usageError("--new-ca cannot be combined with --recovery-key-file");
   const recoveryKey =
     keyFile === undefined ? null : parseClusterKey(await readSecret("recovery-key-file", keyFile, terminal));
-  const networkConfig = await withEncryption(overlayChoice(given.maybe("network"), terminal), given);
+  const networkConfig = await withEncryption(overlayChoice(given, terminal), given, terminal);
   const address = given.maybe("advertise") ?? primaryAddress();
   if (address === "127.0.0.1" && given.maybe("advertise") === undefined)
     throw failure(
@@ -117,7 +117,8 @@ async function undo({ files, withService }: Setup): Promise<void> {
 }
 
 /** A restored overlay is kept unless `--network` names a range. Throws `cli.usage` at once for a malformed flag. */
-function overlayChoice(flag: string | undefined, terminal: Terminal): Founding["networkConfig"] {
+function overlayChoice(given: Arguments, terminal: Terminal): Founding["networkConfig"] {
+  const flag = given.maybe("network");
   if (flag === "off") return () => null;
   const configOf = (range: Prefix): string =>
     JSON.stringify({ Network: formatPrefix(range), Backend: { Type: "vxlan" } });
@@ -137,17 +138,22 @@ function overlayChoice(flag: string | undefined, terminal: Terminal): Founding["
   const verdict = parseNetworkConfig(configOf(range));
   if (!verdict.ok) throw usageError(`--network: ${verdict.problem}`);
   const route = collidingRoute(range, hostRoutes());
-  if (route)
-    terminal.complain(
-      `warning: --network ${flag} overlaps this host's route to ${formatPrefix(networkOf(route))}`,
-    );
-  return () => configOf(range);
+  const overlap =
+    route && `--network ${flag} overlaps this host's route to ${formatPrefix(networkOf(route))}`;
+  const rejection = `${overlap}, whose traffic an encrypted overlay would drop; choose another range`;
+  if (overlap && given.flag("encrypt")) throw failure(rejection);
+  if (overlap) terminal.complain(`warning: ${overlap}`);
+  return (stored) => {
+    if (overlap && stored !== null && isEncrypted(stored)) throw failure(rejection);
+    return configOf(range);
+  };
 }
 
 /** Selects the wireguard backend for `--encrypt`. The overlay of an encrypted snapshot stays encrypted. Throws CliError. */
 async function withEncryption(
   choose: Founding["networkConfig"],
   given: Arguments,
+  terminal: Terminal,
 ): Promise<Founding["networkConfig"]> {
   const isRequested = given.flag("encrypt");
   if (isRequested && given.maybe("network") === "off")
@@ -159,7 +165,8 @@ async function withEncryption(
     const chosen = choose(stored);
     const wasEncrypted = stored !== null && isEncrypted(stored);
     if (!isRequested && !wasEncrypted) return chosen;
-    if (problem !== null) throw failure(`the snapshot's overlay is encrypted, but ${problem}`);
+    if (problem !== null)
+      terminal.complain(`warning: this host stays out of the snapshot's encrypted overlay: ${problem}`);
     if (chosen === null && wasEncrypted) return null;
     const text = chosen ?? stored!;
     if (!parseNetworkConfig(text).ok)

@@ -12,6 +12,13 @@ export interface Claim {
 export class Claims {
   readonly #claims = new Map<string, Claim>();
 
+  /** True if a network of another name has part of this range. */
+  isTaken(name: string, range: PrefixText): boolean {
+    return [...this.#claims].some(
+      ([other, { networks }]) => other !== name && networks.some((network) => doOverlap(network, range)),
+    );
+  }
+
   /** Takes it for the network of that name, in place of what that had. If another has any of it nothing changes, and the answer says what. */
   take(name: string, claim: Claim): string | null {
     for (const [other, { devices, networks }] of this.#claims) {

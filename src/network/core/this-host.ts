@@ -1,5 +1,5 @@
 /** This host in a network: what its configuration and its external interface make of it, in the words of the backends. */
-import { type Family, families, type PerFamily, type PrefixText } from "./address.ts";
+import { type Family, families, hostPrefix, type PerFamily, type PrefixText } from "./address.ts";
 import type { BackendHost, BackendSelf } from "./backends/backend.ts";
 import { backendOf } from "./backends/table.ts";
 import type { Claim } from "./claims.ts";
@@ -62,13 +62,15 @@ function missingAddress({ networks, publicIps, external }: BackendHost): string 
  * Subnets that lie where the hosts themselves are would cut this host off from them: a route to a peer's subnet is more exact
  * than the one to the neighbours.
  */
-function overlappingLan(
-  { subnetMin, subnetMax, subnetLength, ipv6 }: NetworkConfig,
-  { name, neighbourhood }: ExternalInterface,
+export function overlappingLan(
+  { subnetMin, subnetMax, subnetLength, ipv6, backend }: NetworkConfig,
+  { name, neighbourhood, addresses }: ExternalInterface,
 ): string | null {
+  // WireGuard takes the whole range, so it also cuts off a host whose address has no link route, as in some clouds.
+  const own = backend.type === "wireguard" ? families.flatMap((family) => addresses[family] ?? []) : [];
   const last = lastAddress({ address: subnetMax, length: subnetLength });
   const last6 = ipv6 && lastAddress6({ address: ipv6.subnetMax, length: ipv6.subnetLength });
-  const lan = neighbourhood.find((text) => {
+  const lan = [...neighbourhood, ...own.map(hostPrefix)].find((text) => {
     const prefix = parsePrefix(text);
     if (prefix) return networkOf(prefix).address <= last && lastAddress(prefix) >= subnetMin;
     const prefix6 = parsePrefix6(text);

@@ -31,12 +31,24 @@ export interface Coverage {
   readonly tunnels?: readonly Tunnel[];
   /** Told when `masquerades` has another answer. */
   readonly changed: () => void;
+  /** Called after a check that gave `enforcement` a new result. */
+  readonly checked?: () => void;
+}
+
+/** The state of the rules against unencrypted packets. */
+export interface Enforcement {
+  /** Null if they are installed. */
+  readonly problem: string | null;
+  /** The number of consecutive checks that failed. */
+  readonly failures: number;
 }
 
 export class Firewall {
   readonly #options: FirewallOptions;
   readonly #modules: FirewallModules;
   readonly #coverage = new Map<string, Coverage>();
+  readonly #checked = new WeakSet<Coverage>();
+  #enforcement: Enforcement = { problem: null, failures: 0 };
   #subscription: { close(): void } | null = null;
   #timer: Timer | null = null;
   #due = Instant(Number.POSITIVE_INFINITY);
@@ -59,6 +71,12 @@ export class Firewall {
   cover(name: string, coverage: Coverage): void {
     this.#coverage.set(name, coverage);
     this.#wake(0);
+  }
+
+  /** Null until the latest coverage of that network has been checked. */
+  enforcement(name: string): Enforcement | null {
+    const coverage = this.#coverage.get(name);
+    return coverage && this.#checked.has(coverage) ? this.#enforcement : null;
   }
 
   /** Whether packets to the outside get this host's address; null until that is known. A look that fails leaves the last answer. */
@@ -100,8 +118,9 @@ export class Firewall {
     this.#looking = true;
     this.#stale = false;
     this.#subscription ??= firewall.onChange(() => this.#notified());
-    const networks = [...this.#coverage.values()].flatMap((coverage) => coverage.networks);
-    const tunnels = [...this.#coverage.values()].flatMap((coverage) => coverage.tunnels ?? []);
+    const covered = [...this.#coverage.values()];
+    const networks = covered.flatMap((coverage) => coverage.networks);
+    const tunnels = covered.flatMap((coverage) => coverage.tunnels ?? []);
     const rules = desiredRules(networks, this.#options);
     const verdict = await firewall.keep(
       tunnels.length > 0 ? { ...rules, plaintext: plaintextRules(tunnels) } : rules,
@@ -113,6 +132,15 @@ export class Firewall {
     if (networks.length > 0) this.#answer(verdict.masquerades ?? this.#masquerades ?? false);
     if (this.#stale) this.#notified();
     else this.#wake(verdict.problem === null ? firewall.checkMs : Math.min(this.#pauseMs, firewall.checkMs));
+    this.#noteEnforcement(covered, verdict.plaintextProblem ?? null);
+  }
+
+  #noteEnforcement(covered: readonly Coverage[], problem: string | null): void {
+    const isSame = problem === null && this.#enforcement.problem === null;
+    this.#enforcement = { problem, failures: problem === null ? 0 : this.#enforcement.failures + 1 };
+    const affected = covered.filter((coverage) => !isSame || !this.#checked.has(coverage));
+    for (const coverage of covered) this.#checked.add(coverage);
+    for (const { checked } of affected) checked?.();
   }
 
   #judge({ mended, problem, obstacle }: FirewallVerdict): void {

@@ -18,8 +18,9 @@ import type { BackendHost, BackendNeed } from "../core/backends/backend.ts";
 import type { Claims } from "../core/claims.ts";
 import { type ConfigVerdict, type NetworkConfig, parseNetworkConfig } from "../core/config.ts";
 import type { Explanation } from "../core/explain.ts";
+import { formatIpv4, overlaps } from "../core/ipv4.ts";
 import type { ExternalChoice, ExternalVerdict, KernelPort } from "../core/kernel-port.ts";
-import type { Subnets } from "../core/lease.ts";
+import type { SubnetLease, Subnets } from "../core/lease.ts";
 import { needsRestart } from "../core/live-config.ts";
 import { copyProblem } from "../core/own-lease.ts";
 import { previousSubnets } from "../core/subnet-env.ts";
@@ -27,7 +28,7 @@ import { claimOf, deviceKindsOf, type HostVerdict, subnetsOf, thisHost } from ".
 import { SubnetEnvFile } from "../host/subnet-env-file.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
 import type { SubnetFile } from "./data-plane.ts";
-import { Exclusion } from "./exclusion.ts";
+import { Exclusion, type ExclusionModules } from "./exclusion.ts";
 import type { Firewall } from "./firewall.ts";
 import { NetworkKeys } from "./keys.ts";
 import { LeaseStore } from "./lease-store.ts";
@@ -39,6 +40,8 @@ import { StoreView } from "./store-view.ts";
 
 /** Pause before the external interface is looked for again. */
 const externalRetryMs = 1_000;
+/** Failed firewall checks after which a host leaves an encrypted overlay that it is already in. One may be a timeout. */
+const firewallFailuresMax = 3;
 
 export interface NetworkOptions {
   /** Tells it from others of this process; default `default`. */
@@ -106,8 +109,10 @@ class Network implements NetworkModule {
   #exclusion: Exclusion | null = null;
   /** Identifies the latest request to rotate the WireGuard keys. */
   #rotation: string | null = null;
-  /** The subnets that this host gave up because it could not encrypt. */
-  #released: Subnets | null = null;
+  /** What this host gave up because it could not encrypt. */
+  #released: { readonly config: NetworkConfig; readonly subnets: Subnets } | null = null;
+  /** Public IPs inside an encrypted network's range. They outlast their leases, which excluded hosts delete. */
+  readonly #hosts = new Set<AddressText>();
   #hasLeft = false;
   #timer: Timer | null = null;
   #problems = { store: null as string | null, config: null as string | null, lease: null as string | null };
@@ -201,6 +206,21 @@ class Network implements NetworkModule {
   #leased(name: string | undefined, isOther: boolean): void {
     if (isOther) this.#overlay?.plane?.wake(name);
     this.#overlay?.changed(name);
+    const leases = name === undefined ? this.#view.leases() : [this.#view.known(name).lease];
+    if (this.#noteHosts(leases) && this.#exclusion) this.#follow();
+  }
+
+  /** Returns true if the firewall has another address to exempt. */
+  #noteHosts(leases: readonly (SubnetLease | null)[]): boolean {
+    if (this.#wanted?.backend.type !== "wireguard") return false;
+    const ranges = [this.#wanted, this.#overlay?.config].flatMap((config) => config?.network ?? []);
+    const before = this.#hosts.size;
+    for (const address of leases.flatMap((lease) => lease?.attributes.publicIp ?? []))
+      if (ranges.some((range) => overlaps(range, { address, length: 32 })))
+        this.#hosts.add(formatIpv4(address));
+    if (this.#hosts.size === before) return false;
+    if (!this.#exclusion) this.#overlay?.exemptHosts();
+    return true;
   }
 
   #rotated(id: string): void {
@@ -234,44 +254,72 @@ class Network implements NetworkModule {
   #follow(): void {
     const overlay = this.#overlay;
     if (this.#scope.signal.aborted || this.#hasLeft || !this.#wanted) return;
-    const restart = overlay?.subnets ? needsRestart(this.#wanted, overlay.subnets) : null;
+    this.#noteHosts(this.#view.leases());
+    const mustEncrypt =
+      this.#wanted.backend.type === "wireguard" && overlay?.config.backend.type !== "wireguard";
+    const held = overlay?.subnets ?? (mustEncrypt ? this.#released?.subnets : null);
+    const restart = held ? needsRestart(this.#wanted, held) : null;
     if (restart !== null && restart !== this.#restart)
       this.#modules.logger.warn({ problem: restart }, "network configuration change requires a restart");
     this.#restart = restart;
-    const config = restart !== null && overlay ? overlay.config : this.#wanted;
-    const verdict = this.#findHost(config);
-    const isExcluded = this.#failClosed(config, verdict.ok);
+    const config = restart !== null && overlay && !mustEncrypt ? overlay.config : this.#wanted;
+    const found = this.#findHost(config);
+    const obstacle = found.ok ? (mustEncrypt ? restart : null) : found.problem;
+    const { problem, isExcluded } = this.#failClosed(config, obstacle);
     const cause = isExcluded ? "this host stays out of the encrypted overlay: " : "";
-    this.#report("config", verdict.ok ? null : cause + verdict.problem);
-    if (!verdict.ok) this.#followLater();
-    else if (!overlay || !isSame(overlay, config, verdict.host)) this.#begin(config, verdict.host);
+    this.#report("config", problem === null ? null : cause + problem);
+    if (!found.ok || problem !== null) this.#followLater();
+    else if (!overlay || !isSame(overlay, config, found.host)) this.#begin(config, found.host);
   }
 
-  /** An encrypted network never keeps another backend. Returns true if this host cannot encrypt, and has left the network. */
-  #failClosed(config: NetworkConfig, canJoin: boolean): boolean {
+  /**
+   * An encrypted network never keeps another backend, and never runs without its drop rules. `obstacle` is any other reason not to
+   * join. Returns the reason that applies, and whether this host has left the network.
+   */
+  #failClosed(
+    config: NetworkConfig,
+    obstacle: string | null,
+  ): { problem: string | null; isExcluded: boolean } {
     const overlay = this.#overlay;
-    const isEncrypted = config.backend.type === "wireguard";
-    if (!isEncrypted || overlay?.config.backend.type === "wireguard") {
+    const { firewall } = this.#modules;
+    const { backend } = config;
+    const hasTunnel = overlay?.config.backend.type === "wireguard";
+    const failures = (): number => firewall?.enforcement(this.#name)?.failures ?? 0;
+    if (backend.type !== "wireguard" || (hasTunnel && failures() < firewallFailuresMax)) {
       this.#exclusion = null;
-      return false;
+      return { problem: obstacle, isExcluded: false };
     }
-    const modules = { ...this.#modules, store: this.#store, territoryFile: this.#territoryFile };
-    const exclusion = this.#exclusion ?? new Exclusion({ name: this.#name }, modules);
-    this.#exclusion = canJoin ? null : exclusion;
+    const exclusion = this.#exclusion ?? new Exclusion({ name: this.#name }, this.#sharedModules());
     const found = this.#findExternal();
     const external = found.ok ? found.external : overlay?.host.external;
-    if (external) exclusion.block(config, external, overlay?.subnets ?? this.#previous());
-    // A host that is still waiting for its key or its interface keeps its lease, unless it would go on sending plain text.
-    const isWaiting = this.#preparation.isPending || (!found.ok && !overlay);
-    if (canJoin || isWaiting) return false;
+    const former = overlay?.config ?? this.#released?.config;
+    const configs =
+      former && !isDeepStrictEqual({ ...former, backend }, config)
+        ? [config, { ...former, backend }]
+        : [config];
+    const rejection = firewall?.enforcement(this.#name)?.problem;
+    if (external) exclusion.block(configs, external, overlay?.subnets ?? this.#previous());
+    const isUnchecked = firewall?.enforcement(this.#name) === null;
+    const rulesProblem = rejection ? `cannot drop unencrypted packets: ${rejection}` : null;
+    const problem =
+      rulesProblem ?? obstacle ?? (isUnchecked ? "the firewall rules are being installed" : null);
+    this.#exclusion = problem === null ? null : exclusion;
+    // A host that is still waiting for its key, its rules or its interface keeps its lease, unless it would go on sending plain text.
+    const isWaiting = obstacle === null || this.#preparation.isPending || (!found.ok && !overlay);
+    if (isWaiting && !rejection) return { problem, isExcluded: false };
     overlay?.close();
-    this.#released = overlay?.subnets ?? this.#released;
+    if (overlay?.subnets) this.#released = { config: overlay.config, subnets: overlay.subnets };
     this.#overlay = null;
     this.#report("lease", null);
     exclusion.clear(config, overlay?.plane?.territories ?? []);
     const publicIp = this.#options.publicIps?.ipv4 ?? external?.addresses.ipv4;
     if (publicIp) exclusion.release(publicIp);
-    return true;
+    return { problem, isExcluded: true };
+  }
+
+  #sharedModules(): NetworkModules & ExclusionModules {
+    const own = { store: this.#store, territoryFile: this.#territoryFile, hosts: this.#hosts };
+    return { ...this.#modules, ...own, checked: () => this.#follow() };
   }
 
   #followLater(): void {
@@ -290,10 +338,8 @@ class Network implements NetworkModule {
       previous: this.#overlay ? null : this.#previous(),
     };
     const modules = {
-      ...this.#modules,
-      store: this.#store,
+      ...this.#sharedModules(),
       subnetFile: this.#subnetFile,
-      territoryFile: this.#territoryFile,
       leases: () => this.#view.leases(),
       known: (name: string) => this.#view.known(name),
       problem: (problem: string | null) => this.#report("lease", problem),
@@ -347,7 +393,7 @@ class Network implements NetworkModule {
   /** A file that cannot be read is as good as none; writing it will tell. */
   #previous(): Subnets | null {
     try {
-      return this.#released ?? previousSubnets(this.#subnetFile.read() ?? "");
+      return this.#released?.subnets ?? previousSubnets(this.#subnetFile.read() ?? "");
     } catch {
       return null;
     }

@@ -4,7 +4,7 @@
  * until the new one is set.
  */
 import type { Clock, Logger, Random } from "../../base/ports.ts";
-import { families } from "../core/address.ts";
+import { type AddressText, families } from "../core/address.ts";
 import type { BackendHost, BackendSelf } from "../core/backends/backend.ts";
 import { backendOf } from "../core/backends/table.ts";
 import type { NetworkConfig } from "../core/config.ts";
@@ -42,6 +42,10 @@ export interface OverlayModules {
   /** Absent: the host's firewall is not touched. */
   readonly firewall?: Firewall;
   readonly leases: () => readonly SubnetLease[];
+  /** Hosts' addresses that the firewall must not drop. */
+  readonly hosts: ReadonlySet<AddressText>;
+  /** The firewall has checked the rules of an encrypted network. */
+  readonly checked: () => void;
   readonly known: SubnetSink["known"];
   /** What is wrong about the lease; null when all is well. */
   readonly problem: (problem: string | null) => void;
@@ -58,6 +62,7 @@ export class Overlay {
   #plane: DataPlane | null;
   /** Those of the former overlay until we have a lease: containers have addresses in them. */
   #subnets: Subnets | null;
+  #self: BackendSelf | null = null;
 
   /** Begins at once. `former` ends, and hands over what it has. */
   constructor(options: OverlayOptions, modules: OverlayModules, former: Overlay | null) {
@@ -108,6 +113,11 @@ export class Overlay {
     if (name === undefined || name === watchedName(this.#driver.manager)) this.#driver.observe();
   }
 
+  /** Call after `hosts` has changed. */
+  exemptHosts(): void {
+    if (this.#self) this.#cover(this.#self);
+  }
+
   /** The store was restored from a backup, which may be older than our lease. */
   setBack(): void {
     this.#driver.setBack();
@@ -130,6 +140,7 @@ export class Overlay {
     this.#modules.logger.info({ subnet, ...(subnet6 ? { subnet6 } : {}), reason }, "subnet leased");
     this.#subnets = subnets;
     const self = selfOf(host, subnets);
+    this.#self = self;
     this.#cover(self);
     const [before, mtu] = [this.#plane?.mtu ?? 0, backendOf(config.backend).mtu(config.backend, self)];
     if (mtu < before)
@@ -153,7 +164,9 @@ export class Overlay {
         this.config,
         external,
         families.flatMap((family) => subnets[family] ?? []),
+        this.#modules.hosts,
       ),
+      ...(this.config.backend.type === "wireguard" && { checked: this.#modules.checked }),
       changed: () => this.#plane?.wake(),
     });
   }

@@ -5,7 +5,15 @@
  * Inbound rules run before destination NAT. Requests to a published port and replies to masqueraded connections still carry the host's own
  * address there, so they do not match.
  */
-import { doOverlap, type Family, isWithin, type PrefixText } from "../address.ts";
+import {
+  type AddressText,
+  doOverlap,
+  type Family,
+  hostPrefix,
+  isWithin,
+  type PrefixText,
+  prefixParts,
+} from "../address.ts";
 import { wireguardDeviceName } from "../backends/wireguard.ts";
 import type { NetworkConfig } from "../config.ts";
 import { formatPrefix, Ipv4 } from "../ipv4.ts";
@@ -23,14 +31,17 @@ export interface Tunnel {
   readonly external: string;
 }
 
-/** Empty unless the network is encrypted. `subnets` are this host's, of either family. */
+/** Empty unless the network is encrypted. `subnets` are this host's, of either family. The external link and `hosts` are never dropped. */
 export function tunnelsOf(
   config: NetworkConfig,
-  external: Pick<ExternalInterface, "name" | "neighbourhood">,
+  external: Pick<ExternalInterface, "name" | "neighbourhood" | "addresses">,
   subnets: readonly PrefixText[],
+  hosts: Iterable<AddressText> = [],
 ): Tunnel[] {
   const { backend, ipv6 } = config;
   if (backend.type !== "wireguard") return [];
+  const addresses = [...Object.values(external.addresses), ...hosts].filter((address) => address !== null);
+  const exempt = [...external.neighbourhood, ...addresses.map(hostPrefix)];
   const tunnel = (family: Family, network: PrefixText, pool: Pool): Tunnel => {
     const subnetSize = 1n << BigInt(widths[family] - pool.subnetLength);
     const [start, first] = [BigInt(pool.network.address), BigInt(pool.subnetMin)];
@@ -43,7 +54,10 @@ export function tunnelsOf(
       external.neighbourhood.some((lan) => doOverlap(lan, network));
     return {
       device: wireguardDeviceName(backend, family),
-      ranges: isShared ? prefixesBetween(family, first, end) : [network],
+      ranges: exempt.reduce(
+        (ranges, hole) => ranges.flatMap((range) => without(family, range, hole)),
+        isShared ? prefixesBetween(family, first, end) : [network],
+      ),
       subnet: subnets.find((subnet) => isWithin(subnet, network)) ?? null,
       external: external.name,
     };
@@ -62,6 +76,21 @@ interface Pool {
 }
 
 const widths = { ipv4: 32, ipv6: 128 } as const;
+
+function without(family: Family, range: PrefixText, hole: PrefixText): PrefixText[] {
+  if (!doOverlap(range, hole)) return [range];
+  const [[first, end], [holeFirst, holeEnd]] = [boundsOf(range), boundsOf(hole)];
+  return [...prefixesBetween(family, first, holeFirst), ...prefixesBetween(family, holeEnd, end)];
+}
+
+/** The first address of a prefix, and the one after its last. */
+function boundsOf(prefix: PrefixText): [bigint, bigint] {
+  const { address, length } = prefixParts(prefix)!;
+  const size = 1n << BigInt(8 * address.length - length);
+  const value = address.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+  const first = value - (value % size);
+  return [first, first + size];
+}
 
 /** The fewest prefixes that cover the addresses from `first` up to, but not including, `end`. */
 function prefixesBetween(family: Family, first: bigint, end: bigint): PrefixText[] {
@@ -99,23 +128,42 @@ export function plaintextRules(tunnels: readonly Tunnel[]): PlaintextRules {
   };
 }
 
-/** The containers' bridge can have any name, so the route to the source identifies it. */
-function fromContainers({ subnet }: Tunnel): Rule[] {
+/** Keeps the drop rules where the kernel has no reverse path match. Other local interfaces can then use the containers' addresses. */
+export function withoutReversePath({ inbound, outbound }: PlaintextRules): PlaintextRules {
+  const relax = ({ reversePath, ...rest }: Rule): Rule =>
+    reversePath ? { ...rest, comment: `${rest.comment}, any interface` } : rest;
+  return { inbound: inbound.map(relax), outbound };
+}
+
+/** The containers' bridge can have any name, so the route to the source identifies it, unless that is the default route. */
+function fromContainers({ subnet, ranges, external }: Tunnel): Rule[] {
   if (subnet === null) return [];
-  const own = rule(`containers in ${subnet}`, { source: within(subnet), reversePath: true }, "return");
-  if (familyOf(subnet) === "ip") return [own];
+  const own = [
+    ...partsWithin(subnet, ranges).map((part) =>
+      rule(`unencrypted from ${part} on ${external}`, { source: within(part), input: external }, "drop"),
+    ),
+    rule(`containers in ${subnet}`, { source: within(subnet), reversePath: true }, "return"),
+  ];
+  if (familyOf(subnet) === "ip") return own;
   const discovery = { source: within("fe80::/10"), destination: within(subnet), icmpv6: true } as const;
-  return [own, rule(`neighbour discovery in ${subnet}`, discovery, "return")];
+  return [...own, rule(`neighbour discovery in ${subnet}`, discovery, "return")];
 }
 
 /** Without a bridge and a tunnel, the host's own subnet would follow the default route too. */
-function toContainers({ subnet, external }: Tunnel): Rule[] {
+function toContainers({ subnet, ranges, external }: Tunnel): Rule[] {
   if (subnet === null) return [];
-  const destination = within(subnet);
   return [
-    rule(`unencrypted to ${subnet} on ${external}`, { destination, output: external }, "drop"),
-    rule(`containers in ${subnet}`, { destination }, "return"),
+    ...partsWithin(subnet, ranges).map((part) =>
+      rule(`unencrypted to ${part} on ${external}`, { destination: within(part), output: external }, "drop"),
+    ),
+    rule(`containers in ${subnet}`, { destination: within(subnet) }, "return"),
   ];
+}
+
+function partsWithin(subnet: PrefixText, ranges: readonly PrefixText[]): PrefixText[] {
+  return ranges.some((range) => isWithin(subnet, range))
+    ? [subnet]
+    : ranges.filter((range) => isWithin(range, subnet));
 }
 
 function rule(comment: string, match: Partial<Rule>, verdict: Rule["verdict"]): Rule {

@@ -11,6 +11,8 @@ export interface FirewallVerdict {
   readonly obstacle: string | null;
   /** Whether the rules of the masquerade are in force; null if that could not be found out. */
   readonly masquerades: boolean | null;
+  /** Why the rules against unencrypted packets could not be installed. */
+  readonly plaintextProblem?: string | undefined;
 }
 
 export interface FirewallPort {

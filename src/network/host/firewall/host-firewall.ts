@@ -61,11 +61,18 @@ export class HostFirewall implements FirewallPort {
     let masquerades: boolean | null = rules.masquerade.length > 0;
     // First what takes no program.
     for (const place of this.#switches) await attempt(place);
+    const before = problems.length;
     if (rules.plaintext || this.#mayDropPlaintext) {
       this.#mayDropPlaintext = rules.plaintext !== undefined;
       for (const place of plaintextPlaces(tools)) if (!(await attempt(place))) this.#mayDropPlaintext = true;
     }
-    for (const place of masqueradePlaces(tools)) if (!(await attempt(place))) masquerades = null;
+    let plaintextProblem = problems[before];
+    for (const place of masqueradePlaces(tools)) {
+      if (await attempt(place)) continue;
+      const fallback = rules.plaintext && place.fallback;
+      if (fallback) plaintextProblem ??= problems.at(-1);
+      if (!fallback || !(await attempt(fallback))) masquerades = null;
+    }
     await Promise.all(forwardPlaces(tools).map(attempt));
     const former = formerPlaces(tools);
     // The programs of a host change rarely, and then by more than nothing.
@@ -73,7 +80,13 @@ export class HostFirewall implements FirewallPort {
     this.#tidied = former.length;
     // A repair is followed by another look, since the kernel tells of it. That one has the time.
     if (mended.length === 0) this.#obstacle = await this.#findObstacle(rules);
-    return { mended, problem: problems[0] ?? null, obstacle: this.#obstacle, masquerades };
+    return {
+      mended,
+      problem: problems[0] ?? null,
+      obstacle: this.#obstacle,
+      masquerades,
+      ...(rules.plaintext && plaintextProblem && { plaintextProblem }),
+    };
   }
 
   /** Looks into every table that drops forwarded packets: there are few, if any. */

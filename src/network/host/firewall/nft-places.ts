@@ -1,26 +1,38 @@
 /** The overlay's rules in nftables: the masquerade in our own table, and the way through FORWARD where iptables has one. */
 import { dockerChain, forwardGate, type Gate, repairGate, rulesAt } from "../../core/firewall/gate.ts";
 import { calledChains, readNftGate, repairNftGate } from "../../core/firewall/nft-gate.ts";
-import type { NftListing } from "../../core/firewall/nft-json.ts";
+import { commentsOf, type NftListing } from "../../core/firewall/nft-json.ts";
 import { ownTable, ownTableFits, replaceOwnTable } from "../../core/firewall/own-table.ts";
-import { type Family, rulesFor } from "../../core/firewall/rules.ts";
+import { withoutReversePath } from "../../core/firewall/plaintext.ts";
+import { type Family, type Ruleset, rulesFor } from "../../core/firewall/rules.ts";
 import { NftError } from "../nft/errors.ts";
 import type { Nft } from "../nft/nft.ts";
 import type { RulePlace } from "./rule-place.ts";
 
 /** Our table. */
 export function nftMasquerade(nft: Nft): RulePlace {
-  return {
-    name: "masquerade",
-    async keep({ masquerade, plaintext }) {
-      if (ownTableFits(await listOwnTable(nft), masquerade, plaintext)) return false;
-      await nft.apply(
-        `set masquerade${plaintext ? " and encryption" : ""} rules`,
-        replaceOwnTable(masquerade, plaintext),
-      );
-      return true;
-    },
+  const keep = async ({
+    masquerade,
+    plaintext,
+  }: Pick<Ruleset, "masquerade" | "plaintext">): Promise<boolean> => {
+    if (ownTableFits(await listOwnTable(nft), masquerade, plaintext)) return false;
+    await nft.apply(
+      `set masquerade${plaintext ? " and encryption" : ""} rules`,
+      replaceOwnTable(masquerade, plaintext),
+    );
+    return true;
   };
+  const keepMasquerade = async ({ masquerade, plaintext }: Ruleset): Promise<boolean> => {
+    try {
+      return await keep({ masquerade, ...(plaintext && { plaintext: withoutReversePath(plaintext) }) });
+    } catch (error) {
+      if (!(error instanceof NftError)) throw error;
+      // Drop rules that are in force are never given up for masquerading.
+      if (commentsOf((await listOwnTable(nft)) ?? [], "plaintext_out").length > 0) throw error;
+      return keep({ masquerade });
+    }
+  };
+  return { name: "masquerade", keep, fallback: { name: "masquerade", keep: keepMasquerade } };
 }
 
 /** A table that cannot even be listed is none of our making. */

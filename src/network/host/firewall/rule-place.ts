@@ -6,4 +6,6 @@ export interface RulePlace {
   readonly name: string;
   /** Resolves with whether something had to be mended. Throws an operating error. */
   keep(rules: Ruleset): Promise<boolean>;
+  /** Set where masquerading and the rules against unencrypted packets share a transaction: installs what it can after `keep` failed. */
+  readonly fallback?: RulePlace;
 }
