@@ -23,6 +23,12 @@ test("hosts that cannot encrypt", { skip }, async (t) => {
 
   await rejects(server, "agent init --encrypt", /cannot encrypt the overlay: .*modprobe wireguard/);
   t.match(await attempt(server, "agent init --encrypt --network off"), { code: 2 });
+  const lan = server.ip.replace(/\d+\.\d+$/, "0.0/16");
+  await rejects(
+    server,
+    `agent init --encrypt --network ${lan}`,
+    /overlaps this host's route.*choose another range/,
+  );
   await run(server, "agent init --network 10.200.0.0/16");
   const token = await run(server, "agent token create --role worker");
   await run(worker, `agent join ${token}`);
@@ -67,10 +73,17 @@ test("hosts that cannot encrypt", { skip }, async (t) => {
   await publish("B");
   t.match(await rotation, { code: 0, stdout: /10\.200\.200\.0\/24 +rotated +BBB/ });
 
+  await run(server, "agent snapshot save backup.db");
   await run(worker, "agent reset");
   t.notMatch(await run(worker, "nft list ruleset"), /argosy/, "reset removes the rules");
   await configure("vxlan");
   await run(spare, `agent join ${token}`);
   await overlayCarries(server, spare);
   t.match(await run(spare, "agent leave"), /has handed over its units/, "leave finds the local socket");
+
+  await run(server, "agent reset --force");
+  t.match(await attempt(server, "agent init --from-snapshot backup.db --new-ca --network off"), {
+    code: 0,
+    stderr: /warning: this host stays out of the snapshot's encrypted overlay/,
+  });
 });

@@ -413,3 +413,21 @@ for (const tool of ["nft", "iptables"]) {
     for (const { peer } of families) await until(t, "with another backend it does", () => box.reaches(peer));
   });
 }
+
+test("masquerading and the drop rules survive a kernel without fib", { skip: whyNot() }, async (t) => {
+  const path = mkdtempSync(join(tmpdir(), "argosy-no-fib-"));
+  const host = new Place("nofib");
+  t.teardown(() => {
+    rmSync(path, { recursive: true });
+    run(`ip netns del ${host.namespace}`);
+  });
+  const script = `#!/bin/sh\nsed 's/"fib"/"unknown"/g' | ${run("which nft").trim()} "$@"\n`;
+  writeFileSync(join(path, "nft"), script, { mode: 0o755 });
+  const agent = host.keep({ path, mode: "encrypted" });
+  t.match(await firstWords(agent), /^true .*set masquerade and encryption rules/);
+  agent.stdin.end();
+  await once(agent, "exit");
+  const rules = host.run("nft list table inet argosy");
+  t.match(rules, /masquerade fully-random/);
+  t.match(rules, /ip daddr 10.5.0.0\/16 drop/);
+});
