@@ -5,6 +5,7 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import * as esbuild from "esbuild";
+import { bundleDashboard } from "./dashboard.ts";
 import { compileEagerly, staticImports } from "./eager-modules.ts";
 import { type Arch, platform, root } from "./platform.ts";
 import { sha256 } from "./runtime/content-file.ts";
@@ -76,7 +77,7 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
 }
 
 async function bundleAssets({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {
-  const assets: Record<string, string> = {};
+  const assets = await bundleDashboard(outfile);
   for (const entry of globSync("src/**/{*.lazy,worker}.ts", { cwd: root }).sort()) {
     const name = entry.endsWith("/worker.ts") ? `${basename(dirname(entry))}.worker.ts` : basename(entry);
     if (name in assets)

@@ -6,7 +6,13 @@ import { root } from "./platform.ts";
 /** Where a build says what it is doing: one line each. */
 export type Report = (line: string) => void;
 
-const patterns = ["src/**/*.ts", "build/**/*.ts", "package.json", "package-lock.json", "sea-config.json"];
+const patterns = [
+  "src/**/*.{ts,tsx,css,html,svg}",
+  "build/**/*.ts",
+  "package.json",
+  "package-lock.json",
+  "sea-config.json",
+];
 
 /** SHA-256 over all that the executable is made from. */
 export async function sourceDigest(): Promise<string> {

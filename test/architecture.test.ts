@@ -14,7 +14,7 @@ const root = fileURLToPath(new URL("../", import.meta.url));
 /** The folders of src/, highest first. A folder may import those of later levels. `main` is src/main.ts. */
 const levels = [
   ["main"],
-  ["cli"],
+  ["cli", "ui"],
   ["agent"],
   ["services", "trust"],
   ["server", "supervisor"],
@@ -143,7 +143,7 @@ const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
 const bundled = JSON.parse(await readFile(join(root, "build/bundled/package.json"), "utf8"));
 const dependencies = Object.keys(bundled.dependencies);
 const sources = new Map<string, string>();
-for await (const path of glob("src/**/*.ts", { cwd: root })) {
+for await (const path of glob("src/**/*.{ts,tsx}", { cwd: root })) {
   sources.set(path.replaceAll(sep, "/"), await readFile(join(root, path), "utf8"));
 }
 

@@ -2,6 +2,7 @@
 
 import type { FastifyInstance } from "fastify";
 import { clientHttp } from "../api/client-http.ts";
+import { dashboardRoutes } from "../api/dashboard.ts";
 import { ClientListener } from "../api/listener.ts";
 import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
 import { opsPlugin } from "../api/ops/plugin.ts";
@@ -33,7 +34,7 @@ import { accessOf, registerGateway } from "./gateway.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import { opsOf } from "./ops.ts";
 import { refuseCertified } from "./refuse-certified.ts";
-import { guardHttp } from "./route-permissions.ts";
+import { describeCaller, guardHttp } from "./route-permissions.ts";
 import type { StatusSource } from "./status-document.ts";
 import type { UnitsOfAgent } from "./units-of-agent.ts";
 import { openV2 } from "./v2.ts";
@@ -96,11 +97,11 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
   const networks = new Map(places.map(({ name, prefix }) => [name, prefix]));
   if (!security) {
     const guard = server?.httpAuthority ?? new RemoteAuthority({ ...modules, uncertified });
-    http.addHook(
-      "onRequest",
-      guardHttp({ networkPrefix, certificateUser: certificateUserOf(config.tls) }, guard),
-    );
+    const options = { networkPrefix, certificateUser: certificateUserOf(config.tls) };
+    http.addHook("onRequest", guardHttp(options, guard));
+    http.get("/argosy/v1/whoami", (request) => describeCaller(request, options, guard));
   }
+  dashboardRoutes(http, access);
   await http.register(opsPlugin({ ...opsOf(modules), etcdVersion: config.etcdVersion }));
   await http.register(
     agentApi({ networkPrefix, networks }, { kv, status: modules.status, network: modules.network }),

@@ -4,6 +4,7 @@
  * not named here is for root. Judged by the route that the router found, never by the text of the URL.
  *
  *   health, metrics, version, debug variables    open, as with etcd
+ *   the dashboard's files                        open; they hold no data
  *   JSON gateway, v2 API                         know their callers themselves
  *   POST /argosy/v1/machines/ID/report           for agents: who reports gets units, with all that is in their files
  *   GET /argosy/v1/host-logs/NAME                for agents, which merge the logs of all hosts
@@ -12,6 +13,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from "fastify";
+import type { Caller } from "../api/dashboard.ts";
 import type { HttpGuard, HttpKeys, HttpNeed, HttpVerdict } from "../api/http-guard.ts";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
 import { networkConfigKey } from "../network/api/network-config.ts";
@@ -20,7 +22,7 @@ import { registryPrefix } from "../units/core/registry.ts";
 
 const reading: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 const openRoutes =
-  /^\/(?:(?:v3|v3beta|v3alpha|v2)\/|(?:version|health|metrics|debug\/vars)$|(?:livez|readyz)(?:\/|$))/;
+  /^\/(?:(?:v3|v3beta|v3alpha|v2)\/|(?:version|health|metrics|debug\/vars)$|(?:livez|readyz|ui)(?:\/|$))/;
 const reportRoute = "/argosy/v1/machines/:id/report";
 const forwardRoute = "/argosy/v1/engine/services";
 const serviceReads = [
@@ -34,23 +36,49 @@ const serviceReads = [
 const checkRoute = "/argosy/v1/network/check";
 const fleetRoutes = /^\/(?:fleet\/v1|v1-alpha)(?:\/|$)/;
 
-/** A hook for the root instance. `networkPrefix` is the path of the overlay's keys. */
-export function guardHttp(
-  options: { networkPrefix: string; certificateUser?: (request: IncomingMessage) => string | null },
-  guard: HttpGuard,
-): onRequestAsyncHookHandler {
+interface GuardOptions {
+  /** The path of the overlay's keys. */
+  readonly networkPrefix: string;
+  readonly certificateUser?: (request: IncomingMessage) => string | null;
+}
+
+/** A hook for the root instance. */
+export function guardHttp(options: GuardOptions, guard: HttpGuard): onRequestAsyncHookHandler {
   const needOf = needs(options);
   return async (request, reply) => {
     const need = needOf(request.method, request.routeOptions.url);
     if (need === null) return;
-    // A relayed request arrives with the certificate of the worker, not of its client.
-    const isRelayed = request.headers[relayedHeader] !== undefined;
-    const verdict = await guard.judge(need, request.headers.authorization, {
-      certificateUser: isRelayed ? null : (options.certificateUser?.(request.raw) ?? null),
-      address: request.socket.remoteAddress,
-    });
+    const verdict = await authorize(need, request, options, guard);
     if (!verdict.ok) await refuse(request, reply, verdict);
   };
+}
+
+/** Without `agent init` there are two roles: root changes everything, and other users nothing. */
+export async function describeCaller(
+  request: FastifyRequest,
+  options: GuardOptions,
+  guard: HttpGuard,
+): Promise<Caller> {
+  const { ok } = await authorize({ type: "probe" }, request, options, guard);
+  return {
+    user: null,
+    role: ok ? "admin" : "viewer",
+    keyPrefixes: ok ? [""] : [registryPrefix, `${options.networkPrefix}/`],
+  };
+}
+
+function authorize(
+  need: HttpNeed,
+  request: FastifyRequest,
+  options: GuardOptions,
+  guard: HttpGuard,
+): Promise<HttpVerdict> {
+  // A relayed request arrives with the certificate of the worker, not of its client.
+  const isRelayed = request.headers[relayedHeader] !== undefined;
+  return guard.judge(need, request.headers.authorization, {
+    certificateUser: isRelayed ? null : (options.certificateUser?.(request.raw) ?? null),
+    address: request.socket.remoteAddress,
+  });
 }
 
 /** What the caller of a route needs; null: nothing. `route` is undefined where there is none. */
@@ -63,6 +91,7 @@ export function needs(options: {
   const read = (keys: readonly HttpKeys[], agents = false): HttpNeed => ({ type: "read", keys, agents });
   const byRoute: ReadonlyMap<string, HttpNeed> = new Map([
     ["/argosy/v1/status", read([fleet, network])],
+    ["/argosy/v1/whoami", read([fleet, network])],
     ["/argosy/v1/network/config", read([config])],
     ["/argosy/v1/network", read([network])],
     ["/argosy/v1/network/leases", read([network])],

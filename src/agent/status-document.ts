@@ -60,6 +60,17 @@ export interface MachineStatus {
   readonly lastReportMs: number;
   /** How many units are assigned to it. */
   readonly units: number;
+  /** What replicas may reserve. Absent on a host that runs none. */
+  readonly capacity?: Resources | undefined;
+  /** What its replicas reserve with CPU= and Memory=. Absent from the status of release 0.1.0, like `draining`. */
+  readonly reserved?: Resources;
+  readonly draining?: boolean;
+}
+
+export interface Resources {
+  /** 1000 is one CPU. */
+  readonly cpuMillis: number;
+  readonly memoryBytes: number;
 }
 
 export interface UnitStatus {

@@ -22,6 +22,8 @@ import { unitQuestionsApi } from "../units/api/questions.ts";
 import { fleetVersion } from "../units/api/version.ts";
 import type { UnitDriver } from "../units/core/driver.ts";
 import { UnitsError } from "../units/core/errors.ts";
+import { reservationOf } from "../units/core/replica.ts";
+import { drainingKey } from "../units/core/report.ts";
 import type { HostsService, MachineView, UnitStateView, UnitView } from "../units/core/service.ts";
 import { historyOf } from "../units/core/state.ts";
 import { incarnationOf } from "../units/shell/incarnation.ts";
@@ -205,8 +207,7 @@ function addressOf(config: AgentConfig): string {
 }
 
 function statusOf(units: readonly UnitView[], cluster: KnownState): UnitsStatus {
-  const assigned = new Map<string | null, number>();
-  for (const { machineId } of units) assigned.set(machineId, (assigned.get(machineId) ?? 0) + 1);
+  const assigned = Map.groupBy(units, ({ machineId }) => machineId);
   // Of a global unit the last machine's; of others that of the machine which is to have it.
   const states = new Map(cluster.states.map((state) => [state.name, state]));
   const targets = new Map(units.map(({ name, machineId }) => [name, machineId]));
@@ -225,7 +226,13 @@ function statusOf(units: readonly UnitView[], cluster: KnownState): UnitsStatus 
           metadata: machine.metadata,
           state: machine.condition,
           lastReportMs: machine.lastReportMs,
-          units: assigned.get(machine.id) ?? 0,
+          units: assigned.get(machine.id)?.length ?? 0,
+          capacity: machine.offer && {
+            cpuMillis: machine.offer.cpuMillis,
+            memoryBytes: machine.offer.memoryBytes,
+          },
+          reserved: reservationOf(assigned.get(machine.id) ?? []),
+          draining: machine.draining || machine.metadata[drainingKey] === "true",
         }),
       ),
     units: units.map((unit): UnitStatus => {

@@ -23,6 +23,7 @@ import { snapshot } from "./snapshot/index.ts";
 import { status } from "./status/index.ts";
 import { storeLine } from "./store-commands.ts";
 import type { Front, Terminal } from "./terminal.ts";
+import { ui } from "./ui/index.ts";
 import { unit } from "./unit/index.ts";
 import { version } from "./version/index.ts";
 
@@ -32,6 +33,7 @@ const commands: readonly Command[] = [
   reset,
   run,
   status,
+  ui,
   deploy,
   service,
   events,

@@ -3,7 +3,7 @@
  * first use costs a short command more than everything else it does.
  */
 
-import { type Agent, type ClientRequest, request as httpRequest, type IncomingMessage } from "node:http";
+import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage } from "node:http";
 import { text as readText } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
 import { localUrl } from "../base/address-text.ts";
@@ -26,6 +26,15 @@ interface Place {
   readonly socketPath?: string;
 }
 
+interface RequestOptions {
+  readonly body?: string | undefined;
+  readonly agent?: Agent | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly isPooled?: boolean;
+  /** Sent instead of the password; an empty one sends nothing. */
+  readonly token?: string | undefined;
+}
+
 export interface Credentials {
   readonly name: string;
   readonly password: string;
@@ -46,6 +55,9 @@ export class ApiClient {
   #places: readonly Place[];
   readonly #credentials: Credentials | null;
   readonly #tls: ConnectionOptions | undefined;
+  /** For `forward`: connection pools by protocol, and the auth token for the JSON gateway. */
+  readonly #pools = new Map<string, Agent>();
+  #token: string | undefined;
 
   /**
    * `endpoints` are URLs of HTTP or unix sockets, with commas: the first agent that is there is asked. With https `tls` says what to
@@ -84,11 +96,46 @@ export class ApiClient {
 
   /** A GET whose body the caller reads as a stream. The usual timeout applies only until the headers arrive. */
   open(path: string, signal?: AbortSignal): Promise<IncomingMessage> {
+    return this.#open("GET", path, { signal });
+  }
+
+  /** Like `open`, for any request and over connections that stay open. Logs in first where the JSON gateway needs a token. */
+  async forward(
+    method: string,
+    path: string,
+    body: string | undefined,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage> {
+    const needsToken = this.#credentials !== null && path.startsWith("/v3/");
+    const attempt = (): Promise<IncomingMessage> =>
+      this.#open(method, path, {
+        body,
+        signal,
+        isPooled: true,
+        token: needsToken ? (this.#token ?? "") : undefined,
+      });
+    if (!needsToken) return attempt();
+    // A stream reports an expired token only after its status line.
+    if (this.#token !== undefined && path !== "/v3/watch") {
+      const response = await attempt();
+      if (response.statusCode !== 401) return response;
+      response.resume();
+    }
+    const login = await this.#open("POST", "/v3/auth/authenticate", {
+      body: JSON.stringify(this.#credentials),
+      signal,
+      token: "",
+    });
+    this.#token = this.json<{ token?: string }>({ status: 200, text: await readText(login) }).token;
+    return attempt();
+  }
+
+  #open(method: string, path: string, options: RequestOptions): Promise<IncomingMessage> {
     return this.#firstReachable(() => {
       const late = new AbortController();
       const timer = setTimeout(() => late.abort(), answerMs);
-      const either = AbortSignal.any(signal ? [late.signal, signal] : [late.signal]);
-      return this.#ask("GET", path, { signal: either }).finally(() => clearTimeout(timer));
+      const signal = AbortSignal.any(options.signal ? [late.signal, options.signal] : [late.signal]);
+      return this.#ask(method, path, { ...options, signal }).finally(() => clearTimeout(timer));
     });
   }
 
@@ -108,24 +155,28 @@ export class ApiClient {
   async #ask(
     method: string,
     path: string,
-    { body, agent, signal }: { body?: string | undefined; agent?: Agent | undefined; signal: AbortSignal },
+    { body, agent, signal, isPooled, token }: RequestOptions,
   ): Promise<IncomingMessage> {
     const { url, socketPath } = this.#places[0]!;
     const isSecure = url.protocol === "https:";
     let request: ClientRequest | undefined;
     try {
-      const start = isSecure ? (await import("node:https")).request : httpRequest;
+      const { request: start, Agent: Pool } = isSecure
+        ? await import("node:https")
+        : { request: httpRequest, Agent };
+      if (isPooled && !this.#pools.has(url.protocol))
+        this.#pools.set(url.protocol, new Pool({ keepAlive: true }));
       return await new Promise<IncomingMessage>((resolve, reject) => {
         const headers = {
           ...(body === undefined ? {} : { "content-type": "application/json" }),
-          ...authorizationOf(this.#credentials),
+          ...(token === undefined ? authorizationOf(this.#credentials) : token && { authorization: token }),
         };
         request = start(new URL(path, url), {
           ...this.#tls,
           ...(socketPath === undefined ? {} : { socketPath }),
           method,
           headers,
-          agent: isSecure ? false : (agent ?? false),
+          agent: isPooled ? this.#pools.get(url.protocol) : isSecure ? false : (agent ?? false),
           signal,
         });
         request.on("response", resolve).on("error", reject).end(body);

@@ -1,4 +1,6 @@
 /** Puts together the security of a server of a cluster created by `agent init`. */
+
+import type { Caller } from "../api/dashboard.ts";
 import { utf8 } from "../base/bytes.ts";
 import { AgentError } from "../base/errors.ts";
 import { MemberId } from "../base/ids.ts";
@@ -11,13 +13,14 @@ import { skydnsPrefix } from "../network/core/skydns-prefix.ts";
 import type { Server } from "../server/server-types.ts";
 import { openAnonymous } from "./api/anonymous.ts";
 import { auditRoutes, auditRpcs, callerOf, guardRoutes, guardRpcs, type RouteCheck } from "./api/guard.ts";
+import { apiPrefix } from "./api/respond.ts";
 import { trustRoutes } from "./api/routes.ts";
 import { TrustError } from "./core/errors.ts";
 import { hostNameOf, workerServerName } from "./core/identity.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { mayUseRoute, type RouteRule } from "./core/policy.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
-import { type CallerKind, callerKindOf, roleOfHost } from "./core/roles.ts";
+import { type CallerKind, callerKindOf, clusterPrefixes, roleOfHost } from "./core/roles.ts";
 import { callAny, callHost } from "./host/call.ts";
 import { type CallLeader, localUser, type Security, type SecurityModules } from "./security.ts";
 import { addRole } from "./shell/accounts.ts";
@@ -106,6 +109,11 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     },
     async install(app) {
       guardRoutes(app, routeCheck(kindOf, records), logger);
+      app.get(`${apiPrefix}/whoami`, async (request): Promise<Caller> => {
+        const user = callerOf(request);
+        const role = kindOf(user) as Caller["role"];
+        return { user, role, keyPrefixes: role === "admin" ? [""] : clusterPrefixes };
+      });
       const removeHost = (removed: string): Promise<void> => remove(removed, { hosts, authority }, modules);
       await app.register(
         trustRoutes({ authority, credentials, hosts, roster, listHosts, removeHost, logger }),

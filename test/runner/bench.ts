@@ -15,6 +15,8 @@ npm run bench -- scale [services]
     Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd (docs/performance.md).
 npm run bench -- dns [SECONDS]
     Compare the DNS server with the cache of dnsmasq. Requires the packages dnsmasq-base and dnsperf.
+npm run bench -- dashboard
+    Measure the dashboard with 1,000 machines, 10,000 units and a million keys. Requires Chromium.
 npm run bench -- secured
     Benchmark agent init, agent join, deploys and rollouts on lab hosts. Requires root.
 npm run bench -- balancer [--runs 5]
@@ -36,6 +38,10 @@ await runTask(usage, async () => {
   await bringUpToDate();
   if (process.argv[2] === "etcd") {
     await import("../bench/etcd/main.ts");
+    return;
+  }
+  if (process.argv[2] === "dashboard") {
+    await import("../bench/dashboard.ts");
     return;
   }
   if (process.argv[2] === "secured") {

@@ -6,6 +6,7 @@ import { root } from "../../build/platform.ts";
 export async function runStaticChecks(): Promise<string[]> {
   const found = await Promise.all([
     findings("types", "tsc", ["--noEmit"]),
+    findings("types of the dashboard", "tsc", ["--project", "src/ui"]),
     findings("lint and formatting", "biome", ["check", "--max-diagnostics=50", "src", "test", "build"]),
   ]);
   return found.filter((text) => text !== undefined);

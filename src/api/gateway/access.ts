@@ -94,7 +94,11 @@ export class Access {
     const { origin, host = "" } = request.headers;
     if (!this.#strict || origin === undefined || this.#origins?.has(origin)) return true;
     if (!URL.canParse(origin) || new URL(origin).host !== host) return false;
-    // A name that is not known to be ours may be the page's own, made to resolve here.
+    return this.isOwnName(host);
+  }
+
+  /** False for a Host header whose name may be a web site's own, made to resolve to this host. */
+  isOwnName(host: string): boolean {
     const name = hostName(host);
     return isIP(name) !== 0 || name === "localhost" || this.#hosts?.has(name) === true;
   }

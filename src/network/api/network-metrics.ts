@@ -12,6 +12,8 @@ export interface PeerPulse {
   readonly publicIp: string;
   /** Null: it did not answer. */
   readonly roundTripMs: number | null;
+  /** The share of the recent pings that were lost. */
+  readonly loss?: number;
 }
 
 export interface OverlayFacts {
@@ -59,6 +61,11 @@ export function networkMetrics(registry: MetricRegistry, facts: () => OverlayFac
     "argosy_network_peer_last_round_trip_seconds",
     "Last overlay round-trip time to a host (up to 100 hosts).",
     () => named(({ roundTripMs }) => roundTripMs && roundTripMs / 1000),
+  );
+  registry.gauge(
+    "argosy_network_peer_loss_ratio",
+    "Share of the last 20 overlay pings to a host that were lost (up to 100 hosts).",
+    () => named(({ loss }) => loss ?? null),
   );
   return registry.histogram(
     "argosy_network_peer_round_trip_seconds",

@@ -81,6 +81,7 @@ export const routeRules: ReadonlyMap<string, RouteRule> = new Map([
   ...routes("", "/version", { read: everyone, write: nobody, onWorker: "local" }),
   ...routes("", "/metrics", { read: viewers, write: nobody, onWorker: "local" }),
   ...routes("", "/debug/vars", { read: admins, write: nobody, onWorker: "local" }),
+  ...routes("", "/ui /ui/:file", { read: viewers, write: nobody }),
   // The JSON gateway turns each request into an RPC, to which rpcRules apply.
   ...routes("", "/v3/* /v3beta/* /v3alpha/*", { read: users, write: users, routine: true }),
   ...routes("/fleet/v1", fleetPaths, { read: viewers, write: operators }),
@@ -101,7 +102,7 @@ export const routeRules: ReadonlyMap<string, RouteRule> = new Map([
     read: admins,
     write: nobody,
   }),
-  ...routes(api, "/hosts", { read: viewers, write: nobody }),
+  ...routes(api, "/hosts /whoami", { read: viewers, write: nobody }),
   ...routes(api, "/hosts/:name /tokens /tokens/:id /ca /ca/rotate /ca/retire /recovery-key", {
     read: admins,
     write: admins,

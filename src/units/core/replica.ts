@@ -67,3 +67,16 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     value ? [{ section: replicaSection, name, value: `${value}` }] : [],
   );
 }
+
+/** The sum of what the replicas among `units` reserve. */
+export function reservationOf(
+  units: readonly { readonly options: readonly UnitOption[] }[],
+): Omit<HostOffer, "features"> {
+  const total = { cpuMillis: 0, memoryBytes: 0 };
+  for (const { options } of units) {
+    const needs = replicaNeedsOf(options);
+    total.cpuMillis += needs?.cpuMillis ?? 0;
+    total.memoryBytes += needs?.memoryBytes ?? 0;
+  }
+  return total;
+}

@@ -15,6 +15,7 @@ const roundEveryMs = 10_000;
 const atOnceMax = 50;
 const patienceMs = 1_000;
 const triesMax = 2;
+const lossWindow = 20;
 
 export interface PeerPingsModules {
   readonly network: () => NetworkModule | null;
@@ -29,6 +30,8 @@ export interface PeerPingsModules {
 export class PeerPings implements OverlayFacts {
   readonly #modules: PeerPingsModules;
   #pulses: readonly PeerPulse[] = [];
+  /** By subnet: whether each of the recent pings was lost. */
+  #recent = new Map<string, boolean[]>();
   #startedAt = Instant(Number.NEGATIVE_INFINITY);
   #isUnderway = false;
 
@@ -66,6 +69,7 @@ export class PeerPings implements OverlayFacts {
     const peers = this.#statuses().flatMap((status) =>
       status.peers.map((peer) => ({ ...peer, addresses: peerAddresses(peer, status) })),
     );
+    this.#recent = new Map(peers.map(({ subnet }) => [subnet, this.#recent.get(subnet) ?? []]));
     if (peers.length === 0) {
       this.#pulses = [];
       return;
@@ -76,8 +80,12 @@ export class PeerPings implements OverlayFacts {
       const pulses: PeerPulse[] = [];
       // Each worker takes the next peer when its last one has answered.
       const work = async (): Promise<void> => {
-        for (const { subnet, publicIp, addresses } of waiting)
-          pulses.push({ subnet, publicIp, roundTripMs: await this.#ping(addresses, probes) });
+        for (const { subnet, publicIp, addresses } of waiting) {
+          const lost = this.#recent.get(subnet)!;
+          const roundTripMs = await this.#ping(addresses, probes, lost);
+          lost.splice(0, lost.length - lossWindow);
+          pulses.push({ subnet, publicIp, roundTripMs, loss: lost.filter(Boolean).length / lost.length });
+        }
       };
       try {
         await Promise.all(Array.from({ length: atOnceMax }, work));
@@ -92,8 +100,12 @@ export class PeerPings implements OverlayFacts {
     }
   }
 
-  async #ping(peer: PeerAddresses, probes: Probes): Promise<number | null> {
-    const outcome = await persist(triesMax, () => pingPeer(peer, probes, patienceMs));
+  async #ping(peer: PeerAddresses, probes: Probes, lost: boolean[]): Promise<number | null> {
+    const outcome = await persist(triesMax, async () => {
+      const attempt = await pingPeer(peer, probes, patienceMs);
+      lost.push(attempt.type !== "answered");
+      return attempt;
+    });
     if (outcome.type !== "answered") return null;
     this.#modules.roundTrips.observe(outcome.ms / 1000);
     return outcome.ms;

@@ -1,0 +1,93 @@
+/** Requests to the public HTTP API, directly or through `agent ui`. */
+
+const tokenKey = "argosy.token";
+
+export class ApiError extends Error {
+  /** 0 if there was no response. */
+  readonly status: number;
+  readonly code: unknown;
+
+  constructor(message: string, status: number, code?: unknown) {
+    super(message);
+    this.status = status;
+    this.code = code;
+  }
+
+  get isDisconnected(): boolean {
+    return this.status === 0 || this.status === 502;
+  }
+}
+
+/** A template tag that encodes its values as parts of a URL. */
+export function url(parts: TemplateStringsArray, ...values: readonly (string | number)[]): string {
+  return String.raw(parts, ...values.map(encodeURIComponent));
+}
+
+interface Options {
+  readonly method?: string;
+  /** A string is sent as it is. */
+  readonly body?: unknown;
+  readonly signal?: AbortSignal | undefined;
+  readonly token?: string | null;
+}
+
+/** Rejects with ApiError unless the status is a success. */
+export async function request(path: string, options: Options = {}): Promise<Response> {
+  const {
+    body,
+    method = body === undefined ? "GET" : "POST",
+    signal = null,
+    token = localStorage.getItem(tokenKey),
+  } = options;
+  const headers = {
+    ...(token && { "x-argosy-token": token }),
+    ...(body !== undefined && { "content-type": "application/json" }),
+  };
+  const text = typeof body === "string" ? body : (JSON.stringify(body) ?? null);
+  const response = await fetch(`..${path}`, { method, headers, body: text, signal }).catch(() => {
+    throw new ApiError("The server does not respond.", 0);
+  });
+  if (response.ok) return response;
+  const { error, message } = await response.json().catch(() => ({}));
+  throw new ApiError(
+    String(error?.message ?? message ?? `HTTP status ${response.status}`),
+    response.status,
+    error?.code,
+  );
+}
+
+export async function json<Body>(path: string, options?: Options): Promise<Body> {
+  return (await request(path, options)).json();
+}
+
+/** The records of a response with one JSON value per line, in the groups in which they arrive. */
+export async function* records<Item>(path: string, options: Options): AsyncGenerator<Item[]> {
+  const reader = (await request(path, options)).body!.pipeThrough(new TextDecoderStream()).getReader();
+  try {
+    for (let rest = ""; ; ) {
+      const { value, done } = await reader.read();
+      if (done) return;
+      const lines = (rest + value).split("\n");
+      rest = lines.pop()!;
+      yield lines.filter(Boolean).map((line) => JSON.parse(line));
+    }
+  } finally {
+    reader.cancel().catch(() => {});
+  }
+}
+
+/** Exchanges a one-time code for a session. Resolves to the problem, if there is one. */
+export async function logIn(code: string): Promise<string | null> {
+  try {
+    const { token } = await json<{ token: string }>("/ui/login", { method: "POST", token: code });
+    localStorage.setItem(tokenKey, token);
+    return null;
+  } catch (error) {
+    return asApiError(error).message;
+  }
+}
+
+/** Anything else is a response that broke off. */
+export function asApiError(error: unknown): ApiError {
+  return error instanceof ApiError ? error : new ApiError("The connection was interrupted.", 0);
+}

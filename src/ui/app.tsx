@@ -1,0 +1,191 @@
+/** The frame around the views: login state, navigation, theme and connection. */
+import type { JSX } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { AgentStatus } from "../agent/status-document.ts";
+import type { Caller } from "../api/dashboard.ts";
+import type { ServiceSummary } from "../services/core/views.ts";
+import { json } from "./api.ts";
+import { type Cluster, parseLink } from "./cluster.ts";
+import { Icon, type IconName } from "./components/icon.tsx";
+import { Empty, Loaded, Notice, Page } from "./components/layout.tsx";
+import { usePoll } from "./live.ts";
+import { Keys } from "./views/keys.tsx";
+import { Logs } from "./views/logs.tsx";
+import { Machine, Machines } from "./views/machines.tsx";
+import { Network } from "./views/network.tsx";
+import { Overview } from "./views/overview.tsx";
+import { Service } from "./views/service.tsx";
+import { Services } from "./views/services.tsx";
+import { Unit, Units } from "./views/units.tsx";
+
+const sections: readonly (readonly [path: string, title: string, icon: IconName])[] = [
+  ["", "Overview", "overview"],
+  ["services", "Services", "services"],
+  ["units", "Units", "units"],
+  ["logs", "Logs", "logs"],
+  ["machines", "Machines", "machines"],
+  ["network", "Network", "network"],
+  ["keys", "Keys", "keys"],
+];
+
+export function App({ loginProblem }: { loginProblem: string | null }): JSX.Element {
+  const { section, name } = parseLink(useHash());
+  const caller = usePoll("caller", 5000, (signal) => json<Caller>("/argosy/v1/whoami", { signal }));
+  const isLoggedOut = caller.error?.status === 401;
+  const key = isLoggedOut ? null : "cluster";
+  const status = usePoll(key, 2000, async (signal) => ({
+    document: await json<AgentStatus>("/argosy/v1/status", { signal }),
+    at: new Date(),
+  }));
+  const services = usePoll(
+    key,
+    2000,
+    async (signal) =>
+      (await json<{ services: ServiceSummary[] }>("/argosy/v1/services", { signal })).services,
+  );
+  const main = useRef<HTMLElement>(null);
+  // Keyboard and screen reader users continue in the new view. The key tree keeps its focus.
+  const place = `${section}/${section === "keys" ? "" : name}`;
+  const firstPlace = useRef<string | null>(place);
+  useEffect(() => {
+    if (firstPlace.current === place) return;
+    firstPlace.current = null;
+    main.current?.focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }, [place]);
+
+  if (isLoggedOut) return <LoggedOut problem={loginProblem ?? caller.error!.message} />;
+  const mayOperate = caller.data !== undefined && caller.data.role !== "viewer";
+  const data = caller.data &&
+    status.data && { caller: caller.data, mayOperate, status: status.data.document, services };
+  return (
+    <div class="app">
+      <header class="sidebar">
+        <a class="brand" href="#/">
+          <img src="icon.svg" alt="" width="28" height="28" />
+          Argosy
+        </a>
+        <nav aria-label="Sections">
+          {sections
+            .filter(([path]) => mayOperate || path !== "logs")
+            .map(([path, title, icon]) => (
+              <a key={path} href={`#/${path}`} aria-current={path === section ? "page" : undefined}>
+                <Icon name={icon} />
+                {title}
+              </a>
+            ))}
+        </nav>
+        <div class="session">
+          {data && (
+            <p>
+              <strong>{data.caller.user ?? data.status.self.name}</strong>
+              <span>
+                {data.caller.role} on {data.status.self.name}
+              </span>
+            </p>
+          )}
+          <ThemeButton />
+        </div>
+      </header>
+      <main ref={main} tabIndex={-1}>
+        {status.error && status.data && (
+          <Notice
+            tone="bad"
+            title={
+              status.error.isDisconnected
+                ? "Disconnected. Trying to reconnect."
+                : "The status cannot be updated."
+            }
+          >
+            This page shows the cluster as of {status.data.at.toLocaleTimeString()}. {status.error.message}
+          </Notice>
+        )}
+        <Loaded live={{ data, error: caller.error ?? status.error }} quiet>
+          {(cluster) => <View key={place} section={section} name={name} cluster={cluster} />}
+        </Loaded>
+      </main>
+    </div>
+  );
+}
+
+function View({
+  section,
+  name,
+  cluster,
+}: {
+  section: string;
+  name: string | null;
+  cluster: Cluster;
+}): JSX.Element {
+  switch (section) {
+    case "":
+      return <Overview {...cluster} />;
+    case "services":
+      return name === null ? <Services {...cluster} /> : <Service {...cluster} name={name} />;
+    case "units":
+      return name === null ? <Units {...cluster} /> : <Unit {...cluster} name={name} />;
+    case "logs":
+      return <Logs {...cluster} name={name} />;
+    case "machines":
+      return name === null ? <Machines {...cluster} /> : <Machine {...cluster} id={name} />;
+    case "network":
+      return <Network {...cluster} />;
+    case "keys":
+      return <Keys caller={cluster.caller} selected={name} />;
+    default:
+      return (
+        <Page title="Not found">
+          <Empty title="This page does not exist">Choose a section in the menu.</Empty>
+        </Page>
+      );
+  }
+}
+
+function LoggedOut({ problem }: { problem: string }): JSX.Element {
+  return (
+    <main class="login">
+      <img src="icon.svg" alt="" width="48" height="48" />
+      <h1>Log in to Argosy</h1>
+      <p>{problem}</p>
+      <p>
+        Run <code>agent ui</code> and open the link that it prints. If it is already running, press Enter
+        there for a new link.
+      </p>
+    </main>
+  );
+}
+
+function useHash(): string {
+  const [hash, setHash] = useState(location.hash);
+  useEffect(() => {
+    const update = (): void => setHash(location.hash);
+    addEventListener("hashchange", update);
+    update();
+    return () => removeEventListener("hashchange", update);
+  }, []);
+  return hash;
+}
+
+/** The system's theme applies until the user chooses the other one. */
+function ThemeButton(): JSX.Element {
+  const [chosen, setChosen] = useState(localStorage.getItem("argosy.theme"));
+  const system = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
+  const other = (chosen ?? system) === "dark" ? "light" : "dark";
+  document.documentElement.style.colorScheme = chosen ?? "";
+  const toggle = (): void => {
+    if (other === system) localStorage.removeItem("argosy.theme");
+    else localStorage.setItem("argosy.theme", other);
+    setChosen(other === system ? null : other);
+  };
+  return (
+    <button
+      type="button"
+      class="plain"
+      onClick={toggle}
+      aria-label={`Use the ${other} theme`}
+      title={`Use the ${other} theme`}
+    >
+      <Icon name={other} />
+    </button>
+  );
+}

@@ -1,0 +1,105 @@
+/** A table that shows one page of its rows, so that its cost does not depend on the size of the cluster. */
+import type { ComponentChildren, JSX } from "preact";
+import { useState } from "preact/hooks";
+import { count } from "../model/text.ts";
+import { Empty } from "./layout.tsx";
+
+export interface Column<Row> {
+  readonly title: string;
+  readonly cell: (row: Row) => ComponentChildren;
+  /** `optional` is hidden on a phone. `end` is for buttons, and its title is only read aloud. */
+  readonly kind?: "optional" | "end";
+}
+
+interface TableProps<Row> {
+  readonly label: string;
+  readonly rows: readonly Row[];
+  readonly columns: readonly (Column<Row> | false)[];
+  readonly keyOf: (row: Row) => string;
+  /** The text that the filter searches. Without it there is no filter. */
+  readonly textOf?: (row: Row) => string;
+  readonly empty: JSX.Element;
+}
+
+const pageRows = 50;
+
+export function Table<Row>({
+  label,
+  rows,
+  columns: given,
+  keyOf,
+  textOf,
+  empty,
+}: TableProps<Row>): JSX.Element {
+  const [filter, setFilter] = useState("");
+  const [wantedPage, setPage] = useState(0);
+  if (rows.length === 0) return empty;
+  const columns = given.filter((column) => column !== false);
+  const needle = filter.trim().toLowerCase();
+  const matches = textOf && needle ? rows.filter((row) => textOf(row).toLowerCase().includes(needle)) : rows;
+  const lastPage = Math.max(0, Math.ceil(matches.length / pageRows) - 1);
+  const page = Math.min(wantedPage, lastPage);
+  const shown = matches.slice(page * pageRows, (page + 1) * pageRows);
+  return (
+    <>
+      {textOf && (
+        <div class="toolbar">
+          <input
+            type="search"
+            aria-label={`Filter ${label}`}
+            placeholder={`Filter ${label}`}
+            value={filter}
+            onInput={({ currentTarget }) => {
+              setFilter(currentTarget.value);
+              setPage(0);
+            }}
+          />
+          <span class="muted">
+            {count(matches.length)} of {count(rows.length)}
+          </span>
+        </div>
+      )}
+      {shown.length === 0 ? (
+        <Empty title="Nothing matches the filter" />
+      ) : (
+        <table aria-label={label}>
+          <thead>
+            <tr>
+              {columns.map(({ title, kind }) => (
+                <th key={title} class={kind}>
+                  {kind === "end" ? <span class="unseen">{title}</span> : title}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {shown.map((row) => (
+              <tr key={keyOf(row)}>
+                {columns.map(({ title, kind, cell }) => (
+                  <td key={title} class={kind}>
+                    {cell(row)}
+                  </td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {lastPage > 0 && (
+        <div class="toolbar pager">
+          <span class="muted">
+            Page {page + 1} of {count(lastPage + 1)}
+          </span>
+          <div class="actions">
+            <button type="button" disabled={page === 0} onClick={() => setPage(page - 1)}>
+              Previous
+            </button>
+            <button type="button" disabled={page === lastPage} onClick={() => setPage(page + 1)}>
+              Next
+            </button>
+          </div>
+        </div>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,102 @@
+/** Hooks that keep data current. Polling pauses while the tab is hidden. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { ApiError, asApiError } from "./api.ts";
+
+export interface Live<Data> {
+  /** The last result, which an error does not remove. */
+  readonly data?: Data | undefined;
+  readonly error?: ApiError | undefined;
+}
+
+const requestMsMax = 15_000;
+/** A large cluster is polled less often, so that the page takes at most about this share of a server's time. */
+const loadShare = 0.1;
+const pauseMsMax = 10_000;
+const refreshEvent = "argosy-refresh";
+
+/** Makes everything on the page load again now. */
+export function refreshAll(): void {
+  dispatchEvent(new Event(refreshEvent));
+}
+
+export function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+/** Loads now and every `periodMs`. A new `key` starts over; null loads nothing. */
+export function usePoll<Data>(
+  key: string | null,
+  periodMs: number,
+  load: (signal: AbortSignal, previous: Data | undefined) => Promise<Data>,
+): Live<Data> {
+  const [state, setState] = useState<Live<Data> & { key: string | null }>({ key });
+  const latest = useRef(load);
+  latest.current = load;
+  useEffect(() => {
+    if (key === null) return;
+    const ended = new AbortController();
+    const { signal } = ended;
+    let wake = Promise.withResolvers<void>();
+    addEventListener(refreshEvent, () => wake.resolve(), { signal });
+    document.addEventListener("visibilitychange", () => wake.resolve(), { signal });
+    void (async () => {
+      let data: Data | undefined;
+      while (!signal.aborted) {
+        wake = Promise.withResolvers();
+        const start = performance.now();
+        let error: ApiError | undefined;
+        try {
+          data = await latest.current(AbortSignal.any([signal, AbortSignal.timeout(requestMsMax)]), data);
+        } catch (thrown) {
+          error = asApiError(thrown);
+        }
+        if (signal.aborted) return;
+        setState({ key, data, error });
+        const pauseMs = Math.max(
+          periodMs,
+          error ? 0 : Math.min(pauseMsMax, (performance.now() - start) / loadShare),
+        );
+        await Promise.race([wake.promise, sleep(pauseMs)]);
+        if (document.hidden) await wake.promise;
+      }
+    })();
+    return () => ended.abort();
+  }, [key, periodMs]);
+  return state.key === key ? state : {};
+}
+
+/** Runs `follow` again whenever its stream ends. It calls `connected` once it receives data. Returns the current problem. */
+export function useStream(
+  key: string,
+  follow: (signal: AbortSignal, connected: () => void) => Promise<void>,
+): ApiError | null {
+  const [error, setError] = useState<ApiError | null>(null);
+  const latest = useRef(follow);
+  latest.current = follow;
+  useEffect(() => {
+    const ended = new AbortController();
+    const { signal } = ended;
+    setError(null);
+    void (async () => {
+      while (!signal.aborted) {
+        const problem = await latest
+          .current(signal, () => setError(null))
+          .then(() => new ApiError("The stream ended.", 0), asApiError);
+        if (!signal.aborted) setError(problem);
+        await sleep(2000);
+      }
+    })();
+    return () => ended.abort();
+  }, [key]);
+  return error;
+}
+
+/** The time in milliseconds since 1970, updated every second. */
+export function useNow(): number {
+  const [, setTick] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setTick((tick) => tick + 1), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  return Date.now();
+}

@@ -1,0 +1,106 @@
+/** Reduces each service, replica, unit and machine to one status. */
+import type { AgentStatus, MachineStatus, UnitStatus } from "../../agent/status-document.ts";
+import type { ServiceSummary } from "../../services/core/views.ts";
+
+export type Tone = "bad" | "warn" | "busy" | "good" | "idle";
+
+export interface State {
+  readonly label: string;
+  readonly tone: Tone;
+}
+
+const words: Readonly<Record<Tone, readonly string[]>> = {
+  bad: ["down", "failed", "unhealthy", "lost", "last run failed", "last run lost"],
+  warn: [
+    "degraded",
+    "paused",
+    "rolling back",
+    "rolled back",
+    "unknown",
+    "pending",
+    "not placed",
+    "suspect",
+    "restarting",
+  ],
+  busy: ["deploying", "waiting", "removing", "starting", "stopping", "draining", "pulling", "joining"],
+  good: ["healthy", "stable", "running", "succeeded", "scheduled", "current", "up"],
+  idle: [],
+};
+const tones = Object.keys(words) as Tone[];
+
+export function stateOf(label: string): State {
+  return { label, tone: tones.find((tone) => words[tone].includes(label)) ?? "idle" };
+}
+
+/** Problems first, and otherwise in the given order. */
+export function worstFirst<Row>(rows: readonly Row[], state: (row: Row) => State): Row[] {
+  const groups = Map.groupBy(rows, (row) => state(row).tone);
+  return tones.flatMap((tone) => groups.get(tone) ?? []);
+}
+
+export function serviceState({ status }: ServiceSummary): State {
+  return stateOf(status);
+}
+
+export function unitState({ desired, current, machine, active, sub }: UnitStatus): State {
+  if (active === "failed") return stateOf("failed");
+  if (desired !== "launched")
+    return stateOf(active === "active" || active === "deactivating" ? "stopping" : "stopped");
+  if (active === "active") return stateOf("running");
+  if (sub === "auto-restart") return stateOf("restarting");
+  if (active === "deactivating") return stateOf("stopping");
+  if (active === "") return stateOf(machine === "" ? "not placed" : "unknown");
+  return stateOf(active === "inactive" && current === "launched" ? "exited" : "starting");
+}
+
+/** The units that are not replicas of a service. */
+export function plainUnits({ units }: AgentStatus, services: readonly ServiceSummary[] = []): UnitStatus[] {
+  const names = new Set(services.map(({ name }) => name));
+  return units.filter(({ name }) => !names.has(name.slice(0, Math.max(0, name.indexOf("@")))));
+}
+
+export interface Host {
+  readonly id: string;
+  readonly name: string;
+  readonly address: string;
+  readonly role: string;
+  readonly version: string;
+  readonly state: State;
+  /** Absent while the host is down, or runs no units. */
+  readonly machine: MachineStatus | undefined;
+}
+
+/** All hosts and machines, each once. */
+export function hostsOf({ hosts, machines }: AgentStatus): Host[] {
+  const unlisted = new Map(machines.map((machine) => [machine.id, machine]));
+  const label = (machine: MachineStatus | undefined, state: string): string => {
+    if (state === "down" || machine === undefined) return state;
+    return machine.state !== "live" ? "suspect" : machine.draining ? "draining" : "up";
+  };
+  const listed = hosts.map(({ machineId, name, address, role, version, state }) => {
+    const machine = unlisted.get(machineId);
+    unlisted.delete(machineId);
+    return {
+      id: machineId || name,
+      name,
+      address,
+      role,
+      version,
+      machine,
+      state: stateOf(label(machine, state)),
+    };
+  });
+  const others = [...unlisted.values()].map((machine) => {
+    const { id, name, ip } = machine;
+    return {
+      id,
+      name: name || id.slice(0, 8),
+      address: ip,
+      role: "worker",
+      version: "",
+      machine,
+      state: stateOf(label(machine, "up")),
+    };
+  });
+  return [...listed, ...others];
+}

@@ -1,0 +1,44 @@
+/** Formats numbers, times and users' text for display. */
+
+export { printableLines as visible } from "../../base/printable.ts";
+
+const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 2 });
+
+export function count(value: number): string {
+  return numbers.format(value);
+}
+
+export function plural(value: number, noun: string): string {
+  return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+}
+
+export function size(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
+/** The two largest units, such as `4m 10s`. */
+export function duration(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  const parts = [
+    [Math.floor(seconds / 86_400), "d"],
+    [Math.floor(seconds / 3600) % 24, "h"],
+    [Math.floor(seconds / 60) % 60, "m"],
+    [seconds % 60, "s"],
+  ] as const;
+  const first = parts.findIndex(([value]) => value > 0);
+  return parts
+    .slice(first)
+    .slice(0, 2)
+    .map((part) => part.join(""))
+    .join(" ");
+}
+
+export function ago(time: number, now: number): string {
+  return `${duration(now - time).split(" ")[0]} ago`;
+}
+
+/** Capitalizes the first word, unless it looks like a name such as `web@1.service` or `h2`. */
+export function sentence(text: string): string {
+  return text.replace(/^[a-z](?=[a-z]*[ :])/, (letter) => letter.toUpperCase());
+}

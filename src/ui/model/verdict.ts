@@ -1,0 +1,124 @@
+/** The overview's verdict: what is wrong with the cluster, and what to do about it. */
+import type { AgentStatus } from "../../agent/status-document.ts";
+import type { ServiceSummary } from "../../services/core/views.ts";
+import { linkTo } from "../cluster.ts";
+import { hostsOf, plainUnits, serviceState, type Tone, unitState, worstFirst } from "./states.ts";
+import { plural, sentence } from "./text.ts";
+
+export interface Finding {
+  readonly tone: Tone;
+  readonly problem: string;
+  readonly advice: string;
+  readonly link?: string;
+}
+
+export interface Verdict {
+  readonly tone: Tone;
+  readonly headline: string;
+  readonly findings: readonly Finding[];
+}
+
+/** `services` is the reason if they cannot be listed. */
+export function verdictOf(status: AgentStatus, services: readonly ServiceSummary[] | string): Verdict {
+  const known = typeof services === "string" ? [] : services;
+  const all = [
+    ...status.problems.map((text) => fromMessage("bad", text)),
+    ...hostFindings(status),
+    ...(typeof services === "string"
+      ? [fromMessage("warn", `services cannot be listed: ${services}`)]
+      : known.flatMap(serviceFinding)),
+    ...plainUnits(status, known).flatMap(unitFinding),
+    ...status.warnings.map((text) => fromMessage("warn", text)),
+  ];
+  const findings = worstFirst(all, ({ tone }) => ({ tone, label: "" }));
+  if (status.cluster.leader === null)
+    return { tone: "bad", headline: "The cluster has no leader and accepts no changes", findings };
+  if (findings.length === 0) return { tone: "good", headline: "Everything is healthy", findings };
+  const headline = `${plural(findings.length, "problem")} ${findings.length === 1 ? "needs" : "need"} attention`;
+  return { tone: findings[0]!.tone, headline, findings };
+}
+
+/** The agent's messages have the form "problem; advice". */
+function fromMessage(tone: Tone, text: string): Finding {
+  const [problem = "", ...advice] = text.split("; ");
+  return {
+    tone,
+    problem: sentence(problem),
+    advice: sentence(advice.join("; ")) || "Run `agent doctor` on the connected server.",
+  };
+}
+
+function hostFindings(status: AgentStatus): Finding[] {
+  return hostsOf(status).flatMap(({ id, name, role, state }): Finding[] => {
+    const link = linkTo("machines", id);
+    if (state.label === "suspect")
+      return [
+        {
+          tone: "warn",
+          problem: `${name} has stopped reporting`,
+          advice: "Its units move if it stays silent. Check its agent and its network.",
+          link,
+        },
+      ];
+    if (state.label !== "down") return [];
+    const risk = role === "server" ? " The cluster needs a majority of its servers." : "";
+    return [
+      {
+        tone: "bad",
+        problem: `The ${role} ${name} is down`,
+        advice: `Start the host and its agent, or remove it if it is gone for good.${risk}`,
+        link,
+      },
+    ];
+  });
+}
+
+function serviceFinding(service: ServiceSummary): Finding[] {
+  const { name, healthy, wanted, rollout, status } = service;
+  const { tone } = serviceState(service);
+  const link = linkTo("services", name);
+  const cause = rollout.failure && `${sentence(rollout.failure.reason)}. Fix the cause and deploy again.`;
+  if (tone === "bad" || tone === "warn") {
+    const isShort = status === "down" || status === "degraded";
+    const problem = isShort
+      ? `Service ${name} is ${status}: ${healthy} of ${plural(wanted, "replica")} healthy`
+      : `Service ${name}${status.startsWith("last") ? ":" : status === "failed" ? " has" : " is"} ${status}`;
+    return [
+      {
+        tone,
+        problem,
+        advice: (!isShort && cause) || "Open the service to see each replica's problem.",
+        link,
+      },
+    ];
+  }
+  if (rollout.phase !== "rolled-back" || !cause) return [];
+  return [
+    {
+      tone: "warn",
+      problem: `Version ${rollout.version} of ${name} failed and was rolled back`,
+      advice: cause,
+      link,
+    },
+  ];
+}
+
+const unitAdvice: Readonly<Record<string, string>> = {
+  failed: "Read its log, fix the cause and start it again.",
+  restarting: "It keeps exiting. Read its log.",
+  "not placed": "Open the unit to see why no machine is eligible.",
+};
+
+function unitFinding(unit: AgentStatus["units"][number]): Finding[] {
+  const { label, tone } = unitState(unit);
+  const advice = unitAdvice[label];
+  if (advice === undefined) return [];
+  return [
+    {
+      tone,
+      problem: `Unit ${unit.name} ${label === "failed" ? "has" : "is"} ${label}`,
+      advice,
+      link: linkTo("units", unit.name),
+    },
+  ];
+}

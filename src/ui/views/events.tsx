@@ -1,0 +1,42 @@
+/** What the service controller did recently, for one service or for all. */
+import type { JSX } from "preact";
+import type { EventPage } from "../../services/core/views.ts";
+import { json, url } from "../api.ts";
+import { linkTo } from "../cluster.ts";
+import { Card, Empty, Loaded } from "../components/layout.tsx";
+import { usePoll } from "../live.ts";
+import { ago, visible } from "../model/text.ts";
+
+const eventsMax = 6;
+
+export function Events({ service }: { service?: string }): JSX.Element {
+  const live = usePoll<EventPage>(`events/${service}`, 2000, async (signal, previous) => {
+    const path =
+      url`/argosy/v1/events?after=${previous?.cursor ?? 0}` + (service ? url`&service=${service}` : "");
+    const { events, cursor } = await json<EventPage>(path, { signal });
+    return { events: [...(previous?.events ?? []), ...events].slice(-eventsMax), cursor };
+  });
+  return (
+    <Card title="Recent events">
+      <Loaded live={live}>
+        {({ events }) =>
+          events.length === 0 ? (
+            <Empty title="No events yet">Deploys and rollouts appear here.</Empty>
+          ) : (
+            <ul class="feed">
+              {events.toReversed().map((event, at) => (
+                <li key={at}>
+                  {!service && <a href={linkTo("services", event.service)}>{event.service}</a>}
+                  <span>{visible(event.message)}</span>
+                  <time class="muted" title={new Date(event.time).toLocaleString()}>
+                    {ago(event.time, Date.now())}
+                  </time>
+                </li>
+              ))}
+            </ul>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}

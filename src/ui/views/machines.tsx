@@ -1,0 +1,125 @@
+/** What runs where, against each machine's capacity. */
+import type { JSX } from "preact";
+import type { Resources } from "../../agent/status-document.ts";
+import { drainingKey } from "../../units/core/report.ts";
+import { request } from "../api.ts";
+import { type Cluster, linkTo } from "../cluster.ts";
+import { Action } from "../components/action.tsx";
+import { Badge, Card, Empty, Facts, Meter, Page } from "../components/layout.tsx";
+import { Table } from "../components/table.tsx";
+import { type Host, hostsOf, worstFirst } from "../model/states.ts";
+import { count, plural, size, visible } from "../model/text.ts";
+import { UnitTable } from "./units.tsx";
+
+export function Machines({ status, mayOperate }: Cluster): JSX.Element {
+  return (
+    <Page title="Machines">
+      <div class="card">
+        <Table
+          label="machines"
+          rows={worstFirst(hostsOf(status), ({ state }) => state)}
+          keyOf={({ id }) => id}
+          textOf={(host) =>
+            `${host.name} ${host.address} ${host.role} ${host.state.label} ${metadataOf(host)}`
+          }
+          empty={<Empty title="No machine is reporting" />}
+          columns={[
+            {
+              title: "Name",
+              cell: ({ id, name, role, address }) => (
+                <>
+                  <a href={linkTo("machines", id)}>{visible(name)}</a>
+                  <small>
+                    {role}, {visible(address)}
+                  </small>
+                </>
+              ),
+            },
+            { title: "Status", cell: ({ state }) => <Badge {...state} /> },
+            { title: "CPUs reserved", kind: "optional", cell: (host) => usage(host, "cpuMillis") },
+            { title: "Memory reserved", kind: "optional", cell: (host) => usage(host, "memoryBytes") },
+            { title: "Units", cell: ({ machine }) => machine && count(machine.units) },
+            mayOperate && { title: "Actions", kind: "end", cell: (host) => <Drain {...host} /> },
+          ]}
+        />
+      </div>
+    </Page>
+  );
+}
+
+export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Element {
+  const parent = ["Machines", linkTo("machines")] as const;
+  const host = hostsOf(cluster.status).find((each) => each.id === id);
+  if (!host)
+    return (
+      <Page title="Not found" parent={parent}>
+        <Empty title="The cluster has no such machine">It may have left or been removed.</Empty>
+      </Page>
+    );
+  return (
+    <Page
+      title={host.name}
+      parent={parent}
+      state={host.state}
+      actions={cluster.mayOperate && <Drain {...host} />}
+    >
+      <Facts
+        facts={[
+          ["Role", host.role],
+          ["Address", visible(host.address)],
+          ["Version", visible(host.version) || null],
+          ["CPUs reserved", usage(host, "cpuMillis")],
+          ["Memory reserved", usage(host, "memoryBytes")],
+        ]}
+      />
+      <Card title="Units and replicas">
+        <UnitTable
+          {...cluster}
+          units={cluster.status.units.filter(({ machine }) => machine === id)}
+          empty={<Empty title="Nothing is scheduled to this machine" />}
+        />
+      </Card>
+      <Card title="Identity and metadata">
+        <div class="code">{visible(`machine ID: ${id}\n${metadataOf(host)}`.trim())}</div>
+      </Card>
+    </Page>
+  );
+}
+
+function metadataOf({ machine }: Host): string {
+  return Object.entries(machine?.metadata ?? {})
+    .map((pair) => pair.join("="))
+    .join("\n");
+}
+
+function usage({ machine }: Host, resource: keyof Resources): JSX.Element | null {
+  if (!machine?.capacity) return null;
+  const [used, total] = [machine.reserved?.[resource] ?? 0, machine.capacity[resource]];
+  const text = resource === "cpuMillis" ? (millis: number) => count(millis / 1000) : size;
+  return (
+    <Meter share={used / total} tone={used > 0.9 * total ? "warn" : "busy"}>
+      {text(used)} of {text(total)}
+    </Meter>
+  );
+}
+
+function Drain({ id, name, machine }: Host): JSX.Element | null {
+  if (!machine) return null;
+  const patch = (op: string): Promise<unknown> =>
+    request("/fleet/v1/machines", {
+      method: "PATCH",
+      body: [{ op, path: `/${id}/metadata/${drainingKey}`, value: { value: op === "add" ? "true" : "" } }],
+    });
+  return machine.draining ? (
+    <Action label="Undrain" question={`Undrain ${name}?`} run={() => patch("remove")}>
+      <p>The machine accepts units again. Those that have moved stay where they are.</p>
+    </Action>
+  ) : (
+    <Action label="Drain" question={`Drain ${name}?`} look="danger" run={() => patch("add")}>
+      <p>
+        The machine has {plural(machine.units, "unit")}. It accepts no new ones, and those that fit elsewhere
+        move.
+      </p>
+    </Action>
+  );
+}

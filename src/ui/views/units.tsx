@@ -1,0 +1,145 @@
+/** The units that are not replicas of a service, and one unit. */
+import type { JSX } from "preact";
+import type { AgentStatus, UnitStatus } from "../../agent/status-document.ts";
+import { serviceOfName } from "../../services/core/replica-unit.ts";
+import type { UnitExplanation } from "../../units/core/explain.ts";
+import type { UnitOption } from "../../units/core/unit-file.ts";
+import { json, request, url } from "../api.ts";
+import { type Cluster, linkTo } from "../cluster.ts";
+import { Action } from "../components/action.tsx";
+import { Badge, Card, Empty, Facts, Loaded, Notice, Page } from "../components/layout.tsx";
+import { Table } from "../components/table.tsx";
+import { usePoll } from "../live.ts";
+import { hostsOf, plainUnits, unitState, worstFirst } from "../model/states.ts";
+import { sentence, visible } from "../model/text.ts";
+import { Placement } from "./placement.tsx";
+
+export function Units(cluster: Cluster): JSX.Element {
+  const isUnknown = cluster.status.unavailable?.includes("units");
+  const empty = isUnknown ? (
+    <Empty title="The units cannot be listed">The overview says why.</Empty>
+  ) : (
+    <Empty title="No units yet">
+      Start one with <code>agent unit start FILE</code>. Replicas are listed under their service.
+    </Empty>
+  );
+  return (
+    <Page title="Units">
+      <div class="card">
+        <UnitTable {...cluster} units={plainUnits(cluster.status, cluster.services.data)} empty={empty} />
+      </div>
+    </Page>
+  );
+}
+
+function machineLinks(status: AgentStatus): (id: string) => JSX.Element | null {
+  const names = new Map(hostsOf(status).map(({ id, name }) => [id, name]));
+  return (id) =>
+    id === "" ? null : <a href={linkTo("machines", id)}>{visible(names.get(id) ?? id.slice(0, 8))}</a>;
+}
+
+function serviceOf(unit: string, { services }: Cluster): string | undefined {
+  const name = serviceOfName(unit);
+  return name === null ? undefined : services.data?.find((service) => service.name === name)?.name;
+}
+
+export function UnitTable({
+  units,
+  empty,
+  ...cluster
+}: Cluster & { units: readonly UnitStatus[]; empty: JSX.Element }): JSX.Element {
+  const machineLink = machineLinks(cluster.status);
+  const linkOf = (unit: string): string => {
+    const service = serviceOf(unit, cluster);
+    return service ? linkTo("services", service) : linkTo("units", unit);
+  };
+  return (
+    <Table
+      label="units"
+      rows={worstFirst(units, unitState)}
+      keyOf={({ name }) => name}
+      textOf={(unit) => `${unit.name} ${unitState(unit).label}`}
+      empty={empty}
+      columns={[
+        { title: "Name", cell: ({ name }) => <a href={linkOf(name)}>{visible(name)}</a> },
+        { title: "Status", cell: (unit) => <Badge {...unitState(unit)} /> },
+        { title: "Machine", kind: "optional", cell: ({ machine }) => machineLink(machine) },
+        { title: "Restarts", kind: "optional", cell: ({ restarts = 0 }) => restarts },
+        cluster.mayOperate && {
+          title: "Logs",
+          kind: "end",
+          cell: ({ name }) => (
+            <a href={linkTo("logs", name)} aria-label={`Logs of ${name}`}>
+              Logs
+            </a>
+          ),
+        },
+      ]}
+    />
+  );
+}
+
+export function Unit({ name, ...cluster }: Cluster & { name: string }): JSX.Element {
+  const path = url`/fleet/v1/units/${name}`;
+  const live = usePoll(path, 2000, (signal) =>
+    Promise.all([
+      json<{ options?: UnitOption[] }>(path, { signal }),
+      json<UnitExplanation>(url`/argosy/v1/units/${name}/explain`, { signal }),
+    ]),
+  );
+  const unit = cluster.status.units.find((each) => each.name === name);
+  const mayChange = unit && cluster.mayOperate && !serviceOf(name, cluster);
+  const set = (desiredState: string): Promise<unknown> =>
+    request(path, { method: "PUT", body: { desiredState } });
+  const actions = mayChange && (
+    <>
+      <a class="button" href={linkTo("logs", name)}>
+        Logs
+      </a>
+      {unit.desired === "launched" ? (
+        <Action label="Stop" question={`Stop ${name}?`} look="danger" run={() => set("loaded")}>
+          <p>The unit stops, and stays loaded on its machine.</p>
+        </Action>
+      ) : (
+        <Action label="Start" question={`Start ${name}?`} look="primary" run={() => set("launched")}>
+          <p>The unit is scheduled if necessary, and started.</p>
+        </Action>
+      )}
+    </>
+  );
+  return (
+    <Page title={name} parent={["Units", linkTo("units")]} state={unit && unitState(unit)} actions={actions}>
+      <Loaded live={live}>
+        {([{ options = [] }, explanation]) => (
+          <>
+            <Notice tone="idle" title={sentence(explanation.reason)} />
+            {unit && (
+              <Facts
+                facts={[
+                  ["Machine", machineLinks(cluster.status)(unit.machine) ?? "none"],
+                  ["Desired state", unit.desired],
+                  ["systemd state", unit.active ? visible(`${unit.active} (${unit.sub})`) : "none"],
+                  ["Restarts", unit.restarts ?? 0],
+                  ["Exit status", unit.exitStatus],
+                ]}
+              />
+            )}
+            {unit && unitState(unit).label === "not placed" && (
+              <Placement title="Why it is not placed" hosts={explanation.machines} />
+            )}
+            <Card title="Unit file">
+              <div class="code">{visible(fileText(options))}</div>
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function fileText(options: readonly UnitOption[]): string {
+  const sections = [...Map.groupBy(options, ({ section }) => section)];
+  return sections
+    .map(([section, own]) => [`[${section}]`, ...own.map(({ name, value }) => `${name}=${value}`)].join("\n"))
+    .join("\n\n");
+}

@@ -1,0 +1,171 @@
+/** The dashboard's decisions that need no browser. */
+import fc from "fast-check";
+import { test } from "tap";
+import { linkTo, parseLink } from "../../../../src/ui/cluster.ts";
+import { bytesOf, entryOf, keyText, prefixEnd, showValue } from "../../../../src/ui/model/keys.ts";
+import { lineDiff } from "../../../../src/ui/model/line-diff.ts";
+import { ratesOf, requestCounts } from "../../../../src/ui/model/metrics.ts";
+import { unitState } from "../../../../src/ui/model/states.ts";
+import { duration, size } from "../../../../src/ui/model/text.ts";
+import { tunnelsOf } from "../../../../src/ui/model/tunnels.ts";
+import { verdictOf } from "../../../../src/ui/model/verdict.ts";
+
+const healthy = { cluster: { leader: "1" }, hosts: [], machines: [], units: [], problems: [], warnings: [] };
+const service = {
+  name: "web",
+  status: "healthy",
+  healthy: 3,
+  wanted: 3,
+  rollout: { version: 2, phase: "deployed", failure: null },
+};
+const unit = {
+  name: "a.service",
+  desired: "launched",
+  current: "launched",
+  machine: "m",
+  active: "active",
+  sub: "running",
+};
+
+test("the verdict", async (t) => {
+  t.same(verdictOf(healthy, [service]), { tone: "good", headline: "Everything is healthy", findings: [] });
+  t.match(verdictOf({ ...healthy, cluster: { leader: null } }, "no leader"), {
+    tone: "bad",
+    headline: /no leader/,
+  });
+  const troubled = {
+    ...healthy,
+    warnings: ["no authentication; see the guide"],
+    hosts: [{ name: "h2", role: "server", state: "down", machineId: "m" }],
+    units: [
+      { ...unit, active: "failed" },
+      { ...unit, name: "web@1.service", active: "failed" },
+    ],
+  };
+  const rolledBack = {
+    ...service,
+    name: "api",
+    rollout: { version: 2, phase: "rolled-back", failure: { reason: "it exited" } },
+  };
+  const { headline, findings } = verdictOf(troubled, [
+    { ...service, status: "degraded", healthy: 2 },
+    rolledBack,
+  ]);
+  t.equal(headline, "5 problems need attention");
+  t.same(
+    findings.map(({ tone, problem }) => `${tone}: ${problem}`),
+    [
+      "bad: The server h2 is down",
+      "bad: Unit a.service has failed",
+      "warn: Service web is degraded: 2 of 3 replicas healthy",
+      "warn: Version 2 of api failed and was rolled back",
+      "warn: No authentication",
+    ],
+  );
+  t.equal(findings.at(-1).advice, "See the guide");
+});
+
+test("a unit has one status", async (t) => {
+  const cases = [
+    [{}, "running"],
+    [{ active: "failed" }, "failed"],
+    [{ desired: "loaded" }, "stopping"],
+    [{ desired: "inactive", active: "" }, "stopped"],
+    [{ active: "", machine: "" }, "not placed"],
+    [{ active: "" }, "unknown"],
+    [{ active: "activating", sub: "auto-restart" }, "restarting"],
+    [{ active: "inactive" }, "exited"],
+    [{ active: "inactive", current: "loaded" }, "starting"],
+  ];
+  for (const [change, label] of cases) t.equal(unitState({ ...unit, ...change }).label, label);
+});
+
+test("keys are bytes", async (t) => {
+  t.same(["", "a", "a\xff", "\xff"].map(prefixEnd), ["\0", "b", "b", "\0"]);
+  t.same([bytesOf("\u00e4\n"), "\xff\0"].map(keyText), ["\u00e4\\n", "\\xff\\u0000"]);
+  t.same(
+    [
+      ["", "/a/b"],
+      ["", "/a"],
+      ["/a/", "/a/"],
+      ["/a/", "/a//b"],
+    ].map(([prefix, key]) => Object.values(entryOf(prefix, key))),
+    [
+      ["/a/", true],
+      ["/a", false],
+      ["/a/", false],
+      ["/a//", true],
+    ],
+  );
+  fc.assert(
+    fc.property(
+      fc.string({ unit: "binary", minLength: 1 }),
+      (text) => parseLink(linkTo("keys", bytesOf(text))).name === bytesOf(text),
+    ),
+  );
+});
+
+test("a value is editable only if saving it unchanged would store the same bytes", async (t) => {
+  const anyBytes = fc.oneof(
+    fc.string({ unit: "binary" }).map(bytesOf),
+    fc.uint8Array().map((bytes) => String.fromCharCode(...bytes)),
+  );
+  fc.assert(
+    fc.property(
+      anyBytes,
+      (value) => showValue("k", value).note !== null || bytesOf(showValue("k", value).text) === value,
+    ),
+  );
+  t.equal(showValue("k", bytesOf("\ufeffa\tb\n")).note, null);
+  t.match(showValue("k", "a\r\nb").note, "control characters");
+  t.match(showValue("k", `a${bytesOf("\u00e4").repeat(40_000)}`).note, "first 64 KiB");
+  t.equal(showValue("/_argosy/secrets/values/a/1", "secret").text, "");
+  t.equal(showValue("config", '{"Backend":{"PSK": "c2VjcmV0"}}').text, '{"Backend":{"PSK": "(hidden)"}}');
+});
+
+test("a diff", async (t) => {
+  t.same(lineDiff("0\n1\n2\na\nb\nc\n3", "0\n1\n2\nb\nd\n3"), [
+    "  1",
+    "  2",
+    "- a",
+    "  b",
+    "- c",
+    "+ d",
+    "  3",
+  ]);
+  const text = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1 });
+  const marked = (lines: string[], mark: string) => lines.filter((line) => line[0] === mark).length;
+  fc.assert(
+    fc.property(text, text, (old, next) => {
+      const lines = lineDiff(old.join("\n"), next.join("\n"));
+      return marked(lines, "+") - marked(lines, "-") === next.length - old.length;
+    }),
+  );
+  t.equal(lineDiff("a\n".repeat(30_000), "b\n".repeat(30_000)).length, 201);
+});
+
+test("figures from the metrics", async (t) => {
+  const scrape = (puts: number) =>
+    `# HELP x\ngrpc_server_handled_total{grpc_code="OK",grpc_method="Put",grpc_type="unary"} ${puts}\n`;
+  t.same(
+    ratesOf(
+      [10, 30, 5].map((puts, at) => requestCounts(scrape(puts), 2000 * at)),
+      "writes",
+    ),
+    [10, 0],
+  );
+  const metrics =
+    'argosy_network_peer_up{subnet="a"} 1\nargosy_network_peer_loss_ratio{subnet="a"} 0.25\nargosy_network_peer_up{subnet="b"} 0';
+  const tunnels = tunnelsOf(
+    ["a", "b", "c"].map((subnet) => ({ subnet })),
+    new Map(),
+    metrics,
+    [],
+  );
+  t.same(
+    tunnels.map(({ state }) => state.label),
+    ["losing packets", "unreachable", "not measured"],
+  );
+  t.same([0, 59_000, 3_661_000].map(duration), ["0s", "59s", "1h 1m"]);
+  t.same([0, 1536].map(size), ["0 B", "1.5 KiB"]);
+});
