@@ -6,6 +6,7 @@ import type { AgentConfig } from "../config/config.ts";
 import { Commands } from "../host/command/commands.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { recordKeys } from "../services/core/records.ts";
+import { embeddedOptions, usesSystemd } from "../services/host/open-driver.ts";
 import { isHostUnit, JournalReader } from "../services/logs/journal.ts";
 import { LogFilesReader } from "../services/logs/log-files.ts";
 import type { OpenLogReader } from "../services/logs/ports.ts";
@@ -13,7 +14,6 @@ import { LogStreams, type LogStreamsModules } from "../services/logs/streams.ts"
 import type { Security } from "../trust/security.ts";
 import type { PassHolder } from "../units/shell/ports.ts";
 import type { UnitsModule } from "../units/shell/units.ts";
-import { embeddedOptions, usesSystemd } from "./unit-driver.ts";
 
 export interface LogsModules {
   readonly units: UnitsModule;

@@ -4,12 +4,12 @@ import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Clock, Logger } from "../base/ports.ts";
 import { machineIdOf } from "../server/identity.ts";
+import { type DriverProbe, embeddedOptions, replicaOptions } from "../services/host/open-driver.ts";
 import { ReplicaDriver } from "../services/host/replica-driver.ts";
 import { probeEmbedded } from "../supervisor/host/probe.ts";
 import { systemctl } from "../trust/host/service.ts";
 import { fenceFiles } from "../units/systemd/fence.ts";
 import { defaultUnitsDirectory, isSystemdHost, probeSystemd } from "../units/systemd/probe.ts";
-import { type DriverProbe, embeddedOptions, replicaOptions } from "./unit-driver.ts";
 
 export type UnitsRemoval = { readonly units: readonly string[] } | { readonly problem: string };
 

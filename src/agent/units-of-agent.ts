@@ -12,6 +12,13 @@ import { addressForOthers } from "../host/primary-address.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
 import { watchOffer } from "../services/host/offer.ts";
+import {
+  type DriverProbe,
+  openUnitDriver,
+  replicaOptions,
+  unitsStopWithAgent,
+  usesSystemd,
+} from "../services/host/open-driver.ts";
 import { ReplicaDriver } from "../services/host/replica-driver.ts";
 import type { ClusterDns } from "../services/host/replica-host.ts";
 import type { KvClient } from "../store/kv.ts";
@@ -31,13 +38,6 @@ import { NodePeerHttp } from "../units/shell/peer-http.ts";
 import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
 import { UnitsModule, type UnitsModules } from "../units/shell/units.ts";
 import type { AgentStatus, MachineStatus, UnitStatus } from "./status-document.ts";
-import {
-  type DriverProbe,
-  openUnitDriver,
-  replicaOptions,
-  unitsStopWithAgent,
-  usesSystemd,
-} from "./unit-driver.ts";
 
 /** Systemd gives a service 90 s to stop, unless it is told otherwise. */
 const leaveMs = 60_000;

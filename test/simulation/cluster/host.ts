@@ -3,7 +3,6 @@
  * the real server over simulated parts, with the units module and the network module.
  */
 
-import { MemberLeaderLocator } from "../../../src/agent/leader-locator.ts";
 import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
 import { Instant, MemberId } from "../../../src/base/ids.ts";
 import { type Logger, silent } from "../../../src/base/ports.ts";
@@ -26,6 +25,7 @@ import { Wal } from "../../../src/storage/wal/wal.ts";
 import type { KvClient } from "../../../src/store/kv.ts";
 import { readReport } from "../../../src/units/core/report.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
+import { MemberLeaderLocator } from "../../../src/units/shell/leader-locator.ts";
 import type { PeerHttp } from "../../../src/units/shell/ports.ts";
 import { startUnits, type UnitsModule } from "../../../src/units/shell/units.ts";
 import { askEngine } from "../../support/ask-engine.ts";

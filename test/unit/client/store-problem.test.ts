@@ -1,12 +1,12 @@
 /** A worker that cannot use its store names the cause and the flags. */
 import { test } from "tap";
-import { RemoteLeaderLocator } from "../../../src/agent/leader-locator.ts";
 import { StatusGatherer } from "../../../src/agent/status.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { Connections } from "../../../src/client/connections.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
 import { RemoteAuthority } from "../../../src/server/auth/remote-authority.ts";
 import { StorePass } from "../../../src/server/auth/store-pass.ts";
+import { RemoteLeaderLocator } from "../../../src/units/shell/leader-locator.ts";
 import { startCluster } from "../../support/agents.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";
 

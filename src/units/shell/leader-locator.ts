@@ -2,11 +2,11 @@
  * Where the unit engine runs, for the machines that report to it: at the raft leader, whichever way this agent knows it;
  * with an external etcd at the holder of an election (kv-election.ts). The interface is units/shell/ports.ts.
  */
-import { Instant, type MemberId } from "../base/ids.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import { storeProblem } from "../client/store-problem.ts";
-import { type KvClient, KvError } from "../store/kv.ts";
-import type { LeaderLocator } from "../units/shell/ports.ts";
+import { Instant, type MemberId } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import { storeProblem } from "../../client/store-problem.ts";
+import { type KvClient, KvError } from "../../store/kv.ts";
+import type { LeaderLocator } from "./ports.ts";
 
 type Leader = NonNullable<Awaited<ReturnType<LeaderLocator["leader"]>>>;
 

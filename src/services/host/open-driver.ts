@@ -1,17 +1,17 @@
 /** Who runs the units of this host: its systemd, or, where there is none, the agent's own supervisor. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { AgentConfig } from "../config/config.ts";
-import type { ReplicaHostOptions } from "../services/host/replica-host.ts";
-import { probeEmbedded } from "../supervisor/host/probe.ts";
-import type { UnitDriver } from "../units/core/driver.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { AgentConfig } from "../../config/config.ts";
+import { probeEmbedded } from "../../supervisor/host/probe.ts";
+import type { UnitDriver } from "../../units/core/driver.ts";
 import {
   defaultUnitsDirectory,
   isHostStopping,
   isSystemdHost,
   probeSystemd,
-} from "../units/systemd/probe.ts";
+} from "../../units/systemd/probe.ts";
+import type { ReplicaHostOptions } from "./replica-host.ts";
 
 /** The driver, or one line that says why there is none, and whether another try may find one. */
 export type DriverProbe =
