@@ -50,6 +50,10 @@ export const handleConfigSet: Handler = async (given, terminal) => {
   }
   const answer = await client.send("PUT", pathOf(name), text);
   if (answer.status !== 204) throw client.refusal(answer);
+  if (next.ok && next.config.backend.type === "wireguard")
+    terminal.complain(
+      "configuration stored; a host without WireGuard or nftables now leaves the overlay, so check agent net status on each host",
+    );
   if (parted.length > 0) {
     terminal.complain(
       `configuration stored; ${hostsOf(parted)} subnets from the old network: restart their agents, then their containers (${parted.join(", ")})`,

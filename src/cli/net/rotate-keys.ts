@@ -34,6 +34,8 @@ export const handleRotateKeys: Handler = async (given, terminal) => {
     );
   if (response.status !== 200) throw client.refusal(response);
   const before = client.json<{ keys: HostKey[] }>(response).keys;
+  if (before.length === 0)
+    throw failure("no host has published a key, so none was replaced; see agent net status on each host");
   const status = await tryGet<AgentStatus>(client, "/argosy/v1/status");
   const names = new Map(status?.hosts?.map(({ address, name }) => [address, name]));
 
@@ -81,7 +83,6 @@ function tryGet<Body>(client: ApiClient, route: string): Promise<Body | null> {
 }
 
 function screen({ hosts }: { hosts: readonly HostRotation[] }): string {
-  if (hosts.length === 0) return "No host has published a key\n";
   const rows = hosts.map((host) => [
     host.name ?? host.publicIp,
     host.subnet,

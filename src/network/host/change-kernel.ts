@@ -167,7 +167,7 @@ export class KernelChanger {
 /** What to do where the kernel cannot make devices of a kind. */
 export function missingKind(kind: Device["kind"]): string {
   if (kind === "wireguard")
-    return "the kernel does not support WireGuard; load the module (modprobe wireguard) or install Linux 5.6 or later with WireGuard";
+    return "the kernel does not support WireGuard; load the module (modprobe wireguard) or install a kernel built with CONFIG_WIREGUARD";
   return `the kernel does not support ${kind} devices; load the module (modprobe ${kind}) or choose another backend`;
 }
 
