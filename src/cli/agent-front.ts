@@ -7,6 +7,7 @@ import { connectionOptions } from "./common-options.ts";
 import { debug } from "./debug/index.ts";
 import { completeConnection } from "./default-connection.ts";
 import { deploy } from "./deploy/index.ts";
+import { doctor } from "./doctor/index.ts";
 import { events } from "./events/index.ts";
 import { leave } from "./leave/index.ts";
 import { logs } from "./logs/index.ts";
@@ -34,6 +35,7 @@ const commands: readonly Command[] = [
   run,
   status,
   ui,
+  doctor,
   deploy,
   service,
   events,

@@ -70,6 +70,11 @@ export class Lab implements AsyncDisposable {
     return () => this.#switch.heal();
   }
 
+  /** Sets the MTU of a host's port on the switch. */
+  setMtu(number: number, bytes: number): Promise<void> {
+    return this.#switch.setMtu(number, bytes);
+  }
+
   /** Packets cross the switch at their size on a wire, and the hosts merge them again with GRO. */
   async segmentPackets(): Promise<void> {
     for (const [at, host] of this.hosts.entries()) {

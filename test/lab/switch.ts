@@ -71,6 +71,11 @@ export class Switch {
     await this.#ip("link", "set", `p${number}`, state);
   }
 
+  /** The port silently drops larger frames; its host is not told. */
+  async setMtu(number: number, bytes: number): Promise<void> {
+    await this.#ip("link", "set", port(number), "mtu", String(bytes));
+  }
+
   /** Makes the port split large packets and finish their checksums, as a real network card does. Needs ethtool. */
   async segment(number: number): Promise<void> {
     await must(["ip", "netns", "exec", this.#space, "ethtool", "-K", port(number), "tx", "off"]);

@@ -35,7 +35,11 @@ export function dropsTheRest(listing: NftListing): boolean {
 }
 
 /** What is in the way of these rules in a chain that drops the rest, in one line; null if its table, a listing as text, knows the overlay. */
-export function obstacleIn(chain: ForeignChain, table: string, forward: readonly Rule[]): string | null {
+export function obstacleIn(
+  chain: ForeignChain,
+  table: string,
+  forward: readonly Pick<Rule, "family" | "source">[],
+): string | null {
   const prefixes = forward
     .filter(({ family }) => chain.family === "inet" || chain.family === family)
     .flatMap(({ source }) => source?.prefix ?? []);

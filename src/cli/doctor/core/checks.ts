@@ -1,0 +1,326 @@
+/** Decides the results of `agent doctor`. docs/guide/maintenance.md lists the checks and their thresholds. */
+import { type Facts, isUnknown, type LinkProbe, type Maybe, type OverlayPeer } from "./facts.ts";
+
+export interface Finding {
+  readonly problem: string;
+  readonly fix: string;
+}
+
+export interface CheckResult {
+  /** Stable across releases. */
+  readonly id: string;
+  /** `skipped` if there is no finding, but all or part of the check could not run. */
+  readonly status: "passed" | "failed" | "skipped";
+  /** What was measured; empty unless the check passed. */
+  readonly summary: string;
+  readonly findings: readonly Finding[];
+  /** Why all or part of the check could not run. */
+  readonly skipped: readonly string[];
+}
+
+class Report {
+  readonly findings: Finding[] = [];
+  readonly skipped: string[] = [];
+
+  fail(problem: string, fix: string): void {
+    this.findings.push({ problem, fix });
+  }
+
+  /** Records the reason if the fact is unknown. */
+  has<Fact>(fact: Maybe<Fact>): fact is Fact {
+    if (isUnknown(fact)) this.skipped.push(fact.unknown);
+    return !isUnknown(fact);
+  }
+}
+
+/** Returns the summary for the case that it passes. */
+type Check = (facts: Facts, report: Report) => string;
+
+const mib = 2 ** 20;
+const dayMs = 86_400_000;
+const skewMsMax = 2000;
+const fsyncMsMax = 10;
+const memoryBytesMin = { server: 384 * mib, worker: 256 * mib } as const;
+const shareUsedMax = 0.8;
+
+const agent: Check = ({ agent, isSecured }, report) => {
+  const log = isSecured ? "journalctl -u argosy" : "its log";
+  if (agent.state === "stopped")
+    report.fail(
+      "the agent is not running",
+      `start it with ${isSecured ? "systemctl start argosy" : "agent run"}; if it exits, see ${log}`,
+    );
+  if (agent.state === "unresponsive")
+    report.fail(
+      `the agent does not respond: ${agent.error}`,
+      `fix the other findings first, then see ${log}`,
+    );
+  if (agent.state === "running" && report.has(agent.problems))
+    for (const problem of agent.problems) report.fail(problem, `see agent status and ${log}`);
+  return agent.state === "new" ? "not set up yet; checking for agent init or agent join" : "running";
+};
+
+const kernel: Check = ({ kernel: { backend, hasMemoryCgroup } }, report) => {
+  if (hasMemoryCgroup === false)
+    report.fail(
+      "the memory cgroup controller is not available, so memory limits of units have no effect",
+      "mount /sys/fs/cgroup, and boot with cgroup_enable=memory",
+    );
+  if (!report.has(backend)) return "";
+  if (backend?.problem) report.findings.push(splitAdvice(backend.problem));
+  const features = [backend?.name, hasMemoryCgroup && "cgroups"].filter(Boolean);
+  return features.length > 0 ? `supports ${features.join(" and ")}` : "no special features needed";
+};
+
+/** The smallest difference that explains the response. A Date header is rounded down to whole seconds. */
+export function skewMs({ date, sent, received }: NonNullable<LinkProbe["time"]>): number {
+  return Math.max(0, date - received) + Math.min(0, date + 1000 - sent);
+}
+
+const clock: Check = ({ links }, report) => {
+  if (!report.has(links)) return "";
+  report.skipped.push(...links.unprobed);
+  const hosts = Map.groupBy(links.probes, ({ host }) => host);
+  const silent: string[] = [];
+  const skewed: { host: string; seconds: number }[] = [];
+  for (const [host, probes] of hosts) {
+    const time = probes.find(({ time }) => time !== null)?.time;
+    if (!time) silent.push(host);
+    else if (Math.abs(skewMs(time)) > skewMsMax)
+      skewed.push({ host, seconds: Math.round(skewMs(time) / 1000) });
+  }
+  if (silent.length > 0) report.skipped.push(`cannot read the time of ${listOf(silent)}`);
+  for (const [side, some] of Map.groupBy(skewed, ({ seconds }) => (seconds > 0 ? "behind" : "ahead of")))
+    report.fail(
+      `this host's clock is ${side} ${listOf(some.map(({ host, seconds }) => `${host} by ${Math.abs(seconds)} s`))}`,
+      "synchronize the clocks on all hosts, for example with timedatectl set-ntp true",
+    );
+  return hosts.size > 0 ? `within ${skewMsMax / 1000} s of ${count(hosts.size, "host")}` : "no other hosts";
+};
+
+const fsync: Check = ({ fsync, role }, report) => {
+  if (role === "worker") return "a worker has no write-ahead log";
+  if (!report.has(fsync)) return "";
+  const median = fsync.samplesMs.toSorted((a, b) => a - b)[fsync.samplesMs.length >> 1]!;
+  const summary = `median latency of ${median.toFixed(1)} ms in ${fsync.path}`;
+  if (median > fsyncMsMax)
+    report.fail(
+      `${summary}; above ${fsyncMsMax} ms, writes are slow and leaders may time out`,
+      "move the data directory to an SSD that other programs do not keep busy",
+    );
+  return summary;
+};
+
+const disk: Check = ({ disks }, report) => {
+  const summaries: string[] = [];
+  for (const space of disks) {
+    if (!report.has(space)) continue;
+    const summary = `${size(space.freeBytes)} of ${size(space.totalBytes)} free in ${space.path}`;
+    summaries.push(summary);
+    // At least twice the level at which a server rejects writes.
+    const wanted = Math.min(Math.max(space.totalBytes / 8, 64 * mib), 1024 * mib);
+    if (space.freeBytes < wanted)
+      report.fail(
+        `only ${summary}`,
+        `grow the file system or delete other files until ${size(wanted)} is free; do not delete anything in the data directory`,
+      );
+  }
+  return summaries.join(", ");
+};
+
+const memory: Check = ({ memory: { limitBytes, availableBytes, used }, role }, report) => {
+  const raise = "raise --memory-limit, the service's MemoryMax= or the host's memory";
+  if (limitBytes > availableBytes)
+    report.fail(
+      `--memory-limit is ${size(limitBytes)}, but the cgroup or the host allows only ${size(availableBytes)}`,
+      "lower --memory-limit, or the kernel may kill the agent under load",
+    );
+  const effective = Math.min(limitBytes, availableBytes);
+  if (effective < memoryBytesMin[role])
+    report.fail(
+      `the memory limit of ${size(effective)} is too low for a ${role}`,
+      `${raise} to at least ${size(memoryBytesMin[role])}`,
+    );
+  if (used && used.index > shareUsedMax)
+    report.fail(
+      `the key index uses ${Math.round(used.index * 100)}% of its budget; at 100%, writes are rejected`,
+      `delete keys and compact, or ${raise}`,
+    );
+  if (used && used.clients > shareUsedMax)
+    report.fail(
+      `clients use ${Math.round(used.clients * 100)}% of their budget; at 100%, connections are closed`,
+      `reduce the number of connections and watchers, or ${raise}`,
+    );
+  return `limit of ${size(limitBytes)}`;
+};
+
+const ports: Check = ({ ports, agent, isSecured }, report) => {
+  const isRunning = agent.state === "running" || agent.state === "unresponsive";
+  for (const port of ports) {
+    const other = isSecured ? "" : `, or change --${port.flag}`;
+    if (port.state === "taken")
+      report.fail(
+        `${port.address} is in use by ${port.holder ?? "another program"}`,
+        `stop that program or move it to another port${other}`,
+      );
+    else if (port.state === "unusable")
+      report.fail(`cannot listen on ${port.address}: ${port.error}`, `give this host that address${other}`);
+    else if (port.state === "free" && isRunning)
+      report.fail(
+        `the agent is not listening on ${port.address}`,
+        "wait until it has started, or restart it",
+      );
+  }
+  return `${isRunning ? "listening on" : "free:"} ${ports.map(({ address }) => address).join(", ")}`;
+};
+
+const connectivity: Check = ({ links }, report) => {
+  if (!report.has(links)) return "";
+  report.skipped.push(...links.unprobed);
+  const failed = links.probes.filter(({ error }) => error !== null);
+  for (const some of Map.groupBy(failed, ({ kind, error }) => `${kind} ${error}`).values())
+    report.fail(
+      `cannot connect to the ${some[0]!.kind} port of ${listOf(some.map(({ host, address }) => `${host} (${address})`))}: ${some[0]!.error}`,
+      "check that the agent runs there, and allow that TCP port in the firewalls between the hosts",
+    );
+  const hosts = new Set(links.probes.map(({ host }) => host)).size;
+  return hosts > 0
+    ? `reached ${count(links.probes.length, "port")} on ${count(hosts, "host")}`
+    : "no other hosts";
+};
+
+const firewall: Check = ({ firewall }, report) => {
+  if (!report.has(firewall)) return "";
+  if (firewall === null) return "no overlay";
+  if (!firewall.hasProgram)
+    report.fail("neither nft nor iptables is installed", "install the nftables package");
+  report.findings.push(...firewall.obstacles.map(splitAdvice));
+  return "no nftables chain of another program drops forwarded traffic";
+};
+
+function reportPeers(peers: readonly OverlayPeer[], report: Report): void {
+  for (const [advice, some] of Map.groupBy(peers, ({ advice }) => advice ?? "")) {
+    const { problem, fix } = splitAdvice(advice);
+    report.fail(`${listOf(some.map(({ publicIp }) => publicIp))}: ${problem}`, fix);
+  }
+}
+
+const overlay: Check = ({ overlay }, report) => {
+  if (!report.has(overlay)) return "";
+  reportPeers(
+    overlay.filter(({ state }) => state === "unreachable" || state === "checksum"),
+    report,
+  );
+  return overlay.length > 0 ? `reached ${count(overlay.length, "subnet")}` : "no other hosts on an overlay";
+};
+
+const mtu: Check = ({ overlay }, report) => {
+  if (!report.has(overlay)) return "";
+  reportPeers(
+    overlay.filter(({ state }) => state === "mtu"),
+    report,
+  );
+  const silent = overlay.filter(({ pathMtu }) => pathMtu === null).map(({ publicIp }) => publicIp);
+  if (silent.length > 0) report.skipped.push(`no response to overlay pings from ${listOf(silent)}`);
+  if (overlay.length === 0) return "no other hosts on an overlay";
+  return `packets of ${Math.min(...overlay.map(({ pathMtu }) => pathMtu ?? 0))} bytes pass`;
+};
+
+const certificates: Check = ({ certificates, now, isSecured }, report) => {
+  let first = Number.POSITIVE_INFINITY;
+  for (const certificate of certificates) {
+    if (!report.has(certificate)) continue;
+    const { path, isCa, from, until } = certificate;
+    first = Math.min(first, until);
+    const renewal = isCa
+      ? "run agent ca rotate on a server"
+      : "the agent renews it while it runs and reaches the leader; if it has expired on a worker, run agent join with a new token";
+    const fix = isSecured ? renewal : "replace the file with a new certificate";
+    if (now > until) report.fail(`${path} expired on ${day(until)}`, fix);
+    else if (now < from) report.fail(`${path} is not valid before ${day(from)}`, "correct this host's clock");
+    // Short-lived certificates are always within 30 days of their end.
+    else if (until - now < Math.min(30 * dayMs, (until - from) / 3))
+      report.fail(`${path} expires in ${count(Math.ceil((until - now) / dayMs), "day")}`, fix);
+  }
+  return Number.isFinite(first) ? `valid until ${day(first)}` : "none in use";
+};
+
+const versions: Check = ({ versions }, report) => {
+  if (!report.has(versions)) return "";
+  const { executable, agent, others } = versions;
+  if (executable !== agent)
+    report.fail(
+      `the agent runs version ${agent}, but this executable is ${executable}`,
+      "restart the agent from the new executable",
+    );
+  for (const [version, some] of Map.groupBy(others, ({ version }) => version)) {
+    const names = listOf(some.map(({ name }) => name));
+    if (version === null) report.skipped.push(`cannot read the version of ${names}`);
+    else if (version !== agent)
+      report.fail(
+        `this host runs ${agent}, but ${version || "an older release"} runs on ${names}`,
+        "upgrade all hosts to the same version; see docs/guide/upgrading.md",
+      );
+  }
+  return `${agent} on ${count(others.length + 1, "host")}`;
+};
+
+const authentication: Check = ({ open, isSecured }, report) => {
+  if (report.has(open.clients) && open.clients.length > 0)
+    report.fail(
+      `no authentication on ${open.clients.join(", ")}, so anyone who can connect can run commands as root on every host`,
+      "create the cluster with agent init, or enable authentication; see docs/guide/security.md",
+    );
+  if (open.peers.length > 0)
+    report.fail(
+      `no authentication on the peer port ${open.peers.join(", ")}, so anyone who can connect can pose as a member`,
+      "use TLS with --peer-client-cert-auth; see docs/guide/tls.md",
+    );
+  return isSecured ? "certificates are required" : "required on all addresses outside loopback";
+};
+
+const checks: Readonly<Record<string, Check>> = {
+  ...{ agent, kernel, clock, fsync, disk, memory, ports, connectivity },
+  ...{ firewall, overlay, mtu, certificates, versions, authentication },
+};
+
+export function diagnose(facts: Facts): CheckResult[] {
+  return Object.entries(checks).map(([id, check]) => {
+    const report = new Report();
+    const summary = check(facts, report);
+    const { findings, skipped } = report;
+    const status = findings.length > 0 ? "failed" : skipped.length > 0 ? "skipped" : "passed";
+    return { id, status, summary: status === "passed" ? summary : "", findings, skipped };
+  });
+}
+
+/** The results when the agent's configuration cannot be read, which every check needs. */
+export function withoutConfiguration(finding: Finding): CheckResult[] {
+  return Object.keys(checks).map((id) =>
+    id === "agent"
+      ? { id, status: "failed", summary: "", findings: [finding], skipped: [] }
+      : { id, status: "skipped", summary: "", findings: [], skipped: ["the configuration is unknown"] },
+  );
+}
+
+/** The network subsystem writes its messages as "problem; fix". */
+function splitAdvice(text: string): Finding {
+  const [problem = "", ...fix] = text.split("; ");
+  return { problem, fix: fix.join("; ") || "see agent net status" };
+}
+
+function listOf(names: readonly string[]): string {
+  return names.slice(0, 5).join(", ") + (names.length > 5 ? ` and ${names.length - 5} more` : "");
+}
+
+function count(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? "" : "s"}`;
+}
+
+function size(bytes: number): string {
+  return bytes < 1024 * mib ? `${Math.floor(bytes / mib)} MiB` : `${(bytes / 1024 / mib).toFixed(1)} GiB`;
+}
+
+function day(ms: number): string {
+  return new Date(ms).toISOString().slice(0, 10);
+}

@@ -1,0 +1,101 @@
+/** The measurements that `agent doctor` bases its results on. */
+
+/** A fact that could not be collected, with the reason. */
+export interface Unknown {
+  readonly unknown: string;
+}
+
+export type Maybe<Fact> = Fact | Unknown;
+
+export function isUnknown<Fact>(fact: Maybe<Fact>): fact is Unknown {
+  return typeof fact === "object" && fact !== null && "unknown" in fact;
+}
+
+export interface Facts {
+  /** Milliseconds since 1970. */
+  readonly now: number;
+  readonly role: "server" | "worker";
+  /** Created by `agent init` or `agent join`, or about to be. */
+  readonly isSecured: boolean;
+  readonly agent: AgentFacts;
+  readonly kernel: KernelFacts;
+  readonly disks: readonly DiskFacts[];
+  /** Durations of synchronous writes where the write-ahead log is. */
+  readonly fsync: Maybe<{ readonly path: string; readonly samplesMs: readonly number[] }>;
+  readonly memory: MemoryFacts;
+  readonly ports: readonly PortFacts[];
+  /** `unprobed` gives the reasons why hosts are missing from `probes`. */
+  readonly links: Maybe<{ readonly probes: readonly LinkProbe[]; readonly unprobed: readonly string[] }>;
+  /** `obstacles` are other programs' rules that may drop overlay traffic. Null without an overlay. */
+  readonly firewall: Maybe<{ readonly hasProgram: boolean; readonly obstacles: readonly string[] } | null>;
+  /** Empty without an overlay. */
+  readonly overlay: Maybe<readonly OverlayPeer[]>;
+  readonly certificates: readonly Maybe<CertificateFacts>[];
+  readonly versions: Maybe<VersionFacts>;
+  /** Addresses outside loopback that accept any client, and any peer. */
+  readonly open: { readonly clients: Maybe<readonly string[]>; readonly peers: readonly string[] };
+}
+
+export type AgentFacts =
+  | { readonly state: "new" | "stopped" }
+  | { readonly state: "running"; readonly problems: Maybe<readonly string[]> }
+  | { readonly state: "unresponsive"; readonly error: string };
+
+export interface KernelFacts {
+  /** Null without an overlay. `problem` says what the kernel lacks and how to add it. */
+  readonly backend: Maybe<{ readonly name: string; readonly problem: string | null } | null>;
+  /** Null if the host runs no units. */
+  readonly hasMemoryCgroup: boolean | null;
+}
+
+export type DiskFacts = Maybe<{
+  readonly path: string;
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}>;
+
+export interface MemoryFacts {
+  /** The limit that the agent plans with. */
+  readonly limitBytes: number;
+  /** The limit that the kernel enforces. */
+  readonly availableBytes: number;
+  /** The used fractions of the budget's shares; null unless the agent responds. */
+  readonly used: { readonly index: number; readonly clients: number } | null;
+}
+
+export type PortFacts = { readonly address: string; readonly flag: string } & (
+  | { readonly state: "own" | "free" }
+  | { readonly state: "taken"; readonly holder: string | null }
+  | { readonly state: "unusable"; readonly error: string }
+);
+
+export interface LinkProbe {
+  readonly host: string;
+  readonly kind: "client" | "peer";
+  readonly address: string;
+  /** Why no TCP connection was made, or null. */
+  readonly error: string | null;
+  /** The response's Date header, and this host's time before the request and after the response. */
+  readonly time: { readonly date: number; readonly sent: number; readonly received: number } | null;
+}
+
+export interface OverlayPeer {
+  readonly publicIp: string;
+  readonly state: "ok" | "unreachable" | "mtu" | "checksum" | "tcp-silent" | "ping-silent";
+  readonly pathMtu: number | null;
+  readonly advice: string | null;
+}
+
+export interface CertificateFacts {
+  readonly path: string;
+  readonly isCa: boolean;
+  readonly from: number;
+  readonly until: number;
+}
+
+export interface VersionFacts {
+  readonly executable: string;
+  readonly agent: string;
+  /** The version is empty for releases that do not report one, and null if it is not known. */
+  readonly others: readonly { readonly name: string; readonly version: string | null }[];
+}

@@ -1,0 +1,185 @@
+/** Collects the facts about this host, none of which needs a running agent. */
+import { existsSync, fdatasyncSync, writeSync } from "node:fs";
+import { open, realpath, statfs, unlink } from "node:fs/promises";
+import { totalmem } from "node:os";
+import { dirname, join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
+import type { AgentConfig } from "../../config/config.ts";
+import { placeOf } from "../../config/urls.ts";
+import { Commands } from "../../host/command/commands.ts";
+import type { MemoryStatus } from "../../host/memory-guard.ts";
+import { cgroupLimit } from "../../host/memory-limit.ts";
+import { assertListenable } from "../../host/port-probe.ts";
+import { dropsTheRest, foreignChains, obstacleIn } from "../../network/core/firewall/obstacle.ts";
+import { missingKind } from "../../network/host/change-kernel.ts";
+import { openLibc } from "../../network/host/netlink/libc.ts";
+import { Rtnetlink } from "../../network/host/netlink/rtnetlink.ts";
+import { extensionNames } from "../../network/host/nft/extension-names.ts";
+import { Nft } from "../../network/host/nft/nft.ts";
+import type { OverlaySettings } from "./cluster-facts.ts";
+import {
+  type DiskFacts,
+  type Facts,
+  isUnknown,
+  type KernelFacts,
+  type MemoryFacts,
+  type PortFacts,
+} from "./core/facts.ts";
+import type { LocalAgent } from "./local-agent.ts";
+import { holdsAny, listenersOn, processIds, readOrEmpty } from "./proc.ts";
+
+const fsyncLimits = { samples: 31, totalMs: 500, stalledMs: 3000 } as const;
+const needsRoot = { unknown: "only root can inspect the kernel's network features" };
+
+/** The data directory, then the directory of the write-ahead log if that is another; or their nearest existing parents. */
+function directoriesOf({ dataDir, store }: AgentConfig): string[] {
+  const existing = (path: string): string => (existsSync(path) ? path : existing(dirname(path)));
+  const walDir = store.type === "member" ? store.server.walDir : undefined;
+  return [...new Set([dataDir, walDir ?? dataDir].map(existing))];
+}
+
+export function diskFacts(config: AgentConfig): Promise<DiskFacts[]> {
+  return Promise.all(
+    directoriesOf(config).map((path) =>
+      statfs(path).then(
+        ({ bavail, blocks, bsize }) => ({ path, freeBytes: bavail * bsize, totalBytes: blocks * bsize }),
+        (error) => ({ unknown: `cannot read the free space of ${path} (${errnoOf(error)})` }),
+      ),
+    ),
+  );
+}
+
+export async function fsyncFacts(config: AgentConfig): Promise<Facts["fsync"]> {
+  if (config.role === "worker") return { unknown: "not measured on a worker" };
+  const path = directoriesOf(config).at(-1)!;
+  const block = Buffer.alloc(4096, 1);
+  const openSynced = async () => {
+    const name = join(await realpath(path), `.doctor-${process.pid}`);
+    const file = await open(name, "wx", 0o600);
+    await unlink(name);
+    await file.write(block);
+    await file.datasync();
+    return file;
+  };
+  try {
+    // The first write runs in a thread, so that a stalled disk is reported.
+    await using file = await Promise.race([openSynced(), delay(fsyncLimits.stalledMs, null)]);
+    if (file === null) return { path, samplesMs: [fsyncLimits.stalledMs] };
+    const samplesMs: number[] = [];
+    const end = performance.now() + fsyncLimits.totalMs;
+    do {
+      const start = performance.now();
+      writeSync(file.fd, block, 0, block.length, 0);
+      fdatasyncSync(file.fd);
+      samplesMs.push(performance.now() - start);
+    } while (samplesMs.length < fsyncLimits.samples && performance.now() < end);
+    return { path, samplesMs };
+  } catch (error) {
+    return { unknown: `cannot write to ${path} (${errnoOf(error) ?? messageOf(error)})` };
+  }
+}
+
+export function memoryFacts({ config, pid }: LocalAgent, status: MemoryStatus | undefined): MemoryFacts {
+  const cgroup = cgroupLimit((path) =>
+    readOrEmpty(path === "/proc/self/cgroup" && pid ? `/proc/${pid}/cgroup` : path),
+  );
+  const availableBytes = Math.min(cgroup, totalmem());
+  return {
+    limitBytes: config.memoryLimitBytes ?? availableBytes,
+    availableBytes,
+    used: status
+      ? {
+          index: status.indexBytes / status.indexBytesMax,
+          clients: status.clientBytes / status.clientBytesMax,
+        }
+      : null,
+  };
+}
+
+export async function portFacts({ config, pid }: LocalAgent): Promise<PortFacts[]> {
+  const peer = config.store.type === "member" ? config.store.server.listenPeer : [];
+  const facts: PortFacts[] = [];
+  for (const listen of [...config.listenClient, ...peer, ...config.metrics.listen, ...config.fleet.listen]) {
+    if (listen.path !== undefined || listen.port === 0) continue;
+    const port = { address: placeOf(listen), flag: listen.flag };
+    const sockets = listenersOn(listen.port);
+    if (pid !== null) {
+      const isOwn = holdsAny(pid, sockets);
+      // A trial listener could take the port from an agent that is starting.
+      if (isOwn || sockets.size === 0) {
+        facts.push({ ...port, state: isOwn ? "own" : "free" });
+        continue;
+      }
+    }
+    try {
+      await assertListenable(listen.flag, listen);
+      facts.push({ ...port, state: "free" });
+    } catch (error) {
+      const cause = (error as Error).cause;
+      if (errnoOf(cause) === "EADDRINUSE") facts.push({ ...port, state: "taken", holder: holderOf(sockets) });
+      else facts.push({ ...port, state: "unusable", error: errnoOf(cause) ?? messageOf(cause) });
+    }
+  }
+  return facts;
+}
+
+function holderOf(sockets: ReadonlySet<string>): string | null {
+  const pid = processIds().findLast((each) => holdsAny(each, sockets));
+  return pid === undefined ? null : `${readOrEmpty(`/proc/${pid}/comm`).trim()} (process ${pid})`;
+}
+
+export async function kernelFacts(config: AgentConfig, overlay: OverlaySettings): Promise<KernelFacts> {
+  const hasMemoryCgroup =
+    /\bmemory\b/.test(readOrEmpty("/sys/fs/cgroup/cgroup.controllers")) ||
+    (/^memory\s.*\s1$/m.test(readOrEmpty("/proc/cgroups")) &&
+      / - cgroup2? /.test(readOrEmpty("/proc/self/mountinfo")));
+  return {
+    backend: overlay === null || isUnknown(overlay) ? overlay : await backendSupport(overlay.backend),
+    hasMemoryCgroup: config.units === "off" ? null : hasMemoryCgroup,
+  };
+}
+
+async function backendSupport(name: string): Promise<KernelFacts["backend"]> {
+  if (name === "udp") {
+    const problem = "the udp backend needs /dev/net/tun; load the module (modprobe tun)";
+    return { name, problem: existsSync("/dev/net/tun") ? null : problem };
+  }
+  if (name !== "vxlan" && name !== "wireguard" && name !== "ipip") return { name, problem: null };
+  if (process.geteuid?.() !== 0) return needsRoot;
+  try {
+    const netlink = new Rtnetlink({ libc: await openLibc() });
+    const isSupported = netlink.knowsKind(name);
+    netlink.close();
+    return { name, problem: isSupported ? null : missingKind(name) };
+  } catch (error) {
+    if (!(error instanceof AgentError)) throw error;
+    return { unknown: error.message };
+  }
+}
+
+export async function firewallFacts(overlay: OverlaySettings): Promise<Facts["firewall"]> {
+  if (overlay === null || isUnknown(overlay)) return overlay;
+  const commands = new Commands();
+  if (commands.find("nft") === null)
+    return commands.find("iptables") === null
+      ? { hasProgram: false, obstacles: [] }
+      : { unknown: "listing other programs' rules requires nft; install the nftables package" };
+  if (process.geteuid?.() !== 0) return needsRoot;
+  const source = { prefix: overlay.network ?? "the overlay's address range", inside: true };
+  const obstacles: string[] = [];
+  try {
+    const libc = await openLibc();
+    const nft = new Nft({ commands, extensionNames: (...chain) => extensionNames(libc, ...chain) });
+    for (const chain of foreignChains(await nft.listHook("forward"))) {
+      const { family, table, name } = chain;
+      if (!dropsTheRest((await nft.listChain(family, table, name)) ?? [])) continue;
+      const obstacle = obstacleIn(chain, await nft.tableText(family, table), [{ family: "ip", source }]);
+      if (obstacle) obstacles.push(obstacle);
+    }
+  } catch (error) {
+    if (!(error instanceof AgentError)) throw error;
+    return { unknown: error.message };
+  }
+  return { hasProgram: true, obstacles };
+}

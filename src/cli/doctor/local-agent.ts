@@ -1,0 +1,129 @@
+/** Finds the agent of this host and its configuration: from its process, from argosy.service, or as `agent init` would set it up. */
+import { existsSync, readFileSync, readlinkSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { messageOf } from "../../base/errors.ts";
+import { type AgentConfig, parseConfig } from "../../config/config.ts";
+import { flagsOf, readConfigFile } from "../../config/config-file.ts";
+import { type RunFlags, read } from "../../config/flags.ts";
+import { primaryAddress } from "../../host/primary-address.ts";
+import { storedPeerUrls, withPeerUrls } from "../../server/membership/later-start.ts";
+import { parseEnvironmentFile } from "../../supervisor/core/directives/environment-file.ts";
+import { HostFiles } from "../../trust/host/host-files.ts";
+import { securedFlags } from "../../trust/host/run-flags.ts";
+import type { Arguments } from "../command.ts";
+import { truthOf } from "../compat/etcdctl/flags.ts";
+import { failure, usageError } from "../errors.ts";
+import { parse } from "../parse.ts";
+import { run } from "../run/index.ts";
+import type { Terminal } from "../terminal.ts";
+import { processIds, readOrEmpty } from "./proc.ts";
+
+export interface LocalAgent {
+  readonly state: "running" | "stopped" | "new";
+  /** Null unless it is running. */
+  readonly pid: number | null;
+  readonly isSecured: boolean;
+  readonly config: AgentConfig;
+  /** Client URLs of the servers that a secured host last knew. */
+  readonly knownServers: readonly string[];
+}
+
+/** How `agent run` was started, or would be. */
+interface Invocation {
+  readonly words: readonly string[];
+  readonly environment: Terminal["environment"];
+  readonly directory: string;
+}
+
+const defaultDataDir = "/var/lib/argosy";
+
+/** Throws AgentError. */
+export async function findAgent(given: Arguments, environment: Terminal["environment"]): Promise<LocalAgent> {
+  const dataDir = given.maybe("data-dir");
+  const words = given.list("run-flag");
+  const named = [...(dataDir ? ["--data-dir", dataDir] : []), ...words];
+  const own = await flagsFor({ words: named, environment, directory: "." });
+  const wanted = named.length > 0 ? own["data-dir"] : undefined;
+  const running: { pid: number; flags: RunFlags }[] = [];
+  for (const { pid, ...invocation } of agentProcesses()) {
+    const flags = await flagsFor(invocation);
+    if (wanted === undefined || flags["data-dir"] === wanted) running.push({ pid, flags });
+  }
+  if (running.length > 1) {
+    const directories = running.map(({ flags }) => flags["data-dir"]).join(", ");
+    throw usageError(`several agents run on this host; pass --data-dir with one of ${directories}`);
+  }
+  if (running[0]) return describe(running[0].flags, running[0].pid, false);
+  if (words.length > 0) return describe(own, null, false);
+  const unit = readOrEmpty("/etc/systemd/system/argosy.service");
+  const installed = /^ExecStart=.* --data-dir[ =](\S+)/m.exec(unit)?.[1];
+  const isPlainHere = !installed && existsSync(join(own["data-dir"]!, "member"));
+  const variables = parseEnvironmentFile(readOrEmpty("/etc/default/argosy"));
+  const flags = await flagsFor({
+    words: ["--data-dir", wanted ?? installed ?? (isPlainHere ? own["data-dir"]! : defaultDataDir)],
+    environment: { ...Object.fromEntries(variables.map(({ name, value }) => [name, value])), ...environment },
+    directory: ".",
+  });
+  return describe(flags, null, true);
+}
+
+/** With `mayInit`, an unused data directory is checked for `agent init` instead of `agent run`. */
+async function describe(flags: RunFlags, pid: number | null, mayInit: boolean): Promise<LocalAgent> {
+  const files = new HostFiles(read(flags, "data-dir"));
+  const settings = files.settings();
+  const isUsed =
+    settings !== null || ["member", "incarnation"].some((name) => existsSync(join(files.dataDir, name)));
+  const state = pid !== null ? "running" : isUsed ? "stopped" : "new";
+  if (settings || (state === "new" && mayInit)) {
+    const host = settings ?? { name: "new", role: "server", address: primaryAddress(), servers: [] };
+    const config = parseConfig(securedFlags(settings ? flags : withoutName(flags), files, host), {
+      isSecured: true,
+    });
+    return { state, pid, isSecured: true, config, knownServers: host.servers };
+  }
+  const { role, dataDir, name } = parseConfig(flags);
+  const stored = role === "server" ? await storedPeerUrls(dataDir, name) : null;
+  return { state, pid, isSecured: false, config: parseConfig(withPeerUrls(flags, stored)), knownServers: [] };
+}
+
+function withoutName({ name: _, ...flags }: RunFlags): RunFlags {
+  return flags;
+}
+
+/** The flags as `agent run` reads them, with absolute paths. */
+async function flagsFor({ words, environment, directory }: Invocation): Promise<RunFlags> {
+  const root = { name: "agent", summary: "", examples: [], commands: [run] };
+  const parsed = await parse(root, ["run", ...words], environment);
+  if (parsed.type !== "run") throw usageError("only flags of agent run may follow --");
+  const { given } = parsed;
+  const names = Object.keys(run.options);
+  const file = given.maybe("config-file");
+  const filed = file ? flagsOf(readConfigFile(resolve(directory, file), new Set(names))) : {};
+  const flags = names.map((name) => {
+    const value = given.maybe(name) ?? filed[name] ?? (name === "data-dir" ? read({}, name) : undefined);
+    if (!value) return [name, value];
+    if (run.options[name]!.type === "boolean") return [name, String(truthOf(value.toLowerCase()) ?? value)];
+    return [name, /-(file|dir)$|^admin-socket$/.test(name) ? resolve(directory, value) : value];
+  });
+  return Object.fromEntries(flags);
+}
+
+/** Processes of `agent run`, without those in containers. */
+function* agentProcesses(): Generator<Invocation & { readonly pid: number }> {
+  const namespaces = (pid: number | "self"): string =>
+    ["net", "pid"].map((kind) => readlinkSync(`/proc/${pid}/ns/${kind}`)).join();
+  for (const pid of processIds()) {
+    const [program = "", ...rest] = readOrEmpty(`/proc/${pid}/cmdline`).split("\0").slice(0, -1);
+    const isSource = basename(program) === "node" && rest[0]?.endsWith("src/main.ts");
+    const [command, ...words] = isSource ? rest.slice(1) : rest;
+    if (command !== "run" || !(isSource || /^(agent|argosy)\b/.test(basename(program)))) continue;
+    try {
+      if (namespaces(pid) !== namespaces("self")) continue;
+      const variables = readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
+      const environment = Object.fromEntries(variables.map((each) => each.split(/=(.*)/s, 2)));
+      yield { pid, words, environment, directory: readlinkSync(`/proc/${pid}/cwd`) };
+    } catch (error) {
+      if (existsSync(`/proc/${pid}`)) throw failure(`cannot inspect process ${pid} (${messageOf(error)})`);
+    }
+  }
+}

@@ -1,0 +1,200 @@
+/** `agent doctor` on hosts with systemd: a healthy cluster has no findings, and each planted fault is found. */
+import { existsSync, globSync } from "node:fs";
+import { resolve } from "node:path";
+import tap, { test } from "tap";
+import { executable, skipReason } from "./cluster.ts";
+import { Lab } from "./hosts.ts";
+import {
+  attempt,
+  backdateCertificate,
+  dataDir,
+  eventually,
+  hostsAre,
+  overlayCarries,
+  run,
+} from "./secured-hosts.ts";
+
+tap.setTimeout(1_200_000);
+
+const [faketime] = globSync("/usr/lib/*/faketime/libfaketimeMT.so.1");
+const skip =
+  (await skipReason()) ??
+  (faketime && existsSync("/usr/bin/gcc") ? false : "needs the packages libfaketime and gcc");
+
+const slowSync = `#include <sys/syscall.h>
+#include <unistd.h>
+int fdatasync(int fd) { usleep(50000); return syscall(SYS_fdatasync, fd); }
+`;
+
+async function doctor(host, flags = "", variables = "") {
+  const { code, stdout, stderr } = await attempt(host, `${variables} agent doctor -o json ${flags}`);
+  if (stdout === "") throw new Error(`agent doctor on ${host.name} exited with ${code}: ${stderr}`);
+  const { ok, checks } = JSON.parse(stdout);
+  const idsOf = (wanted) => checks.filter(({ status }) => status === wanted).map(({ id }) => id);
+  const findings = Object.fromEntries(
+    checks.map(({ id, findings }) => [
+      id,
+      findings.map(({ problem, fix }) => `${problem}; ${fix}`).join("\n"),
+    ]),
+  );
+  return { code, ok, checks, findings, failed: idsOf("failed"), skipped: idsOf("skipped") };
+}
+
+/** Exactly these checks fail, with these texts. */
+function finds(t, result, expected) {
+  t.same(
+    [result.code, result.ok, result.failed],
+    [1, false, Object.keys(expected)],
+    result.failed.join(),
+    result,
+  );
+  t.match(result.findings, expected);
+}
+
+test("agent doctor", { skip }, async (t) => {
+  await using lab = await Lab.up(3);
+  const [h1, worker, h3] = lab.hosts;
+  const step = (name, body) => t.test(name, { skip: !t.passing() && "an earlier step failed" }, body);
+  // The disk of the test machine may really be slow or full.
+  for (const host of lab.hosts)
+    await run(host, `mkdir ${dataDir}; mount -t tmpfs -o size=2g,mode=700 tmpfs ${dataDir}`);
+
+  await step("a new host passes the preflight, and is left unchanged", async (t) => {
+    const result = await doctor(h3);
+    t.same([result.code, result.failed], [0, []], "no findings", result);
+    t.same(result.skipped, ["clock", "connectivity", "overlay", "mtu", "versions"]);
+    t.equal(await run(h3, `ls -A ${dataDir}`), "");
+  });
+
+  await step(
+    "a full disk, slow fsync, a taken port and a dropping firewall, before agent init",
+    async (t) => {
+      h3.write("/root/slow.c", slowSync);
+      await run(
+        h3,
+        `gcc -shared -fPIC -o slow.so slow.c
+      mkdir small; mount -t tmpfs -o size=16m tmpfs small; fallocate -l 15m small/filler
+      systemd-run --quiet --unit squatter busybox httpd -f -p 2380
+      nft 'table inet strict { chain forward { type filter hook forward priority 0; policy drop; }; }'`,
+      );
+      await eventually("port 2380 is taken", async () => (await run(h3, "ss -Hltn sport 2380")) !== "");
+      finds(t, await doctor(h3, "--data-dir small/argosy", "LD_PRELOAD=/root/slow.so"), {
+        fsync: /median latency of .* in \/root\/small/,
+        disk: /only 1 MiB of 16 MiB free in \/root\/small/,
+        ports: /:2380 is in use by busybox \(process \d+\)/,
+        firewall: /table inet strict, chain forward may drop overlay traffic/,
+      });
+      await run(h3, "systemctl stop squatter; nft delete table inet strict");
+    },
+  );
+
+  await step("a plain agent without authentication, and with little memory", async (t) => {
+    const flags = `--data-dir ${dataDir}/plain --initial-advertise-peer-urls http://${h3.ip}:2380 --memory-limit 256M`;
+    await run(
+      h3,
+      `systemd-run --quiet --unit plain --service-type notify -p NotifyAccess=all ${executable} run ${flags}`,
+    );
+    finds(t, await doctor(h3), {
+      memory: /256 MiB is too low for a server/,
+      authentication: /no authentication on [\d.]+:2379.*\n.*peer port [\d.]+:2380/,
+    });
+    await run(h3, "systemctl stop plain");
+    t.match((await doctor(h3, `-- ${flags}`)).findings, { agent: /not running/, memory: /256 MiB/ });
+    await run(h3, `rm -r ${dataDir}/plain`);
+  });
+
+  await step("a healthy cluster passes every check, on servers and workers", async (t) => {
+    await run(h1, "agent init; agent recovery-key >recovery.key");
+    await run(worker, "agent join -", await run(h1, "agent token create --role worker"));
+    await run(h3, "agent join -", await run(h1, "agent token create --role server"));
+    await hostsAre(h1, { h1: "up", h2: "up", h3: "up" });
+    await Promise.all([overlayCarries(h1, worker), overlayCarries(worker, h3), overlayCarries(h3, h1)]);
+    for (const host of [h1, worker]) {
+      const { code, stdout } = await attempt(host, "agent doctor");
+      t.comment(stdout);
+      t.same([code, stdout.split("\n").at(-2)], [0, "14 passed, 0 failed, 0 skipped"], host.name);
+    }
+  });
+
+  await step("the documented ways to read metrics work", async (t) => {
+    const curl = "curl --silent --fail --noproxy '*'";
+    await run(h1, "agent credentials create prometheus --role viewer");
+    const asViewer = `${curl} --cacert prometheus.credentials --cert prometheus.credentials`;
+    const texts = await Promise.all(
+      [h1, h3].map(({ ip }) => run(h1, `${asViewer} https://${ip}:2379/metrics`)),
+    );
+    t.same(texts.join("\n").match(/^argosy_machines\{state="live"\}.*/gm), [
+      'argosy_machines{state="live"} 3',
+    ]);
+    t.not((await attempt(h1, `${asViewer} --insecure https://${worker.ip}:2379/metrics`)).code, 0);
+    await run(
+      worker,
+      `echo AGENT_LISTEN_METRICS_URLS=http://${worker.ip}:2381 >/etc/default/argosy; systemctl restart argosy`,
+    );
+    const text = await eventually(
+      "the worker serves metrics",
+      async () => (await attempt(h1, `${curl} http://${worker.ip}:2381/metrics`)).stdout || null,
+    );
+    t.match(text, /^argosy_certificate_expiry_timestamp_seconds\{certificate="client"\} \d+/m);
+    t.notMatch(text, /^argosy_machines/m);
+  });
+
+  await step("a blocked port, and a skewed clock on a host with another version", async (t) => {
+    const main = resolve(import.meta.dirname, "../../src/main.ts");
+    worker.write(
+      "/etc/systemd/system/argosy.service.d/faults.conf",
+      `[Service]
+Environment=LD_PRELOAD=${faketime} FAKETIME=+30 FAKETIME_DONT_FAKE_MONOTONIC=1
+ExecStart=
+ExecStart=${process.execPath} ${main} run --data-dir ${dataDir}
+`,
+    );
+    await run(worker, "systemctl daemon-reload; systemctl restart argosy");
+    await eventually("h1 lists the other version", async () =>
+      (await run(h1, "agent status -o json")).includes("0.0.0-source"),
+    );
+    await run(
+      h3,
+      "nft 'table inet block { chain input { type filter hook input priority 0; tcp dport 2380 tcp flags == syn drop; }; }'",
+    );
+    finds(t, await doctor(h1), {
+      clock: /behind h2 by (2\d|30) s/,
+      connectivity: /peer port of h3 \([\d.]+:2380\): no response/,
+      versions: /0\.0\.0-source runs on h2/,
+    });
+    await run(h3, "nft delete table inet block");
+  });
+
+  await step("a lowered MTU on the switch", async (t) => {
+    await lab.setMtu(2, 1300);
+    const { findings } = await doctor(h1);
+    t.match(findings.mtu, new RegExp(`^${worker.ip}: packets larger than 12\\d\\d bytes are dropped.*"MTU"`));
+    await lab.setMtu(2, 1500);
+  });
+
+  await step("a certificate that is about to expire, while the agent is stopped", async (t) => {
+    await run(worker, "systemctl stop argosy");
+    await backdateCertificate(worker, 85, h1);
+    finds(t, await doctor(worker), {
+      agent: /systemctl start argosy/,
+      certificates: /host\.pem expires in 5 days/,
+    });
+  });
+
+  const hasWireguard = (await attempt(worker, "ip link add probe type wireguard")).code === 0;
+  await t.test(
+    "a backend that the kernel lacks",
+    { skip: hasWireguard && "this kernel has WireGuard" },
+    async (t) => {
+      const config = JSON.parse(await run(h1, "agent net config get"));
+      await run(
+        h1,
+        `agent net config set '${JSON.stringify({ ...config, Backend: { Type: "wireguard" } })}'`,
+      );
+      await eventually("h1 has left the overlay", async () =>
+        /WireGuard/.test((await attempt(h1, "agent net status")).stdout),
+      );
+      t.match((await doctor(h1)).findings.kernel, /does not support WireGuard; load the module/);
+    },
+  );
+});

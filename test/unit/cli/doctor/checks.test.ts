@@ -1,0 +1,143 @@
+/** The decisions of `agent doctor`. test/lab/doctor.test.ts covers the collection of the facts. */
+import { test } from "tap";
+import { diagnose, withoutConfiguration } from "../../../../src/cli/doctor/core/checks.ts";
+
+const [mib, gib, day] = [2 ** 20, 2 ** 30, 86_400_000];
+const now = Date.UTC(2030, 0, 1);
+const unknown = { unknown: "the reason" };
+
+const probe = (more = {}) => ({
+  ...{ host: "h2", kind: "client", address: "10.0.0.2:2379", error: null },
+  ...{ time: { date: now, sent: now, received: now + 5 }, ...more },
+});
+const links = (...probes) => ({ links: { probes, unprobed: [] } });
+const time = (date, sent, received) =>
+  links(probe({ time: { date: now + date, sent: now + sent, received: now + received } }));
+const disk = (freeBytes, totalBytes) => ({ disks: [{ path: "/data", freeBytes, totalBytes }] });
+const fsync = (...samplesMs) => ({ fsync: { path: "/data", samplesMs } });
+const memory = (limitBytes, availableBytes, used = null) => ({
+  memory: { limitBytes, availableBytes, used },
+});
+const port = (more) => ({ ports: [{ address: "10.0.0.1:2379", flag: "listen-client-urls", ...more }] });
+const peer = (state, pathMtu, advice = null) => ({
+  overlay: [{ publicIp: "10.0.0.2", state, pathMtu, advice }],
+});
+const certificate = (from, until, isCa = false) => ({
+  certificates: [{ path: "/c.pem", isCa, from: now + from * day, until: now + until * day }],
+});
+const version = (other, executable = "1.0") => ({
+  versions: { executable, agent: "1.0", others: [{ name: "h2", version: other }] },
+});
+
+const healthy = {
+  ...{ now, role: "server", isSecured: true, agent: { state: "running", problems: [] } },
+  kernel: { backend: { name: "vxlan", problem: null }, hasMemoryCgroup: true },
+  firewall: { hasProgram: true, obstacles: [] },
+  open: { clients: [], peers: [] },
+  ...{
+    ...links(probe()),
+    ...disk(gib, 2 * gib),
+    ...fsync(1),
+    ...memory(gib, gib),
+    ...port({ state: "own" }),
+  },
+  ...{ ...peer("ok", 1450), ...certificate(-30, 60), ...version("1.0") },
+};
+const hundred = Array.from({ length: 100 }, (_, i) => probe({ host: `h${i}`, error: "refused", time: null }));
+
+/** A change to the healthy facts, and the checks that no longer pass. */
+const cases = [
+  [{}, {}],
+  [{ agent: { state: "new" }, ...port({ state: "free" }) }, {}],
+  [{ agent: { state: "stopped" }, ...port({ state: "free" }) }, { agent: /^failed.*systemctl start/ }],
+  [{ agent: { state: "unresponsive", error: "timeout" } }, { agent: /^failed.*timeout/ }],
+  [{ agent: { state: "running", problems: ["store: no leader"] } }, { agent: /^failed store: no leader/ }],
+  [{ agent: { state: "running", problems: unknown } }, { agent: /^skipped the reason/ }],
+  [
+    { kernel: { backend: { name: "ipip", problem: "no ipip; modprobe" } } },
+    { kernel: /^failed no ipip => modprobe/ },
+  ],
+  [{ kernel: { backend: unknown, hasMemoryCgroup: false } }, { kernel: /^failed.*cgroup.*the reason/ }],
+  [{ kernel: { backend: null, hasMemoryCgroup: null }, firewall: null, overlay: [] }, {}],
+  [time(0, 2900, 2905), {}],
+  [time(0, 3100, 3105), { clock: /^failed.*ahead of h2 by 2 s/ }],
+  [time(30_000, 0, 5), { clock: /^failed.*behind h2 by 30 s/ }],
+  // A slow response is not a skewed clock.
+  [time(2500, 0, 2900), {}],
+  [links(probe({ time: null })), { clock: /^skipped cannot read the time of h2/ }],
+  [{ links: unknown }, { clock: /^skipped/, connectivity: /^skipped/ }],
+  [{ links: { probes: [probe()], unprobed: ["h9"] } }, { clock: /^skipped h9/, connectivity: /^skipped h9/ }],
+  [
+    links(probe(), probe({ kind: "peer", error: "refused", time: null })),
+    { connectivity: /^failed.*peer port of h2/ },
+  ],
+  [
+    links(...hundred),
+    { clock: /^skipped.*and 95 more$/, connectivity: /^failed[^\n]*and 95 more: refused[^\n]*$/ },
+  ],
+  [fsync(1, 900, 10), {}],
+  [fsync(11, 1, 12), { fsync: /^failed median latency of 11.0 ms/ }],
+  [{ fsync: unknown }, { fsync: /^skipped/ }],
+  [{ ...fsync(99), role: "worker" }, {}],
+  [disk(gib, 1000 * gib), {}],
+  [disk(gib - 1, 1000 * gib), { disk: /^failed only 1023 MiB/ }],
+  [disk(60 * mib, 100 * mib), { disk: /^failed.*until 64 MiB is free/ }],
+  [{ disks: [unknown] }, { disk: /^skipped/ }],
+  [memory(300 * mib, gib), { memory: /^failed.*too low for a server/ }],
+  [{ ...memory(300 * mib, gib), role: "worker" }, {}],
+  [memory(2 * gib, gib), { memory: /^failed.*allows only 1.0 GiB/ }],
+  [memory(gib, gib, { index: 0.9, clients: 0 }), { memory: /^failed the key index uses 90%/ }],
+  [memory(gib, gib, { index: 0, clients: 0.9 }), { memory: /^failed clients use 90%/ }],
+  [port({ state: "free" }), { ports: /^failed.*not listening/ }],
+  [
+    { ...port({ state: "taken", holder: "etcd" }), isSecured: false },
+    { ports: /^failed.*by etcd.*--listen-client-urls/ },
+  ],
+  [port({ state: "unusable", error: "EADDRNOTAVAIL" }), { ports: /^failed cannot listen/ }],
+  [{ firewall: { hasProgram: false, obstacles: [] } }, { firewall: /^failed.*install the nftables/ }],
+  [{ firewall: { hasProgram: true, obstacles: ["drops; allow"] } }, { firewall: /^failed drops => allow/ }],
+  [peer("mtu", 1200, "too large; lower it"), { mtu: /^failed 10.0.0.2: too large => lower it/ }],
+  [peer("unreachable", null, "silent; open it"), { overlay: /^failed.*open it/, mtu: /^skipped/ }],
+  [peer("ping-silent", null, "no pings"), { mtu: /^skipped/ }],
+  [peer("tcp-silent", 1450, "port 1 is blocked"), {}],
+  [certificate(-85, 5), { certificates: /^failed.*expires in 5 days/ }],
+  [certificate(-1, 2), {}],
+  [certificate(-3000, -1, true), { certificates: /^failed.*expired on 2029-12-31 => run agent ca rotate/ }],
+  [certificate(1, 90), { certificates: /^failed.*not valid before.*clock/ }],
+  [version("0.9"), { versions: /^failed.*0.9 runs on h2/ }],
+  [version(""), { versions: /^failed.*an older release/ }],
+  [version(null), { versions: /^skipped cannot read the version of h2/ }],
+  [version("1.0", "1.1"), { versions: /^failed.*restart the agent/ }],
+  [{ open: { clients: ["0.0.0.0:2379"], peers: [] } }, { authentication: /^failed.*0.0.0.0:2379/ }],
+  [
+    { open: { clients: unknown, peers: ["0.0.0.0:2380"] } },
+    { authentication: /^failed.*peer port.*the reason/ },
+  ],
+];
+
+test("each change of the facts affects only its own checks", async (t) => {
+  for (const [change, expected] of cases) {
+    const results = diagnose({ ...healthy, ...change }).filter(({ status }) => status !== "passed");
+    const texts = results.map(({ id, status, findings, skipped }) => [
+      id,
+      [status, findings.map(({ problem, fix }) => `${problem} => ${fix}`).join("\n"), ...skipped]
+        .filter(Boolean)
+        .join(" "),
+    ]);
+    const name = JSON.stringify(change).slice(0, 100);
+    t.same(
+      texts.map(([id]) => id),
+      Object.keys(expected),
+      name,
+    );
+    t.match(Object.fromEntries(texts), expected, name);
+  }
+});
+
+test("the IDs are stable, also without a configuration", async (t) => {
+  const ids =
+    "agent kernel clock fsync disk memory ports connectivity firewall overlay mtu certificates versions authentication";
+  const results = withoutConfiguration({ problem: "invalid", fix: "correct it" });
+  for (const each of [diagnose(healthy), results]) t.equal(each.map(({ id }) => id).join(" "), ids);
+  t.same(new Set(results.map(({ status }) => status)), new Set(["failed", "skipped"]));
+});
