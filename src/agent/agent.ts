@@ -11,6 +11,7 @@ import { SharedTurn } from "../base/turn-budget.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
 import { storeProblem } from "../client/store-problem.ts";
 import { UncertifiedRelay } from "../client/uncertified-relay.ts";
+import { certificateFiles } from "../config/certificate-files.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { assertTlsUsable, openClientTls } from "../config/open-tls.ts";
 import { assertApart, isTls } from "../config/urls.ts";
@@ -31,8 +32,10 @@ import type { Server } from "../server/server-types.ts";
 import { BalancerOfAgent } from "../services/discovery/balancer/open.ts";
 import { Directory } from "../services/discovery/directory.ts";
 import { DnsOfAgent } from "../services/discovery/dns/open.ts";
+import { workloadMetrics } from "../services/metrics.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
+import { certificateMetrics } from "../trust/certificate-metrics.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { KvElection } from "../units/shell/kv-election.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "../units/shell/leader-locator.ts";
@@ -156,6 +159,9 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const { fetchSecrets } = secrets;
   const shell = { kv, leader, pass, tls: servers, scope, clock, logger };
   const services = openServices(config, { ...shell, server, secrets });
+  const checks = { passed: 0, failed: 0 };
+  workloadMetrics(metrics.registry, { cluster: services.cluster, checks, dns, clock });
+  certificateMetrics(metrics.registry, certificateFiles(config));
   const left = async (): Promise<void> => {
     if ((await network?.leave()) === false)
       logger.warn(
@@ -167,7 +173,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   units = await openUnits(
     config,
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
-    { ...shell, fetchSecrets, dns, startController: services.startController, left },
+    { ...shell, fetchSecrets, dns, checks, startController: services.startController, left },
   );
   const directory = new Directory(units.module.view);
   balancer = new BalancerOfAgent(

@@ -19,6 +19,7 @@ import type { SecretsOfAgent } from "./logs-and-secrets.ts";
 
 export interface ServicesOfAgent {
   readonly startController: (context: EngineContext) => EngineCompanion;
+  readonly cluster: () => LeaderAccess["cluster"];
   /** Adds the routes of services, events and secrets. */
   routes(http: FastifyInstance, view: RegistryView): Promise<void>;
   /** Ends the requests that wait for events, which would delay a shutdown. */
@@ -61,6 +62,7 @@ export function openServices(config: AgentConfig, modules: ServicesModules): Ser
   let events: EventFeed | null = null;
   return {
     startController: (context) => leader.startController(context),
+    cluster: () => leader.cluster,
     async routes(app, view) {
       events = new EventFeed(view, clock);
       await app.register(serviceRoutes({ leader, events }), { prefix: "/argosy/v1" });

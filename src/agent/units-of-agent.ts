@@ -20,7 +20,7 @@ import {
   usesSystemd,
 } from "../services/host/open-driver.ts";
 import { ReplicaDriver } from "../services/host/replica-driver.ts";
-import type { ClusterDns } from "../services/host/replica-host.ts";
+import type { CheckCounts, ClusterDns } from "../services/host/replica-host.ts";
 import type { KvClient } from "../store/kv.ts";
 import { hostsApi } from "../units/api/hosts.ts";
 import { unitsPeerApi } from "../units/api/peer.ts";
@@ -79,6 +79,7 @@ export async function openUnits(
     /** Fetches the secrets of a replica on this host, by name. */
     fetchSecrets?: (unit: string) => Promise<ReadonlyMap<string, Uint8Array>>;
     dns?: ClusterDns;
+    checks?: CheckCounts;
     kv: KvClient;
     leader: LeaderLocator;
     /** What this agent shows to the others, where it has something. */
@@ -94,7 +95,7 @@ export async function openUnits(
 ): Promise<UnitsOfAgent> {
   const { scope, clock } = modules;
   const logger = modules.logger.child({ module: "units" });
-  const { fetchSecrets, dns } = modules;
+  const { fetchSecrets, dns, checks } = modules;
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
   const replicas = replicaOptions(config.dataDir, (await usesSystemd(config)) ? "systemd" : "embedded");
   const replicaModules = {
@@ -103,6 +104,7 @@ export async function openUnits(
     overlay: overlay.promise,
     ...(fetchSecrets && { fetchSecrets }),
     ...(dns && { dns }),
+    ...(checks && { checks }),
   };
   const openDriver = async (isFirst: boolean): Promise<DriverProbe> => {
     const opened = await openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });

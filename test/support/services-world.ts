@@ -44,8 +44,9 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
   const secrets = new Map();
   let addresses = 1;
   let operations: Operations;
+  let controller: Controller;
   const startController = (context) => {
-    const controller = new Controller(context, modules);
+    controller = new Controller(context, modules);
     const ports = {
       clock,
       agentPorts: [2379],
@@ -137,6 +138,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       await pass();
       return changes;
     },
+    cluster: () => controller.cluster,
     status: (name) => operations.status(name),
     /** The hosts of the running replicas, sorted. */
     hostsOf: (name) =>

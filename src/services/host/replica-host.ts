@@ -21,7 +21,11 @@ export interface ClusterDns {
   nameservers(): Promise<readonly string[]>;
 }
 
+/** Health checks that have run on this host. */
+export type CheckCounts = Record<"passed" | "failed", number>;
+
 export interface ReplicaHostModules {
+  readonly checks?: CheckCounts;
   readonly dns?: ClusterDns;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -245,6 +245,7 @@ export class Replica {
   async #check(isCurrent: () => boolean): Promise<void> {
     const problem = await checkHealth(this.#unit, this.#addresses[0] ?? null, this.#host).catch(messageOf);
     if (!isCurrent()) return;
+    if (this.#host.checks) this.#host.checks[problem === null ? "passed" : "failed"]++;
     this.#monitor.checked(problem, this.#host.clock.now());
     this.#advance();
   }

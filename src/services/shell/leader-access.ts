@@ -7,6 +7,7 @@ import type { EngineCompanion, EngineContext } from "../../units/shell/engine-co
 import { PeerHttpError } from "../../units/shell/peer-http.ts";
 import type { LeaderLocator, PeerHttp } from "../../units/shell/ports.ts";
 import { ServiceError, type ServiceErrorCode, type SpecLocation } from "../core/errors.ts";
+import type { Cluster } from "../core/observe.ts";
 import { Controller } from "./controller.ts";
 import { type OperationPorts, Operations } from "./operations.ts";
 
@@ -45,6 +46,7 @@ const callTimeoutMs = 15_000;
 export class LeaderAccess {
   readonly #modules: LeaderAccessModules;
   #own: { readonly controller: Controller; readonly operations: Operations } | null = null;
+  #informed: Controller | null = null;
 
   constructor(modules: LeaderAccessModules) {
     this.#modules = modules;
@@ -54,7 +56,15 @@ export class LeaderAccess {
   startController(context: EngineContext): EngineCompanion {
     const controller = new Controller(context, this.#modules);
     this.#own = { controller, operations: new Operations(controller, this.#modules) };
+    void controller.ready.then(() => {
+      if (!controller.isClosed) this.#informed = controller;
+    });
     return controller;
+  }
+
+  /** Null unless this agent leads and the hosts have had time to report to it. */
+  get cluster(): Cluster | null {
+    return this.#informed?.isClosed === false ? this.#informed.cluster : null;
   }
 
   /** Rejects with ServiceError. */

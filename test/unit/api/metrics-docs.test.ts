@@ -1,6 +1,7 @@
 /** docs/reference/metrics.md lists every metric of a server, and only those, in the words of /metrics. */
 import { readFileSync } from "node:fs";
 import { test } from "tap";
+import { parse } from "yaml";
 import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
 import { grpcMetrics } from "../../../src/api/ops/grpc-metrics.ts";
@@ -8,6 +9,8 @@ import { silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { MemoryGuard } from "../../../src/host/memory-guard.ts";
+import { workloadMetrics } from "../../../src/services/metrics.ts";
+import { certificateMetrics } from "../../../src/trust/certificate-metrics.ts";
 import { startCluster } from "../../support/agents.ts";
 
 const documented = /^\| `([a-z_]+)` \| (\w+) \| ([^|]*) \| (.+) \|$/gm;
@@ -24,11 +27,33 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
     new MemoryGuard({ limitBytes: undefined, requestBytesMax: 1 }, { clock: systemClock, logger: silent }),
   );
   grpcMetrics(metrics.registry, new Map(), { now: () => 0 });
+  workloadMetrics(metrics.registry, {
+    cluster: () => null,
+    checks: { passed: 0, failed: 0 },
+    dns: { isUp: true },
+    clock: systemClock,
+  });
+  certificateMetrics(metrics.registry, []);
 
   const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(documented)].map(([, name, type, , help]) => `${name} ${type}: ${help}`);
   const registered = metrics.registry.list().map(({ name, type, help }) => `${name} ${type}: ${help}`);
   t.same(rows.sort(), registered.sort());
+
+  const alerts = parse(readFileSync(new URL("../../../docs/alerts.yml", import.meta.url), "utf8"));
+  const queried = alerts.groups
+    .flatMap(({ rules }) => rules)
+    // Without selectors, ranges and label lists, a word is a function, an operator or a metric.
+    .map(({ expr }) => expr.replaceAll(/\{.*?\}|\[.*?\]|\b(by|without|ignoring|on) \(.*?\)/g, " "))
+    .flatMap((expr) => expr.match(/\b[a-z]\w*\b(?!\s*\()/gi));
+  const series = metrics.registry
+    .list()
+    .map(({ name, type }) => (type === "histogram" ? `${name}_bucket` : name));
+  t.same(
+    new Set(queried).difference(new Set(series)),
+    new Set(["up", "and"]),
+    "docs/alerts.yml uses only metrics that exist",
+  );
 
   // Every sample of the metrics that have one by now has the labels that the page names.
   const labelsOf = new Map([...page.matchAll(documented)].map(([, name, , labels]) => [name!, labels!]));

@@ -57,6 +57,15 @@ export class DnsOfAgent implements ClusterDns {
     return this.#server?.problem ?? this.#problem;
   }
 
+  /** Null until the server is needed. */
+  get isUp(): boolean | null {
+    return this.problem !== null ? false : this.#server && true;
+  }
+
+  get queries(): DnsServer["queries"] | undefined {
+    return this.#server?.queries;
+  }
+
   get isExpected(): boolean {
     return this.#options.isEnabled && process.geteuid?.() === 0 && this.#place() !== null;
   }

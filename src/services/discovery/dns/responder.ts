@@ -27,7 +27,10 @@ const rotatedRecordsMax = 256;
 /** A client that has used `costMs` of a window is ignored for the rest of it, unless it has sent only a few queries. */
 const budget = { windowMs: 100, costMs: 25, freeQueries: 20 } as const;
 
+export type QueryCounts = Record<"local" | "forwarded" | "failed" | "dropped", number>;
+
 export class Responder {
+  readonly queries: QueryCounts = { local: 0, forwarded: 0, failed: 0, dropped: 0 };
   readonly #modules: ResponderModules;
   readonly #cache = new Map<string, Cached>();
   readonly #usage = new Map<string, { queries: number; costMs: number }>();
@@ -49,6 +52,7 @@ export class Responder {
   cached(key: string): Buffer | undefined {
     const entry = this.#cache.get(key);
     if (!entry) return undefined;
+    this.queries.local++;
     entry.next = (entry.next + 1) % entry.responses.length;
     return entry.responses[entry.next];
   }
@@ -63,8 +67,10 @@ export class Responder {
     }
     const usage = this.#usage.get(client) ?? { queries: 0, costMs: 0 };
     this.#usage.set(client, usage);
-    if (++usage.queries > budget.freeQueries && usage.costMs > budget.costMs) return null;
-    const query = parseQuery(bytes, isTcp);
+    const isOverBudget = ++usage.queries > budget.freeQueries && usage.costMs > budget.costMs;
+    const query = isOverBudget ? null : parseQuery(bytes, isTcp);
+    if (!query) this.queries.dropped++;
+    if (isOverBudget) return null;
     const response = query && this.#respond(query, client);
     usage.costMs += clock.now() - startedAt;
     return response;
@@ -73,12 +79,15 @@ export class Responder {
   #respond(query: Query, client: string): Buffer | Promise<Buffer> {
     const { zones, refreshMachines } = this.#modules;
     const { name, type, error } = query;
-    if (error !== rcodes.ok) return encodeResponse(query, { rcode: error });
-    if (relativeName(name, machinesDomain) !== null)
+    if (error !== rcodes.ok || relativeName(name, machinesDomain) !== null) {
+      this.queries.local++;
+      if (error !== rcodes.ok) return encodeResponse(query, { rcode: error });
       return refreshMachines().then(() => encodeResponse(query, resolve(zones, name, type)!));
+    }
     const resolution = resolve(zones, name, type);
     if (!resolution) return this.#forward(query, client);
     if (resolution.external) return this.#completeAlias(query, resolution, client);
+    this.queries.local++;
     const { answers = [] } = resolution;
     const isSet = answers.length > 1 && answers[0]!.type !== "CNAME";
     const count =
@@ -103,6 +112,7 @@ export class Responder {
 
   async #forward(query: Query, client: string): Promise<Buffer> {
     const response = await this.#modules.forwarder.forward(query, client);
+    this.queries[response ? "forwarded" : "failed"]++;
     if (!response) return encodeResponse(query, { rcode: rcodes.serverFailure });
     const fits = response.length <= query.responseBytesMax;
     return fits ? response : encodeResponse(query, { rcode: rcodeOf(response) }, true);
@@ -119,6 +129,7 @@ export class Responder {
       client,
     );
     const message = response && decode(response);
+    this.queries[message ? "forwarded" : "failed"]++;
     if (!response || !message) return encodeResponse(query, { rcode: rcodes.serverFailure });
     const found = (message.answers as DnsRecord[]).filter(
       ({ name, type, data }) =>

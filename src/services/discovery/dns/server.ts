@@ -11,7 +11,7 @@ import { serviceDomain } from "../../core/endpoints.ts";
 import { nameserversOf } from "../../core/host/resolver.ts";
 import { Forwarder } from "./forwarder.ts";
 import { type Listener, listen } from "./listener.ts";
-import { Responder } from "./responder.ts";
+import { type QueryCounts, Responder } from "./responder.ts";
 import { newQuery, rcodeOf } from "./wire.ts";
 import { ZoneFeed, type ZoneSources } from "./zone-feed.ts";
 
@@ -68,6 +68,10 @@ export class DnsServer {
   /** Why the server is not listening although this host has a subnet, or null. */
   get problem(): string | null {
     return this.#problem;
+  }
+
+  get queries(): Readonly<QueryCounts> {
+    return this.#responder.queries;
   }
 
   async start(): Promise<void> {

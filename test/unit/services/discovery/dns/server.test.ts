@@ -179,7 +179,7 @@ test("forwarding", async (t) => {
   const value = utf8.encode('{"host":"example.com"}');
   await world.kv.put({ key: utf8.encode("/skydns/local/skydns/alias"), value });
   world.resolvers(gateway, mock, otherMock);
-  await world.start();
+  const server = await world.start();
   t.match(
     await world.udp(queryOf("example.com")),
     { id: 7, answers: [{ data: "192.0.2.7" }] },
@@ -188,6 +188,8 @@ test("forwarding", async (t) => {
   t.match(await world.tcp([queryOf("example.com")]), [{ id: 7, answers: [{ data: "192.0.2.8" }] }]);
   t.equal(await world.lookup("alias.skydns.local"), "example.com 192.0.2.7");
   t.ok(ports.size > 1);
+  for (const _ of ["resolved", "cached"]) await world.lookup("web.argosy.internal");
+  t.same(server.queries, { local: 2, forwarded: 3, failed: 0, dropped: 0 });
 });
 
 test("a dead resolver and a client that exceeds its limit", async (t) => {
