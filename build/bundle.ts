@@ -104,7 +104,7 @@ function argosyPlugin(): esbuild.Plugin {
       build.onResolve({ filter: /\/lazy-module\.ts$/ }, () => ({
         path: `${root}build/runtime/lazy-module.ts`,
       }));
-      // No route here carries a JSON schema; fastify would load its compilers all the same, at 50 ms and 5 MB of a start.
+      // src/api/openapi/ loads schemas on first use; fastify would load its compilers at every start, for 50 ms and 5 MB.
       build.onResolve({ filter: /^@fastify\/(ajv|fast-json-stringify)-compiler$/ }, ({ path }) => ({
         path,
         namespace: "argosy-no-schemas",

@@ -4,6 +4,7 @@ import type { FastifyInstance } from "fastify";
 import { clientHttp } from "../api/client-http.ts";
 import { dashboardRoutes } from "../api/dashboard.ts";
 import { ClientListener } from "../api/listener.ts";
+import { openApiRoute } from "../api/openapi/route.ts";
 import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
 import { opsPlugin } from "../api/ops/plugin.ts";
 import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
@@ -18,6 +19,7 @@ import type { AgentConfig } from "../config/config.ts";
 import { receiveLimit } from "../config/config.ts";
 import { connectionsMax } from "../config/limits.ts";
 import { verifiesAllClients } from "../config/tls.ts";
+import { requireLazy } from "../host/lazy-module.ts";
 import { ownOpenFilesMax } from "../host/open-files.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPort } from "../host/tls/tls-port.ts";
@@ -83,6 +85,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     { clock, turn, logger, observer, http: http.server, closing: () => health.shutdown() },
   );
   metrics.clients = grpc;
+  openApiRoute(http, () => requireLazy(import.meta.url, "./openapi.lazy.ts"));
   if (security) await security.install(http);
   else if (server && config.tls.client?.namesUser) {
     http.addHook(

@@ -104,6 +104,7 @@ export function needs(options: {
     ["/argosy/v1/engine/units/:name/settled", read([fleet], true)],
     ["/argosy/v1/host-logs/:name", { type: "agent" }],
     ...serviceReads.map((path) => [`/argosy/v1${path}`, read([fleet])] as const),
+    ["/argosy/v1/openapi.json", read([fleet])],
     ["/argosy/v1/units/:name/explain", read([fleet])],
     ["/argosy/v1/units/:name/settled", read([fleet])],
   ]);

@@ -2,8 +2,8 @@
  * Loads a large library on first use. V8 keeps the whole text of the executable's main script in its heap, even the parts behind an
  * `import()`, so the build stores each `*.lazy.ts` file outside that script and replaces this module with build/runtime/lazy-module.ts.
  *
- * A `*.lazy.ts` file only re-exports packages: it is bundled separately, so it would get its own copy of any other module of src/.
- * Other files import it with `import type` only.
+ * A `*.lazy.ts` file is bundled separately and gets its own copy of each module that it imports, so it may export only packages, data
+ * and pure functions. The main script imports it with `import type` only.
  */
 import { createRequire } from "node:module";
 

@@ -56,6 +56,7 @@ const routes = [
   ["AOVP", "AOVP", "", /^\/v3(beta|alpha)?\/\*$/],
   ["AOV", "AO", "", /^\/(fleet\/v1|v1-alpha)(\/discovery|\/machines|\/(state|units)(\/|\/:name)?)?$/],
   ["AOV", "A", "", /^\/argosy\/v1\/(network|networks\/:name)\/config$/],
+  ["AOVP", "", "local", /^\/argosy\/v1\/openapi\.json$/],
   ["A", "A", "", /^\/argosy\/v1\/network\/rotate-keys$/],
   ["", "AO", "local", /^\/argosy\/v1\/(network\/check|leave)$/],
   ["AOV", "", "", /^\/argosy\/v1\/(hosts|whoami|units\/:name\/(explain|settled))$/],

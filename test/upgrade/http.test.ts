@@ -1,8 +1,7 @@
 /** The released build's routes, JSON fields and metric names are all still there. Both builds get the same requests on the same data. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { type Test, test } from "tap";
 import { BuiltAgent, builtExecutable } from "../support/built-agent.ts";
+import { isolatedHost } from "../support/isolated-host.ts";
 import { until } from "../support/until.ts";
 import { noRelease, releasedExecutable } from "./released.ts";
 
@@ -135,17 +134,6 @@ function metricsOf(text: string): string[] {
     const names = labels.match(/grpc_method="\w+"|\w+(?==")/g) ?? [];
     return names.map((label) => `${name} ${label}`);
   });
-}
-
-/** A host with one interface and its own /run, and without control groups. Returns the words that enter it. */
-async function isolatedHost(t: Test): Promise<string[]> {
-  const setUp = `set -e; mount -t tmpfs none /run; mount -t tmpfs -o ro none /sys/fs/cgroup; ip link set lo up
-    ip link add eth0 type veth peer name far0; ip addr add 192.0.2.1/24 dev eth0; ip link set eth0 up; ip link set far0 up
-    ip route add default dev eth0; echo ready; exec cat`;
-  const holder = spawn("unshare", ["-n", "-m", "sh", "-c", setUp], { stdio: ["pipe", "pipe", "inherit"] });
-  t.teardown(() => holder.kill());
-  await Promise.race([once(holder.stdout, "data"), once(holder, "exit")]);
-  return ["nsenter", "-t", String(holder.pid), "-n", "-m"];
 }
 
 async function observe(t: Test, executable: string): Promise<Map<string, string[]>> {

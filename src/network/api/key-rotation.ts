@@ -1,6 +1,7 @@
 /** `POST /argosy/v1/network/rotate-keys` asks every host of this agent's encrypted networks to replace its WireGuard key. */
 import type { FastifyInstance } from "fastify";
 import { AgentApiError, replyWithError } from "../../api/argosy-errors.ts";
+import { paginated } from "../../api/openapi/pages.ts";
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { isEncrypted } from "../core/config.ts";
@@ -25,6 +26,7 @@ export function keyRotationRoutes(api: FastifyInstance, options: NetworkConfigOp
   api.route({
     method: ["GET", "POST"],
     url: "/network/rotate-keys",
+    ...paginated("keys", ({ network, subnet }: HostKey) => `${network} ${subnet}`),
     async handler(request, reply) {
       try {
         return { keys: await hostKeys(kv, networks, request.method === "POST", patience(request)) };

@@ -4,6 +4,7 @@
  */
 import type { FastifyInstance } from "fastify";
 import { AgentApiError, replyWithError } from "../../api/argosy-errors.ts";
+import { paginated } from "../../api/openapi/pages.ts";
 import type { PeerState } from "../core/check/verdict.ts";
 import type { Explanation } from "../core/explain.ts";
 import type { PacketPath } from "../core/udp-tunnel/offloads.ts";
@@ -12,6 +13,8 @@ import { type CheckRequest, readAddress, readCheck } from "./network-request.ts"
 /** How far this host's overlay is. What is not known yet is null. */
 export interface NetworkReport {
   readonly name: string;
+  /** False if no configuration is stored. Absent on a host without an overlay. */
+  readonly isWanted?: boolean;
   readonly network: string | null;
   readonly backend: string | null;
   /** This host's subnet. */
@@ -72,7 +75,12 @@ export interface NetworkSource {
 /** Adds the routes below `/network`; bodies arrive as text. */
 export function networkRoutes(api: FastifyInstance, source: NetworkSource): void {
   api.get("/network", async () => source.report());
-  api.get("/network/leases", async () => source.leases());
+  // Release 0.1.0 accepted any query here, so malformed pagination parameters are ignored.
+  const bySubnet = paginated(
+    null,
+    (lease: LeaseReport) => `${lease.network} ${lease.subnet} ${lease.subnet6}`,
+  );
+  api.get("/network/leases", { preSerialization: bySubnet.preSerialization }, async () => source.leases());
   api.get<{ Querystring: { destination?: string } }>("/network/explain", async (request, reply) => {
     try {
       const explanation = await source.explain(readAddress(request.query.destination));

@@ -1,9 +1,17 @@
 /** The routes of secrets. Only the delivery to hosts returns a value. */
 import type { FastifyPluginAsync, FastifyRequest } from "fastify";
+import { paginated } from "../../api/openapi/pages.ts";
 import { AgentError } from "../../base/errors.ts";
 import type { KvClient } from "../../store/kv.ts";
+import { serviceValidation } from "../api/validated.ts";
 import { ServiceError } from "../core/errors.ts";
-import { checkedSecretName, type SecretUpdate, secretLimits, secretTooLarge } from "../core/secrets/model.ts";
+import {
+  checkedSecretName,
+  type SecretUpdate,
+  type SecretView,
+  secretLimits,
+  secretTooLarge,
+} from "../core/secrets/model.ts";
 import { replyWithServiceError } from "../error-reply.ts";
 import { deliverSecret } from "./delivery.ts";
 import type { SecretUsers } from "./ports.ts";
@@ -27,13 +35,15 @@ const bodyLimit = 2 * secretLimits.valueBytes;
 /** Register it with the prefix /argosy/v1. */
 export function secretRoutes(modules: SecretRoutesModules): FastifyPluginAsync {
   const { secrets, users } = modules;
+  const withValue = { bodyLimit, ...serviceValidation() };
+  const byName = paginated("secrets", ({ name }: SecretView) => name);
   return async (api) => {
     api.setErrorHandler((error, _request, reply) => replyWithServiceError(reply, withoutBody(error)));
-    api.get("/secrets", async () => ({ secrets: await secrets.list() }));
-    api.post<Named>("/secrets", { bodyLimit }, async ({ body }) =>
+    api.get("/secrets", byName, async () => ({ secrets: await secrets.list() }));
+    api.post<Named>("/secrets", withValue, async ({ body }) =>
       secrets.create(checkedSecretName(body?.name), decoded(body?.value)),
     );
-    api.put<Named>("/secrets/:name", { bodyLimit }, async ({ params, body }) =>
+    api.put<Named>("/secrets/:name", withValue, async ({ params, body }) =>
       updateSecret(params.name, decoded(body?.value), modules),
     );
     api.delete<Named>("/secrets/:name", async ({ params }) => {

@@ -1,11 +1,14 @@
 /** A server's routes for hosts, tokens, credentials and the CA. core/policy.ts says who may use them. */
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from "fastify";
+import { paginated } from "../../api/openapi/pages.ts";
+import { validatedBy } from "../../api/openapi/validation.ts";
 import type { Logger } from "../../base/ports.ts";
+import { requireLazy } from "../../host/lazy-module.ts";
 import { TrustError } from "../core/errors.ts";
 import { certificateLifetimeMs, hostNameOf } from "../core/identity.ts";
 import { fieldOf } from "../core/join.ts";
 import type { HostView } from "../core/messages.ts";
-import { checkedName } from "../core/records.ts";
+import { type CredentialRole, checkedName, type HostRole } from "../core/records.ts";
 import { checkedApplicationPrefix } from "../core/roles.ts";
 import type { Authority } from "../shell/authority.ts";
 import type { Credentials } from "../shell/credentials.ts";
@@ -13,6 +16,7 @@ import type { Hosts } from "../shell/hosts.ts";
 import type { Roster } from "../shell/roster.ts";
 import { callerOf } from "./guard.ts";
 import { apiPrefix, bodyLimit, handleErrors } from "./respond.ts";
+import type * as Schemas from "./trust-schemas.lazy.ts";
 
 export interface TrustRoutesModules {
   readonly authority: Authority;
@@ -25,9 +29,19 @@ export interface TrustRoutesModules {
   readonly logger: Logger;
 }
 
-const dayMs = 86_400_000;
-const tokenTtl = { fallback: 3_600_000, max: 365 * dayMs };
-const credentialTtl = { fallback: certificateLifetimeMs, max: 3650 * dayMs };
+const tokenTtlMs = 3_600_000;
+
+const byName = (field: string) => paginated(field, ({ name }: { name: string }) => name);
+const validated = () =>
+  validatedBy(
+    () => requireLazy<typeof Schemas>(import.meta.url, "./trust-schemas.lazy.ts").trustSection,
+    (message) => new TrustError("trust.invalid", message),
+  );
+
+interface SigningBody {
+  readonly publicKey: string;
+  readonly ttlMs?: number;
+}
 
 export function trustRoutes(modules: TrustRoutesModules): FastifyPluginAsync {
   return async (root) => {
@@ -49,7 +63,7 @@ function hostRoutes(
   { hosts, roster, listHosts, removeHost }: TrustRoutesModules,
 ): void {
   // `local` keeps two servers that each take the other for the leader from asking in a circle.
-  api.get<{ Querystring: { local?: string } }>("/hosts", async ({ query }) => ({
+  api.get<{ Querystring: { local?: string } }>("/hosts", byName("hosts"), async ({ query }) => ({
     hosts: await (query.local === undefined ? listHosts() : roster.list()),
   }));
   api.delete("/hosts/:name", async (request) => {
@@ -78,13 +92,10 @@ function hostRoutes(
 }
 
 function authorityRoutes(api: FastifyInstance, { authority }: TrustRoutesModules): void {
-  api.get("/tokens", async () => ({ tokens: await authority.tokens() }));
-  api.post("/tokens", (request) =>
-    authority.createToken(
-      choiceOf(request, "role", ["server", "worker"]),
-      ttlOf(request, tokenTtl),
-      callerOf(request),
-    ),
+  const byId = paginated("tokens", ({ id }: { id: string }) => id);
+  api.get("/tokens", byId, async () => ({ tokens: await authority.tokens() }));
+  api.post<{ Body: { role: HostRole; ttlMs?: number } }>("/tokens", validated(), (request) =>
+    authority.createToken(request.body.role, request.body.ttlMs ?? tokenTtlMs, callerOf(request)),
   );
   api.delete<{ Params: { id: string } }>("/tokens/:id", async ({ params }) => {
     await authority.revokeToken(fieldOf({ token: params.id }, "token"));
@@ -98,28 +109,24 @@ function authorityRoutes(api: FastifyInstance, { authority }: TrustRoutesModules
 }
 
 function credentialRoutes(api: FastifyInstance, { credentials }: TrustRoutesModules): void {
-  const signingOf = (request: FastifyRequest): { publicKey: string; lifetimeMs: number } => ({
-    publicKey: fieldOf(request.body, "publicKey"),
-    lifetimeMs: ttlOf(request, credentialTtl),
+  const signingOf = ({ publicKey, ttlMs = certificateLifetimeMs }: SigningBody) => ({
+    publicKey,
+    lifetimeMs: ttlMs,
   });
-  api.get("/credentials", async () => ({ credentials: await credentials.list() }));
-  api.post("/credentials", (request) => {
-    const role = choiceOf(request, "role", ["admin", "operator", "viewer", "application", "existing"]);
-    const { name, prefix } = bodyOf(request);
+  api.get("/credentials", byName("credentials"), async () => ({ credentials: await credentials.list() }));
+  type Creation = SigningBody & { role: CredentialRole; name: unknown; prefix: unknown };
+  api.post<{ Body: Creation }>("/credentials", validated(), ({ body }) => {
+    const { role, name, prefix } = body;
     const keys = role === "application" ? { prefix: checkedApplicationPrefix(prefix) } : {};
-    return credentials.create({ name: checkedName(name), role, ...keys }, signingOf(request));
+    return credentials.create({ name: checkedName(name), role, ...keys }, signingOf(body));
   });
-  api.post("/credentials/:name/certificate", (request) =>
-    credentials.renew(nameOf(request), signingOf(request)),
+  api.post<{ Body: SigningBody }>("/credentials/:name/certificate", validated(), (request) =>
+    credentials.renew(nameOf(request), signingOf(request.body)),
   );
   api.delete("/credentials/:name", async (request) => {
     await credentials.revoke(nameOf(request));
     return {};
   });
-}
-
-function bodyOf({ body }: FastifyRequest): Record<string, unknown> {
-  return typeof body === "object" && body !== null ? (body as Record<string, unknown>) : {};
 }
 
 function nameOf({ params }: FastifyRequest): string {
@@ -130,20 +137,4 @@ function ownName(request: FastifyRequest): string {
   const name = hostNameOf(callerOf(request));
   if (name !== null) return name;
   throw new TrustError("trust.invalid", "this route needs the certificate of a host");
-}
-
-function choiceOf<const Choice extends string>(
-  request: FastifyRequest,
-  field: string,
-  choices: readonly Choice[],
-): Choice {
-  const choice = choices.find((each) => each === bodyOf(request)[field]);
-  if (choice !== undefined) return choice;
-  throw new TrustError("trust.invalid", `the request field "${field}" must be one of ${choices.join(", ")}`);
-}
-
-function ttlOf(request: FastifyRequest, { fallback, max }: { fallback: number; max: number }): number {
-  const { ttlMs = fallback } = bodyOf(request);
-  if (typeof ttlMs === "number" && ttlMs >= 1000 && ttlMs <= max) return ttlMs;
-  throw new TrustError("trust.invalid", `the TTL must be between 1s and ${max / 3_600_000}h`);
 }

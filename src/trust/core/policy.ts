@@ -91,6 +91,7 @@ export const routeRules: ReadonlyMap<string, RouteRule> = new Map([
     write: nobody,
     onWorker: "local",
   }),
+  ...routes(api, "/openapi.json", { read: users, write: nobody, onWorker: "local" }),
   ...routes(api, "/network/config /networks/:name/config", { read: viewers, write: admins }),
   ...routes(api, "/network/rotate-keys", { read: admins, write: admins }),
   ...routes(api, "/network/check /leave", { read: nobody, write: operators, onWorker: "local" }),

@@ -17,9 +17,15 @@ function setUp(t: Test, users: Partial<SecretUsers> = {}) {
   const app = fastify();
   t.teardown(() => app.close());
   const allUsers = { usersOf: async () => [], roll: async () => [], ...users };
-  app.register(secretRoutes({ kv, secrets, users: allUsers, machineOf: async () => null }));
+  app.register(secretRoutes({ kv, secrets, users: allUsers, machineOf: async () => null }), {
+    prefix: "/argosy/v1",
+  });
   const send = async (method: "POST" | "PUT" | "DELETE", url: string, payload?: object) => {
-    const { statusCode, body } = await app.inject({ method, url, ...(payload && { payload }) });
+    const { statusCode, body } = await app.inject({
+      method,
+      url: `/argosy/v1${url}`,
+      ...(payload && { payload }),
+    });
     return `${statusCode} ${body}`;
   };
   return { secrets, send };
