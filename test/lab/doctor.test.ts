@@ -100,6 +100,8 @@ test("agent doctor", { skip }, async (t) => {
     });
     await run(h3, "systemctl stop plain");
     t.match((await doctor(h3, `-- ${flags}`)).findings, { agent: /not running/, memory: /256 MiB/ });
+    t.match((await doctor(h3, `--data-dir ${dataDir}/plain`)).skipped.join(), /ports.*authentication/);
+    t.match(await attempt(h3, "agent doctor --cacert absent.pem"), { code: 2, stderr: /absent\.pem/ });
     await run(h3, `rm -r ${dataDir}/plain`);
   });
 
@@ -137,6 +139,15 @@ test("agent doctor", { skip }, async (t) => {
     );
     t.match(text, /^argosy_certificate_expiry_timestamp_seconds\{certificate="client"\} \d+/m);
     t.notMatch(text, /^argosy_machines/m);
+
+    h1.write(
+      "/root/web.service",
+      "[Service]\nExecStart=/bin/busybox httpd -f -p 80\n[X-Deploy]\nReplicas=all\nHealth=tcp 80\nHealthyFor=100ms\n",
+    );
+    await run(h1, "agent deploy web.service");
+    const local = await run(worker, `${curl} --unix-socket /run/argosy/agent.sock http://x/metrics`);
+    t.match(local, /^argosy_health_checks_total\{result="passed"\} [1-9]/m);
+    t.match(local, /^argosy_dns_up 1/m);
   });
 
   await step("a blocked port, and a skewed clock on a host with another version", async (t) => {

@@ -14,7 +14,7 @@ import { clientUrlOf, peerUrlOf } from "../../trust/core/records.ts";
 import type { MachineView } from "../../units/core/service.ts";
 import { ApiClient, type Credentials } from "../client.ts";
 import type { Arguments } from "../command.ts";
-import { CliError, failure } from "../errors.ts";
+import { CliError, failure, usageError } from "../errors.ts";
 import { type AgentFacts, type Facts, isUnknown, type Maybe, type Unknown } from "./core/facts.ts";
 import type { LocalAgent } from "./local-agent.ts";
 import { type LinkTarget, probeLink } from "./probe-link.ts";
@@ -25,6 +25,8 @@ export type OverlaySettings = Maybe<{ readonly backend: string; readonly network
 
 export interface ClusterFacts extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open"> {
   readonly network: OverlaySettings;
+  /** From the agent, or from the subnet file that it left. */
+  readonly addressRange: string | null;
   readonly memory: AgentStatus["memory"];
 }
 
@@ -57,6 +59,9 @@ export async function clusterFacts(
       keyFile: given.maybe("key") ?? own.keyFile,
     }),
   );
+  // The agent's own files may be missing or damaged, which the certificate check reports.
+  if (isUnknown(loaded) && ["cacert", "cert", "key"].some((flag) => given.maybe(flag)))
+    throw usageError(loaded.unknown);
   const tls = isUnknown(loaded) ? {} : loaded;
   const client = new ApiClient(localEndpoint(config), user, tls);
   const absent: Failure = {
@@ -98,6 +103,7 @@ export async function clusterFacts(
     agent: agentFacts(state, status),
     links,
     overlay,
+    addressRange: network,
     network: config.network.mode === "off" ? null : backend ? { backend, network } : configured,
     memory: isUnknown(status) ? undefined : status.memory,
     versions: isUnknown(status) ? status : versionFacts(status, machines),

@@ -33,10 +33,10 @@ async function runChecks(given: Arguments, terminal: Terminal): Promise<CheckRes
       fix: "run agent doctor as root, and check the agent's flags and /etc/default/argosy",
     });
   }
-  const { config, isSecured, state } = local;
+  const { config, isSecured, state, areFlagsAssumed = false } = local;
   // Measured first, because it blocks the event loop and would distort the probes.
   const fsync = await fsyncFacts(config);
-  const [{ network, memory, ...cluster }, disks, ports, certificates] = await Promise.all([
+  const [{ network, addressRange, memory, ...cluster }, disks, ports, certificates] = await Promise.all([
     clusterFacts(local, given, user),
     diskFacts(config),
     portFacts(local),
@@ -51,9 +51,12 @@ async function runChecks(given: Arguments, terminal: Terminal): Promise<CheckRes
         ),
     ),
   ]);
-  const [kernel, firewall] = await Promise.all([kernelFacts(config, network), firewallFacts(network)]);
+  const [kernel, firewall] = await Promise.all([
+    kernelFacts(config, network),
+    firewallFacts(network, addressRange),
+  ]);
   return diagnose({
-    ...{ now: Date.now(), role: config.role, isSecured, memory: memoryFacts(local, memory) },
+    ...{ now: Date.now(), role: config.role, isSecured, areFlagsAssumed, memory: memoryFacts(local, memory) },
     ...{ ...cluster, fsync, disks, ports, certificates, kernel, firewall },
   });
 }

@@ -158,15 +158,18 @@ async function backendSupport(name: string): Promise<KernelFacts["backend"]> {
   }
 }
 
-export async function firewallFacts(overlay: OverlaySettings): Promise<Facts["firewall"]> {
-  if (overlay === null || isUnknown(overlay)) return overlay;
+export async function firewallFacts(
+  overlay: OverlaySettings,
+  addressRange: string | null,
+): Promise<Facts["firewall"]> {
+  if (overlay === null || (isUnknown(overlay) && addressRange === null)) return overlay;
   const commands = new Commands();
   if (commands.find("nft") === null)
     return commands.find("iptables") === null
       ? { hasProgram: false, obstacles: [] }
       : { unknown: "listing other programs' rules requires nft; install the nftables package" };
   if (process.geteuid?.() !== 0) return needsRoot;
-  const source = { prefix: overlay.network ?? "the overlay's address range", inside: true };
+  const source = { prefix: addressRange ?? "the overlay's address range", inside: true };
   const obstacles: string[] = [];
   try {
     const libc = await openLibc();

@@ -24,6 +24,8 @@ export interface LocalAgent {
   readonly pid: number | null;
   readonly isSecured: boolean;
   readonly config: AgentConfig;
+  /** True for a stopped agent that was started by hand, with flags that were not passed to this command. */
+  readonly areFlagsAssumed?: boolean;
   /** Client URLs of the servers that a secured host last knew. */
   readonly knownServers: readonly string[];
 }
@@ -57,22 +59,22 @@ export async function findAgent(given: Arguments, environment: Terminal["environ
   if (words.length > 0) return describe(own, null, false);
   const unit = readOrEmpty("/etc/systemd/system/argosy.service");
   const installed = /^ExecStart=.* --data-dir[ =](\S+)/m.exec(unit)?.[1];
-  const isPlainHere = !installed && existsSync(join(own["data-dir"]!, "member"));
+  const isPlainHere = !installed && hasData(own["data-dir"]!);
   const variables = parseEnvironmentFile(readOrEmpty("/etc/default/argosy"));
   const flags = await flagsFor({
     words: ["--data-dir", wanted ?? installed ?? (isPlainHere ? own["data-dir"]! : defaultDataDir)],
     environment: { ...Object.fromEntries(variables.map(({ name, value }) => [name, value])), ...environment },
     directory: ".",
   });
-  return describe(flags, null, true);
+  const local = await describe(flags, null, true);
+  return { ...local, areFlagsAssumed: !local.isSecured };
 }
 
 /** With `mayInit`, an unused data directory is checked for `agent init` instead of `agent run`. */
 async function describe(flags: RunFlags, pid: number | null, mayInit: boolean): Promise<LocalAgent> {
   const files = new HostFiles(read(flags, "data-dir"));
   const settings = files.settings();
-  const isUsed =
-    settings !== null || ["member", "incarnation"].some((name) => existsSync(join(files.dataDir, name)));
+  const isUsed = settings !== null || hasData(files.dataDir);
   const state = pid !== null ? "running" : isUsed ? "stopped" : "new";
   if (settings || (state === "new" && mayInit)) {
     const host = settings ?? { name: "new", role: "server", address: primaryAddress(), servers: [] };
@@ -84,6 +86,10 @@ async function describe(flags: RunFlags, pid: number | null, mayInit: boolean): 
   const { role, dataDir, name } = parseConfig(flags);
   const stored = role === "server" ? await storedPeerUrls(dataDir, name) : null;
   return { state, pid, isSecured: false, config: parseConfig(withPeerUrls(flags, stored)), knownServers: [] };
+}
+
+function hasData(dataDir: string): boolean {
+  return ["member", "incarnation"].some((name) => existsSync(join(dataDir, name)));
 }
 
 function withoutName({ name: _, ...flags }: RunFlags): RunFlags {

@@ -287,7 +287,9 @@ const checks: Readonly<Record<string, Check>> = {
 export function diagnose(facts: Facts): CheckResult[] {
   return Object.entries(checks).map(([id, check]) => {
     const report = new Report();
-    const summary = check(facts, report);
+    const isUnfounded = facts.areFlagsAssumed && ["ports", "certificates", "authentication"].includes(id);
+    if (isUnfounded) report.skipped.push("the flags of the stopped agent are unknown; pass them after --");
+    const summary = isUnfounded ? "" : check(facts, report);
     const { findings, skipped } = report;
     const status = findings.length > 0 ? "failed" : skipped.length > 0 ? "skipped" : "passed";
     return { id, status, summary: status === "passed" ? summary : "", findings, skipped };

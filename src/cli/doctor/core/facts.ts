@@ -17,6 +17,8 @@ export interface Facts {
   readonly role: "server" | "worker";
   /** Created by `agent init` or `agent join`, or about to be. */
   readonly isSecured: boolean;
+  /** True if the agent is stopped, and the facts are based on default flags. */
+  readonly areFlagsAssumed: boolean;
   readonly agent: AgentFacts;
   readonly kernel: KernelFacts;
   readonly disks: readonly DiskFacts[];

@@ -48,6 +48,10 @@ const hundred = Array.from({ length: 100 }, (_, i) => probe({ host: `h${i}`, err
 /** A change to the healthy facts, and the checks that no longer pass. */
 const cases = [
   [{}, {}],
+  [
+    { areFlagsAssumed: true },
+    { ports: /^skipped/, certificates: /^skipped/, authentication: /^skipped.*after --/ },
+  ],
   [{ agent: { state: "new" }, ...port({ state: "free" }) }, {}],
   [{ agent: { state: "stopped" }, ...port({ state: "free" }) }, { agent: /^failed.*systemctl start/ }],
   [{ agent: { state: "unresponsive", error: "timeout" } }, { agent: /^failed.*timeout/ }],
