@@ -9,6 +9,7 @@ import { type Cluster, parseLink } from "./cluster.ts";
 import { Icon, type IconName } from "./components/icon.tsx";
 import { Empty, Loaded, Notice, Page } from "./components/layout.tsx";
 import { usePoll } from "./live.ts";
+import { sentence } from "./model/text.ts";
 import { Keys } from "./views/keys.tsx";
 import { Logs } from "./views/logs.tsx";
 import { Machine, Machines } from "./views/machines.tsx";
@@ -97,7 +98,8 @@ export function App({ loginProblem }: { loginProblem: string | null }): JSX.Elem
                 : "The status cannot be updated."
             }
           >
-            This page shows the cluster as of {status.data.at.toLocaleTimeString()}. {status.error.message}
+            This page shows the cluster as of {status.data.at.toLocaleTimeString()}.{" "}
+            {sentence(status.error.message.split("; ")[0]!)}
           </Notice>
         )}
         <Loaded live={{ data, error: caller.error ?? status.error }} quiet>

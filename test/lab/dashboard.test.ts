@@ -113,6 +113,8 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await see("Why a replica is not placed");
     await row("h1", "h2", /memory/i).waitFor();
     await check(t, "unplaced");
+    await act("Abort rollout");
+    await see("Version 1 failed (rolled back)");
     await go("Services");
     await row("broken", "paused").waitFor();
     await check(t, "services");

@@ -79,12 +79,22 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
   );
 }
 
-function Actions({ name, mode, wanted, nextRunAt }: ServiceStatus): JSX.Element {
+function Actions({ name, mode, wanted, nextRunAt, rollout }: ServiceStatus): JSX.Element {
   return (
     <>
       <a class="button" href={linkTo("logs", name)}>
         Logs
       </a>
+      {["waiting", "rolling", "ready", "paused"].includes(rollout.phase) && (
+        <Action
+          label="Abort rollout"
+          question={`Abort the rollout of ${name}?`}
+          look="danger"
+          run={() => change(name, "rollback")}
+        >
+          <p>All services of this deploy return to their previous version. A new service stops.</p>
+        </Action>
+      )}
       {mode === "job" ? (
         nextRunAt === null && (
           <Action label="Run again" question={`Run ${name} again?`} run={() => change(name, "restart")}>
