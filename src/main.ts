@@ -46,6 +46,16 @@ const terminal: Terminal = {
     await output.flushed();
     return (await import("./cli/secret-prompt.ts")).askSecret(prompt);
   },
+  async screen() {
+    const [out, error] = [fstatSync(stdout), fstatSync(stderr)];
+    if (!out.isCharacterDevice() && !error.isCharacterDevice()) return null;
+    const { isatty } = await import("node:tty");
+    return {
+      hasOutput: isatty(stdout),
+      hasProgress: isatty(stderr) && !out.isFIFO() && !out.isSocket(),
+      writeError: (chunk) => output.push(stderr, Buffer.from(chunk)),
+    };
+  },
   environment: originalEnvironment(),
 };
 

@@ -2,10 +2,11 @@
 
 import { AgentError } from "../base/errors.ts";
 import { ca, credentials, recoveryKey, token } from "./access/index.ts";
-import type { Arguments, Command, Group } from "./command.ts";
-import { connectionOptions } from "./common-options.ts";
+import type { Command, Group } from "./command.ts";
+import { connectionOptions, outputOption } from "./common-options.ts";
+import { completion } from "./completion/index.ts";
 import { debug } from "./debug/index.ts";
-import { completeConnection } from "./default-connection.ts";
+import { withDefaultConnection } from "./default-connection.ts";
 import { deploy } from "./deploy/index.ts";
 import { doctor } from "./doctor/index.ts";
 import { events } from "./events/index.ts";
@@ -22,7 +23,7 @@ import { service } from "./service/index.ts";
 import { init, join, reset } from "./setup/index.ts";
 import { snapshot } from "./snapshot/index.ts";
 import { status } from "./status/index.ts";
-import { storeLine } from "./store-commands.ts";
+import { storeCommandNames, storeLine } from "./store-commands.ts";
 import type { Front, Terminal } from "./terminal.ts";
 import { ui } from "./ui/index.ts";
 import { unit } from "./unit/index.ts";
@@ -54,6 +55,7 @@ const commands: readonly Command[] = [
   gateway,
   grpcProxy,
   debug,
+  completion,
   version,
 ];
 
@@ -73,31 +75,33 @@ export const agentCommands: Group = {
     ["help unit start", "Show the help of a command"],
   ],
   commands,
+  otherCommands: [...storeCommandNames, "help"],
 };
 
 /** Exit codes: 0 done, 1 could not be done, 2 the command line is wrong. */
 export const agentFront: Front = async (words, terminal) => {
+  if (words[0] === "__complete")
+    return (await import("./completion/complete.ts")).complete(agentCommands, words.slice(1), terminal);
   if (storeLine(words)) return (await import("./store-front.ts")).storeFront(words, terminal);
   try {
     const parsed = await parse(agentCommands, asHelp(words), terminal.environment);
     if (parsed.type === "help") {
       terminal.out(parsed.text);
+      if (parsed.warning) terminal.complain(parsed.warning);
       return 0;
     }
     const handle = await parsed.action.load();
     // The store's commands also read etcdctl's variables, and complete the connection after that (store-flags.ts).
     const connects = parsed.action.options.endpoint === connectionOptions.endpoint;
-    return await handle(connects ? withConnection(parsed.given, terminal) : parsed.given, terminal);
+    const given = connects ? withDefaultConnection(parsed.given, terminal.environment) : parsed.given;
+    const screen = parsed.action.options.output === outputOption.output && (await terminal.screen?.());
+    if (!screen) return await handle(given, terminal);
+    const { interactively } = await import("./interactive.ts");
+    return await interactively(terminal, screen, (decorated) => handle(given, decorated));
   } catch (error) {
     return explain(error, terminal);
   }
 };
-
-function withConnection(given: Arguments, { environment }: Terminal): Arguments {
-  if (given.maybe("tunnel")) return given;
-  const named = ["endpoint", "credentials", "cacert", "cert", "key"].map((flag) => [flag, given.maybe(flag)]);
-  return given.with({ ...completeConnection(Object.fromEntries(named), environment) });
-}
 
 /** `help unit start` is `unit start --help`; nothing at all is `--help`; `--version` is `version`. */
 function asHelp(words: readonly string[]): readonly string[] {

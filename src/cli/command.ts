@@ -29,6 +29,8 @@ export interface Action extends CommandCommon {
 /** A command that only has commands below it. */
 export interface Group extends CommandCommon {
   readonly commands: readonly Command[];
+  /** Commands that are parsed elsewhere, for suggestions. */
+  readonly otherCommands?: readonly string[];
 }
 
 export type Command = Action | Group;

@@ -6,6 +6,7 @@ import { errnoOf, messageOf } from "../base/errors.ts";
 import { defaultAdminSocket } from "../config/flags.ts";
 import type { Issued } from "../trust/core/messages.ts";
 import { serviceMark } from "../trust/core/service-unit.ts";
+import type { Arguments } from "./command.ts";
 import { CliError } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -52,6 +53,13 @@ export function completeConnection(
   }
   const message = `permission denied on ${socket}; run the command as root, or pass --credentials`;
   throw new CliError(message, { code: "cli.file", path: socket });
+}
+
+/** `completeConnection` for a command's flags. Throws CliError. */
+export function withDefaultConnection(given: Arguments, environment: Terminal["environment"]): Arguments {
+  if (given.maybe("tunnel")) return given;
+  const named = ["endpoint", "credentials", "cacert", "cert", "key"].map((flag) => [flag, given.maybe(flag)]);
+  return given.with({ ...completeConnection(Object.fromEntries(named), environment) });
 }
 
 /** A hand-written service of that name runs plain `agent run`, which has no socket. */

@@ -1,9 +1,11 @@
 /** The fleet HTTP API as the commands use it (fleet.md 1). */
+
 import { Agent } from "node:http";
 import { requirementsOf } from "../units/core/requirements.ts";
 import type { UnitOption } from "../units/core/unit-file.ts";
 import { regroupOptions } from "../units/core/unit-options.ts";
 import type { ApiClient } from "./client.ts";
+import { machineNames } from "./machine/names.ts";
 
 export interface FleetUnit {
   readonly name: string;
@@ -62,6 +64,11 @@ export class FleetApi {
     if (answer.status === 404) return undefined;
     if (answer.status !== 200) throw this.#client.refusal(answer);
     return this.#client.json<FleetUnit>(answer);
+  }
+
+  /** Host names by machine ID; empty at a real fleetd. */
+  names(): Promise<ReadonlyMap<string, string>> {
+    return machineNames(this.#client);
   }
 
   /** Why the unit is where it is, or nowhere; undefined where that cannot be had (a real fleetd). */

@@ -1,5 +1,6 @@
 /** The command that an unknown word probably meant. */
 import { nearest } from "../base/nearest.ts";
+import type { Group } from "./command.ts";
 
 /** What users of docker, kubectl and systemctl type. */
 const elsewhere: Readonly<Record<string, readonly string[]>> = {
@@ -26,8 +27,15 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
   uncordon: ["undrain"],
 };
 
-/** The command that a word probably means: mistyped, or what it is called elsewhere. */
-export function meant(word: string, commands: readonly string[]): string | undefined {
+/** The command that a word probably means: mistyped, named as in another tool, or typed without its group. */
+export function meant(typed: string, group: Group): string | undefined {
+  const word = typed.toLowerCase();
+  const commands = [...group.commands.map(({ name }) => name), ...(group.otherCommands ?? [])];
   const names = Object.hasOwn(elsewhere, word) ? elsewhere[word]! : [];
-  return names.find((name) => commands.includes(name)) ?? nearest(word, commands);
+  const nested = group.commands
+    .filter((below) => "commands" in below && below.commands.some(({ name }) => name === word))
+    .map(({ name }) => `${name} ${word}`);
+  const alternatives =
+    nested.length > 1 ? `${nested.slice(0, -1).join(", ")} or ${nested.at(-1)}` : nested[0];
+  return names.find((name) => commands.includes(name)) ?? alternatives ?? nearest(word, commands);
 }

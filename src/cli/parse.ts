@@ -15,7 +15,7 @@ import { withPlainSwitches } from "./switches.ts";
 
 /** What a command line asks for. */
 export type Parsed =
-  | { readonly type: "help"; readonly text: string }
+  | { readonly type: "help"; readonly text: string; readonly warning?: string }
   | { readonly type: "run"; readonly action: Action; readonly given: Arguments };
 
 type Found = { command: Command; path: string; values: Record<string, unknown> };
@@ -30,6 +30,8 @@ export async function parse(
   environment: Readonly<Record<string, string | undefined>> | null,
   nameVariable: (flag: string) => string = variableOf,
 ): Promise<Parsed> {
+  // The messages of fleetctl, which shares this parser, stay as they were released.
+  const isAgent = root.name === "agent";
   let found: Found | undefined;
   let problem: CliError | undefined;
   const note = (command: Command, path: string) => (values: Record<string, unknown>) => {
@@ -67,7 +69,7 @@ export async function parse(
     .version(false)
     .exitProcess(false)
     .fail((message, error) => {
-      problem ??= usageError(plain(message ?? error?.message ?? "invalid command line"));
+      problem ??= usageError(plain(message ?? error?.message ?? "invalid command line", isAgent));
     });
   declare(parser, root, root.name);
 
@@ -78,8 +80,13 @@ export async function parse(
   const endsInHelp = wordsOf(chosen.values).at(-1) === "help" && !words.includes("--");
   if (chosen.values.help === true || endsInHelp) {
     const { command, path } = found ?? commandNamed(root, words);
-    return { type: "help", text: helpPage(command, path, environment && nameVariable) };
+    const text = helpPage(command, path, environment && nameVariable);
+    const word = wordsOf(chosen.values)[path.split(" ").length - 1];
+    if (!isAgent || !("commands" in command) || word === undefined || word === "help")
+      return { type: "help", text };
+    return { type: "help", text, warning: unknownCommand(command, path, word) };
   }
+  if (isAgent && "options" in chosen.command) refuseSingleDash(words, chosen.command.options, chosen.path);
   if (problem) throw problem;
   return choose(root.name, chosen);
 }
@@ -102,13 +109,28 @@ function choose(program: string, { command, path, values }: Found): Parsed {
   const words = wordsOf(values).slice(path.split(" ").length - 1);
   if ("commands" in command) {
     const names = command.commands.map((below) => below.name);
-    refuseUnknown(values, {}, path);
+    // The flags of a mistyped command are unknown too, but the command is the mistake.
+    if (program !== "agent" || words[0] === undefined) refuseUnknown(values, {}, path);
     if (words[0] === undefined) throw usageError(`${path}: missing command; use one of ${names.join(", ")}`);
-    throw usageError(`${path}: unknown command "${words[0]}"${suggestion(meant(words[0], names))}`);
+    throw usageError(unknownCommand(command, path, words[0]));
   }
   refuseUnknown(values, command.options, path);
   const positionals = assign(words, command.positionals, path);
   return { type: "run", action: command, given: new Arguments({ ...values, ...positionals }, program) };
+}
+
+function unknownCommand(group: Group, path: string, word: string): string {
+  return `${path}: unknown command "${word}"${suggestion(meant(word, group))}`;
+}
+
+/** yargs would read `-endpoint` as eight one-letter flags. */
+function refuseSingleDash(words: readonly string[], options: Action["options"], path: string): void {
+  for (const word of words) {
+    if (word === "--") return;
+    const name = /^-([a-z][a-z-]+)(=|$)/.exec(word)?.[1];
+    if (name !== undefined && Object.hasOwn(options, name))
+      throw usageError(`${path}: unknown flag -${name}${suggestion(`--${name}`)}`);
+  }
 }
 
 /** Gives the words their names. Throws if there are too few or too many. */
@@ -138,9 +160,18 @@ function refuseUnknown(
   for (const name of Object.keys(values)) {
     if (known.has(name)) continue;
     const dashes = name.length === 1 ? "-" : "--";
-    const near = nearest(name, [...flags, "help"]);
+    const near =
+      nearest(name, [...flags, "help"]) ??
+      (path.startsWith("agent") ? nearAlias(name, flags, aliases) : undefined);
     throw usageError(`${path}: unknown flag ${dashes}${name}${suggestion(near && `--${near}`)}`);
   }
+}
+
+/** A mistyped alias, another case, or the end of the only flag that ends so: `--urls` for `--peer-urls`. */
+function nearAlias(name: string, flags: readonly string[], aliases: readonly string[]): string | undefined {
+  const endings = flags.filter((flag) => flag.endsWith(`-${name}`));
+  const long = [...flags, ...aliases.filter((alias) => alias.length > 1)];
+  return nearest(name.toLowerCase(), long) ?? (endings.length === 1 ? endings[0] : undefined);
 }
 
 function suggestion(word: string | undefined): string {
@@ -148,10 +179,14 @@ function suggestion(word: string | undefined): string {
 }
 
 /** yargs' own complaints, as one line in our words. */
-function plain(message: string): string {
+function plain(message: string, suggests: boolean): string {
   const missing = /^Not enough arguments following: (.+)$/.exec(message);
   if (missing) return `--${missing[1]} needs a value`;
   const choices = /Argument: (\S+), Given: "?([^"]*)"?, Choices: (.+)/.exec(message);
-  if (choices) return `--${choices[1]}: "${choices[2]}" is not one of ${choices[3]!.replaceAll('"', "")}`;
+  if (choices) {
+    const allowed = choices[3]!.replaceAll('"', "");
+    const near = suggests ? nearest(choices[2]!.toLowerCase(), allowed.split(", ")) : undefined;
+    return `--${choices[1]}: "${choices[2]}" is not one of ${allowed}${suggestion(near)}`;
+  }
   return message.replaceAll(/\s*\n\s*/g, " ");
 }

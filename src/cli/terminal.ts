@@ -19,8 +19,22 @@ export interface Terminal {
   chunks(): AsyncIterable<Uint8Array>;
   /** Asks for something that is not to be shown; null if nobody answers. */
   secret(prompt: string): Promise<string | null>;
+  /** Replaces the progress line. Present only where one can be drawn (interactive.ts). */
+  progress?(text: string): void;
+  /** Null if neither standard output nor standard error is a terminal. */
+  screen?(): Promise<Screen | null>;
   /** Environment variables. */
   readonly environment: Readonly<Record<string, string | undefined>>;
+}
+
+/** The terminal device that a command runs on. */
+export interface Screen {
+  /** Standard output is a terminal. */
+  readonly hasOutput: boolean;
+  /** Standard error is a terminal, and standard output is not a pipe, whose reader may be printing to the same terminal. */
+  readonly hasProgress: boolean;
+  /** Standard error, unaltered. */
+  writeError(text: string): void;
 }
 
 /** A front: the words after the name, and the exit code. */

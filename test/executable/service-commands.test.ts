@@ -85,7 +85,7 @@ test("the life of a service and a job", { skip: notBuilt }, async (t) => {
 
   t.match(await run("machine drain a --wait"), {
     code: 0,
-    out: /web@\d+.service stays on \w+: no other host.*\n.* is drained/,
+    out: /web@\d+.service stays on \S+: no other host.*\n.* is drained/,
   });
   t.match(await run("service remove web once"), { code: 0, out: "web: removed\nonce: removed\n" });
   t.match(await run("service status web"), { code: 1, err: "not found" });

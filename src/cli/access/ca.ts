@@ -1,9 +1,11 @@
 /** `agent ca` and `agent recovery-key`. */
+
 import { sleep } from "../../base/sleep.ts";
 import { systemClock as clock } from "../../host/clock.ts";
 import { type AuthorityView, hostDownMs } from "../../trust/core/messages.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { show } from "../output.ts";
 import { request, timeText } from "./request.ts";
 
 function describe({ pin, expires, usersOfPrevious: users }: AuthorityView): string {
@@ -29,22 +31,24 @@ export const handleRotate: Handler = async (given, terminal) => {
   terminal.complain("Created a new CA; waiting for the hosts to renew their certificates");
   const end = clock.now() + 2 * hostDownMs;
   while (clock.now() < end && view.usersOfPrevious?.some((user) => user.startsWith("host "))) {
+    terminal.progress?.(`Still using the previous CA: ${view.usersOfPrevious.join(", ")}`);
     await sleep(clock, 200);
     view = await request<AuthorityView>(client, "GET", "/ca");
   }
-  terminal.out(`${describe(view)}Take a new snapshot: earlier ones hold the previous CA.\n`);
-  return 0;
+  return show(
+    given,
+    terminal,
+    view,
+    () => `${describe(view)}Take a new snapshot: earlier ones hold the previous CA.\n`,
+  );
 };
 
 export const handleRetire: Handler = async (given, terminal) => {
-  terminal.out(
-    describe(await request<AuthorityView>(await connect(given, terminal), "POST", "/ca/retire", {})),
-  );
-  return 0;
+  const view = await request<AuthorityView>(await connect(given, terminal), "POST", "/ca/retire", {});
+  return show(given, terminal, view, () => describe(view));
 };
 
 export const handleRecoveryKey: Handler = async (given, terminal) => {
   const { key } = await request<{ key: string }>(await connect(given, terminal), "POST", "/recovery-key", {});
-  terminal.out(`${key}\n`);
-  return 0;
+  return show(given, terminal, { key }, () => `${key}\n`);
 };

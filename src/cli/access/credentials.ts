@@ -1,4 +1,5 @@
 /** `agent credentials`. The private key is created here and never sent. */
+
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { CredentialView, Issued } from "../../trust/core/messages.ts";
@@ -11,8 +12,9 @@ import { connect } from "../connect.ts";
 import { credentialsText } from "../default-connection.ts";
 import { durationMs } from "../duration.ts";
 import { failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
-import { each } from "../unit/each.ts";
+import { showEach } from "../unit/each.ts";
 import { printList, request, timeText } from "./request.ts";
 
 export const handleCreate: Handler = async (given, terminal) => {
@@ -62,9 +64,9 @@ export const handleList: Handler = async (given, terminal) => {
 
 export const handleRevoke: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  return each(given.list("name").map(checkedName), terminal, async (name) => {
+  return showEach(given.list("name").map(checkedName), { given, terminal }, async (name) => {
     await request(client, "DELETE", `/credentials/${name}`);
-    return `Revoked the credentials of ${name}`;
+    return { text: `Revoked the credentials of ${name}`, json: { name } };
   });
 };
 
@@ -113,7 +115,11 @@ async function obtain(
   const usage = isForApplication(role)
     ? `etcdctl --endpoints ${servers.join()} --cacert ${ca} --cert ${cert} --key ${key} endpoint status`
     : `agent status --credentials ${out}`;
-  terminal.out(
-    `Wrote the credentials of ${name} (${role}) to ${out}. They expire at ${timeText(expires)}. Try:\n\n  ${usage}\n`,
+  show(
+    given,
+    terminal,
+    { name, role, files: paths, endpoints: servers, expires },
+    () =>
+      `Wrote the credentials of ${name} (${role}) to ${out}. They expire at ${timeText(expires)}. Try:\n\n  ${usage}\n`,
   );
 }

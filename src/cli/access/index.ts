@@ -15,7 +15,7 @@ function action(line: string, summary: string, load: Action["load"], more: Parti
     examples,
     load,
     ...more,
-    options: { ...more.options, ...connectionOptions },
+    options: { ...more.options, ...outputOption, ...connectionOptions },
   };
 }
 
@@ -46,7 +46,6 @@ export const token: Group = {
       "token list",
       "List the join tokens, without their secrets",
       async () => (await tokens()).handleList,
-      { options: outputOption },
     ),
     action(
       "token revoke <token..>",
@@ -107,9 +106,7 @@ export const credentials: Group = {
       async () => (await credentialsModule()).handleRenew,
       { options: fileOptions },
     ),
-    action("credentials list", "List the credentials", async () => (await credentialsModule()).handleList, {
-      options: outputOption,
-    }),
+    action("credentials list", "List the credentials", async () => (await credentialsModule()).handleList),
     action(
       "credentials revoke <name..>",
       "Revoke credentials and close their connections",
@@ -129,7 +126,6 @@ export const ca: Group = {
       "ca status",
       "Show the CA, and what still uses the previous one",
       async () => (await authority()).handleStatus,
-      { options: outputOption },
     ),
     action(
       "ca rotate",
@@ -148,7 +144,7 @@ export const recoveryKey: Action = {
   name: "recovery-key",
   positionals: "",
   summary: "Print the key that is needed to restore a snapshot of this cluster",
-  options: connectionOptions,
+  options: { ...connectionOptions, ...outputOption },
   examples: [["recovery-key > recovery.key", "Save the key; store it apart from the snapshots"]],
   load: async () => (await authority()).handleRecoveryKey,
 };

@@ -1,4 +1,5 @@
 /** `agent token`. */
+
 import type { TokenView } from "../../trust/core/messages.ts";
 import { parseToken } from "../../trust/core/token.ts";
 import type { ApiClient } from "../client.ts";
@@ -6,7 +7,8 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { usageError } from "../errors.ts";
-import { each } from "../unit/each.ts";
+import { show } from "../output.ts";
+import { showEach } from "../unit/each.ts";
 import { printList, request, timeText } from "./request.ts";
 
 export async function createToken(
@@ -18,8 +20,8 @@ export async function createToken(
 
 export const handleCreate: Handler = async (given, terminal) => {
   const body = { role: given.text("role"), ttlMs: durationMs("ttl", given.text("ttl")) };
-  terminal.out(`${await createToken(await connect(given, terminal), body)}\n`);
-  return 0;
+  const token = await createToken(await connect(given, terminal), body);
+  return show(given, terminal, { token, role: body.role }, () => `${token}\n`);
 };
 
 export const handleList: Handler = async (given, terminal) => {
@@ -44,8 +46,8 @@ export const handleRevoke: Handler = async (given, terminal) => {
   if (!ids.every((id) => /^[0-9a-f]{12}$/.test(id)))
     throw usageError("agent token revoke: pass a token, or its ID from agent token list");
   const client = await connect(given, terminal);
-  return each(ids, terminal, async (id) => {
+  return showEach(ids, { given, terminal }, async (id) => {
     await request(client, "DELETE", `/tokens/${id}`);
-    return `Revoked token ${id}`;
+    return { text: `Revoked token ${id}`, json: { id } };
   });
 };

@@ -1,5 +1,7 @@
 /** `agent net cni`: the plugin for container runtimes. */
+
 import type { Group } from "../command.ts";
+import { outputOption } from "../common-options.ts";
 
 export const cni: Group = {
   name: "cni",
@@ -24,6 +26,7 @@ export const cni: Group = {
           describe: "Path to the agent's CNI socket",
           defaultDescription: "/run/argosy/cni.sock",
         },
+        ...outputOption,
       },
       examples: [
         ["net cni install", "Install the plugin for containerd, CRI-O and Kubernetes"],

@@ -1,4 +1,5 @@
 /** `agent net cni install`: writes the small executable that runtimes call (network/host/netns/forwarder.ts). */
+
 import { mkdir, rename, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { isSea } from "node:sea";
@@ -6,6 +7,7 @@ import { messageOf } from "../../base/errors.ts";
 import { forwarderFile } from "../../network/host/netns/forwarder.ts";
 import type { Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import { defaultSocket } from "./local.ts";
 
 /** Each does what the plugin of that name does; argosy is our own. */
@@ -36,6 +38,5 @@ export const handleInstall: Handler = async (given, terminal) => {
   } catch (error) {
     throw failure(`failed to install the plugin: ${messageOf(error)}`);
   }
-  terminal.out(`${path}\n`);
-  return 0;
+  return show(given, terminal, { path }, () => `${path}\n`);
 };

@@ -1,5 +1,7 @@
 /** `agent debug`: looking into what a member keeps on its disk. */
+
 import type { Group } from "../command.ts";
+import { outputOption } from "../common-options.ts";
 
 export const debug: Group = {
   name: "debug",
@@ -12,6 +14,7 @@ export const debug: Group = {
       summary: "Print the write-ahead log of a running or stopped member; read-only, and omits values",
       options: {
         json: { type: "boolean", describe: "Print one JSON object per line" },
+        ...outputOption,
         from: { type: "string", describe: "Skip entries before this index" },
       },
       examples: [

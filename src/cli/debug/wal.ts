@@ -1,4 +1,5 @@
 /** `agent debug wal`: the log of a member, a line a record. Exit code 1 if a start would refuse it. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
@@ -7,6 +8,7 @@ import { inspectLog, type LogFinding } from "../../storage/wal/inspect.ts";
 import { realFiles } from "../../storage/wal/real-files.ts";
 import type { Handler } from "../command.ts";
 import { CliError, usageError } from "../errors.ts";
+import { wantsJson } from "../output.ts";
 import { fieldsOf, lineOf } from "./wal-lines.ts";
 
 /** Text is handed on in pieces of this size. */
@@ -14,7 +16,8 @@ const pieceLength = 64 * 1024;
 
 export const handleWal: Handler = async (given, terminal) => {
   const from = indexOf(given.maybe("from"));
-  const render = given.flag("json") ? (found: LogFinding) => JSON.stringify(fieldsOf(found)) : lineOf;
+  const render =
+    given.flag("json") || wantsJson(given) ? (found: LogFinding) => JSON.stringify(fieldsOf(found)) : lineOf;
   let piece = "";
   let damages = 0;
   let count = 0;

@@ -7,9 +7,9 @@ import { readServiceFiles } from "../../services/formats/read.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import { ServiceApi } from "../service/api.ts";
 import { changeText, followChanges } from "../service/follow.ts";
-import { show } from "../service/output.ts";
 
 export const handleDeploy: Handler = async (given, terminal) => {
   const envFile = given.maybe("env-file");

@@ -3,8 +3,8 @@ import { escaping } from "../../base/printable.ts";
 import type { EventPage, ServiceEvent } from "../../services/core/views.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { timeText, wantsJson } from "../output.ts";
 import { ServiceApi, serviceName, servicePath } from "../service/api.ts";
-import { timeText, wantsJson } from "../service/output.ts";
 
 /** Below the client's timeout for a response. */
 const waitMs = 5000;

@@ -1,10 +1,12 @@
 /** Asks until the agent says that it has left; or is gone, which it is soon after. */
+
 import { type ApiClient, endpointsOf } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { endpointOf } from "../common-options.ts";
 import { connect } from "../connect.ts";
 import { completeConnection } from "../default-connection.ts";
 import { CliError, usageError } from "../errors.ts";
+import { show } from "../output.ts";
 
 export const handleLeave: Handler = async (flags, terminal) => {
   const named = ["endpoint", "credentials", "cacert", "cert", "key"].map((flag) => [flag, flags.maybe(flag)]);
@@ -15,9 +17,15 @@ export const handleLeave: Handler = async (flags, terminal) => {
   if (endpointsOf(endpointOf(given)).length > 1)
     throw usageError("leave: --endpoint lists several agents; pass only the one that should leave");
   const client = await connect(given, terminal);
+  terminal.progress?.("Moving this host's units to other machines");
   await requestLeave(client);
-  terminal.out(`The agent at ${client.endpoint} has handed over its units and is stopping\n`);
-  return 0;
+  const { endpoint } = client;
+  return show(
+    given,
+    terminal,
+    { endpoint, left: true },
+    () => `The agent at ${endpoint} has handed over its units and is stopping\n`,
+  );
 };
 
 /** Resolves when the agent has handed over its units. It then stops, unless `keepsRunning` is set. */

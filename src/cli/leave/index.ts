@@ -1,6 +1,6 @@
 /** `agent leave`: one host leaves its cluster in order. */
 import type { Action } from "../command.ts";
-import { connectionOptions } from "../common-options.ts";
+import { connectionOptions, outputOption } from "../common-options.ts";
 
 export const leave: Action = {
   name: "leave",
@@ -8,6 +8,7 @@ export const leave: Action = {
   summary: "Move a host's units to other machines, then stop its agent",
   options: {
     ...connectionOptions,
+    ...outputOption,
     endpoint: { ...connectionOptions.endpoint, describe: "Client URL of the agent that should leave" },
   },
   examples: [

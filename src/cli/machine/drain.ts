@@ -1,5 +1,7 @@
 /** `agent machine drain` and `undrain`. Draining is dynamic metadata, so that it shows in the list of machines (fleet.md 1.6). */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import type { ApiClient } from "../client.ts";
@@ -8,6 +10,7 @@ import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { CliError, failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
+import { forSteps, show } from "../output.ts";
 import { throughOutage } from "../service/api.ts";
 import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
@@ -16,20 +19,35 @@ import { type Occupant, occupantsOf, replicasOn } from "./occupants.ts";
 
 const pollMs = 500;
 
+/** A machine's entry in the JSON output. */
+interface Result {
+  /** Absent if no machine matches `name`. */
+  id?: string;
+  name: string;
+  draining?: boolean;
+  /** Only with --wait. */
+  drained?: boolean;
+  staying?: readonly Occupant[];
+  error?: string;
+}
+
 export const handleDrain: Handler = async (given, terminal) => {
   const timeoutMs = durationMs("timeout", given.text("timeout")) || Number.POSITIVE_INFINITY;
   const client = await connect(given, terminal);
-  const { code, ids } = await setDraining("true", client, given, terminal);
-  const printStaying = (id: string, occupants: readonly Occupant[]): void => {
-    for (const { unit, staysBecause } of occupants)
-      if (staysBecause !== null)
-        terminal.out(escaping`${unit} stays on ${id.slice(0, 8)}: ${staysBecause}\n`);
-  };
-  const later = await each(ids, terminal, async (id) => {
+  const steps = forSteps(given, terminal);
+  const { code, results } = await setDraining(true, client, given, steps);
+  const accepted = results.filter(({ draining }) => draining);
+  const later = await eachResult(accepted, steps, async (result) => {
+    const id = result.id!;
+    const label = result.name || id;
+    const printStaying = (occupants: readonly Occupant[]): void => {
+      result.staying = occupants.filter(({ staysBecause }) => staysBecause !== null);
+      for (const { unit, staysBecause } of result.staying)
+        steps.out(escaping`${unit} stays on ${result.name || id.slice(0, 8)}: ${staysBecause!}\n`);
+    };
     if (!given.flag("wait")) {
       // The drain has been accepted, so failing to list the replicas must not fail the command.
       printStaying(
-        id,
         await replicasOn(id, client).catch((error) =>
           error instanceof CliError ? [] : Promise.reject(error),
         ),
@@ -39,35 +57,58 @@ export const handleDrain: Handler = async (given, terminal) => {
     for (const end = performance.now() + timeoutMs; ; await sleep(pollMs)) {
       const occupants = await throughOutage(() => occupantsOf(id, client));
       const moving = occupants.filter(({ staysBecause }) => staysBecause === null).map(({ unit }) => unit);
+      terminal.progress?.(`Draining ${label}; units left to move: ${moving.length}`);
       if (moving.length > 0 && performance.now() < end) continue;
-      printStaying(id, occupants);
-      if (moving.length === 0) return `Machine ${id} is drained`;
+      printStaying(occupants);
+      result.drained = moving.length === 0;
+      if (result.drained) return `Machine ${label} is drained`;
       throw failure(
-        `machine ${id} still runs ${moving.join(", ")} after ${given.text("timeout")}; the drain continues, and agent service explain shows what it waits for`,
+        `machine ${label} still runs ${moving.join(", ")} after ${given.text("timeout")}; the drain continues, and agent service explain shows what it waits for`,
       );
     }
   });
+  show(given, terminal, results, () => "");
   return code || later;
 };
 
-export const handleUndrain: Handler = async (given, terminal) =>
-  (await setDraining("", await connect(given, terminal), given, terminal)).code;
+export const handleUndrain: Handler = async (given, terminal) => {
+  const client = await connect(given, terminal);
+  const { code, results } = await setDraining(false, client, given, forSteps(given, terminal));
+  show(given, terminal, results, () => "");
+  return code;
+};
 
 async function setDraining(
-  value: "true" | "",
+  draining: boolean,
   client: ApiClient,
   given: Arguments,
   terminal: Terminal,
-): Promise<{ code: number; ids: string[] }> {
-  const effect = value
+): Promise<{ code: number; results: Result[] }> {
+  const effect = draining
     ? "is draining: it accepts no new units, and its units move if they fit elsewhere"
     : "accepts units again";
-  const ids: string[] = [];
-  const code = await each(given.list("machine"), terminal, async (word) => {
-    const id = await findMachine(word, client);
-    await new FleetApi(client).setMetadata(id, [[drainingKey, value]]);
-    ids.push(id);
-    return `Machine ${id} ${effect}`;
+  const fleet = new FleetApi(client);
+  const names = await fleet.names();
+  const results = given.list("machine").map((name): Result => ({ name }));
+  const code = await eachResult(results, terminal, async (result) => {
+    const id = await findMachine(result.name, client);
+    await fleet.setMetadata(id, [[drainingKey, draining ? "true" : ""]]);
+    Object.assign(result, { id, name: names.get(id) ?? "", draining });
+    return `Machine ${result.name || id} ${effect}`;
   });
-  return { code, ids };
+  return { code, results };
+}
+
+/** Like `each`, and records a failure in its result. */
+function eachResult(
+  results: readonly Result[],
+  terminal: Terminal,
+  work: (result: Result) => Promise<string | undefined>,
+): Promise<number> {
+  return each(results, terminal, (result) =>
+    work(result).catch((error: unknown) => {
+      result.error = messageOf(error);
+      throw error;
+    }),
+  );
 }

@@ -9,7 +9,14 @@ function forMachines(name: string, summary: string, load: Action["load"]): Actio
     [`machine ${name} 3f2a`, "Select the machine by ID prefix"],
     [`machine ${name} h3`, "Select the machine by name or IP address"],
   ];
-  return { name, positionals: "<machine..>", summary, options: connectionOptions, examples, load };
+  return {
+    name,
+    positionals: "<machine..>",
+    summary,
+    options: { ...connectionOptions, ...outputOption },
+    examples,
+    load,
+  };
 }
 
 export const machine: Group = {
@@ -37,7 +44,7 @@ export const machine: Group = {
       name: "metadata",
       positionals: "<machine> [pair..]",
       summary: "Set metadata on a running machine; it persists across restarts",
-      options: connectionOptions,
+      options: { ...connectionOptions, ...outputOption },
       examples: [
         ["machine metadata 3f2a disk=ssd", "Make the machine eligible for units that require disk=ssd"],
         ["machine metadata 3f2a disk=", "Unset disk, even if the machine's --metadata sets it"],
@@ -59,6 +66,7 @@ export const machine: Group = {
         },
         timeout: { type: "string", default: "10m", describe: "Time limit for --wait; 0 waits indefinitely" },
         ...connectionOptions,
+        ...outputOption,
       },
     },
     forMachines("undrain", "Resume scheduling units on a drained machine", async () => {
@@ -68,7 +76,7 @@ export const machine: Group = {
       name: "remove",
       positionals: "<name>",
       summary: "Remove a host from a cluster created by agent init, and revoke its certificate at once",
-      options: connectionOptions,
+      options: { ...connectionOptions, ...outputOption },
       examples: [["machine remove h4", "Remove the host named h4; its units move after the agent TTL"]],
       load: async () => (await import("./remove.ts")).handleRemove,
     },

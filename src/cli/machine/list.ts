@@ -4,7 +4,9 @@ import { connectFleet } from "../fleet-connect.ts";
 import { table } from "../table.ts";
 
 export const handleMachineList: Handler = async (given, terminal) => {
-  const machines = await (await connectFleet(given, terminal)).machines();
+  const fleet = await connectFleet(given, terminal);
+  const [listed, names] = await Promise.all([fleet.machines(), fleet.names()]);
+  const machines = listed.map((machine) => ({ ...machine, name: names.get(machine.id) ?? "" }));
   if (given.text("output") === "json") {
     terminal.out(`${JSON.stringify(machines, null, 2)}\n`);
     return 0;
@@ -13,8 +15,9 @@ export const handleMachineList: Handler = async (given, terminal) => {
     machine.id,
     machine.primaryIP ?? "",
     metadataText(machine.metadata ?? {}),
+    machine.name,
   ]);
-  terminal.out(table(["MACHINE", "IP", "METADATA"], rows));
+  terminal.out(table(["MACHINE", "IP", "METADATA", "NAME"], rows));
   return 0;
 };
 

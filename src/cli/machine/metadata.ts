@@ -1,9 +1,11 @@
 /** `agent machine metadata`: metadata that is set while a machine runs (fleet.md 1.6), without a restart of its agent. */
+
 import { escaping } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
+import { show } from "../output.ts";
 import { findMachine } from "./find.ts";
 import { metadataText } from "./list.ts";
 
@@ -24,6 +26,11 @@ export const handleMetadata: Handler = async (given, terminal) => {
   // The leader, who is asked, may not have seen the change yet.
   const metadata = Object.entries({ ...machine?.metadata, ...Object.fromEntries(pairs) });
   const shown = Object.fromEntries(metadata.filter(([, value]) => value !== ""));
-  terminal.out(escaping`${id} ${metadataText(shown) || "-"}\n`);
-  return 0;
+  const name = (await fleet.names()).get(id) ?? "";
+  return show(
+    given,
+    terminal,
+    { id, name, metadata: shown },
+    () => escaping`${name || id} ${metadataText(shown) || "-"}\n`,
+  );
 };

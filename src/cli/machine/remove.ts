@@ -1,14 +1,19 @@
 /** `agent machine remove`. */
+
 import { checkedName } from "../../trust/core/records.ts";
 import { request } from "../access/request.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { show } from "../output.ts";
 
 export const handleRemove: Handler = async (given, terminal) => {
   const name = checkedName(given.text("name"));
   await request(await connect(given, terminal), "DELETE", `/hosts/${name}`);
-  terminal.out(
-    `Removed ${name} and revoked its certificate. Run agent reset on it to stop its units and delete its data.\n`,
+  return show(
+    given,
+    terminal,
+    { name },
+    () =>
+      `Removed ${name} and revoked its certificate. Run agent reset on it to stop its units and delete its data.\n`,
   );
-  return 0;
 };

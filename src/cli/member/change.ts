@@ -7,6 +7,7 @@ import { isPeerUrl } from "../../server/membership/peer-urls.ts";
 import type { CallOptions, Member } from "../../store/kv.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import { quoted } from "../ssh/options.ts";
 import { askMajority } from "./ask.ts";
 
@@ -31,11 +32,15 @@ export const handleAdd: Handler = async (given, terminal) => {
   const cluster = answer.members.flatMap((member) =>
     member.peerURLs.map((url) => `${member.ID === added.ID ? name : member.name || hex(member.ID)}=${url}`),
   );
-  terminal.out(
-    `member ${hex(added.ID)} added${added.isLearner ? " as a learner" : ""}; start it with\n` +
+  const json = { id: hex(added.ID), name, peerURLs, isLearner, initialCluster: cluster.join(",") };
+  return show(
+    given,
+    terminal,
+    json,
+    () =>
+      `member ${hex(added.ID)} added${added.isLearner ? " as a learner" : ""}; start it with\n` +
       escaping`  agent run --name ${quoted(name)} --data-dir /var/lib/argosy --initial-cluster-state existing --initial-cluster ${quoted(cluster.join(","))}\n`,
   );
-  return 0;
 };
 
 /** A newcomer elsewhere has to reach every member; one that names itself by its loopback address only would leave both without a majority. */
@@ -92,10 +97,10 @@ async function withMember(
       const why = nameless ? " (unstarted members have no name yet)" : "";
       throw failure(`no member has the name or ID ${word}${why}; use one of these IDs: ${listed(members)}`);
     }
-    return escaping`member ${hex(member.ID)}${member.name ? ` (${member.name})` : ""} ${await work(remote, member, options)}\n`;
+    return { id: hex(member.ID), name: member.name, result: await work(remote, member, options) };
   });
-  terminal.out(outcome);
-  return 0;
+  const { id, name, result } = outcome;
+  return show(given, terminal, outcome, () => escaping`member ${id}${name ? ` (${name})` : ""} ${result}\n`);
 }
 
 /** A removal is for good: a member that has not started has no name yet, so the one that is meant may be that. */

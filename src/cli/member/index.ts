@@ -21,6 +21,7 @@ export const member: Group = {
       summary: "Add a member, and print the command to start it with",
       options: {
         ...storeConnectionOptions,
+        ...outputOption,
         "peer-urls": { type: "string", describe: "Comma-separated peer URLs of the new member" },
         learner: { type: "boolean", describe: "Add the member as a non-voting learner" },
       },
@@ -31,7 +32,7 @@ export const member: Group = {
       name: "remove",
       positionals: "<member>",
       summary: "Permanently remove a member, by ID or name",
-      options: storeConnectionOptions,
+      options: { ...storeConnectionOptions, ...outputOption },
       examples: [["member remove h2", "Remove h2; its agent then exits"]],
       load: async () => (await import("./change.ts")).handleRemove,
     },
@@ -41,6 +42,7 @@ export const member: Group = {
       summary: "Change a member's peer URLs",
       options: {
         ...storeConnectionOptions,
+        ...outputOption,
         "peer-urls": { type: "string", describe: "Comma-separated new peer URLs of the member" },
       },
       examples: [
@@ -55,7 +57,7 @@ export const member: Group = {
       name: "promote",
       positionals: "<member>",
       summary: "Promote a learner to a voting member",
-      options: storeConnectionOptions,
+      options: { ...storeConnectionOptions, ...outputOption },
       examples: [["member promote h4", "Promote h4 once it has caught up with the leader"]],
       load: async () => (await import("./change.ts")).handlePromote,
     },

@@ -18,6 +18,7 @@ const rowsMax = 50;
 export const handleCheck: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const subnets = await peersOf(client, given.list("peer"));
+  terminal.progress?.(`Probing ${subnets.length} subnets`);
   let checks = await check(client, subnets, given);
   const spoilt = checks.filter(({ state }) => state === "checksum").map(({ subnet }) => subnet);
   if (given.flag("fix") && spoilt.length > 0) {

@@ -14,9 +14,9 @@ import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
+import { show, wantsJson } from "../output.ts";
 import { ServiceApi } from "../service/api.ts";
 import { followChanges } from "../service/follow.ts";
-import { show, wantsJson } from "../service/output.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** The prompt drops what is typed beyond this length. */

@@ -5,10 +5,10 @@ import type { DeployResponse, RebalanceResponse } from "../../services/core/view
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
+import { show, wantsJson } from "../output.ts";
 import { each } from "../unit/each.ts";
 import { hasStatus, ServiceApi, serviceName, servicePath } from "./api.ts";
 import { followChanges } from "./follow.ts";
-import { show, wantsJson } from "./output.ts";
 
 const removalMs = 300_000;
 
@@ -43,6 +43,7 @@ export const handleRollback: Handler = startingRollout("rollback", (given) => {
 export const handleRemove: Handler = async (given, terminal) => {
   const api = new ServiceApi(await connect(given, terminal));
   const removed: string[] = [];
+  terminal.progress?.("Removing the replicas");
   const code = await each([...new Set(given.list("service").map(serviceName))], terminal, async (name) => {
     await api.request("DELETE", servicePath(name));
     if (!given.flag("detach")) await untilGone(name, api);

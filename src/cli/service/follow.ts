@@ -7,9 +7,9 @@ import type { ServiceChange, ServiceStatus, VersionView } from "../../services/c
 import type { Arguments } from "../command.ts";
 import { CliError } from "../errors.ts";
 import { lastLogLines } from "../logs/last-lines.ts";
+import { show, wantsJson } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { type ServiceApi, servicePath } from "./api.ts";
-import { show, wantsJson } from "./output.ts";
 import { aftermath, verdictOf } from "./verdict.ts";
 
 const pollMs = { first: 100, max: 500 } as const;
@@ -50,7 +50,12 @@ export async function followChanges(
   if (given.flag("detach")) return show(given, terminal, { changes }, () => changes.map(changeText).join(""));
   const print = wantsJson(given) ? () => {} : (text: string) => terminal.out(text);
   print(changes.map(changeText).join(""));
-  const results = await Promise.all(changes.map((change) => follow(change, api, print)));
+  const health = new Map<string, string>();
+  const onStatus = (status: ServiceStatus): void => {
+    health.set(status.name, `${status.name}: ${healthText(status)}`);
+    terminal.progress?.([...health.values()].join("; "));
+  };
+  const results = await Promise.all(changes.map((change) => follow(change, api, print, onStatus)));
   show(given, terminal, { changes, results }, () => "");
   for (const { name, failure } of results) {
     if (!failure) continue;
@@ -65,6 +70,7 @@ async function follow(
   change: ServiceChange,
   api: ServiceApi,
   print: (text: string) => void,
+  onStatus: (status: ServiceStatus) => void,
 ): Promise<Result> {
   const { name } = change;
   const start = performance.now();
@@ -83,6 +89,7 @@ async function follow(
   try {
     for (let shown = new Set<string>(); ; ) {
       status = await api.poll<ServiceStatus>(servicePath(name));
+      onStatus(status);
       for (const warning of status.warnings) {
         if (!warned.has(warning)) print(escaping`${name}: warning: ${warning}\n`);
         warned.add(warning);

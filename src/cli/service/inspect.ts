@@ -9,9 +9,9 @@ import type {
 } from "../../services/core/views.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { show, timeText } from "../output.ts";
 import { table } from "../table.ts";
 import { ServiceApi, servicePath } from "./api.ts";
-import { show, timeText } from "./output.ts";
 
 type Cell = string | number | null;
 

@@ -91,6 +91,7 @@ export async function startAndWait(
   { files, name, timeoutMs }: Setup,
   terminal: Terminal,
 ): Promise<AgentStatus> {
+  terminal.progress?.("Waiting for the agent to serve");
   await startService(files.dataDir);
   terminal.complain("Started argosy.service");
   const startedAt = clock.now();
@@ -118,6 +119,7 @@ export async function startAndWait(
 
 /** Prints the host's subnet once it has one, and whatever does not work. */
 export async function reportOverlay(terminal: Terminal): Promise<void> {
+  terminal.progress?.("Waiting for the overlay");
   for (const end = clock.now() + subnetMs; ; await sleep(clock, pollMs)) {
     const network = await localAgent().get<{
       isWanted: boolean;

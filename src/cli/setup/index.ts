@@ -1,6 +1,8 @@
 /** `agent init`, `agent join` and `agent reset`: the commands that make a host part of a secured cluster, or no longer. */
+
 import type { Options } from "yargs";
 import type { Action } from "../command.ts";
+import { outputOption } from "../common-options.ts";
 
 const dataDirOption: Readonly<Record<string, Options>> = {
   "data-dir": { type: "string", default: "/var/lib/argosy", describe: "Path to the data directory" },
@@ -14,6 +16,7 @@ const hostOptions = (address: string): Readonly<Record<string, Options>> => ({
     defaultDescription: address,
   },
   ...dataDirOption,
+  ...outputOption,
   "no-service": {
     type: "boolean",
     describe: "Only prepare the data directory for agent run --data-dir; do not install argosy.service",
@@ -88,6 +91,7 @@ export const reset: Action = {
       describe: "Clean the host even if the cluster is unreachable, or if this is its last server",
     },
     ...dataDirOption,
+    ...outputOption,
   },
   examples: [
     ["reset", "Hand over the units, leave the cluster, and remove the service, overlay and data"],

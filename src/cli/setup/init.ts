@@ -1,4 +1,5 @@
 /** `agent init`. */
+
 import { createCluster } from "../../agent/create-cluster.ts";
 import { primaryAddress } from "../../host/primary-address.ts";
 import { isEncrypted, parseNetworkConfig } from "../../network/core/config.ts";
@@ -19,6 +20,7 @@ import type { Founding } from "../../trust/shell/found-cluster.ts";
 import { createToken } from "../access/token.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import {
   isUnfinished,
@@ -44,25 +46,34 @@ export const handleInit: Handler = async (given, terminal) => {
     throw failure(
       "an interrupted agent init created this cluster without --encrypt; run agent reset --force, then repeat the command",
     );
+  terminal.progress?.("Preparing the data directory");
   if (!existing) await prepare(setup, given, terminal);
+  const host = { name: existing?.name ?? setup.name, role: "server", dataDir: files.dataDir };
   if (!setup.withService) {
     await endAttempt(files);
-    terminal.out(`Start the server with:\n\n  agent run --data-dir ${files.dataDir}\n\n`);
-    terminal.out(
-      "Then add hosts with agent token create and agent join, and save the output of agent recovery-key.\n",
+    return show(
+      given,
+      terminal,
+      { ...host, started: false },
+      () =>
+        `Start the server with:\n\n  agent run --data-dir ${files.dataDir}\n\n` +
+        "Then add hosts with agent token create and agent join, and save the output of agent recovery-key.\n",
     );
-    return 0;
   }
   try {
-    await startAndWait({ ...setup, name: existing?.name ?? setup.name }, terminal);
+    await startAndWait({ ...setup, name: host.name }, terminal);
   } catch (error) {
     if (!isResumed) await undo(setup);
     throw error;
   }
   await endAttempt(files);
   await reportOverlay(terminal);
-  await printNextSteps(terminal);
-  return 0;
+  const [server, worker] = await Promise.all([
+    createToken(localAgent(), { role: "server" }),
+    createToken(localAgent(), { role: "worker" }),
+  ]);
+  const json = { ...host, started: true, tokens: { server, worker } };
+  return show(given, terminal, json, () => nextSteps(server, worker));
 };
 
 async function prepare(setup: Setup, given: Arguments, terminal: Terminal): Promise<void> {
@@ -180,11 +191,8 @@ async function withEncryption(
   };
 }
 
-async function printNextSteps(terminal: Terminal): Promise<void> {
-  const [server, worker] = await Promise.all(
-    ["server", "worker"].map((role) => createToken(localAgent(), { role })),
-  );
-  terminal.out(`
+function nextSteps(server: string, worker: string): string {
+  return `
 The cluster is ready. The tokens below expire in one hour.
 
 To add a server, run this on it (each server needs its own token: agent token create --role server):
@@ -201,5 +209,5 @@ Next steps:
   agent unit start hello.service         Run a systemd unit on it
   agent recovery-key                     Print the key that restoring a backup requires; keep it off the cluster
   agent credentials create NAME --role admin    Use the cluster from another computer
-`);
+`;
 }

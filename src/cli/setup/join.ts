@@ -23,6 +23,7 @@ import { removeService } from "../../trust/host/service.ts";
 import { assertHostFree, beginAttempt, deleteHostFiles, endAttempt } from "../../trust/host/setup.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { isUnfinished, readSecret, reportOverlay, type Setup, setupOf, startAndWait } from "./host.ts";
 
@@ -31,7 +32,15 @@ export const handleJoin: Handler = async (given, terminal) => {
   const setup = await setupOf(given);
   const { files } = setup;
   const existing = files.settings();
+  terminal.progress?.("Contacting the cluster");
   const found = await findCluster(token);
+  const result = ({ name, role }: { name: string; role: string }, changed: boolean): object => ({
+    name,
+    role,
+    dataDir: files.dataDir,
+    changed,
+    started: changed && setup.withService,
+  });
   if (existing && existing.cluster !== found.cluster)
     throw failure(
       `this host is ${existing.role} ${existing.name} of another cluster than the token's; run agent reset first`,
@@ -40,10 +49,13 @@ export const handleJoin: Handler = async (given, terminal) => {
   if (standing instanceof TrustError) throw standing;
   const isAccepted = existing !== null && standing === "done";
   if (isAccepted && !isUnfinished(setup)) {
-    terminal.out(
-      `This host is already in the cluster, as ${existing.role} ${existing.name}. Nothing was changed.\n`,
+    return show(
+      given,
+      terminal,
+      result(existing, false),
+      () =>
+        `This host is already in the cluster, as ${existing.role} ${existing.name}. Nothing was changed.\n`,
     );
-    return 0;
   }
   const problem = found.isEncrypted ? await encryptionProblem() : null;
   if (problem !== null)
@@ -55,8 +67,12 @@ export const handleJoin: Handler = async (given, terminal) => {
   terminal.complain(`Received a ${settings.role} certificate for ${settings.name} at ${settings.address}`);
   if (!setup.withService) {
     await endAttempt(files);
-    terminal.out(`Finish joining by starting the agent:\n\n  agent run --data-dir ${files.dataDir}\n`);
-    return 0;
+    return show(
+      given,
+      terminal,
+      result(settings, true),
+      () => `Finish joining by starting the agent:\n\n  agent run --data-dir ${files.dataDir}\n`,
+    );
   }
   const status = await startAndWait({ ...setup, name: settings.name }, terminal).catch(
     async (error: unknown) => {
@@ -73,8 +89,12 @@ export const handleJoin: Handler = async (given, terminal) => {
     server: isStandby ? "a standby server (five servers already vote)" : "a voting server",
     worker: "a worker",
   };
-  terminal.out(`${settings.name} joined the cluster as ${role[settings.role]}\n`);
-  return 0;
+  return show(
+    given,
+    terminal,
+    result(settings, true),
+    () => `${settings.name} joined the cluster as ${role[settings.role]}\n`,
+  );
 };
 
 async function tokenText(given: Arguments, terminal: Terminal): Promise<string> {

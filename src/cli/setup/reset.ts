@@ -24,6 +24,7 @@ import { defaultSocket as cniSocket } from "../cni/local.ts";
 import type { Handler } from "../command.ts";
 import { failure } from "../errors.ts";
 import { requestLeave } from "../leave/handler.ts";
+import { forSteps, show } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { localAgent } from "./host.ts";
 import { type Membership, membershipOf } from "./membership.ts";
@@ -32,15 +33,20 @@ const stopMs = 30_000;
 /** Removing the leader causes an election, during which the remaining steps of the removal can fail. */
 const removalAttemptsMax = 3;
 
-export const handleReset: Handler = async (given, terminal) => {
+export const handleReset: Handler = async (given, output) => {
+  const terminal = forSteps(given, output);
   const files = new HostFiles(given.text("data-dir"));
   const { dataDir } = files;
   const isForced = given.flag("force");
   const socket = terminal.environment.AGENT_ADMIN_SOCKET || defaultAdminSocket;
   await lockSetup(files);
   if (!isSetUp(files)) {
-    terminal.out(`${dataDir} is not part of a cluster. Nothing was changed.\n`);
-    return 0;
+    return show(
+      given,
+      output,
+      { dataDir, changed: false },
+      () => `${dataDir} is not part of a cluster. Nothing was changed.\n`,
+    );
   }
   const hasService = isServiceInstalled(dataDir);
   const local = await ownAgent(files, socket);
@@ -55,6 +61,7 @@ export const handleReset: Handler = async (given, terminal) => {
   const membership = await membershipOf(files, local?.status ?? null);
   if (membership.type === "blocked" && !isForced) throw failure(membership.problem);
 
+  terminal.progress?.("Removing this host from the cluster");
   // The agent keeps running after the handover, because the cluster may need its vote to remove it.
   if (local && membership.type === "member" && (await tryLeave(socket, { keepsRunning: true })))
     terminal.out("Handed over this host's units\n");
@@ -68,12 +75,11 @@ export const handleReset: Handler = async (given, terminal) => {
   await beginAttempt(files);
   await deleteHostFiles(files);
   await endAttempt(files);
-  terminal.out(
+  return show(given, output, { dataDir, changed: true }, () =>
     existsSync(dataDir)
       ? `Deleted the agent's files in ${dataDir}; other files remain\n`
       : `Deleted ${dataDir}\n`,
   );
-  return 0;
 };
 
 /** Throws CliError for a directory that must not, or cannot, be reset. */

@@ -1,7 +1,7 @@
 /** `agent snapshot`: the whole store as one file, and back (etcd.md 17.7). */
 import type { Options } from "yargs";
 import type { Group } from "../command.ts";
-import { storeConnectionOptions } from "../common-options.ts";
+import { outputOption, storeConnectionOptions } from "../common-options.ts";
 
 const writeOut: Readonly<Record<string, Options>> = {
   "write-out": {
@@ -65,6 +65,7 @@ export const snapshot: Group = {
       summary: "Save a point-in-time snapshot of the store, in etcd's format",
       options: {
         ...storeConnectionOptions,
+        ...outputOption,
         format: { type: "string", choices: ["etcd"], default: "etcd", describe: "Snapshot file format" },
       },
       examples: [["snapshot save backup.db", "Save a snapshot from the local agent"]],
@@ -82,7 +83,7 @@ export const snapshot: Group = {
       name: "restore",
       positionals: "<file>",
       summary: "Restore a snapshot into a data directory for a member of a new cluster",
-      options: restoreOptions,
+      options: { ...restoreOptions, ...outputOption },
       examples: [
         ["snapshot restore backup.db --data-dir data", "Restore a one-member cluster"],
         [

@@ -6,6 +6,7 @@ import { parseInitialMembers, parseNameAndDirectory } from "../../config/config.
 import { type RestoredMember, restoreSnapshot } from "../../server/restore/restore.ts";
 import type { Handler } from "../command.ts";
 import { usageError } from "../errors.ts";
+import { show } from "../output.ts";
 
 const clusterFlags = [
   "name",
@@ -26,9 +27,11 @@ export type RestoreFlags = { readonly [Flag in (typeof clusterFlags)[number]]?: 
 export const handleRestore: Handler = async (given, terminal) => {
   const texts = [...clusterFlags, "wal-dir", "bump-revision"].map((flag) => [flag, given.maybe(flag)]);
   const switches = ["skip-hash-check", "mark-compacted"].map((flag) => [flag, given.flag(flag)]);
+  terminal.progress?.(`Restoring ${given.text("file")}`);
   const restored = await restoreMember(given.text("file"), Object.fromEntries([...texts, ...switches]));
-  terminal.out(`${restoredText(restored)}\n`);
-  return 0;
+  const { rows, dataDir, name, memberId, clusterId } = restored;
+  const json = { name, dataDir, rows, memberId: hex(memberId), clusterId: hex(clusterId) };
+  return show(given, terminal, json, () => `${restoredText(restored)}\n`);
 };
 
 /** For a person. */

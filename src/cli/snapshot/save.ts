@@ -1,4 +1,5 @@
 /** `snapshot save`: the stream into a file, which gets its name when it is whole, checked and durable. */
+
 import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
@@ -7,7 +8,9 @@ import { syncDirectory } from "../../host/sync-directory.ts";
 import type { SnapshotResponse } from "../../store/wire/admin-messages.ts";
 import type { Handler } from "../command.ts";
 import { CliError, failure } from "../errors.ts";
+import { show } from "../output.ts";
 import { withRemote } from "../remote.ts";
+import { sizeText } from "../size-text.ts";
 import { withEtcdctlVariables } from "../store-connection.ts";
 
 const sumBytes = 32;
@@ -18,11 +21,19 @@ const gatheredBytes = 1024 * 1024;
 
 export const handleSave: Handler = async (given, terminal) => {
   const path = given.text("file");
+  let bytes = 0;
+  async function* counted(chunks: AsyncIterable<SnapshotResponse>): AsyncIterable<SnapshotResponse> {
+    terminal.progress?.("Waiting for the snapshot");
+    for await (const chunk of chunks) {
+      bytes += chunk.blob.length;
+      terminal.progress?.(`Saving the snapshot: ${sizeText(bytes)}`);
+      yield chunk;
+    }
+  }
   await withRemote(withEtcdctlVariables(given, terminal), terminal, (remote, options) =>
-    saveSnapshot(path, remote.snapshot(options)),
+    saveSnapshot(path, counted(remote.snapshot(options))),
   );
-  terminal.out(savedText(path));
-  return 0;
+  return show(given, terminal, { file: path, bytes }, () => savedText(path));
 };
 
 /** As etcdctl says it. */

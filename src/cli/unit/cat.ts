@@ -1,7 +1,9 @@
 /** `agent unit cat`: the canonical text (fleet.md 3.3), nothing added. */
+
 import type { Handler } from "../command.ts";
 import { failure } from "../errors.ts";
 import { connectFleet } from "../fleet-connect.ts";
+import { show, wantsJson } from "../output.ts";
 import { unitWord } from "./unit-name.ts";
 import { unitText } from "./unit-source.ts";
 
@@ -9,6 +11,9 @@ export const handleCat: Handler = async (given, terminal) => {
   const { name } = unitWord(given.text("unit"));
   const unit = await (await connectFleet(given, terminal)).unit(name);
   if (!unit) throw failure(`unit ${name} not found`);
-  terminal.document(unitText(unit.options ?? []));
+  const { options = [] } = unit;
+  const text = unitText(options);
+  if (wantsJson(given)) return show(given, terminal, { name, options, text }, () => "");
+  terminal.document(text);
   return 0;
 };

@@ -1,9 +1,11 @@
 /** `agent unit default-lost`: the `Lost=` of units that name none, one for the whole cluster. */
+
 import { utf8 } from "../../base/bytes.ts";
 import { registryKeys } from "../../units/core/registry.ts";
 import { lostModeDefault, lostModeOf } from "../../units/core/state.ts";
 import type { Handler } from "../command.ts";
 import { usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import { withRemote } from "../remote.ts";
 
 export const handleDefaultLost: Handler = async (given, terminal) => {
@@ -14,7 +16,8 @@ export const handleDefaultLost: Handler = async (given, terminal) => {
   await withRemote(given, terminal, async (remote, options) => {
     if (mode) await remote.put({ key, value: utf8.encode(mode) }, options);
     const { kvs } = await remote.range({ key }, options);
-    terminal.out(`${kvs[0] ? utf8.decode(kvs[0].value) : lostModeDefault}\n`);
+    const current = kvs[0] ? utf8.decode(kvs[0].value) : lostModeDefault;
+    show(given, terminal, { mode: current }, () => `${current}\n`);
   });
   return 0;
 };

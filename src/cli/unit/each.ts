@@ -1,7 +1,9 @@
 /** One command for several units: each is tried, each failure is one line, one failure makes the command fail. */
 
-import { AgentError } from "../../base/errors.ts";
+import { AgentError, messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
+import type { Arguments } from "../command.ts";
+import { show, wantsJson } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 
 /**
@@ -29,5 +31,40 @@ export async function each<Item>(
       code = 1;
     } else throw outcome.error;
   }
+  return code;
+}
+
+/** The result for one item: its line of text, if any, and its fields for `-o json`. */
+export interface Outcome {
+  readonly text: string | undefined;
+  readonly json: object;
+}
+
+/**
+ * Like `each`, but with `-o json` it prints one array, in the order of the names. A failure appears there as `{name, error}`.
+ * With `isSerial`, each item starts when the previous one has ended.
+ */
+export async function showEach(
+  names: readonly string[],
+  { given, terminal, isSerial = false }: { given: Arguments; terminal: Terminal; isSerial?: boolean },
+  work: (name: string, index: number) => Promise<Outcome>,
+): Promise<number> {
+  const results: object[] = [];
+  const items = [...names.entries()];
+  let code = 0;
+  for (const batch of isSerial ? items.map((item) => [item]) : [items]) {
+    const failed = await each(batch, terminal, async ([index, name]) => {
+      try {
+        const { text, json } = await work(name, index);
+        results[index] = json;
+        return wantsJson(given) ? undefined : text;
+      } catch (error) {
+        results[index] = { name, error: messageOf(error) };
+        throw error;
+      }
+    });
+    code ||= failed;
+  }
+  if (wantsJson(given)) show(given, terminal, results, () => "");
   return code;
 }

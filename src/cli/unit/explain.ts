@@ -1,9 +1,11 @@
 /** `agent unit explain`: why a unit is where it is, or nowhere, machine by machine. */
+
 import { escaping } from "../../base/printable.ts";
 import type { UnitExplanation } from "../../units/core/explain.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
+import { uniqueNames } from "../machine/names.ts";
 import { table } from "../table.ts";
 import { unitWord } from "./unit-name.ts";
 
@@ -21,14 +23,16 @@ export const handleExplain: Handler = async (given, terminal) => {
 };
 
 function sentences({ unit, desiredState, machineId, reason, machines }: UnitExplanation): string {
-  const where = machineId === null ? "" : ` on ${machineId}`;
-  const head = escaping`${unit} should be ${desiredState}${where}: ${reason}\n`;
+  const names = uniqueNames(machines);
+  const named = (text: string): string => text.replace(/\b[0-9a-f]{32}\b/g, (id) => names.get(id) ?? id);
+  const where = machineId === null ? "" : ` on ${names.get(machineId) ?? machineId}`;
+  const head = escaping`${unit} should be ${desiredState}${where}: ${named(reason)}\n`;
   if (machines.length === 0) return head;
   const rows = machines.map(({ id, name, units, obstacle }) => [
     id.slice(0, 8),
     name,
     String(units),
-    obstacle ?? (id === machineId ? "assigned" : "eligible"),
+    named(obstacle ?? (id === machineId ? "assigned" : "eligible")),
   ]);
   return `${head}\n${table(["MACHINE", "NAME", "UNITS", "VERDICT"], rows)}`;
 }

@@ -3,7 +3,7 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
-import { each } from "./each.ts";
+import { showEach } from "./each.ts";
 import { sameUnit } from "./unit-source.ts";
 
 /** Units of the same name are never replaced. What was taken over goes on running there until somebody stops it there. */
@@ -13,21 +13,19 @@ export const handleImport: Handler = async (given, terminal) => {
   const other = given.with({ endpoint: given.text("from"), user: given.maybe("from-user") });
   const there = new FleetApi(await connect(other, terminal));
   const known = new Map((await here.units()).map((unit) => [unit.name, unit]));
-  let code = 0;
-  for (const unit of await there.units()) {
-    const take = async (): Promise<string> => {
-      const { name, options = [] } = unit;
-      const own = known.get(name);
-      if (own && sameUnit(own.options ?? [], options)) return `${name} already exists`;
-      if (own)
-        throw failure(
-          `${name} already exists with different content; destroy it in one of the clusters first`,
-        );
-      const desiredState = given.flag("inactive") ? "inactive" : unit.desiredState;
-      await here.put(name, { options, desiredState });
-      return `${name} ${desiredState}`;
-    };
-    code = (await each([unit], terminal, take)) || code;
-  }
-  return code;
+  const units = await there.units();
+  const names = units.map(({ name }) => name);
+  return showEach(names, { given, terminal, isSerial: true }, async (name, index) => {
+    terminal.progress?.(`Importing unit ${index + 1} of ${units.length}`);
+    const unit = units[index]!;
+    const { options = [] } = unit;
+    const own = known.get(name);
+    if (own && sameUnit(own.options ?? [], options))
+      return { text: `${name} already exists`, json: { name, desired: own.desiredState, imported: false } };
+    if (own)
+      throw failure(`${name} already exists with different content; destroy it in one of the clusters first`);
+    const desiredState = given.flag("inactive") ? "inactive" : unit.desiredState;
+    await here.put(name, { options, desiredState });
+    return { text: `${name} ${desiredState}`, json: { name, desired: desiredState, imported: true } };
+  });
 };

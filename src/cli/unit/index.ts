@@ -7,7 +7,13 @@ import { unitActions } from "./actions.ts";
 /** An action of both fronts below a group of the agent. */
 export function ofAgent(group: string, action: Action): Action {
   const examples = action.examples.map(([line, effect]) => [`${group} ${line}`, effect] as const);
-  return { ...action, examples, options: { ...connectionOptions, ...sshOptions, ...action.options } };
+  // These print the output of a program that they run on a machine.
+  const output = ["status", "journal", "ssh"].includes(action.name) ? {} : outputOption;
+  return {
+    ...action,
+    examples,
+    options: { ...connectionOptions, ...sshOptions, ...output, ...action.options },
+  };
 }
 
 const list: Action = {
@@ -35,7 +41,7 @@ const defaultLost: Action = {
   name: "default-lost",
   positionals: "[mode]",
   summary: "Show or set the default Lost= policy, which applies when a unit's machine stops reporting",
-  options: connectionOptions,
+  options: { ...connectionOptions, ...outputOption },
   examples: [
     ["unit default-lost", "Print the current default: run, stop or wait"],
     ["unit default-lost stop", "Make a disconnected machine stop its units before they start elsewhere"],
@@ -49,6 +55,7 @@ const importUnits: Action = {
   summary: "Import the units of another fleet or Argosy cluster",
   options: {
     ...connectionOptions,
+    ...outputOption,
     inactive: { type: "boolean", default: false, describe: "Submit the units without starting them" },
     "from-user": {
       type: "string",

@@ -14,12 +14,18 @@ interface Line extends UnitHistory {
   readonly desired: string;
   readonly current: string;
   readonly machine: string;
+  /** Empty if the name is unknown. */
+  readonly host: string;
   readonly load: string;
   readonly active: string;
   readonly sub: string;
 }
 
-function lines(units: readonly FleetUnit[], states: readonly FleetUnitState[]): Line[] {
+function lines(
+  units: readonly FleetUnit[],
+  states: readonly FleetUnitState[],
+  hosts: ReadonlyMap<string, string>,
+): Line[] {
   return units.flatMap((unit) => {
     const global = isGlobal(unit);
     const own = states.filter((state) => state.name === unit.name);
@@ -29,6 +35,7 @@ function lines(units: readonly FleetUnit[], states: readonly FleetUnitState[]): 
       desired: unit.desiredState,
       current: global ? "global" : (unit.currentState ?? ""),
       machine: state?.machineID ?? unit.machineID ?? "",
+      host: hosts.get(state?.machineID ?? unit.machineID ?? "") ?? "",
       load: state?.systemdLoadState ?? "",
       active: state?.systemdActiveState ?? "",
       sub: state?.systemdSubState ?? "",
@@ -43,7 +50,7 @@ function print(list: readonly Line[], output: string): string {
     line.name,
     line.desired,
     line.current,
-    line.machine.slice(0, 8),
+    line.host || line.machine.slice(0, 8),
     line.active,
     line.sub,
     ...historyCells(line),
@@ -55,10 +62,10 @@ function print(list: readonly Line[], output: string): string {
 export const handleList: Handler = async (given, terminal) => {
   const fleet = await connectFleet(given, terminal);
   const names = given.list("unit").map((word) => unitWord(word).name);
-  const [all, states] = await Promise.all([fleet.units(), fleet.states()]);
+  const [all, states, hosts] = await Promise.all([fleet.units(), fleet.states(), fleet.names()]);
   const missing = names.find((name) => !all.some((unit) => unit.name === name));
   if (missing !== undefined) throw failure(`unit ${missing} not found`);
   const units = names.length === 0 ? all : all.filter(({ name }) => names.includes(name));
-  terminal.out(print(lines(units, states), given.text("output")));
+  terminal.out(print(lines(units, states, hosts), given.text("output")));
   return 0;
 };

@@ -3,17 +3,17 @@ import type { Handler } from "../command.ts";
 import { failure } from "../errors.ts";
 import { isGlobal } from "../fleet-api.ts";
 import { connectFleet } from "../fleet-connect.ts";
-import { each } from "./each.ts";
+import { type Outcome, showEach } from "./each.ts";
 import { Patience } from "./patience.ts";
-import { launchedText, Machines } from "./place.ts";
+import { launchedOutcome, Machines, unitOutcome } from "./place.ts";
 import { unitWord } from "./unit-name.ts";
 import { sameUnit } from "./unit-source.ts";
 import { active, reached } from "./wait.ts";
 
 export const handleRestart: Handler = async (given, terminal) => {
   const fleet = await connectFleet(given, terminal);
-  const machines = new Machines(fleet);
-  const restart = async (word: string, patience: Patience): Promise<string> => {
+  const machines = new Machines(fleet, given.program);
+  const restart = async (word: string, patience: Patience): Promise<Outcome> => {
     const { name, template } = unitWord(word);
     const unit = await fleet.unit(name);
     if (!unit) throw failure(`unit ${name} not found`);
@@ -33,16 +33,14 @@ export const handleRestart: Handler = async (given, terminal) => {
       if (!seesEachOrder && !global && patience.block) await reached(fleet, name, "loaded", patience);
     }
     await patience.answer(() => fleet.put(name, { desiredState: "launched" }));
-    if (global) return `Triggered global unit ${name} restart`;
-    if (!patience.block) return `Triggered unit ${name} restart`;
+    if (global) return unitOutcome(name, null, `Triggered global unit ${name} restart`);
+    if (!patience.block) return unitOutcome(name, null, `Triggered unit ${name} restart`);
     const restarted = await reached(fleet, name, "launched", patience);
-    return launchedText(await active(fleet, restarted, patience), machines);
+    return launchedOutcome(await active(fleet, restarted, patience), machines);
   };
-  let code = 0;
-  for (const word of given.list("unit")) {
-    // Each has all the time: the last one is not to suffer from those before it.
-    const patience = new Patience(given);
-    code = (await each([word], terminal, (name) => restart(name, patience))) || code;
-  }
-  return code;
+  return showEach(given.list("unit"), { given, terminal, isSerial: true }, (word) => {
+    terminal.progress?.(`Restarting ${word}`);
+    // Each unit gets the full timeout.
+    return restart(word, new Patience(given));
+  });
 };

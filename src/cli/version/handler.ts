@@ -1,8 +1,9 @@
 /** `agent version`. */
+
 import { agentVersion } from "../../base/version.ts";
 import type { Handler } from "../command.ts";
+import { show } from "../output.ts";
 
-export const handleVersion: Handler = async (_given, terminal) => {
-  terminal.out(`agent ${agentVersion}\n`);
-  return 0;
+export const handleVersion: Handler = async (given, terminal) => {
+  return show(given, terminal, { version: agentVersion }, () => `agent ${agentVersion}\n`);
 };

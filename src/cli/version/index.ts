@@ -1,11 +1,13 @@
 /** `agent version`. */
+
 import type { Action } from "../command.ts";
+import { outputOption } from "../common-options.ts";
 
 export const version: Action = {
   name: "version",
   positionals: "",
   summary: "Print the version",
-  options: {},
+  options: outputOption,
   examples: [["version", "Print the agent's version"]],
   load: async () => (await import("./handler.ts")).handleVersion,
 };

@@ -12,7 +12,7 @@ test("metadata and draining are changes of one kind", async (t) => {
 
   t.same(await machine("drain 01"), {
     code: 0,
-    out: `Machine ${id} is draining: it accepts no new units, and its units move if they fit elsewhere\n`,
+    out: "Machine h1 is draining: it accepts no new units, and its units move if they fit elsewhere\n",
     err: "",
   });
   const path = `/${id}/metadata/argosy.draining`;
@@ -20,7 +20,7 @@ test("metadata and draining are changes of one kind", async (t) => {
   t.match(await machine("undrain 01"), { code: 0, out: "accepts units again" });
   t.match(last(), [{ op: "remove", path }]);
 
-  t.same(await machine("metadata 01 disk=hdd zone="), { code: 0, out: `${id} disk=hdd\n`, err: "" });
+  t.same(await machine("metadata 01 disk=hdd zone="), { code: 0, out: "h1 disk=hdd\n", err: "" });
   t.match(last(), [
     { op: "add", path: `/${id}/metadata/disk`, value: { value: "hdd" } },
     { op: "remove", path: `/${id}/metadata/zone` },
@@ -38,6 +38,6 @@ test("a machine goes by its name and its address, unless another fits, too", asy
   t.match(await machine("drain 01"), { code: 1, err: /it matches 2 machines/ });
   t.match(await machine("drain h"), { code: 1, err: /machine "h" not found/ });
   t.same(fleet.changes, []);
-  t.match(await machine("drain h1"), { code: 0, out: id });
-  t.match(await machine("metadata 10.0.0.1 disk=hdd"), { code: 0, out: id });
+  t.match(await machine("drain h1 -o json"), { code: 0, out: id });
+  t.match(await machine("metadata 10.0.0.1 disk=hdd -o json"), { code: 0, out: id });
 });

@@ -22,6 +22,15 @@ test("wrong command lines", async (t) => {
     ["unit ps", 'agent unit: unknown command "ps"; did you mean list?'],
     ["unit logs a", 'agent unit: unknown command "logs"; did you mean journal?'],
     ["ps", 'agent: unknown command "ps"; did you mean status?'],
+    ["gte a", 'agent: unknown command "gte"; did you mean get?'],
+    ["drain h1 --wait", 'agent: unknown command "drain"; did you mean machine drain?'],
+    ["restart a", "did you mean service restart or unit restart?"],
+    ["net config SET", 'agent net config: unknown command "SET"; did you mean set?'],
+    ["unit strat --replace a", 'agent unit: unknown command "strat"; did you mean start?'],
+    ["status -endpoint x", "unknown flag -endpoint; did you mean --endpoint?"],
+    ["status --write-otu json", "did you mean --write-out?"],
+    ["member add a --urls x", "did you mean --peer-urls?"],
+    ["status -o jsno", "did you mean json?"],
     ["unit start", "agent unit start: missing argument <unit>; see agent unit start --help"],
     ["unit start --replce a", "agent unit start: unknown flag --replce; did you mean --replace?"],
     ["net config set", "agent net config set: missing argument <json>; see agent net config set --help"],
@@ -43,7 +52,8 @@ test("wrong command lines", async (t) => {
 test("help", async (t) => {
   t.equal((await call("")).out, (await call("--help")).out);
   t.equal((await call("help unit start")).out, (await call("unit start --help")).out);
-  t.equal((await call("help")).code, 0);
+  t.match(await call("help"), { code: 0, err: /^$/ });
+  t.match(await call("help unit strat"), { code: 0, err: "did you mean start?" });
   for (const line of ["run help", "run -h", "run --name --help", "run --xyzzy --help"])
     t.match(await call(line), { code: 0, out: /^Usage: agent run \[flags\]\n/ }, line);
   t.match(await parse(agentCommands, ["unit", "stop", "--", "help"], {}), { type: "run" });

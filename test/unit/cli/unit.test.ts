@@ -52,7 +52,7 @@ test("what a word names", async (t) => {
 test("start hands the file in and waits until it runs", async (t) => {
   const { fleet, file, unit } = await world(t);
   const seen = await unit("start", file("hello.service"));
-  t.same(seen, { code: 0, out: "Unit hello.service launched on 01234567.../10.0.0.1\n", err: "" });
+  t.same(seen, { code: 0, out: "Unit hello.service launched on h1\n", err: "" });
   t.same(fleet.changes, [
     `PUT hello.service ${JSON.stringify({ name: "hello.service", options, desiredState: "launched" })}`,
   ]);
@@ -71,7 +71,7 @@ test("submit, load, no-block, several at once", async (t) => {
   t.match(await unit("submit", file("a.service")), { code: 0, out: "Unit a.service already exists\n" });
   t.match(await unit("load", file("b.service"), file("c.service")), {
     code: 0,
-    out: "Unit b.service loaded on 01234567.../10.0.0.1\nUnit c.service loaded on 01234567.../10.0.0.1\n",
+    out: "Unit b.service loaded on h1\nUnit c.service loaded on h1\n",
   });
   fleet.homeless.add("d.service");
   t.match(await unit("start", "--no-block", file("d.service")), {
@@ -163,7 +163,7 @@ test("a unit that does not stay up", async (t) => {
   fleet.reports.set("once.service", ["inactive", "dead"]);
   t.same(await unit("start", file("once.service")), {
     code: 0,
-    out: "Unit once.service launched on 01234567.../10.0.0.1, and has exited\n",
+    out: "Unit once.service launched on h1, and has exited\n",
     err: "",
   });
   const misspelt = file("typo.service", `${text}[X-Fleet]\nMachineMetadta=a=b\n`);
@@ -239,8 +239,8 @@ test("global units", async (t) => {
 test("stop, unload, destroy", async (t) => {
   const { fleet, unit } = await world(t);
   fleet.add("a.service", "launched", options);
-  t.match(await unit("stop", "a"), { code: 0, out: "Unit a.service loaded on 01234567.../10.0.0.1\n" });
-  t.match(await unit("stop", "a"), { code: 0, out: "Unit a.service loaded on 01234567.../10.0.0.1\n" });
+  t.match(await unit("stop", "a"), { code: 0, out: "Unit a.service loaded on h1\n" });
+  t.match(await unit("stop", "a"), { code: 0, out: "Unit a.service loaded on h1\n" });
   t.equal(fleet.changes.length, 1, "it was loaded already");
   t.match(await unit("unload", "a"), { code: 0, out: "Unit a.service inactive\n" });
   t.match(await unit("stop", "a"), {
@@ -261,15 +261,15 @@ test("list, cat", async (t) => {
   fleet.add("z.service", "inactive", options);
   const { out } = await unit("list");
   t.equal(out.split("\n").length, 8, "all pages");
-  t.match(out, "a.service  launched  launched  01234567  active  running");
-  t.match(out, "z.service  inactive  inactive  -         -       -");
+  t.match(out, "a.service  launched  launched  h1       active  running");
+  t.match(out, "z.service  inactive  inactive  -        -       -");
   const json = JSON.parse((await unit("list", "-o", "json")).out);
   t.match(json[0], { name: "a.service", desired: "launched", active: "active", load: "loaded" });
   t.equal((await unit("list", "b")).out.split("\n").length, 3);
   t.match(await unit("list", "nope"), { code: 1, err: /unit \S+ not found/ });
   t.equal((await unit("cat", "a")).out, text);
   const machines = await call("machine list", { AGENT_ENDPOINT: fleet.endpoint });
-  t.match(machines.out, /0123456789abcdef0123456789abcdef +10\.0\.0\.1 +disk=ssd,zone=b/);
+  t.match(machines.out, /0123456789abcdef0123456789abcdef +10\.0\.0\.1 +disk=ssd,zone=b +h1/);
 });
 
 test("import takes over what another cluster has, and replaces nothing", async (t) => {

@@ -59,7 +59,7 @@ function list<Row>(columns: Columns<Row>, read: (fleet: FleetApi) => Promise<rea
     const fields = fieldsOf(given, columns);
     const fleet = await connectFleet(given, terminal);
     const rows = await read(fleet);
-    const context = { full: given.flag("full"), machines: await new Machines(fleet).list() };
+    const context = { full: given.flag("full"), machines: await new Machines(fleet, "fleetctl").list() };
     const lines = rows.map((row) => fields.map((field) => printable(columns[field]!(row, context) || "-")));
     const legend = given.flag("no-legend") ? [] : [fields.map((field) => field.toUpperCase())];
     terminal.out(tabbed([...legend, ...lines]));

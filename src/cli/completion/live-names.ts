@@ -1,0 +1,49 @@
+/** Reads names from the cluster for completion. */
+import type { AgentStatus } from "../../agent/status-document.ts";
+import type { ApiClient } from "../client.ts";
+import { Arguments } from "../command.ts";
+import { connectionOptions } from "../common-options.ts";
+import { connect } from "../connect.ts";
+import { withDefaultConnection } from "../default-connection.ts";
+import { fromEnvironment } from "../environment.ts";
+import { FleetApi } from "../fleet-api.ts";
+import type { Terminal } from "../terminal.ts";
+import type { Expected, NameKind } from "./expected.ts";
+
+const timeoutMs = 1000;
+
+type Named = readonly { readonly name: string }[];
+
+async function list(kind: NameKind, client: ApiClient): Promise<Named> {
+  if (kind === "units") return new FleetApi(client).units();
+  if (kind === "services" || kind === "secrets")
+    return (await client.get<Record<typeof kind, Named>>(`/argosy/v1/${kind}`))[kind];
+  return (await client.get<AgentStatus>("/argosy/v1/status"))[kind] ?? [];
+}
+
+/** Never prompts. A request that fails or times out contributes no names. */
+export async function liveNames({ names = [], typed }: Expected, terminal: Terminal): Promise<string[]> {
+  const { environment } = terminal;
+  // ssh could prompt, and without the tunnel the endpoint would be a different cluster.
+  if (typed.tunnel || environment.AGENT_TUNNEL) return [];
+  const flags = Object.entries(typed).map(([flag, value]) => [
+    flag,
+    value.startsWith("~/") ? `${environment.HOME}${value.slice(1)}` : value,
+  ]);
+  const given = new Arguments({
+    ...fromEnvironment(connectionOptions, environment),
+    ...Object.fromEntries(flags),
+  });
+  const read = async (kind: NameKind): Promise<string[]> => {
+    const silent = { ...terminal, secret: async () => null };
+    const client = await connect(withDefaultConnection(given, environment), silent);
+    return (await list(kind, client)).map(({ name }) => String(name));
+  };
+  const timeout = Promise.withResolvers<string[]>();
+  const timer = setTimeout(timeout.resolve, timeoutMs, []);
+  const found = await Promise.all(
+    names.map((kind) => Promise.race([read(kind).catch(() => []), timeout.promise])),
+  );
+  clearTimeout(timer);
+  return found.flat();
+}

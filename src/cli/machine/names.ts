@@ -1,0 +1,32 @@
+/** Host names for machine IDs. fleet's API has no names, so they come from the status document. */
+import type { AgentStatus } from "../../agent/status-document.ts";
+import type { ApiClient } from "../client.ts";
+import { CliError } from "../errors.ts";
+
+/** Names are optional, so a slow status must not delay a command for long. */
+const timeoutMs = 2000;
+
+/** By machine ID. Empty if the status is unavailable. */
+export async function machineNames(client: ApiClient): Promise<ReadonlyMap<string, string>> {
+  const timeout = Promise.withResolvers<Partial<AgentStatus>>();
+  const timer = setTimeout(timeout.resolve, timeoutMs, {});
+  try {
+    const status = client.get<Partial<AgentStatus>>("/argosy/v1/status");
+    const { machines = [], hosts = [] } = await Promise.race([status, timeout.promise]);
+    return uniqueNames([...machines, ...hosts.map(({ machineId, name }) => ({ id: machineId, name }))]);
+  } catch (error) {
+    if (error instanceof CliError) return new Map();
+    throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Omits a name that several machines share, because it identifies none of them. */
+export function uniqueNames(
+  machines: readonly { readonly id: string; readonly name: string }[],
+): ReadonlyMap<string, string> {
+  const all = new Map(machines.filter(({ id, name }) => id && name).map(({ id, name }) => [id, name]));
+  const byName = Map.groupBy(all, ([, name]) => name);
+  return new Map([...byName.values()].filter((entries) => entries.length === 1).flat());
+}
