@@ -18,6 +18,8 @@ export class Patience {
   readonly block: boolean;
   /** Whether a unit that has ended well was started. fleetctl says no. */
   readonly mayEnd: boolean;
+  /** Whether messages name a machine by its host name. fleetctl prints the ID. */
+  readonly usesNames: boolean;
   readonly #end: number;
   readonly #text: string;
   #pauseMs = firstMs;
@@ -26,6 +28,7 @@ export class Patience {
   constructor(given: Arguments) {
     this.block = !given.flag("no-block");
     this.mayEnd = given.program !== "fleetctl";
+    this.usesNames = given.program !== "fleetctl";
     const usual = given.program === "fleetctl" ? "0" : "60s";
     this.#text = attemptsText(given.maybe("block-attempts") ?? "0") ?? given.maybe("timeout") ?? usual;
     const limit = durationMs("timeout", this.#text);

@@ -34,15 +34,23 @@ export async function reached(
       throw failure(`unit ${name}: another client changed the desired state to ${unit.desiredState}`);
     if (goal === "launched" && unit.machineID && performance.now() > judgeAt) {
       judgeAt = performance.now() + placedMs;
-      await patience.answer(() => refuseUnusable(fleet, unit));
+      await patience.answer(() => refuseUnusable(fleet, unit, patience));
     }
     if (performance.now() > noticeAt) {
       noticeAt = Number.POSITIVE_INFINITY;
-      const reason = await patience.answer(() => waitsFor(fleet, unit, state));
+      const reason = await patience.answer(() => waitsFor(fleet, unit, state, patience));
       if (reason) notice(`unit ${name} is waiting: ${reason}`);
     }
     await patience.next(() => `unit ${name} is still ${state}${unit.machineID ? "" : " and unscheduled"}`);
   }
+}
+
+async function machineText(
+  fleet: FleetApi,
+  id: string | undefined,
+  { usesNames }: Patience,
+): Promise<string> {
+  return (usesNames && id && (await fleet.names()).get(id)) || String(id);
 }
 
 /** What is said of a unit that does not get on; undefined if nobody knows. */
@@ -50,17 +58,22 @@ async function waitsFor(
   fleet: FleetApi,
   { name, machineID }: FleetUnit,
   state: string,
+  patience: Patience,
 ): Promise<string | undefined> {
   if (machineID) {
     const step = state === "launched" ? "stopped" : state === "inactive" ? "loaded" : "started";
-    return `machine ${machineID} has not ${step} it yet; if this persists, check that agent's log`;
+    return `machine ${await machineText(fleet, machineID, patience)} has not ${step} it yet; if this persists, check that agent's log`;
   }
   const reason = await fleet.reason(name);
   return reason && `${reason}; see agent unit explain ${name}`;
 }
 
 /** Throws if the unit's machine can make nothing of its file: no waiting helps then. */
-async function refuseUnusable(fleet: FleetApi, { name, machineID, options }: FleetUnit): Promise<void> {
+async function refuseUnusable(
+  fleet: FleetApi,
+  { name, machineID, options }: FleetUnit,
+  patience: Patience,
+): Promise<void> {
   const present = hashOfUnitText(unitText(options ?? []));
   // What is still said of a former file, or by a former machine, says nothing of this one.
   const state = (await fleet.states(name)).find(
@@ -69,7 +82,7 @@ async function refuseUnusable(fleet: FleetApi, { name, machineID, options }: Fle
   const load = state?.systemdLoadState ?? "";
   if (["bad-setting", "error", "masked"].includes(load))
     throw failure(
-      `unit ${name} cannot start on ${state?.machineID}: its unit file failed to load (${load}); ` +
+      `unit ${name} cannot start on ${await machineText(fleet, state?.machineID, patience)}: its unit file failed to load (${load}); ` +
         `see agent unit status ${name}, then submit a corrected file with agent unit start --replace FILE`,
     );
 }
@@ -94,7 +107,7 @@ export async function active(
     if (state && (now === "active" || now === "reloading")) return state;
     if (now === "failed")
       throw failure(
-        `unit ${name} was launched on ${state?.machineID} but has failed; see agent unit status ${name}`,
+        `unit ${name} was launched on ${await machineText(fleet, state?.machineID, patience)} but has failed; see agent unit status ${name}`,
       );
     hasBegun ||= now === "activating";
     if (state && patience.mayEnd && now === "inactive" && (hasBegun || performance.now() > graceEnd))

@@ -137,7 +137,7 @@ test("a unit whose file its machine cannot use", async (t) => {
   fleet.stuck.set("wrong.service", "bad-setting");
   t.match(await unit("start", "--timeout", "20s", file("wrong.service")), {
     code: 1,
-    err: /wrong\.service cannot start on .*failed to load \(bad-setting\); see agent unit status wrong\.service, then submit/,
+    err: /wrong\.service cannot start on h1: .*failed to load \(bad-setting\); see agent unit status wrong\.service, then submit/,
   });
 });
 
@@ -149,7 +149,7 @@ test("a unit that its machine cannot start", async (t) => {
   fleet.stuck.clear();
   t.match(await start, {
     code: 0,
-    err: /machine 01234567\w+ has not started it yet; if this persists, check that agent's log/,
+    err: /machine h1 has not started it yet; if this persists, check that agent's log/,
   });
 });
 
@@ -158,7 +158,7 @@ test("a unit that does not stay up", async (t) => {
   fleet.reports.set("bad.service", ["failed", "failed"]);
   t.match(await unit("start", file("bad.service")), {
     code: 1,
-    err: /bad\.service was launched on .* has failed; see agent unit status bad\.service/,
+    err: /bad\.service was launched on h1 but has failed; see agent unit status bad\.service/,
   });
   fleet.reports.set("once.service", ["inactive", "dead"]);
   t.same(await unit("start", file("once.service")), {
