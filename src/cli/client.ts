@@ -126,7 +126,10 @@ export class ApiClient {
       signal,
       token: "",
     });
-    this.#token = this.json<{ token?: string }>({ status: 200, text: await readText(login) }).token;
+    // Without a leader the login fails, but the previous token may still be valid.
+    if (login.statusCode! >= 500 && this.#token === undefined) return login;
+    this.#token =
+      this.json<{ token?: string }>({ status: 200, text: await readText(login) }).token ?? this.#token;
     return attempt();
   }
 

@@ -79,9 +79,9 @@ export function App({ loginProblem }: { loginProblem: string | null }): JSX.Elem
         <div class="session">
           {data && (
             <p>
-              <strong>{data.caller.user ?? data.status.self.name}</strong>
+              <strong>{data.caller.user ?? sentence(data.caller.role)}</strong>
               <span>
-                {data.caller.role} on {data.status.self.name}
+                {data.caller.user !== null && `${data.caller.role} `}on {data.status.self.name}
               </span>
             </p>
           )}

@@ -1,4 +1,4 @@
-/** Hooks that keep data current. Polling pauses while the tab is hidden. */
+/** Hooks that keep data current. They pause while the tab is hidden. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ApiError, asApiError } from "./api.ts";
 
@@ -73,7 +73,15 @@ export function useStream(
   const [error, setError] = useState<ApiError | null>(null);
   const latest = useRef(follow);
   latest.current = follow;
+  // A browser has six connections per server for all its tabs, so a hidden tab must not hold one.
+  const [isHidden, setHidden] = useState(document.hidden);
   useEffect(() => {
+    const update = (): void => setHidden(document.hidden);
+    document.addEventListener("visibilitychange", update);
+    return () => document.removeEventListener("visibilitychange", update);
+  }, []);
+  useEffect(() => {
+    if (isHidden) return;
     const ended = new AbortController();
     const { signal } = ended;
     setError(null);
@@ -87,7 +95,7 @@ export function useStream(
       }
     })();
     return () => ended.abort();
-  }, [key]);
+  }, [key, isHidden]);
   return error;
 }
 

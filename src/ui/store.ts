@@ -1,6 +1,6 @@
 /** The store, through etcd's JSON gateway. Keys and values are byte strings (model/keys.ts), and 64-bit numbers are text. */
 import { ApiError, json, records } from "./api.ts";
-import { type Entry, entryOf, isSecret, prefixEnd } from "./model/keys.ts";
+import { type Entry, entryOf, isSecret, prefixEnd, secretPrefix } from "./model/keys.ts";
 
 export interface KeyValue {
   readonly key: string;
@@ -100,6 +100,8 @@ export async function historyOf(latest: KeyValue, limit: number, signal: AbortSi
 
 /** Writes `value`, or deletes the key if it is null, unless the key has changed since `seen` was read. */
 export async function changeKey(key: string, seen: KeyValue | null, value: string | null): Promise<void> {
+  if (isSecret(key))
+    throw new ApiError(`Keys below ${secretPrefix} belong to the cluster. Choose another name.`, 400);
   const target = { key: btoa(key) };
   const operation =
     value === null
@@ -146,7 +148,13 @@ interface WatchMessage {
 
 /** The changes below the prefixes from now on, in the groups in which they arrive. */
 export async function* watchKeys(prefixes: readonly string[], signal: AbortSignal): AsyncGenerator<Change[]> {
-  const body = prefixes.map((prefix) => JSON.stringify({ create_request: interval(prefix) })).join("\n");
+  // Events carry values, so the secrets are left out.
+  const allButSecrets = [
+    { ...interval(""), range_end: btoa(secretPrefix) },
+    interval("", prefixEnd(secretPrefix)),
+  ];
+  const intervals = prefixes.flatMap((prefix) => (prefix === "" ? allButSecrets : [interval(prefix)]));
+  const body = intervals.map((each) => JSON.stringify({ create_request: each })).join("\n");
   for await (const messages of records<WatchMessage>("/v3/watch", { body, signal })) {
     const failed = messages.find(({ result, error }) => error ?? result?.canceled);
     if (failed)

@@ -133,7 +133,7 @@ test("a machine's metadata, set while it runs, counts for units", async (t) => {
   const agent = (...words: string[]) => call(words, { AGENT_ENDPOINT: world.url });
   t.match(await agent("machine", "metadata", "2222", "disk=ssd", "number="), {
     code: 0,
-    out: "h2 disk=ssd\n",
+    out: `${id} disk=ssd\n`,
   });
   const wire = new Wire(t, world);
   const wanted = [...options, { section: "X-Fleet", name: "MachineMetadata", value: "disk=ssd" }];

@@ -113,6 +113,13 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await see("Why a replica is not placed");
     await row("h1", "h2", /memory/i).waitFor();
     await check(t, "unplaced");
+    const lateAbort =
+      "curl -s --unix-socket /run/argosy/agent.sock --json '{\"abort\":3}' http://localhost/argosy/v1/services/web/rollback";
+    t.match(
+      await run(h1, lateAbort),
+      "has ended; nothing was changed",
+      "a late abort does not revert a finished deploy",
+    );
     await act("Abort rollout");
     await see("Version 1 failed (rolled back)");
     await go("Services");
@@ -199,7 +206,7 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await click("button", "New key");
     await dialog().getByLabel("Key").fill(hostileKey);
     await dialog().getByLabel("Value").fill(`one\n${markup}\nthree`);
-    await confirm("New key");
+    await confirm("Create");
     const shownName = hostileKey.replace("\u202e", "\\u202e");
     await page.getByRole("heading", { name: shownName }).waitFor();
     await page.locator(".feed li", { hasText: "created" }).getByText(shownName).waitFor();

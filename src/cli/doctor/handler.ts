@@ -1,5 +1,5 @@
 /** `agent doctor`: collects the facts, and prints what core/checks.ts makes of them. */
-import { AgentError, messageOf } from "../../base/errors.ts";
+import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import { certificateFiles, readValidity } from "../../config/certificate-files.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -30,7 +30,7 @@ async function runChecks(given: Arguments, terminal: Terminal): Promise<CheckRes
     if (!(error instanceof AgentError) || isUsage) throw error;
     return withoutConfiguration({
       problem: `cannot load the agent's configuration: ${error.message}`,
-      fix: "run agent doctor as root, and check the agent's flags and /etc/default/argosy",
+      fix: `${process.getuid?.() === 0 ? "" : "run agent doctor as root, and "}check the agent's flags and /etc/default/argosy`,
     });
   }
   const { config, isSecured, state, areFlagsAssumed = false } = local;
@@ -46,7 +46,10 @@ async function runChecks(given: Arguments, terminal: Terminal): Promise<CheckRes
         .map((file) =>
           readValidity(file).then(
             (validity) => ({ ...file, ...validity }),
-            (error) => ({ unknown: `cannot read ${file.path}: ${messageOf(error)}` }),
+            (error) => {
+              const problem = `cannot read ${file.path}: ${messageOf(error)}`;
+              return errnoOf(error) === "EACCES" ? { unknown: problem } : { damage: problem };
+            },
           ),
         ),
     ),

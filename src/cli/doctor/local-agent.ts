@@ -1,7 +1,7 @@
 /** Finds the agent of this host and its configuration: from its process, from argosy.service, or as `agent init` would set it up. */
 import { existsSync, readFileSync, readlinkSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { messageOf } from "../../base/errors.ts";
+import { AgentError, messageOf } from "../../base/errors.ts";
 import { type AgentConfig, parseConfig } from "../../config/config.ts";
 import { flagsOf, readConfigFile } from "../../config/config-file.ts";
 import { type RunFlags, read } from "../../config/flags.ts";
@@ -48,8 +48,12 @@ export async function findAgent(given: Arguments, environment: Terminal["environ
   const wanted = named.length > 0 ? own["data-dir"] : undefined;
   const running: { pid: number; flags: RunFlags }[] = [];
   for (const { pid, ...invocation } of agentProcesses()) {
-    const flags = await flagsFor(invocation);
-    if (wanted === undefined || flags["data-dir"] === wanted) running.push({ pid, flags });
+    // Other products have a command `agent run` too, with flags that this one does not know.
+    const flags = await flagsFor(invocation).catch((error: unknown) => {
+      if (error instanceof AgentError && error.code === "cli.usage") return null;
+      throw error;
+    });
+    if (flags && (wanted === undefined || flags["data-dir"] === wanted)) running.push({ pid, flags });
   }
   if (running.length > 1) {
     const directories = running.map(({ flags }) => flags["data-dir"]).join(", ");

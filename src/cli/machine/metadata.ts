@@ -31,6 +31,6 @@ export const handleMetadata: Handler = async (given, terminal) => {
     given,
     terminal,
     { id, name, metadata: shown },
-    () => escaping`${name || id} ${metadataText(shown) || "-"}\n`,
+    () => escaping`${id} ${metadataText(shown) || "-"}\n`,
   );
 };

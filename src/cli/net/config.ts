@@ -11,6 +11,7 @@ import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
+import { show } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** `name` is that of one of the agent's networks; undefined: the first one. */
@@ -70,10 +71,20 @@ export const handleConfigCheck: Handler = async (given, terminal) => {
   const { network, subnetLength, subnetMin, subnetMax, backend } = verdict.config;
   const hosts = (subnetMax - subnetMin) / addressCount(subnetLength) + 1;
   const range = `${formatIpv4(subnetMin)}/${subnetLength} to ${formatIpv4(subnetMax)}/${subnetLength}`;
-  terminal.out(
-    `${formatPrefix(network)}, ${backend.type}: up to ${hosts} hosts, with subnets from ${range}\n`,
+  const summary = {
+    network: formatPrefix(network),
+    backend: backend.type,
+    hosts,
+    subnetLength,
+    subnetMin: formatIpv4(subnetMin),
+    subnetMax: formatIpv4(subnetMax),
+  };
+  return show(
+    given,
+    terminal,
+    summary,
+    () => `${summary.network}, ${backend.type}: up to ${hosts} hosts, with subnets from ${range}\n`,
   );
-  return 0;
 };
 
 /** Without a byte order mark, which flannel and the agents reject in a stored configuration. */

@@ -2,7 +2,7 @@
 import type { Options } from "yargs";
 import { cni } from "../cni/index.ts";
 import type { Group } from "../command.ts";
-import { connectionOptions } from "../common-options.ts";
+import { connectionOptions, outputOption } from "../common-options.ts";
 import { askingOptions } from "./output.ts";
 
 const networkOption: Readonly<Record<string, Options>> = {
@@ -52,7 +52,7 @@ const config: Group = {
       name: "check",
       positionals: "<json>",
       summary: "Validate and summarize a network configuration without storing it",
-      options: {},
+      options: outputOption,
       examples: [["net config check - < network.json", "Validate a file; needs no running agent"]],
       load: async () => (await import("./config.ts")).handleConfigCheck,
     },

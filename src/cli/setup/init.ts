@@ -205,9 +205,10 @@ To add workers, run this on each:
 
 Next steps:
 
-  agent status                           Show the cluster
-  agent unit start hello.service         Run a systemd unit on it
-  agent recovery-key                     Print the key that restoring a backup requires; keep it off the cluster
+  agent status, agent ui                        Show the cluster, in the terminal or in a browser
+  agent doctor                                  Check this host
+  agent deploy FILE                             Run a service from a unit, Quadlet or Compose file
+  agent recovery-key                            Print the key that restoring a backup requires; keep it off the cluster
   agent credentials create NAME --role admin    Use the cluster from another computer
 `;
 }

@@ -16,7 +16,7 @@ export const ui: Action = {
   },
   examples: [
     ["ui", "Serve the dashboard as root on a server"],
-    ["ui --credentials alice.pem", "Serve it on a laptop, with what that file's role allows"],
+    ["ui --credentials alice.credentials", "Serve it on a laptop, with what that file's role allows"],
   ],
   load: async () => (await import("./handler.ts")).handleUi,
 };

@@ -45,7 +45,9 @@ export function serviceRoutes({
       leader.call("scale", params.name, body?.replicas),
     );
     api.post<Request>("/services/:name/rollback", validated, ({ params, body }) =>
-      leader.call("rollback", params.name, body?.version),
+      typeof body?.abort === "number"
+        ? leader.call("abort", params.name, body.abort)
+        : leader.call("rollback", params.name, body?.version),
     );
     api.post<Request>("/rebalance", validated, ({ body }) =>
       leader.call("rebalance", (body?.services ?? []) as string[]),

@@ -304,8 +304,13 @@ export const servicesSection: Section = {
     },
     "POST /argosy/v1/services/:name/rollback": {
       summary: "Return to an earlier version",
-      description: "Without `version`, cancels the current rollout or returns to the previous version.",
-      body: closed({ version: checkedByHandler(optional(nullable(version))) }, { version: 1 }),
+      description:
+        "Without `version`, cancels the current rollout or returns to the previous version. " +
+        "With `abort`, only cancels the rollout of that version, and fails if it has ended.",
+      body: closed(
+        { version: checkedByHandler(optional(nullable(version))), abort: optional(version) },
+        { version: 1 },
+      ),
       responses: changed,
       errors: conflict,
     },

@@ -94,7 +94,7 @@ export function decideCancel(name: string, catalog: Catalog): Outcome | null {
   const unfinished = states.filter(
     (each) => each.rollout.id === rollout.id && !each.removing && each.rollout.phase !== "deployed",
   );
-  const reason = `cancelled by agent service rollback ${name}`;
+  const reason = `cancelled by a rollback of ${name}`;
   const edits = unfinished.flatMap((state): Edit | [] => {
     if (hasFailed(state.rollout.phase)) return [];
     const cancelled = {

@@ -129,6 +129,19 @@ export class Operations {
     return { changes };
   }
 
+  /** Unlike `rollback`, it does nothing to a rollout that has finished or been replaced in the meantime. */
+  async abort(name: string, version: number): Promise<DeployResponse> {
+    const { changes } = await this.#change(({ catalog }) => {
+      const outcome = decideCancel(name, catalog);
+      if (outcome && catalog.state(name)?.target.version === version) return outcome;
+      throw new ServiceError(
+        "services.conflict",
+        `the rollout of version ${version} of ${name} has ended; nothing was changed`,
+      );
+    });
+    return { changes };
+  }
+
   /** Waits briefly for the records to go, so that a deploy of the same name can follow. Replicas may still be stopping. */
   async remove(name: string): Promise<{ name: string }> {
     await this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] }));

@@ -9,6 +9,8 @@ import { Notice } from "./layout.tsx";
 interface ActionProps {
   readonly label: string;
   readonly question: string;
+  /** The text of the confirming button. Default: `label`. */
+  readonly verb?: string;
   readonly look?: "primary" | "danger";
   readonly disabled?: boolean;
   /** The consequences, and the form's fields. */
@@ -35,6 +37,7 @@ export function Action(props: ActionProps): JSX.Element {
 
 function Confirmation({
   label,
+  verb = label,
   question,
   look,
   children,
@@ -45,7 +48,7 @@ function Confirmation({
   const [isBusy, setBusy] = useState(false);
   const [problem, setProblem] = useState<string | null>(null);
   // An update of the page must not turn an open "Drain" into "Undrain".
-  const [fixed] = useState({ label, question, children, run });
+  const [fixed] = useState({ verb, question, children, run });
   const id = useId();
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = async (form: HTMLFormElement): Promise<void> => {
@@ -80,7 +83,7 @@ function Confirmation({
             Cancel
           </button>
           <button type="submit" class={look === "danger" ? "danger" : "primary"} disabled={isBusy}>
-            {fixed.label}
+            {fixed.verb}
           </button>
         </div>
       </form>

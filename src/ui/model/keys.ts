@@ -48,8 +48,10 @@ export function entryOf(prefix: string, key: string): Entry {
 }
 
 /** Secrets, the CA's key and the hashes of join tokens are below this prefix. */
+export const secretPrefix = "/_argosy/";
+
 export function isSecret(key: string): boolean {
-  return key.startsWith("/_argosy/");
+  return key.startsWith(secretPrefix);
 }
 
 export interface ShownValue {
@@ -64,11 +66,12 @@ export function showValue(key: string, value: string): ShownValue {
   const head = value.slice(0, valueBytesMax);
   const isCut = head !== value;
   const text = textOf(head, isCut);
-  if (text === null) return { text: keyText(head), note: "This value is binary. Change it with agent put." };
+  const readable = text ?? keyText(head);
   // WireGuard's preshared key in a network configuration.
-  const masked = text.replace(/("psk"\s*:\s*)"[^"]*"/gi, '$1"(hidden)"');
-  if (masked !== text)
+  const masked = readable.replace(/("psk"\s*:\s*)"(?:[^"\\]|\\.)*"?/gi, '$1"(hidden)"');
+  if (masked !== readable)
     return { text: masked, note: "The preshared key is hidden. Change the value with agent net config set." };
+  if (text === null) return { text: readable, note: "This value is binary. Change it with agent put." };
   if (isCut)
     return {
       text,

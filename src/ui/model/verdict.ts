@@ -19,14 +19,18 @@ export interface Verdict {
 }
 
 /** `services` is the reason if they cannot be listed. */
-export function verdictOf(status: AgentStatus, services: readonly ServiceSummary[] | string): Verdict {
+export function verdictOf(
+  status: AgentStatus,
+  services: readonly ServiceSummary[] | string,
+  now: number,
+): Verdict {
   const known = typeof services === "string" ? [] : services;
   const all = [
     ...status.problems.map((text) => fromMessage("bad", text)),
     ...hostFindings(status),
     ...(typeof services === "string"
       ? [fromMessage("warn", `services cannot be listed: ${services}`)]
-      : known.flatMap(serviceFinding)),
+      : known.flatMap((service) => serviceFinding(service, now))),
     ...plainUnits(status, known).flatMap(unitFinding),
     ...status.warnings.map((text) => fromMessage("warn", text)),
   ];
@@ -73,7 +77,10 @@ function hostFindings(status: AgentStatus): Finding[] {
   });
 }
 
-function serviceFinding(service: ServiceSummary): Finding[] {
+/** A rollout without an updated replica after this time is reported, long before its deadline. */
+const stalledMs = 60_000;
+
+function serviceFinding(service: ServiceSummary, now: number): Finding[] {
   const { name, healthy, wanted, rollout, status } = service;
   const { tone } = serviceState(service);
   const link = linkTo("services", name);
@@ -92,6 +99,20 @@ function serviceFinding(service: ServiceSummary): Finding[] {
       },
     ];
   }
+  if (
+    rollout.phase === "rolling" &&
+    service.mode === "service" &&
+    service.updated === 0 &&
+    now - rollout.startedAt > stalledMs
+  )
+    return [
+      {
+        tone: "warn",
+        problem: `No replica of version ${rollout.version} of ${name} is ready yet`,
+        advice: "Open the service to see what its replicas are waiting for.",
+        link,
+      },
+    ];
   if (rollout.phase !== "rolled-back" || !cause) return [];
   return [
     {
@@ -104,7 +125,7 @@ function serviceFinding(service: ServiceSummary): Finding[] {
 }
 
 const unitAdvice: Readonly<Record<string, string>> = {
-  failed: "Read its log, fix the cause and start it again.",
+  failed: "Read its log, fix the cause, then stop the unit and start it again.",
   restarting: "It keeps exiting. Read its log.",
   "not placed": "Open the unit to see why no machine is eligible.",
 };

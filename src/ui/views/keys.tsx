@@ -50,6 +50,10 @@ export function Keys({ caller, selected }: { caller: Caller; selected: string | 
             <div class="card">
               <Empty title="Select a key">Its value, lease and history appear here.</Empty>
             </div>
+          ) : !prefixes.some((prefix) => key.startsWith(prefix)) ? (
+            <div class="card">
+              <Empty title="Your role may not read this key" />
+            </div>
           ) : (
             <Key key={key} name={key} mayEdit={mayEdit} />
           )}
@@ -67,7 +71,7 @@ function NewKey(): JSX.Element {
     location.hash = linkTo("keys", key);
   };
   return (
-    <Action label="New key" question="Create a key" look="primary" run={create}>
+    <Action label="New key" verb="Create" question="Create a key" look="primary" run={create}>
       <label>
         Key
         <input

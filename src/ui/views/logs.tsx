@@ -127,7 +127,7 @@ function LogStream({ name }: { name: string }): JSX.Element {
           }}
         >
           {shown.map(rowOf)}
-          {shown.length === 0 && (
+          {shown.length === 0 && !error && (
             <p>
               {filter
                 ? "No line matches the filter."

@@ -15,10 +15,13 @@ const findingsMax = 8;
 const ratePoints = 60;
 
 export function Overview({ status, services }: Cluster): JSX.Element {
-  if (!services.data && !services.error) return <Loaded live={services}>{() => null}</Loaded>;
+  // Without a leader the list of services only times out, and the verdict must not wait for that.
+  if (!services.data && !services.error && status.cluster.leader !== null)
+    return <Loaded live={services}>{() => null}</Loaded>;
   const { tone, headline, findings } = verdictOf(
     status,
     services.error && !services.error.isDisconnected ? services.error.message : (services.data ?? []),
+    Date.now(),
   );
   const alarms = status.problems.filter((text) => text.includes("alarm:")).length;
   const leader = status.members.find((member) => member.leader);
@@ -61,7 +64,12 @@ export function Overview({ status, services }: Cluster): JSX.Element {
             "Services",
             services.data ? tally(linkTo("services"), services.data.map(serviceState)) : "unknown",
           ],
-          ["Units", tally(linkTo("units"), plainUnits(status, services.data).map(unitState))],
+          [
+            "Units",
+            status.unavailable?.includes("units")
+              ? "unknown"
+              : tally(linkTo("units"), plainUnits(status, services.data).map(unitState)),
+          ],
           ["Leader", leader ? visible(leader.name) : "none"],
           ["Alarms", alarms || "none"],
         ]}

@@ -1,6 +1,7 @@
 /** One service: its rollout replica by replica, its placement, its versions, and the actions on it. */
 import type { JSX } from "preact";
 import { diffOf } from "../../services/core/diff.ts";
+import { serviceDomain } from "../../services/core/endpoints.ts";
 import { serviceLimits } from "../../services/core/spec.ts";
 import type { ServiceExplanation, ServiceStatus, VersionView } from "../../services/core/views.ts";
 import { json, request, url } from "../api.ts";
@@ -53,6 +54,7 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
                 ],
                 ["Next run", service.nextRunAt && `in ${duration(service.nextRunAt - Date.now())}`],
                 ["Restarts", service.restarts],
+                ["DNS name", service.address && `${name}.${serviceDomain}`],
                 ["Virtual IP", service.address],
                 ["Published", service.ports.join(", ") || null],
                 ["Image", service.image && visible(service.image)],
@@ -79,7 +81,7 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
   );
 }
 
-function Actions({ name, mode, wanted, nextRunAt, rollout }: ServiceStatus): JSX.Element {
+function Actions({ name, mode, wanted, nextRunAt, rollout, version }: ServiceStatus): JSX.Element {
   return (
     <>
       <a class="button" href={linkTo("logs", name)}>
@@ -90,48 +92,48 @@ function Actions({ name, mode, wanted, nextRunAt, rollout }: ServiceStatus): JSX
           label="Abort rollout"
           question={`Abort the rollout of ${name}?`}
           look="danger"
-          run={() => change(name, "rollback")}
+          run={() => change(name, "rollback", { abort: rollout.version })}
         >
           <p>All services of this deploy return to their previous version. A new service stops.</p>
         </Action>
       )}
-      {mode === "job" ? (
-        nextRunAt === null && (
-          <Action label="Run again" question={`Run ${name} again?`} run={() => change(name, "restart")}>
-            <p>The job runs once more, with its current settings.</p>
-          </Action>
-        )
-      ) : (
-        <>
-          <Action
-            label="Restart"
-            question={`Restart ${name}?`}
-            look="danger"
-            run={() => change(name, "restart")}
-          >
-            <p>All replicas are replaced, following the service's rollout settings.</p>
-          </Action>
-          <Action
-            label="Scale"
-            question={`Scale ${name}`}
-            look="primary"
-            run={(form) => change(name, "scale", { replicas: Number(form.get("replicas")) })}
-          >
-            <label>
-              Replicas
-              <input
-                name="replicas"
-                type="number"
-                required
-                min={0}
-                max={serviceLimits.replicas}
-                defaultValue={String(wanted)}
-              />
-            </label>
-            <p>Surplus replicas are drained and stopped. With 0, the service is unavailable.</p>
-          </Action>
-        </>
-      )}
+      {mode === "job"
+        ? nextRunAt === null && (
+            <Action label="Run again" question={`Run ${name} again?`} run={() => change(name, "restart")}>
+              <p>The job runs once more, with its current settings.</p>
+            </Action>
+          )
+        : version !== null && (
+            <>
+              <Action
+                label="Restart"
+                question={`Restart ${name}?`}
+                look="danger"
+                run={() => change(name, "restart")}
+              >
+                <p>All replicas are replaced, following the service's rollout settings.</p>
+              </Action>
+              <Action
+                label="Scale"
+                question={`Scale ${name}`}
+                look="primary"
+                run={(form) => change(name, "scale", { replicas: Number(form.get("replicas")) })}
+              >
+                <label>
+                  Replicas
+                  <input
+                    name="replicas"
+                    type="number"
+                    required
+                    min={0}
+                    max={serviceLimits.replicas}
+                    defaultValue={String(wanted)}
+                  />
+                </label>
+                <p>Surplus replicas are drained and stopped. With 0, the service is unavailable.</p>
+              </Action>
+            </>
+          )}
     </>
   );
 }

@@ -11,7 +11,7 @@ import { Badge, Card, Empty, Facts, Loaded, Notice, Page } from "../components/l
 import { Table } from "../components/table.tsx";
 import { usePoll } from "../live.ts";
 import { hostsOf, plainUnits, unitState, worstFirst } from "../model/states.ts";
-import { sentence, visible } from "../model/text.ts";
+import { visible } from "../model/text.ts";
 import { Placement } from "./placement.tsx";
 
 export function Units(cluster: Cluster): JSX.Element {
@@ -112,7 +112,7 @@ export function Unit({ name, ...cluster }: Cluster & { name: string }): JSX.Elem
       <Loaded live={live}>
         {([{ options = [] }, explanation]) => (
           <>
-            <Notice tone="idle" title={sentence(explanation.reason)} />
+            <Notice tone="idle" title={`Placement: ${explanation.reason}`} />
             {unit && (
               <Facts
                 facts={[

@@ -20,7 +20,7 @@ test("metadata and draining are changes of one kind", async (t) => {
   t.match(await machine("undrain 01"), { code: 0, out: "accepts units again" });
   t.match(last(), [{ op: "remove", path }]);
 
-  t.same(await machine("metadata 01 disk=hdd zone="), { code: 0, out: "h1 disk=hdd\n", err: "" });
+  t.same(await machine("metadata 01 disk=hdd zone="), { code: 0, out: `${id} disk=hdd\n`, err: "" });
   t.match(last(), [
     { op: "add", path: `/${id}/metadata/disk`, value: { value: "hdd" } },
     { op: "remove", path: `/${id}/metadata/zone` },

@@ -17,7 +17,6 @@ const withoutJson = {
   "machine ssh": "prints the output of the remote command",
   "net config get": "always prints JSON",
   "net config set": "prints no result",
-  "net config check": "the result is the exit code",
   "net cni config": "always prints JSON",
   "net docker-opts": "prints an environment file",
   completion: "prints a script",

@@ -211,6 +211,11 @@ const overlay: Check = ({ overlay }, report) => {
     overlay.filter(({ state }) => state === "unreachable" || state === "checksum"),
     report,
   );
+  const filtered = overlay.filter(({ state }) => state === "tcp-silent").map(({ publicIp }) => publicIp);
+  if (filtered.length > 0)
+    report.skipped.push(
+      `no response to TCP over the overlay from ${listOf(filtered)}; run agent net check --port with an allowed port`,
+    );
   return overlay.length > 0 ? `reached ${count(overlay.length, "subnet")}` : "no other hosts on an overlay";
 };
 
@@ -230,6 +235,15 @@ const certificates: Check = ({ certificates, now, isSecured }, report) => {
   let first = Number.POSITIVE_INFINITY;
   for (const certificate of certificates) {
     if (!report.has(certificate)) continue;
+    if ("damage" in certificate) {
+      report.fail(
+        certificate.damage,
+        isSecured
+          ? "restore the file, or run agent reset and join the host again"
+          : "restore or replace the file",
+      );
+      continue;
+    }
     const { path, isCa, from, until } = certificate;
     first = Math.min(first, until);
     const renewal = isCa
@@ -276,7 +290,7 @@ const authentication: Check = ({ open, isSecured }, report) => {
       `no authentication on the peer port ${open.peers.join(", ")}, so anyone who can connect can pose as a member`,
       "use TLS with --peer-client-cert-auth; see docs/guide/tls.md",
     );
-  return isSecured ? "certificates are required" : "required on all addresses outside loopback";
+  return isSecured ? "certificates are required" : "no address outside loopback is open without it";
 };
 
 const checks: Readonly<Record<string, Check>> = {

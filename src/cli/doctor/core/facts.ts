@@ -32,7 +32,7 @@ export interface Facts {
   readonly firewall: Maybe<{ readonly hasProgram: boolean; readonly obstacles: readonly string[] } | null>;
   /** Empty without an overlay. */
   readonly overlay: Maybe<readonly OverlayPeer[]>;
-  readonly certificates: readonly Maybe<CertificateFacts>[];
+  readonly certificates: readonly Maybe<CertificateFacts | { readonly damage: string }>[];
   readonly versions: Maybe<VersionFacts>;
   /** Addresses outside loopback that accept any client, and any peer. */
   readonly open: { readonly clients: Maybe<readonly string[]>; readonly peers: readonly string[] };

@@ -33,6 +33,19 @@ test("the verdict", async (t) => {
     tone: "bad",
     headline: /no leader/,
   });
+  const stalled = [
+    {
+      ...service,
+      mode: "service",
+      status: "deploying",
+      updated: 0,
+      rollout: { version: 2, phase: "rolling", startedAt: 0 },
+    },
+  ];
+  t.same(
+    [30_000, 90_000].map((now) => verdictOf(healthy, stalled, now).tone),
+    ["good", "warn"],
+  );
   const troubled = {
     ...healthy,
     warnings: ["no authentication; see the guide"],
