@@ -131,6 +131,7 @@ test("a machine's metadata, set while it runs, counts for units", async (t) => {
   const world = await startFleetWorld(2);
   t.teardown(() => world.close());
   const agent = (...words: string[]) => call(words, { AGENT_ENDPOINT: world.url });
+  const id = world.machines[1]!.id;
   t.match(await agent("machine", "metadata", "2222", "disk=ssd", "number="), {
     code: 0,
     out: `${id} disk=ssd\n`,
