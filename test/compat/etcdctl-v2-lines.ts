@@ -236,7 +236,8 @@ export const v2Mistakes: readonly string[] = [
   "--endpoints http://127.0.0.1:1 --no-sync member list",
   "--endpoints http://127.0.0.1:1 --no-sync user list",
   "--endpoints http://127.0.0.1:1 cluster-health",
-  "--total-timeout 0s get a",
+  // Without --no-sync, the member list occasionally beats the timeout in etcd's etcdctl, which then exits with another code.
+  "--no-sync --total-timeout 0s get a",
   "import",
 ];
 

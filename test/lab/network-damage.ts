@@ -15,7 +15,7 @@ export interface Damage {
   readonly elsewhere?: true;
 }
 
-/** The agent sleeps meanwhile: it would otherwise be back with its own device before the other can be made. */
+/** Pauses the agent during damage that takes several steps. A repair between two of them would make the second fail. */
 const unseen = (how: string): string => `kill -STOP $agent && ${how} && kill -CONT $agent`;
 
 /** Of the vxlan backend. `$dev` is the device, `$own` and `$peer` are subnets without their length, `$mac` and `$host` the peer's. */
@@ -69,7 +69,7 @@ export const damages: readonly Damage[] = [
     how: "echo FLANNEL_MTU=9000 >/run/flannel/subnet.env",
     elsewhere: true,
   },
-  { what: "directory of subnet.env removed", how: "rm -r /run/flannel", elsewhere: true },
+  { what: "directory of subnet.env removed", how: unseen("rm -r /run/flannel"), elsewhere: true },
 ];
 
 /** What the table's lines speak of: damage on the host of `own`, concerning `peer`. For that host's shell. */
