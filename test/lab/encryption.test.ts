@@ -7,6 +7,7 @@ import { attempt, eventually, footprintOf, overlayCarries, run } from "./secured
 
 tap.setTimeout(600_000);
 
+const rotationKey = "/coreos.com/network/key-rotation";
 const skip =
   (await skipReason()) ?? ((await encryptionProblem()) === null && "needs a kernel without WireGuard");
 
@@ -17,6 +18,11 @@ test("hosts that cannot encrypt", { skip }, async (t) => {
     const before = await footprintOf(host);
     t.match(await attempt(host, command), { code: 1, stderr: message }, command.slice(0, 25));
     t.equal(await footprintOf(host), before, "the host is unchanged");
+  };
+  // A running agent writes files of its own, so the footprint cannot show that nothing happened.
+  const rejectsRotation = async (host, message) => {
+    t.match(await attempt(host, "agent net rotate-keys"), { code: 1, stderr: message });
+    t.equal(await run(server, `agent get ${rotationKey}`), "", "no rotation is requested");
   };
   const configure = (Type) =>
     run(server, `agent net config set '${JSON.stringify({ Network: "10.200.0.0/16", Backend: { Type } })}'`);
@@ -32,8 +38,10 @@ test("hosts that cannot encrypt", { skip }, async (t) => {
   await run(server, "agent init --network 10.200.0.0/16");
   const token = await run(server, "agent token create --role worker");
   await run(worker, `agent join ${token}`);
-  await rejects(server, "agent net rotate-keys", /the overlay is not encrypted/);
+  await rejectsRotation(server, /the overlay is not encrypted/);
 
+  // Only once both hosts have a lease does its deletion show that they have seen the new configuration.
+  await overlayCarries(server, worker);
   await configure("wireguard");
   await eventually(
     "both leases are deleted",
@@ -50,7 +58,7 @@ test("hosts that cannot encrypt", { skip }, async (t) => {
     );
   }
   await rejects(spare, `agent join ${token}`, /the cluster's overlay is encrypted, but .*modprobe wireguard/);
-  await rejects(worker, "agent net rotate-keys", /this host is a worker/);
+  await rejectsRotation(worker, /this host is a worker/);
 
   // This lease stands for a host with WireGuard. Nothing connects to its address.
   const publish = (letter) => {
@@ -61,8 +69,7 @@ test("hosts that cannot encrypt", { skip }, async (t) => {
     };
     return run(server, `agent put /coreos.com/network/subnets/10.200.200.0-24 '${JSON.stringify(lease)}'`);
   };
-  const request = () =>
-    run(server, "agent get /coreos.com/network/key-rotation -w fields | grep ModRevision");
+  const request = () => run(server, `agent get ${rotationKey} -w fields | grep ModRevision`);
   await publish("A");
   const late = await attempt(server, "agent net rotate-keys --timeout 1ms -o json");
   t.match(late, { code: 1, stderr: /no new key from [\d.]+200\./ });

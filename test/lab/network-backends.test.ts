@@ -44,6 +44,7 @@ test("one backend after the other", { skip: reason ?? false }, async (t) => {
   await cluster.start();
   // The udp backend's batched path then has a peer on the one-packet path.
   await cluster.configure(lab.host(2), "--udp-offloads=none");
+  await cluster.leader();
   let running = false;
   for (const { backend, mtu, device, ...rest } of steps) {
     const families = "ipv6" in rest ? ([4, 6] as const) : ([4] as const);
@@ -66,10 +67,10 @@ test("one backend after the other", { skip: reason ?? false }, async (t) => {
         });
         await Promise.all(lengths);
       }
-      if (backend === "udp")
+      if (backend === "udp") {
         t.match(await cluster.agent(lab.host(1), "net", "status"), /^path +batched, with tso, /m);
-      if (backend === "udp")
         t.match(await cluster.agent(lab.host(2), "net", "status"), /^path +one packet per system call$/m);
+      }
       const devices = "ls /sys/class/net | grep ^flannel";
       await until("no other device is left", async () => {
         const { stdout } = await lab.host(1).exec(devices);
