@@ -4,6 +4,7 @@ import type { BatchPort } from "../../core/udp-tunnel/batch-pump.ts";
 import { virtio } from "../../core/udp-tunnel/headers.ts";
 import { type PacketMemory, receiveSlots, region, slotBytes } from "../../core/udp-tunnel/packet-memory.ts";
 import { type Message, messagesMax } from "../../core/udp-tunnel/send-batch.ts";
+import { EAGAIN, read, write } from "./descriptor-io.ts";
 import { DontFragment } from "./dont-fragment.ts";
 import type { Poller } from "./poller.ts";
 import type { TunnelTask } from "./protocol.ts";
@@ -11,7 +12,6 @@ import { SOL_UDP, UDP_GRO, UDP_SEGMENT } from "./socket.ts";
 import { AF_INET } from "./socket-address.ts";
 
 const EIO = 5;
-const EAGAIN = 11;
 const EINVAL = 22;
 const EMSGSIZE = 90;
 
@@ -73,8 +73,6 @@ class MessageVector {
   }
 }
 
-type Transfer = (fd: number, bytes: Uint8Array, length: number) => number;
-
 export class KernelBatchPort implements BatchPort {
   readonly #task: TunnelTask;
   readonly #poller: Poller;
@@ -86,8 +84,6 @@ export class KernelBatchPort implements BatchPort {
   readonly #incoming = new MessageVector(receiveSlots);
   /** The headers that the kernel has overwritten. */
   #received = receiveSlots;
-  readonly #read: Transfer = libc.func("int read(int, void *, size_t)");
-  readonly #write: Transfer = libc.func("int write(int, const void *, size_t)");
   readonly #sendmmsg: (fd: number, headers: Uint8Array, count: number, flags: number) => number = libc.func(
     "int sendmmsg(int, void *, unsigned int, int)",
   );
@@ -123,11 +119,11 @@ export class KernelBatchPort implements BatchPort {
   }
 
   fromDevice(): number {
-    return this.#read(this.#task.device, this.#fromDevice, virtio.bytes + slotBytes) - virtio.bytes;
+    return read(this.#task.device, this.#fromDevice, virtio.bytes + slotBytes) - virtio.bytes;
   }
 
   toDevice(length: number): "written" | "invalid" | "failed" {
-    if (this.#write(this.#task.device, this.#toDevice, virtio.bytes + length) >= 0) return "written";
+    if (write(this.#task.device, this.#toDevice, virtio.bytes + length) >= 0) return "written";
     return errno() === EINVAL ? "invalid" : "failed";
   }
 

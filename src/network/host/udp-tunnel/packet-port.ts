@@ -2,21 +2,16 @@
 import { errno, libc } from "../../../host/libc.ts";
 import { Ipv4 } from "../../core/ipv4.ts";
 import type { PacketPort } from "../../core/udp-tunnel/pump.ts";
+import { EAGAIN, read, write } from "./descriptor-io.ts";
 import type { Poller } from "./poller.ts";
 import type { TunnelTask } from "./protocol.ts";
 import { socketAddress } from "./socket-address.ts";
-
-const EAGAIN = 11;
-
-type Transfer = (fd: number, bytes: Uint8Array, length: number) => number;
 
 export class KernelPacketPort implements PacketPort {
   readonly #device: number;
   readonly #socket: number;
   readonly #host: Buffer;
   readonly #poller: Poller;
-  readonly #read: Transfer = libc.func("int read(int, void *, size_t)");
-  readonly #write: Transfer = libc.func("int write(int, const void *, size_t)");
   readonly #recv: (fd: number, bytes: Uint8Array, length: number, flags: number) => number = libc.func(
     "int recv(int, void *, size_t, int)",
   );
@@ -37,11 +32,11 @@ export class KernelPacketPort implements PacketPort {
   }
 
   fromDevice(packet: Uint8Array): number {
-    return this.#read(this.#device, packet, packet.length);
+    return read(this.#device, packet, packet.length);
   }
 
   toDevice(packet: Uint8Array, length: number): boolean {
-    return this.#write(this.#device, packet, length) === length;
+    return write(this.#device, packet, length) === length;
   }
 
   fromHosts(packet: Uint8Array): number {

@@ -1,5 +1,6 @@
 /** The blocking calls of the tunnel's thread. */
 import { errno, libc } from "../../../host/libc.ts";
+import { read } from "./descriptor-io.ts";
 import type { TunnelTask } from "./protocol.ts";
 
 /** The error of a TUN descriptor whose device was deleted. */
@@ -17,9 +18,6 @@ export class Poller {
   readonly #inputs: Buffer;
   readonly #output: Buffer;
   readonly #scratch = Buffer.alloc(16);
-  readonly #read: (fd: number, bytes: Uint8Array, length: number) => number = libc.func(
-    "int read(int, void *, size_t)",
-  );
   readonly #poll: (descriptors: Buffer, count: number, timeoutMs: number) => number = libc.func(
     "int poll(void *, unsigned long, int)",
   );
@@ -34,7 +32,7 @@ export class Poller {
   wait(): boolean {
     this.#poll(this.#inputs, 3, -1);
     if (this.#inputs[bellEvents] === 0) return false;
-    this.#read(this.#task.bell, this.#scratch, 8);
+    read(this.#task.bell, this.#scratch, 8);
     return true;
   }
 
@@ -43,7 +41,7 @@ export class Poller {
   }
 
   isDeviceGone(): boolean {
-    return this.#read(this.#task.device, this.#scratch, 0) < 0 && errno() === EBADFD;
+    return read(this.#task.device, this.#scratch, 0) < 0 && errno() === EBADFD;
   }
 }
 
