@@ -58,7 +58,7 @@ export interface TunDevice {
   readonly port: number;
 }
 
-/** A device of ours. Beside name, MAC (null: it has none), MTU and key, all of it is fixed for the device's life. */
+/** A managed device. Only its name, MAC (null if it has none), MTU and key can change after it is created. */
 export type Device = VxlanDevice | IpipDevice | WireguardDevice | TunDevice;
 
 /** An address of a device. */

@@ -59,7 +59,7 @@ export class Firewall {
   #problem: string | null = null;
   #pauseMs = retryMs;
   #masquerades: boolean | null = null;
-  /** When something had to be mended, the latest last. */
+  /** The times of the recent repairs, oldest first. */
   readonly #repairs: Instant[] = [];
 
   constructor(options: FirewallOptions, modules: FirewallModules) {
@@ -127,9 +127,9 @@ export class Firewall {
     );
     this.#looking = false;
     if (this.#closed) return;
-    this.#judge(verdict);
+    this.#recordVerdict(verdict);
     // An encrypted network is covered before it has a subnet, which says nothing about its masquerade yet.
-    if (networks.length > 0) this.#answer(verdict.masquerades ?? this.#masquerades ?? false);
+    if (networks.length > 0) this.#setMasquerades(verdict.masquerades ?? this.#masquerades ?? false);
     if (this.#stale) this.#notified();
     else this.#wake(verdict.problem === null ? firewall.checkMs : Math.min(this.#pauseMs, firewall.checkMs));
     this.#noteEnforcement(covered, verdict.plaintextProblem ?? null);
@@ -143,10 +143,10 @@ export class Firewall {
     for (const { checked } of affected) checked?.();
   }
 
-  #judge({ mended, problem, obstacle }: FirewallVerdict): void {
+  #recordVerdict({ repaired, problem, obstacle }: FirewallVerdict): void {
     const { logger, clock } = this.#modules;
-    for (const change of mended) logger.info({ change }, "updated overlay firewall rules");
-    if (mended.length > 0) this.#repairs.push(clock.now());
+    for (const change of repaired) logger.info({ change }, "updated overlay firewall rules");
+    if (repaired.length > 0) this.#repairs.push(clock.now());
     if (this.#repairs.length > repairsMax) this.#repairs.shift();
     this.#pauseMs = problem === null ? retryMs : 2 * this.#pauseMs;
     this.#report(problem ?? (this.#isContested() ? contested : obstacle));
@@ -158,7 +158,7 @@ export class Firewall {
     this.#problem = problem;
   }
 
-  #answer(masquerades: boolean): void {
+  #setMasquerades(masquerades: boolean): void {
     if (masquerades === this.#masquerades) return;
     this.#masquerades = masquerades;
     for (const { changed } of this.#coverage.values()) changed();

@@ -109,7 +109,7 @@ class Network implements NetworkModule {
   #exclusion: Exclusion | null = null;
   /** Identifies the latest request to rotate the WireGuard keys. */
   #rotation: string | null = null;
-  /** What this host gave up because it could not encrypt. */
+  /** The configuration and subnets that this host released because it could not encrypt. */
   #released: { readonly config: NetworkConfig; readonly subnets: Subnets } | null = null;
   /** Public IPs inside an encrypted network's range. They outlast their leases, which excluded hosts delete. */
   readonly #hosts = new Set<AddressText>();
@@ -400,7 +400,7 @@ class Network implements NetworkModule {
   }
 }
 
-/** Whether an overlay is of this configuration, key and addresses; what else an interface has may change under it. */
+/** True if the overlay has this configuration, key and addresses. Other properties of the interface may differ. */
 function isSame(overlay: Overlay, config: NetworkConfig, host: BackendHost): boolean {
   const addresses = ({ networks, publicIps, external }: BackendHost): unknown => [
     publicIps,

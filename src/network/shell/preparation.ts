@@ -36,8 +36,8 @@ export class Preparation {
 
   /** What came of it, or why there is nothing yet. After a failure the next call tries again. */
   of(config: BackendConfig, rotation: KeyRotation | null = null): PreparationVerdict {
-    const asked = backendOf(config).needs?.(config) ?? null;
-    const need = asked?.type === "wireguard-key" && rotation ? { ...asked, rotation } : asked;
+    const base = backendOf(config).needs?.(config) ?? null;
+    const need = base?.type === "wireguard-key" && rotation ? { ...base, rotation } : base;
     const request = { config, need };
     if (isDeepStrictEqual(request, this.#request)) return this.#verdict;
     this.#request = request;

@@ -3,8 +3,8 @@ import type { Ruleset } from "./rules.ts";
 
 /** What came of one look at the firewall. */
 export interface FirewallVerdict {
-  /** What was not as wanted and has been put right, in words for the log. */
-  readonly mended: readonly string[];
+  /** The names of the rules and settings that were repaired, for the log. */
+  readonly repaired: readonly string[];
   /** What could not be put right; the rest was done all the same. */
   readonly problem: string | null;
   /** What somebody else's firewall may keep from getting through, in one line. */

@@ -56,7 +56,7 @@ export class BatchPump {
     this.#icmp = modules.memory.bytes.subarray(region.toDevice, region.toDevice + answerBytesMax);
   }
 
-  /** Moves one batch in each direction and holds nothing back. Returns the number of reads that gave something. */
+  /** Moves one batch in each direction and holds nothing back. Returns the number of successful reads. */
   turn(): number {
     // Receive first: the kernel often replies during the write, and the reply then leaves in the same step.
     return this.#receive() + this.#send();

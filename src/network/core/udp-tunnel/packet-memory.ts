@@ -44,7 +44,7 @@ export function transportChecksum(sum: number): number {
   return ~fold(sum) & 0xffff || 0xffff;
 }
 
-/** Of the packet at `at`, whose transport header and payload have `length` bytes. */
+/** The pseudo-header's sum for the packet at `at`, whose transport header and payload have `length` bytes. */
 export function pseudoHeaderSum({ bytes, copyAndSum }: PacketMemory, at: number, length: number): number {
   return copyAndSum(at + ip.source, at + ip.source, 8) + bytes[at + ip.protocol]! + length;
 }

@@ -45,11 +45,11 @@ export class HostFirewall implements FirewallPort {
   }
 
   async keep(rules: Ruleset): Promise<FirewallVerdict> {
-    const mended: string[] = [];
+    const repaired: string[] = [];
     const problems: string[] = [];
     const attempt = async (place: RulePlace): Promise<boolean> => {
       try {
-        if (await place.keep(rules)) mended.push(place.name);
+        if (await place.keep(rules)) repaired.push(place.name);
         return true;
       } catch (error) {
         if (!(error instanceof AgentError)) throw error;
@@ -79,9 +79,9 @@ export class HostFirewall implements FirewallPort {
     if (former.length !== this.#tidied) for (const place of former) await attempt(place);
     this.#tidied = former.length;
     // A repair is followed by another look, since the kernel tells of it. That one has the time.
-    if (mended.length === 0) this.#obstacle = await this.#findObstacle(rules);
+    if (repaired.length === 0) this.#obstacle = await this.#findObstacle(rules);
     return {
-      mended,
+      repaired,
       problem: problems[0] ?? null,
       obstacle: this.#obstacle,
       masquerades,

@@ -5,7 +5,7 @@ import { NetlinkError } from "../netlink/errors.ts";
 import { openLibc } from "../netlink/libc.ts";
 import { Rtnetlink } from "../netlink/rtnetlink.ts";
 
-/** What is missing and how to add it; null if nothing is known to be. Only root can ask the kernel. */
+/** Describes the missing feature and how to add it; null if none is found. The kernel check requires root. */
 export async function encryptionProblem(): Promise<string | null> {
   try {
     const netlink = new Rtnetlink({ libc: await openLibc() });

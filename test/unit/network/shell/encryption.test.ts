@@ -37,7 +37,7 @@ function cluster(t: Test) {
           seen.rules = rules;
           const plaintextProblem = rules.plaintext && seen.rejects(rules) ? "rule rejected" : undefined;
           return {
-            mended: [],
+            repaired: [],
             plaintextProblem,
             problem: null,
             obstacle: null,

@@ -20,11 +20,11 @@ class MemoryFirewall implements FirewallPort {
   async keep(rules: Ruleset): Promise<FirewallVerdict> {
     this.looks++;
     if (this.refusal !== null)
-      return { mended: [], problem: this.refusal, obstacle: null, masquerades: null };
+      return { repaired: [], problem: this.refusal, obstacle: null, masquerades: null };
     const wanted = JSON.stringify(rules);
-    const mended = this.held === wanted ? [] : ["rules"];
+    const repaired = this.held === wanted ? [] : ["rules"];
     this.held = wanted;
-    return { mended, problem: null, obstacle: null, masquerades: rules.masquerade.length > 0 };
+    return { repaired, problem: null, obstacle: null, masquerades: rules.masquerade.length > 0 };
   }
 
   onChange(changed: () => void): { close(): void } {
@@ -89,6 +89,6 @@ test("who works against us is not fought", async (t) => {
   const { looks } = host;
   t.ok(looks < 60, `${looks} looks`);
   await clock.pass(120_000, 1_000);
-  t.not(host.held, null, "it is mended all the same");
+  t.not(host.held, null, "it is repaired all the same");
   t.equal(firewall.problem, null, "and forgiven");
 });
