@@ -1,6 +1,6 @@
 /** The agent's own API, /argosy/v1: what the CLI needs beyond etcd's, fleet's and flannel's interfaces. */
 import type { FastifyInstance, FastifyPluginAsync } from "fastify";
-import { replyWithError } from "../api/argosy-errors.ts";
+import { replyUnknownRoute, replyWithError } from "../api/argosy-errors.ts";
 import { keyRotationRoutes } from "../network/api/key-rotation.ts";
 import { type NetworkSource, networkRoutes } from "../network/api/network.ts";
 import { type NetworkConfigOptions, networkConfigRoutes } from "../network/api/network-config.ts";
@@ -22,6 +22,7 @@ export function agentApi(options: NetworkConfigOptions, modules: AgentApiModules
         // The text is stored as it came, so it is read as text whatever the client calls it.
         api.removeAllContentTypeParsers();
         api.addContentTypeParser("*", { parseAs: "string" }, (_request, body, done) => done(null, body));
+        api.setNotFoundHandler(replyUnknownRoute);
 
         api.get("/status", async (request, reply) => {
           try {

@@ -1,5 +1,5 @@
 /** Failures of /argosy/v1 and their HTTP form: `{"error":{"code","message"}}`. */
-import type { FastifyReply } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { AgentError } from "../base/errors.ts";
 
 export type AgentApiErrorDetail =
@@ -11,6 +11,8 @@ export type AgentApiErrorDetail =
   | { readonly code: "agent-api.no-subnet" }
   /** As many of these requests as may be are under way. */
   | { readonly code: "agent-api.busy" }
+  /** This agent has no route for the method and path. */
+  | { readonly code: "agent-api.unknown-route" }
   /** No network configuration has been set. */
   | { readonly code: "agent-api.no-network-config" };
 
@@ -22,6 +24,7 @@ export class AgentApiError extends AgentError<AgentApiErrorDetail> {
 const statusOf: Readonly<Record<string, number>> = {
   "agent-api.invalid-network-config": 400,
   "agent-api.no-network-config": 404,
+  "agent-api.unknown-route": 404,
   "agent-api.invalid-request": 400,
   "agent-api.no-subnet": 409,
   "agent-api.busy": 429,
@@ -40,4 +43,11 @@ export function replyWithError(reply: FastifyReply, error: unknown): FastifyRepl
       ? " for this agent's user; run agent status to see the missing permissions"
       : "";
   return reply.code(status).send({ error: { code: error.code, message: error.message + more } });
+}
+
+/** The not-found handler of /argosy/v1. The rest of the port responds in plain text, as etcd does. */
+export function replyUnknownRoute({ method, url }: FastifyRequest, reply: FastifyReply): FastifyReply {
+  const path = url.slice(0, 256).split("?")[0];
+  const message = `this agent has no route ${method} ${path}; see /argosy/v1/openapi.json`;
+  return replyWithError(reply, new AgentApiError(message, { code: "agent-api.unknown-route" }));
 }

@@ -132,7 +132,11 @@ async function plainCluster(t): Promise<DocumentedApi> {
       [{ subnet }],
       "a released route accepts what it used to",
     );
-    for (const query of ["limit=0", "limit=1001", "limit=1e2", "limit=", "limit=1&limit=2", "cursor=a%20b"])
+    t.match(await get(`${v1}/network/leases?cursor=zzzz`), [{ subnet }]);
+    const { nextCursor: ofVersions } = await get(`${v1}/services/web/history?limit=1`);
+    const cursors = ["a%20b", "zzzz", first.body.nextCursor.slice(0, -2), ofVersions];
+    const limits = ["limit=0", "limit=1001", "limit=1e2", "limit=", "limit=1&limit=2"];
+    for (const query of [...limits, ...cursors.map((cursor) => `cursor=${cursor}`)])
       t.match(
         await call(`GET ${v1}/services?${query}`, undefined, 400),
         { body: { error: { message: /^the parameter/ } } },

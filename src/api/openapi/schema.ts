@@ -148,7 +148,7 @@ export const pageQuery = {
     maximum: pageSizeMax,
     "x-error": `the parameter "limit" must be a whole number from 1 to ${pageSizeMax}`,
   }),
-  cursor: where(optional(text("d2Vi", "The `nextCursor` of the previous page")), {
+  cursor: where(optional(text("a18ce788d2Vi", "The `nextCursor` of the previous page")), {
     pattern: "^[A-Za-z0-9_-]{1,2048}$",
     "x-error": 'the parameter "cursor" must be the nextCursor of the previous page',
   }),
@@ -156,6 +156,6 @@ export const pageQuery = {
 
 /** The query and response of a route that uses `paginated` (pages.ts). */
 export function pageOf(field: string, item: Schema): Pick<Operation, "query" | "responses"> {
-  const nextCursor = optional(text("d2Vi", "Absent on the last page"));
+  const nextCursor = optional(text("a18ce788d2Vi", "Absent on the last page"));
   return { query: pageQuery, responses: { 200: object({ [field]: list(item), nextCursor }) } };
 }

@@ -33,6 +33,18 @@ test("status", async (t) => {
   t.same(refused.json(), { error: { code: "kv.no-leader", message: "there is no leader" } });
 });
 
+test("an unknown path or method gets the API's error", async (t) => {
+  const { app } = setUp();
+  for (const [method, path] of [
+    ["GET", "/argosy/v1/none"],
+    ["POST", "/argosy/v1/status"],
+  ] as const) {
+    const response = await app.inject({ method, url: `${path}?a=b` });
+    t.equal(response.statusCode, 404);
+    t.match(response.json().error, { code: "agent-api.unknown-route", message: `${method} ${path};` });
+  }
+});
+
 test("network configuration", async (t) => {
   const { app, kv, stored } = setUp();
   const url = "/argosy/v1/network/config";
