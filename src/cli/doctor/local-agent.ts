@@ -102,8 +102,9 @@ function withoutName({ name: _, ...flags }: RunFlags): RunFlags {
 
 /** The flags as `agent run` reads them, with absolute paths. */
 async function flagsFor({ words, environment, directory }: Invocation): Promise<RunFlags> {
-  const root = { name: "agent", summary: "", examples: [], commands: [run] };
-  const parsed = await parse(root, ["run", ...words], environment);
+  // Renamed, so that errors name the command that the user typed.
+  const root = { name: "agent", summary: "", examples: [], commands: [{ ...run, name: "doctor" }] };
+  const parsed = await parse(root, ["doctor", ...words], environment);
   if (parsed.type !== "run") throw usageError("only flags of agent run may follow --");
   const { given } = parsed;
   const names = Object.keys(run.options);

@@ -178,10 +178,19 @@ const connectivity: Check = ({ links }, report) => {
   if (!report.has(links)) return "";
   report.skipped.push(...links.unprobed);
   const failed = links.probes.filter(({ error }) => error !== null);
-  for (const some of Map.groupBy(failed, ({ kind, error }) => `${kind} ${error}`).values())
+  // A stopped agent fails on both of its ports, which is one problem.
+  const outages = [...Map.groupBy(failed, ({ host, error }) => `${host} ${error}`).values()].map((probes) => {
+    const kinds = [...new Set(probes.map(({ kind }) => kind))].sort();
+    return {
+      ports: kinds.length > 1 ? `${kinds.join(" and ")} ports` : `${kinds[0]} port`,
+      place: `${probes[0]!.host} (${listOf(probes.map(({ address }) => address))})`,
+      error: probes[0]!.error,
+    };
+  });
+  for (const some of Map.groupBy(outages, ({ ports, error }) => `${ports} ${error}`).values())
     report.fail(
-      `cannot connect to the ${some[0]!.kind} port of ${listOf(some.map(({ host, address }) => `${host} (${address})`))}: ${some[0]!.error}`,
-      "check that the agent runs there, and allow that TCP port in the firewalls between the hosts",
+      `cannot connect to the ${some[0]!.ports} of ${listOf(some.map(({ place }) => place))}: ${some[0]!.error}`,
+      `check that the agent runs there, and that the firewalls between the hosts allow TCP to the ${some[0]!.ports}`,
     );
   const hosts = new Set(links.probes.map(({ host }) => host)).size;
   return hosts > 0
@@ -325,7 +334,9 @@ function splitAdvice(text: string): Finding {
   return { problem, fix: fix.join("; ") || "see agent net status" };
 }
 
-function listOf(names: readonly string[]): string {
+/** Without repeats: a host has one overlay check for each of its subnets. */
+function listOf(all: readonly string[]): string {
+  const names = [...new Set(all)];
   return names.slice(0, 5).join(", ") + (names.length > 5 ? ` and ${names.length - 5} more` : "");
 }
 

@@ -76,6 +76,14 @@ const cases = [
     { connectivity: /^failed.*peer port of h2/ },
   ],
   [
+    links(probe({ error: "refused" }), probe({ kind: "peer", address: "10.0.0.2:2380", error: "refused" })),
+    { connectivity: /^failed.*client and peer ports of h2 \(10.0.0.2:2379, 10.0.0.2:2380\): refused.*$/ },
+  ],
+  [
+    { overlay: [1, 2].flatMap(() => peer("unreachable", null, "silent; open it").overlay) },
+    { overlay: /^failed 10.0.0.2: silent/, mtu: /from 10.0.0.2$/ },
+  ],
+  [
     links(...hundred),
     { clock: /^skipped.*and 95 more$/, connectivity: /^failed[^\n]*and 95 more: refused[^\n]*$/ },
   ],
