@@ -9,6 +9,9 @@ import type { Terminal } from "./terminal.ts";
 /** Runs a command and gives the exit code. Throws AgentError for everything that the user has to read. */
 export type Handler = (given: Arguments, terminal: Terminal) => Promise<number>;
 
+/** With `noVariable`, it is not read from the environment. */
+export type Option = Options & { readonly noVariable?: boolean };
+
 interface CommandCommon {
   readonly name: string;
   /** One line for the list of commands. */
@@ -21,7 +24,7 @@ interface CommandCommon {
 export interface Action extends CommandCommon {
   /** Positional arguments as yargs writes them: `<unit..>`, `[key]`; empty if there are none. */
   readonly positionals: string;
-  readonly options: Readonly<Record<string, Options>>;
+  readonly options: Readonly<Record<string, Option>>;
   /** Imports the handler. */
   load(): Promise<Handler>;
 }

@@ -1,6 +1,6 @@
 /** Lays out the `--help` page of a command. */
 import type { Options } from "yargs";
-import type { Command } from "./command.ts";
+import type { Command, Option } from "./command.ts";
 
 const width = 100;
 
@@ -39,12 +39,12 @@ function commandList(commands: readonly Command[]): string {
 
 /** One section for each group, in the order of first appearance. */
 function flagSections(
-  options: Readonly<Record<string, Options>>,
+  options: Readonly<Record<string, Option>>,
   variableOf: ((flag: string) => string) | null,
 ): string[] {
   const entries = Object.entries(options).map(([flag, option]) => ({
     group: option.group ?? "Flags",
-    text: flagEntry(flag, option, variableOf?.(flag)),
+    text: flagEntry(flag, option, option.noVariable ? undefined : variableOf?.(flag)),
   }));
   const help = {
     group: entries.every(({ group }) => group === "Flags") ? "Flags" : "Help",

@@ -25,6 +25,8 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
   delete: ["destroy", "remove"],
   cordon: ["drain"],
   uncordon: ["undrain"],
+  network: ["net"],
+  networks: ["net"],
 };
 
 /** The command that a word probably means: mistyped, named as in another tool, or typed without its group. */

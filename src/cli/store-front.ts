@@ -1,5 +1,7 @@
 /** The store commands under the agent's name (store-commands.ts). */
+import { nearest } from "../base/nearest.ts";
 import { identityProblem } from "./client.ts";
+import type { Command } from "./compat/etcdctl/command.ts";
 import { rootCommand } from "./compat/etcdctl/commands.ts";
 import { type Caller, runLine } from "./compat/etcdctl/front.ts";
 import { withoutLoss } from "./compat/etcdctl/words.ts";
@@ -12,16 +14,27 @@ const agent: Caller = {
   flags: agentFlags,
   withEnvironment: withAgentEnvironment,
   // As the agent's other commands do.
-  async refuse({ message }, path, terminal) {
-    const command = ["agent", ...path.map(({ name }) => name)].join(" ");
-    terminal.complain(`${command}: ${message}; see ${command} --help`);
+  async refuse({ message, mistyped }, path, terminal) {
+    const names = mistyped?.flags.flatMap(({ name, alias }) => (alias ? [alias, name] : name)) ?? [];
+    const near = mistyped && nearest(mistyped.name.toLowerCase(), names);
+    const advice = near ? `did you mean --${near}?` : `see ${nameOf(path)} --help`;
+    terminal.complain(`${nameOf(path)}: ${message}; ${advice}`);
     return 2;
+  },
+  warnUnknown(word, { commands }, path, terminal) {
+    const names = commands.map(({ name }) => name);
+    const near = nearest(word.toLowerCase(), names);
+    terminal.complain(`${nameOf(path)}: unknown command "${word}"${near ? `; did you mean ${near}?` : ""}`);
   },
   advise({ code }, terminal) {
     if (code === "auth.user-empty")
       terminal.complain(`warning: the cluster ${identityProblem(401, undefined)}`);
   },
 };
+
+function nameOf(path: readonly Command[]): string {
+  return ["agent", ...path.map(({ name }) => name)].join(" ");
+}
 
 /** For words that `storeLine` knows. */
 export const storeFront: Front = (words, terminal) =>

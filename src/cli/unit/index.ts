@@ -4,11 +4,18 @@ import { connectionOptions, outputOption } from "../common-options.ts";
 import { sshOptions } from "../ssh/options.ts";
 import { unitActions } from "./actions.ts";
 
+/** The commands that print the output of a program that they run on a machine. */
+const remoteOutput: Readonly<Record<string, Action["options"]>> = {
+  // Release 0.1.0 prints the output of systemctl even if AGENT_OUTPUT is set.
+  status: { output: { ...outputOption.output, noVariable: true } },
+  journal: {},
+  ssh: {},
+};
+
 /** An action of both fronts below a group of the agent. */
 export function ofAgent(group: string, action: Action): Action {
   const examples = action.examples.map(([line, effect]) => [`${group} ${line}`, effect] as const);
-  // These print the output of a program that they run on a machine.
-  const output = ["status", "journal", "ssh"].includes(action.name) ? {} : outputOption;
+  const output = remoteOutput[action.name] ?? outputOption;
   return {
     ...action,
     examples,

@@ -9,7 +9,7 @@ import { historyCells, historyHeader } from "./history.ts";
 import { unitWord } from "./unit-name.ts";
 
 /** One line of the list; a global unit has one for each machine that reports it. */
-interface Line extends UnitHistory {
+export interface Line extends UnitHistory {
   readonly name: string;
   readonly desired: string;
   readonly current: string;
@@ -21,7 +21,7 @@ interface Line extends UnitHistory {
   readonly sub: string;
 }
 
-function lines(
+export function lines(
   units: readonly FleetUnit[],
   states: readonly FleetUnitState[],
   hosts: ReadonlyMap<string, string>,

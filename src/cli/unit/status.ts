@@ -3,12 +3,15 @@ import type { Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
 import { type FleetApi, isGlobal } from "../fleet-api.ts";
 import { connectFleet } from "../fleet-connect.ts";
+import { show, wantsJson } from "../output.ts";
 import { machineById, machineOfUnit } from "../ssh/locate.ts";
 import { runOnMachine } from "../ssh/run.ts";
 import { historyLine } from "./history.ts";
+import { lines as listLines } from "./list.ts";
 import { unitWord } from "./unit-name.ts";
 
 export const handleStatus: Handler = async (given, terminal) => {
+  if (wantsJson(given)) return handleJsonStatus(given, terminal);
   const fleet = await connectFleet(given, terminal);
   const machines = await fleet.machines();
   let code = 0;
@@ -33,6 +36,18 @@ export const handleStatus: Handler = async (given, terminal) => {
     }
   }
   return code;
+};
+
+/** The states that the machines have reported, so it needs no ssh. Like systemctl, it exits with 3 if a unit is not active. */
+const handleJsonStatus: Handler = async (given, terminal) => {
+  const fleet = await connectFleet(given, terminal);
+  const names = given.list("unit").map((word) => unitWord(word).name);
+  for (const name of names) await machinesOf(fleet, name);
+  const [units, states, hosts] = await Promise.all([fleet.units(), fleet.states(), fleet.names()]);
+  const named = names.flatMap((name) => units.filter((unit) => unit.name === name));
+  const list = listLines(named, states, hosts);
+  show(given, terminal, list, () => "");
+  return list.every(({ active }) => active === "active" || active === "reloading") ? 0 : 3;
 };
 
 /** A global unit is on many. Throws `cli.failed` if it is on none. */

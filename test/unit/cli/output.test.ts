@@ -3,6 +3,7 @@ import { test } from "tap";
 import { agentCommands, agentFront } from "../../../src/cli/agent-front.ts";
 import type { Action, Group } from "../../../src/cli/command.ts";
 import { uniqueNames } from "../../../src/cli/machine/names.ts";
+import { parse } from "../../../src/cli/parse.ts";
 import type { Front } from "../../../src/cli/terminal.ts";
 import { FakeFleet } from "./fake-fleet.ts";
 import { call } from "./fake-terminal.ts";
@@ -12,7 +13,6 @@ const withoutJson = {
   ui: "a server",
   "gateway start": "a server",
   "grpc-proxy start": "a server",
-  "unit status": "prints the output of systemctl",
   "unit journal": "passes -o, including json, to journalctl",
   "machine ssh": "prints the output of the remote command",
   "net config get": "always prints JSON",
@@ -61,6 +61,24 @@ test("a change prints one JSON document, which includes its failures", async (t)
     [{ id, name: "h1", draining: true }, { error: "not found" }],
   ]);
   t.strictSame(await json("unit destroy a"), [0, [{ name: "a.service", existed: true }]]);
+});
+
+test("unit status prints JSON only for the flag, and keeps its exit codes", async (t) => {
+  await using fleet = await FakeFleet.start();
+  for (const name of ["a.service", "b.service"]) fleet.add(name, "launched", []);
+  fleet.reports.set("b.service", ["failed", "failed"]);
+  const status = (units: string) => call(`unit status ${units} -o json`, { AGENT_ENDPOINT: fleet.endpoint });
+  const { code, out } = await status("b a");
+  t.equal(code, 3);
+  t.match(JSON.parse(out), [
+    { name: "b.service", host: "h1", active: "failed" },
+    { name: "a.service", active: "active" },
+  ]);
+  t.equal((await status("a")).code, 0);
+  t.match(await status("c"), { code: 1, out: /^$/, err: "does not exist" });
+  const parsed = await parse(agentCommands, ["unit", "status", "a"], { AGENT_OUTPUT: "json" });
+  t.equal(parsed.type === "run" && parsed.given.text("output"), "table");
+  t.notMatch((await call("unit status --help")).out, "AGENT_OUTPUT");
 });
 
 test("a name that two machines share is not used", async (t) => {

@@ -22,6 +22,9 @@ test("wrong command lines", async (t) => {
     ["unit ps", 'agent unit: unknown command "ps"; did you mean list?'],
     ["unit logs a", 'agent unit: unknown command "logs"; did you mean journal?'],
     ["ps", 'agent: unknown command "ps"; did you mean status?'],
+    ["network status", 'agent: unknown command "network"; did you mean net?'],
+    ["doctor foo", 'agent doctor: unexpected argument "foo"; see agent doctor --help'],
+    ["doctor -- --nmae a", "agent doctor: unknown flag --nmae; did you mean --name?"],
     ["gte a", 'agent: unknown command "gte"; did you mean get?'],
     ["drain h1 --wait", 'agent: unknown command "drain"; did you mean machine drain?'],
     ["restart a", "did you mean service restart or unit restart?"],
@@ -53,6 +56,7 @@ test("help", async (t) => {
   t.equal((await call("")).out, (await call("--help")).out);
   t.equal((await call("help unit start")).out, (await call("unit start --help")).out);
   t.match(await call("help"), { code: 0, err: /^$/ });
+  t.match(await call("help servce"), { code: 0, err: "did you mean service?" });
   t.match(await call("help unit strat"), { code: 0, err: "did you mean start?" });
   for (const line of ["run help", "run -h", "run --name --help", "run --xyzzy --help"])
     t.match(await call(line), { code: 0, out: /^Usage: agent run \[flags\]\n/ }, line);

@@ -23,8 +23,11 @@ export interface Flag {
 /** A flag that cannot be understood; the program prints its usage with it. */
 export class FlagError extends AgentError<{ readonly code: "etcdctl.flag" }> {
   override readonly name = "FlagError";
-  constructor(message: string) {
+  /** The name of an unknown long flag, and the flags that exist. */
+  readonly mistyped: { readonly name: string; readonly flags: readonly Flag[] } | undefined;
+  constructor(message: string, mistyped?: FlagError["mistyped"]) {
     super(message, { code: "etcdctl.flag" });
+    this.mistyped = mistyped;
   }
 }
 
@@ -64,7 +67,7 @@ export function parseFlags(line: readonly string[], flags: readonly Flag[]): Par
       const [, name, value] = /^--([^=]*)(?:=(.*))?$/s.exec(word)!;
       if (name === "" || name!.startsWith("-")) throw new FlagError(`bad flag syntax: ${word}`);
       const flag = flags.find((each) => each.name === name || each.alias === name);
-      if (!flag) throw new FlagError(`unknown flag: --${name}`);
+      if (!flag) throw new FlagError(`unknown flag: --${name}`, { name: name!, flags });
       if (value !== undefined) take(flag, value);
       else if (flag.kind === "yes") take(flag, "true");
       else if (++at < line.length) take(flag, line[at]!);

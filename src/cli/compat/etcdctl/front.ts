@@ -26,6 +26,8 @@ export interface Caller {
   refuse(error: FlagError, path: readonly Command[], terminal: Terminal): Promise<number>;
   /** Says what to do about a refusal of the servers, before it is shown in etcd's words. */
   advise?(error: KvError, terminal: Terminal): void;
+  /** Reports a word that is not a command of the group at `path`. etcdctl only prints the group's help. */
+  warnUnknown?(word: string, group: Group, path: readonly Command[], terminal: Terminal): void;
 }
 
 const etcdctl: Caller = {
@@ -72,8 +74,13 @@ export async function runLine(line: readonly string[], terminal: Terminal, calle
     if (!(error instanceof FlagError)) throw error;
     return caller.refuse(error, path, terminal);
   }
-  if ("commands" in command || isYes(parsed.values.get("help") ?? "false"))
-    return showHelp(path, terminal, caller);
+  if ("commands" in command) {
+    const code = await showHelp(path, terminal, caller);
+    const [word = "help"] = parsed.words;
+    if (word !== "help") caller.warnUnknown?.(word, command, path, terminal);
+    return code;
+  }
+  if (isYes(parsed.values.get("help") ?? "false")) return showHelp(path, terminal, caller);
   return run(command, { flags, parsed }, terminal, caller);
 }
 

@@ -99,7 +99,8 @@ test("the agent's store commands go where its others go", async (t) => {
 
 test("a wrong flag: one line under the agent's name, help and etcd's words under etcdctl's", async (t) => {
   for (const [line, says] of [
-    ["get a --prefx", "agent get: unknown flag: --prefx; see agent get --help\n"],
+    ["get a --prefx", "agent get: unknown flag: --prefx; did you mean --prefix?\n"],
+    ["get a --xyzzy", "agent get: unknown flag: --xyzzy; see agent get --help\n"],
     ["--usr ann lease grant 5", "agent: unknown"],
     ["lease grant 5 --hex=yes", 'agent lease grant: invalid argument "yes" for "--hex" flag: '],
     ["help get --prefx", "agent help: unknown flag: --prefx; see agent help --help\n"],
@@ -110,6 +111,13 @@ test("a wrong flag: one line under the agent's name, help and etcd's words under
   }
   const etcds = await call("get a --prefx", {}, { front: etcdctlFront });
   t.match(etcds, { code: 1, out: /^etcdctl get /, err: "Error: unknown flag: --prefx\n\nError: " });
+});
+
+test("a mistyped subcommand gets a warning only under the agent's name", async (t) => {
+  const warning = 'agent lease: unknown command "grnt"; did you mean grant?\n';
+  t.match(await call("lease grnt 5"), { code: 0, out: /^agent lease /, err: warning });
+  for (const line of ["lease", "lease help"]) t.equal((await call(line)).err, "", line);
+  t.match(await call("lease grnt 5", {}, { front: etcdctlFront }), { code: 0, err: /^$/ });
 });
 
 test("flags", async (t) => {
