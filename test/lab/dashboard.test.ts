@@ -31,7 +31,8 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
   const click = (role: string, name, within = page) =>
     within.getByRole(role, { name, exact: true }).first().click();
   const go = (section: string) => click("link", section, page.getByRole("navigation"));
-  const dialog = () => page.getByRole("dialog");
+  // By role, a closed dialog would count as detached before the page has handled its close event.
+  const dialog = () => page.locator("dialog");
   const confirm = async (label: string) => {
     await click("button", label, dialog());
     await dialog().waitFor({ state: "detached" });
@@ -206,10 +207,13 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await click("button", "New key");
     await dialog().getByLabel("Key").fill(hostileKey);
     await dialog().getByLabel("Value").fill(`one\n${markup}\nthree`);
-    await confirm("Create");
     const shownName = hostileKey.replace("\u202e", "\\u202e");
+    // The feed keeps only a few changes, and the agents' own writes displace this one.
+    await Promise.all([
+      page.locator(".feed li", { hasText: "created" }).getByText(shownName).waitFor(),
+      confirm("Create"),
+    ]);
     await page.getByRole("heading", { name: shownName }).waitFor();
-    await page.locator(".feed li", { hasText: "created" }).getByText(shownName).waitFor();
     await click("button", "Edit");
     await page.getByLabel("Value").fill("one\nzwei \u00e4\nthree");
     await act("Save");

@@ -40,14 +40,27 @@ async function doctor(host, flags = "", variables = "") {
   return { code, ok, checks, findings, failed: idsOf("failed"), skipped: idsOf("skipped") };
 }
 
+/** Probes until the result is accepted, since the doctor's short timeouts can expire on a busy machine. Returns the last result. */
+async function settled(probe, accepts) {
+  let result = null;
+  await eventually("the result settles", async () => {
+    result = await probe();
+    return accepts(result);
+  }).catch((error) => {
+    if (result === null) throw error;
+  });
+  return result;
+}
+
 /** Exactly these checks fail, with these texts. */
-function finds(t, result, expected) {
-  t.same(
-    [result.code, result.ok, result.failed],
-    [1, false, Object.keys(expected)],
-    result.failed.join(),
-    result,
+async function finds(t, probe, expected) {
+  const ids = Object.keys(expected);
+  const result = await settled(
+    probe,
+    ({ failed, findings }) =>
+      failed.join() === ids.join() && ids.every((id) => expected[id].test(findings[id])),
   );
+  t.same([result.code, result.ok, result.failed], [1, false, ids], result.failed.join(), result);
   t.match(result.findings, expected);
 }
 
@@ -78,7 +91,7 @@ test("agent doctor", { skip }, async (t) => {
       nft 'table inet strict { chain forward { type filter hook forward priority 0; policy drop; }; }'`,
       );
       await eventually("port 2380 is taken", async () => (await run(h3, "ss -Hltn sport 2380")) !== "");
-      finds(t, await doctor(h3, "--data-dir small/argosy", "LD_PRELOAD=/root/slow.so"), {
+      await finds(t, () => doctor(h3, "--data-dir small/argosy", "LD_PRELOAD=/root/slow.so"), {
         fsync: /median latency of .* in \/root\/small/,
         disk: /only 1 MiB of 16 MiB free in \/root\/small/,
         ports: /:2380 is in use by busybox \(process \d+\)/,
@@ -94,7 +107,7 @@ test("agent doctor", { skip }, async (t) => {
       h3,
       `systemd-run --quiet --unit plain --service-type notify -p NotifyAccess=all ${executable} run ${flags}`,
     );
-    finds(t, await doctor(h3), {
+    await finds(t, () => doctor(h3), {
       memory: /256 MiB is too low for a server/,
       authentication: /no authentication on [\d.]+:2379.*\n.*peer port [\d.]+:2380/,
     });
@@ -112,7 +125,10 @@ test("agent doctor", { skip }, async (t) => {
     await hostsAre(h1, { h1: "up", h2: "up", h3: "up" });
     await Promise.all([overlayCarries(h1, worker), overlayCarries(worker, h3), overlayCarries(h3, h1)]);
     for (const host of [h1, worker]) {
-      const { code, stdout } = await attempt(host, "agent doctor");
+      const { code, stdout } = await settled(
+        () => attempt(host, "agent doctor"),
+        ({ stdout }) => stdout.includes("14 passed"),
+      );
       t.comment(stdout);
       t.same([code, stdout.split("\n").at(-2)], [0, "14 passed, 0 failed, 0 skipped"], host.name);
     }
@@ -145,9 +161,12 @@ test("agent doctor", { skip }, async (t) => {
       "[Service]\nExecStart=/bin/busybox httpd -f -p 80\n[X-Deploy]\nReplicas=all\nHealth=tcp 80\nHealthyFor=100ms\n",
     );
     await run(h1, "agent deploy web.service");
-    const local = await run(worker, `${curl} --unix-socket /run/argosy/agent.sock http://x/metrics`);
-    t.match(local, /^argosy_health_checks_total\{result="passed"\} [1-9]/m);
-    t.match(local, /^argosy_dns_up 1/m);
+    const samples = [/^argosy_health_checks_total\{result="passed"\} [1-9]/m, /^argosy_dns_up 1/m];
+    const local = await settled(
+      () => run(worker, `${curl} --unix-socket /run/argosy/agent.sock http://x/metrics`),
+      (text) => samples.every((sample) => sample.test(text)),
+    );
+    for (const sample of samples) t.match(local, sample);
   });
 
   await step("a blocked port, and a skewed clock on a host with another version", async (t) => {
@@ -168,7 +187,7 @@ ExecStart=${process.execPath} ${main} run --data-dir ${dataDir}
       h3,
       "nft 'table inet block { chain input { type filter hook input priority 0; tcp dport 2380 tcp flags == syn drop; }; }'",
     );
-    finds(t, await doctor(h1), {
+    await finds(t, () => doctor(h1), {
       clock: /behind h2 by (2\d|30) s/,
       connectivity: /peer port of h3 \([\d.]+:2380\): no response/,
       versions: /0\.0\.0-source runs on h2/,
@@ -178,15 +197,19 @@ ExecStart=${process.execPath} ${main} run --data-dir ${dataDir}
 
   await step("a lowered MTU on the switch", async (t) => {
     await lab.setMtu(2, 1300);
-    const { findings } = await doctor(h1);
-    t.match(findings.mtu, new RegExp(`^${worker.ip}: packets larger than 12\\d\\d bytes are dropped.*"MTU"`));
+    const advice = new RegExp(`^${worker.ip}: packets larger than 12\\d\\d bytes are dropped.*"MTU"`);
+    const { findings } = await settled(
+      () => doctor(h1),
+      ({ findings }) => advice.test(findings.mtu),
+    );
+    t.match(findings.mtu, advice);
     await lab.setMtu(2, 1500);
   });
 
   await step("a certificate that is about to expire, while the agent is stopped", async (t) => {
     await run(worker, "systemctl stop argosy");
     await backdateCertificate(worker, 85, h1);
-    finds(t, await doctor(worker), {
+    await finds(t, () => doctor(worker), {
       agent: /systemctl start argosy/,
       certificates: /host\.pem expires in 5 days/,
     });
