@@ -47,6 +47,8 @@ export class LeaseStore {
   readonly #signal: AbortSignal;
   /** Store leases that this process granted and has not given back: nobody else's keys are on them. Oldest first. */
   readonly #granted = new Set<LeaseId>();
+  /** Resolves when all writes so far have ended. */
+  #writes: Promise<void> = Promise.resolve();
 
   constructor(options: { keys: NetworkKeys; signal: AbortSignal }, modules: { kv: KvClient }) {
     this.#keys = options.keys;
@@ -57,7 +59,9 @@ export class LeaseStore {
   async run(effect: StoreEffect): Promise<StoreOutcome> {
     try {
       if (effect.type === "list") return await this.#list();
-      return await this.#write(effect);
+      const write = this.#write(effect);
+      this.#writes = Promise.allSettled([this.#writes, write]).then(() => {});
+      return await write;
     } catch (error) {
       return { type: "failed", problem: storeFailure(error, this.#keys.root) };
     }
@@ -66,6 +70,7 @@ export class LeaseStore {
   /** Deletes the leases of this public IP; a reservation only loses its WireGuard key. Resolves to false if it has to be repeated. */
   async release(publicIp: string): Promise<boolean> {
     const options = { signal: this.#signal };
+    await this.#writes;
     try {
       for (const lease of this.#read((await this.#kv.range(this.#all, options)).kvs)) {
         if (formatIpv4(lease.attributes.publicIp) !== publicIp) continue;

@@ -321,3 +321,18 @@ test("a network that is off says why", async (t) => {
   t.same(network.leases(), []);
   await network.close();
 });
+
+test("releasing a host's lease waits for a write that is under way", async (t) => {
+  const kv = new MemoryKv();
+  const granting = Promise.withResolvers();
+  const grant = kv.leaseGrant.bind(kv);
+  kv.leaseGrant = (...call) => granting.promise.then(() => grant(...call));
+  const options = { keys: new NetworkKeys("/coreos.com/network"), signal: new AbortController().signal };
+  const store = new LeaseStore(options, { kv });
+  const [name, value] = ["10.5.1.0-24", '{"PublicIP":"192.0.2.1","BackendType":"host-gw"}'];
+  const write = store.run({ type: "create", name, value, ttlSeconds: 1000, removes: null, since: 0 });
+  const release = store.release("192.0.2.1");
+  granting.resolve();
+  t.match(await Promise.all([write, release]), [{ type: "written" }, true]);
+  t.same((await kv.range({ key: key(`subnets/${name}`) })).kvs, []);
+});
