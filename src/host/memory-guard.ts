@@ -6,7 +6,13 @@ import { LimitedLog } from "../base/limited-log.ts";
 import { MemoryKind } from "../base/memory-account.ts";
 import { MemoryBudget, type Rejection } from "../base/memory-budget.ts";
 import type { Clock, Logger, Timer } from "../base/ports.ts";
-import { type MemoryLimit, type MemoryShares, memoryLimit, memoryShares } from "./memory-limit.ts";
+import {
+  type MemoryLimit,
+  type MemoryShares,
+  memoryLimit,
+  memoryShares,
+  residentBytes,
+} from "./memory-limit.ts";
 
 const reviewMs = 250;
 /** Under pressure, garbage is collected at once if the process has reached this share of its limit. */
@@ -92,7 +98,7 @@ export class MemoryGuard {
    * blocks the event loop, so it gets at most a fifth of the time.
    */
   #collectNearLimit(startMs: number): void {
-    if (process.memoryUsage.rss() > this.limit.bytes * collectAbove) {
+    if (residentBytes() > this.limit.bytes * collectAbove) {
       if (this.#gc === undefined) {
         setFlagsFromString("--expose-gc");
         this.#gc = runInNewContext("gc") as () => void;

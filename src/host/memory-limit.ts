@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join, relative } from "node:path";
+import { getHeapStatistics } from "node:v8";
 
 const mib = 2 ** 20;
 /** For the runtime, LevelDB and the Raft log. */
@@ -27,6 +28,16 @@ export function memoryLimit(flagBytes: number | undefined): MemoryLimit {
   if (flagBytes !== undefined) return { bytes: flagBytes, source: "flag" };
   const [cgroup, machine] = [cgroupLimit(readOrEmpty), totalmem()];
   return cgroup < machine ? { bytes: cgroup, source: "cgroup" } : { bytes: machine, source: "machine" };
+}
+
+/** The resident size. Reading it needs /proc and a free file descriptor; without them, V8's heap and buffers stand in for it. */
+export function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    const heap = getHeapStatistics();
+    return heap.total_physical_size + heap.external_memory;
+  }
 }
 
 /** About half of the limit is left unassigned, because freed memory stays in use until the next garbage collection. */

@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { test } from "tap";
 import { size } from "../../../src/config/values.ts";
 import { cgroupLimit, memoryShares } from "../../../src/host/memory-limit.ts";
@@ -63,4 +64,13 @@ test("sizes as people type them", async (t) => {
   for (const text of ["", "lots", "-1G", "1,5G", "512X", "1e9", "50%"])
     t.throws(() => parse(text), /is not a size such as 512M/, text);
   t.throws(() => parse("512"), /"512" bytes is too small; use at least 256M/);
+});
+
+test("the resident size is estimated when no file descriptor is left", async (t) => {
+  const program = `import { openSync, writeSync } from "node:fs";
+    import { residentBytes } from "${import.meta.resolve("../../../src/host/memory-limit.ts")}";
+    try { for (;;) openSync("/dev/null"); } catch {}
+    writeSync(1, String(residentBytes()));`;
+  const words = ["-c", 'ulimit -n 64 && exec "$0" --input-type module -e "$1"', process.execPath, program];
+  t.ok(Number(execFileSync("sh", words, { encoding: "utf8" })) > 2 ** 20);
 });
