@@ -9,6 +9,7 @@ import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
 import { openLogger } from "../host/logger.ts";
 import { MemoryKeeper } from "../host/memory-keeper.ts";
+import { memoryLimit } from "../host/memory-limit.ts";
 import { nameProcess } from "../host/process-name.ts";
 import { ProcessMemory } from "../host/spare-memory.ts";
 import { unblockSigusr1 } from "../host/unblock-signal.ts";
@@ -107,7 +108,7 @@ export async function runAgent(
   const agent = await starting;
   running = agent;
   if (latest !== config) agent.reconfigure(latest);
-  paceCollector();
+  paceCollector(memoryLimit(config.memoryLimitBytes).bytes);
   unblockSigusr1(logger);
   const memory = new MemoryKeeper({ clock: systemClock, host: new ProcessMemory() });
   void agent.ready.then(() => notifyReady(logger));
