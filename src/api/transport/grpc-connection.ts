@@ -57,6 +57,7 @@ export class GrpcConnection implements Http2Sink, InputReader {
   #linger: Timer | undefined;
   #lastRead: Instant;
   #silence: Timer | undefined;
+  #pingAck: Timer | undefined;
 
   constructor(
     options: { http2: Http2Options; keepalive: KeepaliveOptions; user?: string | null },
@@ -109,6 +110,7 @@ export class GrpcConnection implements Http2Sink, InputReader {
     socket.on("close", () => {
       this.#linger?.cancel();
       this.#silence?.cancel();
+      this.#pingAck?.cancel();
       this.#http2.lost();
       this.#owner.closed(this);
     });
@@ -146,6 +148,11 @@ export class GrpcConnection implements Http2Sink, InputReader {
 
   outputReady(): void {
     this.#flusher.later(this);
+  }
+
+  pingDelayed(untilMs: number): void {
+    this.#pingAck?.cancel();
+    this.#pingAck = this.#clock.at(Instant(untilMs), () => this.#http2.acknowledgePing(this.#clock.now()));
   }
 
   buffered(buffer: Uint8Array, count: 1 | -1): void {

@@ -27,6 +27,8 @@ export interface Http2Sink {
   outputReady(): void;
   /** A buffer entered (1) or left (-1) the outbox of a stream. */
   buffered?(buffer: Uint8Array, count: 1 | -1): void;
+  /** Call `acknowledgePing` at `untilMs`. Replaces an earlier such request. */
+  pingDelayed(untilMs: number): void;
   /** Nothing more will happen: take the output and close. Called once. */
   over(failure: Http2Error | null): void;
 }
@@ -82,6 +84,14 @@ export class Http2Connection implements ReceiverHost {
   /** Asks the peer whether it is there; its answer is received like anything else. */
   ping(): void {
     if (this.state !== "over") this.#sender.frame(FrameType.PING, 0, 0, pingPayload);
+  }
+
+  pingDelayed(untilMs: number): void {
+    this.#sink.pingDelayed(untilMs);
+  }
+
+  acknowledgePing(nowMs: number): void {
+    if (this.state !== "over") this.#receiver.acknowledgePing(nowMs);
   }
 
   /** Everything to be sent now, in order. Room is made for what waited: call `pump` once it is on its way. */

@@ -23,6 +23,7 @@ export interface ReceiverHost extends StreamOwner {
   opened(stream: Http2Stream, headers: RequestHeaders, ended: boolean): void;
   /** Closes the stream and tells its listener. `unaware`: the peer may go on sending for a while. */
   abort(stream: Http2Stream, unaware: boolean): void;
+  pingDelayed(untilMs: number): void;
 }
 
 /** Resets by the peer: many clients cancel much at once, none does so for long (CVE-2023-44487). */
@@ -31,6 +32,12 @@ const resetAllowance = { max: 20_000, perSecond: 1000 };
 const idleFrameAllowance = { max: 10_000, perSecond: 100 };
 /** As with grpc-go: two are forgiven. */
 const pingStrikesMax = 2;
+/**
+ * gRPC clients estimate bandwidth with a ping after every response, unless one is outstanding. Immediate acknowledgements would double
+ * the packets and wake-ups of a small call, so such pings are acknowledged at this interval. Not while flow control holds back a
+ * response: the client widens its window only after the acknowledgement.
+ */
+const pingAckIntervalMs = 100;
 /** Streams whose window a client may change by SETTINGS. Never earned anew: a cheap call would pay for the work of seconds. */
 const widenAllowance = { max: 1_000_000, perSecond: 100_000 };
 const noPayload = new Uint8Array(0);
@@ -52,6 +59,8 @@ export class Receiver {
   #lastPingMs = Number.NEGATIVE_INFINITY;
   /** We have sent something since the last ping, which a client may measure its path by. */
   #pingEarned = false;
+  #pingAckedMs = Number.NEGATIVE_INFINITY;
+  #delayedPing: Uint8Array | null = null;
   #nowMs = 0;
   /** DATA on the whole connection that was not yet granted again. */
   #received = 0;
@@ -329,8 +338,22 @@ export class Receiver {
     if (frame.end - frame.start !== 8) throw frameSizeError("PING");
     this.#idle();
     if (frame.flags & Flag.ACK) return;
+    const followsResponse = this.#pingEarned;
     this.#countPing();
-    this.#sender.frame(FrameType.PING, Flag.ACK, 0, frame.bytes.subarray(frame.start, frame.end));
+    const dueMs = this.#pingAckedMs + pingAckIntervalMs;
+    const mayWait = followsResponse && this.#delayedPing === null && this.#sender.outboxBytes === 0;
+    this.acknowledgePing(this.#nowMs);
+    this.#delayedPing = Uint8Array.from(frame.bytes.subarray(frame.start, frame.end));
+    if (mayWait && this.#nowMs < dueMs) this.#host.pingDelayed(dueMs);
+    else this.acknowledgePing(this.#nowMs);
+  }
+
+  /** Acknowledges the ping that waits, if there is one. */
+  acknowledgePing(nowMs: number): void {
+    if (this.#delayedPing === null) return;
+    this.#sender.frame(FrameType.PING, Flag.ACK, 0, this.#delayedPing);
+    this.#delayedPing = null;
+    this.#pingAckedMs = nowMs;
   }
 
   /** The keepalive policy (etcd.md section 1). The text is what clients look for, and then ping less often. */

@@ -115,6 +115,7 @@ export class Harness {
           this.onOpened(stream, ended);
         },
         outputReady: () => {},
+        pingDelayed: (untilMs) => this.events.push(`ping delayed until ${untilMs}`),
         over: (failure) => {
           this.over = true;
           this.events.push(failure ? `failed ${failure.detail.errorCode}` : "over");
