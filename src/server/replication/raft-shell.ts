@@ -18,6 +18,7 @@ import type { Message, Proposal } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { step } from "../../raft/step.ts";
 import { ApplyLoop } from "./apply-loop.ts";
+import { CommitNotices } from "./commit-notices.ts";
 import type { Attempt } from "./pending.ts";
 import { type Read, ReadRounds } from "./read-rounds.ts";
 
@@ -63,7 +64,7 @@ export class RaftShell {
   readonly #raft: Raft;
   readonly #log: LogWriter;
   readonly #machine: ReplicatedMachine;
-  readonly #send: (message: Message) => void;
+  readonly #peers: CommitNotices;
   readonly #clock: Clock;
   readonly #applyLoop: ApplyLoop;
   readonly #logger: Logger;
@@ -118,7 +119,7 @@ export class RaftShell {
     this.term = options.raft.term;
     this.#log = modules.log;
     this.#machine = modules.machine;
-    this.#send = modules.send;
+    this.#peers = new CommitNotices(modules);
     this.#clock = modules.clock;
     this.#logger = modules.logger;
     this.#fatal = modules.fatal;
@@ -188,6 +189,7 @@ export class RaftShell {
   }
 
   receive(message: Message): void {
+    this.#peers.received(message);
     this.post({ type: "receive", now: this.#clock.now(), message });
   }
 
@@ -258,6 +260,7 @@ export class RaftShell {
   }
 
   #stop(): void {
+    this.#peers.reset();
     this.#stopped = true;
     this.#wake?.cancel();
     this.#reads.close();
@@ -314,10 +317,10 @@ export class RaftShell {
           this.#addToBatch(effect);
           break;
         case "send":
-          this.#send(effect.message);
+          this.#peers.send(effect.message);
           break;
         case "send-after-persist":
-          if (this.#durableSequence >= this.#issuedSequence) this.#send(effect.message);
+          if (this.#durableSequence >= this.#issuedSequence) this.#peers.send(effect.message);
           else this.#afterPersist.push({ sequence: this.#issuedSequence, message: effect.message });
           break;
         case "apply":
@@ -359,6 +362,7 @@ export class RaftShell {
   #roleChanged(effect: Extract<RaftEffect, { type: "role-changed" }>): void {
     const changed = effect.leader !== this.leader;
     if (changed && effect.leader !== null) this.leaderChanges++;
+    this.#peers.reset();
     this.role = effect.role;
     this.term = effect.term;
     this.leader = effect.leader;
@@ -425,7 +429,7 @@ export class RaftShell {
     this.#durableSequence = batch.lastSequence;
     const last = batch.entries.at(-1);
     while (this.#afterPersist.length > 0 && this.#afterPersist[0]!.sequence <= this.#durableSequence) {
-      this.#send(this.#afterPersist.shift()!.message);
+      this.#peers.send(this.#afterPersist.shift()!.message);
     }
     this.post({
       type: "persisted",
