@@ -198,7 +198,7 @@ class Network implements NetworkModule {
   }
 
   #report(kind: "store" | "config" | "lease", problem: string | null): void {
-    if (problem !== null && problem !== this.#problems[kind])
+    if (problem !== null && problem !== this.#problems[kind] && !this.#preparation.isProgress(problem))
       this.#modules.logger.warn({ problem }, "network problem detected");
     this.#problems[kind] = problem;
   }

@@ -34,6 +34,11 @@ export class Preparation {
     return this.#isPending;
   }
 
+  /** True if `problem` only says that an attempt is under way. */
+  isProgress(problem: string): boolean {
+    return this.#isPending && !this.#verdict.ok && problem === this.#verdict.problem;
+  }
+
   /** What came of it, or why there is nothing yet. After a failure the next call tries again. */
   of(config: BackendConfig, rotation: KeyRotation | null = null): PreparationVerdict {
     const base = backendOf(config).needs?.(config) ?? null;

@@ -104,12 +104,16 @@ test("a vxlan device that no file records is deleted", async (t) => {
 test("keys are rotated in place, also on a host that was down, and dropped when a host leaves", async (t) => {
   const { kv, configure, start } = cluster(t);
   await configure("wireguard");
-  const [one, stopped] = [start(1), start(2)];
+  const warnings: unknown[] = [];
+  const logger = { ...silent, warn: (fields: object) => warnings.push(fields) };
+  const [one, stopped] = [start(1, undefined, {}, { logger }), start(2)];
   await until(() => peersOf(one) === keyOf(2) && peersOf(stopped) === keyOf(1));
   const subnets = [one, stopped].map(({ network }) => network.status().subnet);
   await stopped.network.close();
+  warnings.length = 0;
   const id = String((await kv.put({ key: key("key-rotation") })).header!.revision);
   await until(() => one.kernel.device?.traits.publicKey === keyOf(1, id));
+  t.same(warnings, [], "a rotation is not logged as a problem");
   const two = start(2, stopped.kernel);
   await until(() => peersOf(one) === keyOf(2, id) && peersOf(two) === keyOf(1, id) && isUp(one) && isUp(two));
   t.same(
