@@ -43,23 +43,24 @@ export const handleConfigSet: Handler = async (given, terminal) => {
   if (next.ok) for (const field of next.ignored) terminal.complain(warningOf(field));
   const name = given.maybe("network");
   const parted = next.ok ? await partedHosts(client, next.config, name) : [];
+  const words = wordsFor(parted);
   if (parted.length > 0 && !given.flag("yes")) {
     throw failure(
-      `configuration not changed: ${hostsOf(parted)} subnets outside the new configuration. Until restarted, those agents would keep their subnets and ` +
-        "be unable to reach hosts with new ones; pass --yes to proceed",
+      `configuration not changed: ${words.subnets} outside the new configuration. Until its agent restarts, such a host keeps its subnet and ` +
+        "cannot reach hosts with new ones; pass --yes to proceed",
     );
   }
   const answer = await client.send("PUT", pathOf(name), text);
   if (answer.status !== 204) throw client.refusal(answer);
+  const notes: string[] = [];
+  if (parted.length > 0)
+    notes.push(`${words.subnets} from the old network: restart ${words.restart} (${parted.join(", ")})`);
   if (next.ok && next.config.backend.type === "wireguard")
-    terminal.complain(
-      "configuration stored; a host without WireGuard or nftables now leaves the overlay, so check agent net status on each host",
+    notes.push(
+      "a host that lacks WireGuard, or has neither nftables nor iptables, now leaves the overlay; check agent net status on each host",
     );
-  if (parted.length > 0) {
-    terminal.complain(
-      `configuration stored; ${hostsOf(parted)} subnets from the old network: restart their agents, then their containers (${parted.join(", ")})`,
-    );
-  }
+  if (notes.length > 0) terminal.complain(`configuration stored; ${notes.shift()}`);
+  for (const note of notes) terminal.complain(note);
   return 0;
 };
 
@@ -100,8 +101,10 @@ function warningOf({ path, field, known }: IgnoredField): string {
   return near ? `${warning}; did you mean ${near}?` : warning;
 }
 
-function hostsOf(parted: readonly string[]): string {
-  return parted.length === 1 ? "one host has" : `${parted.length} hosts have`;
+function wordsFor(parted: readonly string[]): { subnets: string; restart: string } {
+  return parted.length === 1
+    ? { subnets: "one host has a subnet", restart: "its agent, then its containers" }
+    : { subnets: `${parted.length} hosts have subnets`, restart: "their agents, then their containers" };
 }
 
 /** Public addresses of the hosts that would have to restart to follow. */

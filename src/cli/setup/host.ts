@@ -125,9 +125,11 @@ export async function reportOverlay(terminal: Terminal): Promise<void> {
       isWanted: boolean;
       problem: string | null;
       subnet?: string | null;
+      backend?: string | null;
     }>("/argosy/v1/network");
+    const encryption = network.backend === "wireguard" ? " (encrypted with WireGuard)" : "";
     if (network.subnet && network.problem === null)
-      return terminal.complain(`Overlay subnet of this host: ${network.subnet}`);
+      return terminal.complain(`Overlay subnet of this host: ${network.subnet}${encryption}`);
     if (clock.now() < end && network.isWanted) continue;
     if (network.isWanted)
       terminal.complain(`warning: the overlay is not up (${network.problem}); see agent net status`);

@@ -14,7 +14,9 @@ export function screen(status: AgentStatus): string {
   const head = [
     ...(status.warnings ?? []).map((warning) => `WARNING: ${warning}`),
     `${self.name} (${self.role}${self.memberId ? ` ${self.memberId}` : ""}, version ${self.version})`,
-    `cluster ${cluster.id}, leader ${leads}, term ${cluster.term}, revision ${cluster.revision}`,
+    cluster.id === ""
+      ? "cluster status unavailable"
+      : `cluster ${cluster.id}, leader ${leads}, term ${cluster.term}, revision ${cluster.revision}`,
     ...memoryLine(status),
     ...problems.map((problem) => `problem: ${problem}`),
   ]

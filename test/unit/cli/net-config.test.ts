@@ -47,6 +47,8 @@ test("what running hosts cannot follow wants --yes, and says who has to restart"
     err: /^configuration stored; 3 hosts have subnets from the old network: restart .* \(192\.168\.0\.1, 192\.168\.0\.2, 192\.168\.0\.3\)/,
   });
   t.match((await config("get")).out, "10.6.0.0/16");
+  const encrypted = await config("set", '{"Network":"10.6.0.0/16","Backend":{"Type":"wireguard"}}', "--yes");
+  t.match(encrypted.err, /^configuration stored; 3 hosts .*\na host .* neither nftables nor iptables.*\n$/);
   t.match(await config("set", "{}"), { code: 1, err: /Network/ }, "a bad one is refused as before");
 
   t.same(await config("set", '{"Network":"10.9.0.0/16"}', "--network", "blue"), silent, "has no hosts yet");

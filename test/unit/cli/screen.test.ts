@@ -35,6 +35,8 @@ test("parts that could not be read are not called empty", async (t) => {
   const empty = { ...sampleStatus, members: [], machines: [], units: [] };
   const leaderless = screen({ ...empty, cluster: { ...empty.cluster, leader: null } });
   t.match(leaderless, /leader none/);
+  const unknown = { id: "", leader: null, term: 0, raftIndex: 0, revision: 0 };
+  t.match(screen({ ...empty, cluster: unknown }), "\ncluster status unavailable\n");
   t.match(leaderless, "\nmachines unavailable (no leader)\n\nunits unavailable (no leader)\n");
   t.match(screen({ ...empty, unavailable: ["machines"] }), "\nmachines unavailable\n\nno units\n");
   const worker = screen({ ...empty, isOwnHostOnly: true });
