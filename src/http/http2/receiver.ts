@@ -34,8 +34,8 @@ const idleFrameAllowance = { max: 10_000, perSecond: 100 };
 const pingStrikesMax = 2;
 /**
  * gRPC clients estimate bandwidth with a ping after every response, unless one is outstanding. Immediate acknowledgements would double
- * the packets and wake-ups of a small call, so such pings are acknowledged at this interval. Not while flow control holds back a
- * response: the client widens its window only after the acknowledgement.
+ * the packets and wake-ups of a small call, so such pings are acknowledged at this interval. A ping that arrives while flow control
+ * holds back a response is not delayed, because the client widens its window only after the acknowledgement.
  */
 const pingAckIntervalMs = 100;
 /** Streams whose window a client may change by SETTINGS. Never earned anew: a cheap call would pay for the work of seconds. */
