@@ -115,9 +115,9 @@ export class EmbeddedDriver implements UnitDriver {
   /** What runs goes on running, and what is remembered of it stays. */
   async #letGo(): Promise<void> {
     this.#control?.close();
-    this.supervisor.close();
+    const closing = this.supervisor.close();
     this.#modules.orphans.close();
-    await this.#modules.launches.close();
+    await Promise.all([closing, this.#modules.launches.close()]);
     await this.#modules.lock.release();
   }
 

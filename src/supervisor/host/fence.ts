@@ -136,12 +136,12 @@ export class Fence {
     if (this.gate === null) await this.#arm(until);
   }
 
-  /** It stays armed. */
-  close(): void {
+  /** The fence stays armed. Resolves once an arming that is under way has ended, since that writes to the directory. */
+  async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
-    // Whoever is just being started still needs it.
-    void this.#last.then(() => closeSync(this.#nothing));
+    await this.#last;
+    closeSync(this.#nothing);
   }
 
   async #sleep(at: number, gate: string): Promise<void> {

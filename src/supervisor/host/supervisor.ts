@@ -250,10 +250,10 @@ export class Supervisor {
     await Promise.allSettled([...this.#units.values()].map((unit) => this.#end(unit)));
   }
 
-  close(): void {
+  close(): Promise<void> {
     for (const { runner } of this.#units.values()) runner?.close();
-    this.#fence.close();
     this.#logs.close();
+    return this.#fence.close();
   }
 
   *#running(): Generator<string> {
