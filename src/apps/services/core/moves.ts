@@ -37,8 +37,9 @@ export function moveFailing(
   isReplacing: boolean,
 ): void {
   const { moves, rollout } = plan.state;
-  if (moves > 0 && !isReplacing && current.length > 0 && current.every(({ health }) => health === "stable"))
-    plan.set(noMoves);
+  // With stop-first, the successor of a moved replica is created only after that one has stopped.
+  const isSettled = !isReplacing && !plan.hasStopping && current.every(({ health }) => health === "stable");
+  if (moves > 0 && current.length > 0 && isSettled) plan.set(noMoves);
   for (const replica of current.filter(({ pin }) => pin === null)) {
     const reason = (rollout.phase === "rolling" ? reasonInRollout : reasonOutsideRollout)(
       plan,

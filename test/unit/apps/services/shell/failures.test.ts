@@ -24,6 +24,14 @@ test("a rollout leaves the hosts on which a replica cannot start", async (t) => 
   });
 });
 
+test("a stop-first rollout avoids such a host while the removed replica stops", async (t) => {
+  const world = await servicesWorld(t);
+  world.faults.set("h2", cannotStart);
+  await world.deploy(spec("web", "good", { replicas: 2, rollout: { order: "stop-first" } }));
+  await world.pass();
+  t.same([(await world.status("web")).rollout.phase, world.hostsOf("web")], ["deployed", "h1 h3"]);
+});
+
 for (const fault of [cannotStart, { health: "starting", problem: "pulling image box" }])
   test(`a replica that stays ${fault.health} moves, unless it has data`, async (t) => {
     const world = await servicesWorld(t, { h1: {} });
