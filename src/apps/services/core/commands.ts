@@ -6,7 +6,7 @@ import { sharingProblem } from "../../spec/mounts.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
-import { assertIdle, assertNotDraining } from "./guards.ts";
+import { assertIdle, assertNotDraining, assertReplaceable } from "./guards.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
 import {
   goalOf,
@@ -156,6 +156,7 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
   checkedVolumeHosts(before, { ...version.spec, replicas }, cluster);
   assertNotDraining(withReplicas(version, replicas), cluster);
+  assertReplaceable(withReplicas(version, replicas), cluster);
   const state = {
     ...before,
     target: { version: version.version, replicas },

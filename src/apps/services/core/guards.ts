@@ -56,7 +56,7 @@ export function assertReplaceable(version: Version, cluster: Cluster): void {
   if (mode === "job" || wanted === 0) return;
   const [replicas, needs] = [replicasOf(name, cluster), needsOf(version)];
   const trial = { units: [trialUnit(version, 0)], without: replicas.map((replica) => replica.name) };
-  for (const { machine, condition } of replicas) {
+  for (const { machine, condition } of replicas.filter((replica) => replica.version !== version.version)) {
     const missing = featureObstacle(needs, cluster.table.machines.get(machine ?? "")?.report.machine.offer);
     if (!missing || condition === "gone") continue;
     if (wanted !== "all" && cluster.engine.tryPlacing(trial)[0]!.machine !== null) return;

@@ -146,3 +146,17 @@ test("an update does not stop a replica that cannot be replaced", async (t) => {
   await world.deploy(web("good 2"));
   t.same(["web", "each"].map(world.hostsOf), ["h2", "h1 h2"]);
 });
+
+test("a rollback does not either, but it cancels a rollout", async (t) => {
+  const world = await servicesWorld(t, { h1: {} });
+  for (const command of ["good", "good 2"])
+    await world.deploy(spec("web", command, { rollout: { order: "stop-first" } }), spec("api", command));
+  await world.deploy(spec("api", "hang", { rollout: { deadlineMs: 300_000 } }));
+  world.offer("h1", { missing: [{ feature: "disk", reason: "the disk is full" }] });
+  await world.pass();
+  await t.rejects(world.call("rollback", "web"), /cannot replace the replica of web on h1: the disk is full/);
+  await t.resolves(world.call("rollback", "web", 2), "the running version needs no new replica");
+  t.match(await world.call("rollback", "api"), { changes: [{ action: "cancel" }] });
+  await world.pass();
+  t.same(["web", "api"].map(world.hostsOf), ["h1", "h1"]);
+});
