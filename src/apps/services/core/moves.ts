@@ -73,7 +73,8 @@ function reasonOutsideRollout(plan: Plan, version: Version, replica: Replica): s
     const backoffMs = Math.min(moveBackoffMs.max, moveBackoffMs.first * 2 ** moves);
     return hasLasted(backoffMs) ? `still unhealthy after ${report!.restarts} restarts` : null;
   }
-  if (health !== "starting") return null;
+  // Once the program runs, its host applies the check. Only the host knows the start period of an image's check.
+  if (health !== "starting" || report?.active === "active") return null;
   const { rollout, health: check } = version.spec;
   const limitMs = Math.max(rollout.deadlineMs, check?.startPeriodMs ?? 0) * 2 ** Math.min(moves, 4);
   const isStuck = hasLasted(limitMs) && hasUntriedHost(plan, version, replica);

@@ -32,7 +32,7 @@ test("a stop-first rollout avoids such a host while the removed replica stops", 
   t.same([(await world.status("web")).rollout.phase, world.hostsOf("web")], ["deployed", "h1 h3"]);
 });
 
-for (const fault of [cannotStart, { health: "starting", problem: "pulling image box" }])
+for (const fault of [cannotStart, { health: "starting", active: "activating", problem: "pulling image box" }])
   test(`a replica that stays ${fault.health} moves, unless it has data`, async (t) => {
     const world = await servicesWorld(t, { h1: {} });
     await world.deploy(spec("web"), spec("db", "good", { volumes }));
@@ -42,6 +42,15 @@ for (const fault of [cannotStart, { health: "starting", problem: "pulling image 
     t.same([world.hostsOf("web"), world.hostsOf("db")], ["h2", "h1"]);
     for (const name of ["web", "db"]) t.match(world.events(name).join(), fault.problem);
   });
+
+test("a running program that has not passed its check yet stays on its host", async (t) => {
+  const world = await servicesWorld(t, { h1: {} });
+  await world.deploy(spec("web"));
+  await world.addHost("h2");
+  for (const { set } of world.running.values()) set({ health: "starting" });
+  await world.pass(35_000);
+  t.equal(world.hostsOf("web"), "h1");
+});
 
 test("a problem is one event until the replica has recovered", async (t) => {
   const world = await servicesWorld(t);
