@@ -95,10 +95,6 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
   const schedule = spec?.schedule;
   const endpoints = cluster.catalog.endpoints(state.name);
   const summary = summaryOf(state, cluster, replicas);
-  const stopping =
-    replicas.length < summary.wanted &&
-    !isInProgress(state.rollout.phase) &&
-    stoppingProblem(state.name, cluster);
   return {
     ...summary,
     replicas: replicas.map((replica) => viewOf(replica, state, cluster)),
@@ -113,13 +109,24 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
           `the leader runs a release without the setting ${setting}, and does not manage this service; upgrade all servers`,
       ),
       ...(endpoints ? warningsOf(endpoints, cluster) : []),
-      ...(stopping ? [stopping] : []),
+      ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
       ...imageVolumeWarnings(replicas),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],
     runs: redactedState(state).runs,
     nextRunAt: schedule ? nextTick(schedule, Math.max(state.lastTick, cluster.wallMs)) : null,
   };
+}
+
+function stoppingWarnings(
+  { name, runs, rollout }: ServiceState,
+  lacksReplicas: boolean,
+  cluster: Cluster,
+): string[] {
+  const problem = stoppingProblem(name, cluster);
+  if (problem === null) return [];
+  if (runs[0]?.state === "failed") return [`${problem}; until it does, later runs are delayed or skipped`];
+  return lacksReplicas && !isInProgress(rollout.phase) ? [problem] : [];
 }
 
 function limitWarnings(spec: ServiceSpec, replicas: readonly Replica[], cluster: Cluster): string[] {

@@ -12,7 +12,7 @@ import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { avoidedHosts, avoidHost, isCrashing } from "./moves.ts";
-import { hostName, problemOf, type Replica } from "./observe.ts";
+import { hostName, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Version } from "./records.ts";
 import type { JobRun } from "./views.ts";
@@ -21,6 +21,9 @@ import { heldHosts, placeVolumes } from "./volume-hosts.ts";
 const retryBackoffMs = { first: 1000, max: 60_000 } as const;
 /** Timers follow the monotonic clock, so a step of the wall clock is noticed only this late. */
 const clockCheckMs = 60_000;
+/** A tick waits this long for a failed run to stop, and is then skipped. */
+const stopWaitMs = 60_000;
+const stillActive = "the previous run is still active";
 
 /** Whether the job has an attempt running, or one still to make. */
 export function isBusy(run: JobRun | undefined, { version, spec }: Version): boolean {
@@ -47,7 +50,16 @@ export function runJob(plan: Plan, version: Version | null): void {
     if (replica.name !== active?.unit) plan.remove(replica, "not a run of this job");
   if (active) followRun(plan, active, version && active.tick !== null ? runLimitMsOf(version.spec) : null);
   // A run that has passed its deadline may take a while to stop.
-  if (latest?.state === "failed" && plan.hasStopping) return;
+  if (latest?.state === "failed" && plan.hasStopping) {
+    if (version?.spec.schedule && plan.hasLasted("stop", latest.unit, stopWaitMs))
+      claimTick(
+        plan,
+        version,
+        version.spec.schedule,
+        stoppingProblem(plan.state.name, plan.cluster) ?? stillActive,
+      );
+    return;
+  }
   if (version === null || !plan.isEmpty || heldHosts(plan, version.spec).length > 0) return;
   const { schedule } = version.spec;
   const { ranFor, rollout } = plan.state;
@@ -60,10 +72,12 @@ export function runJob(plan: Plan, version: Version | null): void {
     if (plan.hasLasted("retry", latest!.unit, delayMs))
       startRun(plan, version, { tick: latest!.tick, attempt: latest!.attempt + 1 });
   }
-  if (schedule !== null) claimTick(plan, version, schedule);
+  if (schedule !== null)
+    claimTick(plan, version, schedule, isBusy(plan.state.runs[0], version) ? stillActive : null);
 }
 
-function claimTick(plan: Plan, version: Version, schedule: string): void {
+/** With an `obstacle`, a tick that is due is skipped. */
+function claimTick(plan: Plan, version: Version, schedule: string, obstacle: string | null): void {
   const { wallMs } = plan.cluster;
   const next = nextTick(schedule, plan.state.lastTick);
   if (next === null) return;
@@ -73,9 +87,8 @@ function claimTick(plan: Plan, version: Version, schedule: string): void {
   }
   const tick = latestTick(schedule, next, wallMs);
   plan.set({ lastTick: tick });
-  if (!isBusy(plan.state.runs[0], version)) startRun(plan, version, { tick, attempt: 1 });
-  else
-    plan.events.push(`skipped the run of ${new Date(tick).toISOString()}: the previous run is still active`);
+  if (obstacle === null) startRun(plan, version, { tick, attempt: 1 });
+  else plan.events.push(`skipped the run of ${new Date(tick).toISOString()}: ${obstacle}`);
 }
 
 /** The last tick up to `now`, by bisection: an outage may have missed millions. */

@@ -106,6 +106,17 @@ test("a scheduled run has a time limit only if the job sets one", async (t) => {
   t.match(runs.slice(-2), [{ state: "succeeded" }, { state: "failed", problem: /did not finish within 5m/ }]);
 });
 
+test("a scheduled run that does not stop is named, and ticks are skipped", async (t) => {
+  const world = await servicesWorld(t, { h1: {} });
+  await world.deploy(spec("cron", "hang unstoppable", { mode: "job", schedule: "*:*:0/20" }));
+  await world.pass(100_000);
+  t.match(await world.status("cron"), {
+    runs: { length: 1 },
+    warnings: [/cron@1.service on h1 has not stopped yet; .* delayed or skipped/],
+  });
+  t.match(world.events("cron").at(-1), /skipped the run of .*: cron@1.service on h1 has not stopped yet/);
+});
+
 test("a job is retried on another host if it cannot start", async (t) => {
   const world = await servicesWorld(t);
   world.faults.set("h1", cannotStart).set("h2", { ...cannotStart, health: "failed" });
