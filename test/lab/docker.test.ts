@@ -113,6 +113,24 @@ test("containers on stock hosts", { skip }, async (t) => {
     }),
   );
 
+  steps.add("a container can write its hosts file and resolv.conf, but cannot fill /run", async (t) => {
+    await onBoth("etc", async (name, host, inside) => {
+      await deploy(name, box("Exec=sleep 1000"), host);
+      await deployed(name);
+      await inside("sh -c 'echo 192.0.2.1 added >>/etc/hosts; echo nameserver 192.0.2.1 >/etc/resolv.conf'");
+      t.match(await inside("tail -qn1 /etc/hosts /etc/resolv.conf"), /added\nnameserver 192.0.2.1/);
+      const directory = `/run/argosy-replicas/*/${name}@1.service`;
+      t.notMatch(await run(host, `cat ${directory}/resolver/resolv.conf`), "192.0.2.1", "the doctor's copy");
+      for (const file of ["/etc/hosts", "/etc/resolv.conf"])
+        t.match(await inside(`dd if=/dev/zero of=${file} bs=1M count=4 2>&1 || true`), /No space left/);
+    });
+    for (const host of lab.hosts)
+      await poll(
+        "the tmpfs is unmounted",
+        async () => !(await run(host, "cat /proc/mounts")).includes("/etc-h"),
+      );
+  });
+
   steps.add("the log has the program's output, to its last line", async (t) => {
     await deploy("flood", box('Exec=sh -c "seq 60000; echo FATAL; exit 3"', "Mode=job"), h2);
     await statusWhen("flood", ({ runs }) => runs[0]?.state === "failed");
@@ -228,7 +246,9 @@ test("containers on stock hosts", { skip }, async (t) => {
     await h2.must("nsenter --net=$(echo /run/argosy-replicas/*/web@1.service/netns) ip link delete eth0");
     await responds("after its link was deleted");
     t.ok(
-      h2.read(await run(h2, "echo /run/argosy-replicas/*/web@1.service/hosts")).includes(`\n${address}\t`),
+      h2
+        .read(await run(h2, "echo /run/argosy-replicas/*/web@1.service/etc/hosts"))
+        .includes(`\n${address}\t`),
     );
   });
 

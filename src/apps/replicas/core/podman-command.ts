@@ -90,7 +90,7 @@ function mountArguments(
       ? []
       : [mount(source, target, container.readOnly ? "ro,z" : "rw,z")];
   return [
-    ...(isOverlay || host.hasDns ? etcFile(files.resolver, "/etc/resolv.conf") : []),
+    ...(isOverlay || host.hasDns ? etcFile(files.containerResolver, "/etc/resolv.conf") : []),
     ...(isOverlay ? etcFile(files.hosts, "/etc/hosts") : []),
     ...(settings.secrets.length > 0 ? [mount(files.secrets, "/run/secrets", "ro,z")] : []),
     ...settings.volumes.map((volume) => {

@@ -14,7 +14,10 @@ export interface RunFiles {
   readonly resolverDirectory: string;
   readonly resolver: string;
   readonly secrets: string;
+  /** Holds the two files that a container can write: its hosts file and its copy of `resolver`. */
+  readonly etcDirectory: string;
   readonly hosts: string;
+  readonly containerResolver: string;
   readonly containerPid: string;
   readonly memoryEvents: string;
 }
@@ -67,7 +70,9 @@ export function runFilesOf(runDirectory: string, unit: string): RunFiles {
     resolver: `${directory}/resolver/resolv.conf`,
     secrets: `${directory}/secrets`,
     containerPid: `${directory}/container.pid`,
-    hosts: `${directory}/hosts`,
+    etcDirectory: `${directory}/etc`,
+    hosts: `${directory}/etc/hosts`,
+    containerResolver: `${directory}/etc/resolv.conf`,
     memoryEvents: `${directory}/memory.events`,
   };
 }

@@ -9,6 +9,7 @@ import { containerHostName, containerNameOf, type ReplicaUnit } from "../core/un
 import { mustRun } from "./programs.ts";
 import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
+import { prepareEtcDirectory } from "./run-files.ts";
 
 const nsfsMagic = 0x6e736673;
 
@@ -74,22 +75,31 @@ async function hasNamespace({ files }: ReplicaUnit): Promise<boolean> {
   return (await unlessMissing(statfs(files.namespace)))?.type === nsfsMagic;
 }
 
-/** Does nothing unless the replica is a container on the overlay. */
-export async function writeHosts(
+/** Writes a container's /etc/resolv.conf and, on the overlay, its /etc/hosts. Does nothing before `writeResolver`. */
+export async function writeEtcFiles(
   unit: ReplicaUnit,
   instance: number | undefined,
   host: ReplicaHost,
 ): Promise<void> {
+  const { files, settings } = unit;
+  if (!settings.container || !existsSync(files.resolver)) return;
+  const resolver = await readText(files.resolver);
   const addresses = await readAddresses(unit);
-  if (!unit.settings.container || addresses.length === 0) return;
-  const text = hostsFile({
-    addresses,
-    hostName: containerHostName(unit, instance),
-    gateway: (await host.overlay)?.addresses()?.gateways[0],
-    hostText: await readText("/etc/hosts"),
-    isService: (name) => host.cluster.registry.records.has(`state/${name}`),
-  });
-  await writeReadable(unit.files.hosts, text);
+  const hosts =
+    addresses.length === 0
+      ? ""
+      : hostsFile({
+          addresses,
+          hostName: containerHostName(unit, instance),
+          gateway: (await host.overlay)?.addresses()?.gateways[0],
+          hostText: await readText("/etc/hosts"),
+          isService: (name) => host.cluster.registry.records.has(`state/${name}`),
+        });
+  await prepareEtcDirectory(unit, Buffer.byteLength(hosts), host);
+  // Either file may have used up the space.
+  await writeReadable(files.hosts, "");
+  await writeReadable(files.containerResolver, resolver);
+  await writeReadable(files.hosts, hosts);
 }
 
 /** Without the DNS server, the replica gets the host's resolvers. */

@@ -7,7 +7,7 @@ import type { ReplicaUnit } from "../core/unit.ts";
 import { cgroupControllers, findInit } from "./host-facts.ts";
 import type { ImageFacts } from "./image-facts.ts";
 import { type Mounts, prepareMounts } from "./mounts.ts";
-import { attach, detach, readAddresses, resolverServices, writeHosts, writeResolver } from "./network.ts";
+import { attach, detach, readAddresses, resolverServices, writeEtcFiles, writeResolver } from "./network.ts";
 import { podmanDisablesCgroups } from "./programs.ts";
 import type { ReplicaRecord } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -51,8 +51,8 @@ export class ReplicaResources {
   }
 
   async load(text: string, fenced: boolean): Promise<void> {
-    // The unit mounts this file, which a replica that an earlier release has launched lacks.
-    await writeHosts(this.#unit, this.#record.instance, this.#host);
+    // The unit mounts these files, which a replica that an earlier release has launched lacks.
+    await writeEtcFiles(this.#unit, this.#record.instance, this.#host);
     const rendered = await this.#render();
     await this.save({ text });
     this.#fenced = fenced;
@@ -69,7 +69,7 @@ export class ReplicaResources {
   async connect(): Promise<void> {
     if (this.#unit.settings.network === "overlay") this.#addresses = await attach(this.#unit, this.#host);
     await writeResolver(this.#unit, this.#host);
-    await writeHosts(this.#unit, this.#record.instance, this.#host);
+    await writeEtcFiles(this.#unit, this.#record.instance, this.#host);
   }
 
   /** Returns a problem that the operator has to fix, or null. Loads the unit again if the image or the volumes change it. */
@@ -109,6 +109,6 @@ export class ReplicaResources {
   async release(): Promise<void> {
     if (this.#unit.settings.network === "overlay") await detach(this.#unit, this.#host);
     this.#addresses = [];
-    await removeRunFiles(this.#unit);
+    await removeRunFiles(this.#unit, this.#host);
   }
 }

@@ -1,15 +1,18 @@
 /** A replica's run directory and secrets. */
 import { existsSync, readFileSync } from "node:fs";
-import { chmod, chown, mkdir, rename, rm, statfs, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, rename, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { type Owner, processSettingsOf } from "./process-settings.ts";
+import { mustRun } from "./programs.ts";
+import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 /** TMPFS_MAGIC and RAMFS_MAGIC. */
 const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
+const etcSpareBytes = 2 ** 20;
 
 /** The values by target. Throws while they are unavailable. A restart keeps its files instead, and so needs no quorum. */
 export async function fetchSecrets(
@@ -68,8 +71,28 @@ export function ranOutOfMemory({ files }: ReplicaUnit): boolean {
   }
 }
 
-export function removeRunFiles({ files }: ReplicaUnit): Promise<void> {
-  return rm(files.directory, { recursive: true, force: true });
+/** Gives the files that a container can write a tmpfs of their own, so that it cannot fill the host's /run. On a disk, they stay unlimited, as in Docker. */
+export async function prepareEtcDirectory(
+  unit: ReplicaUnit,
+  neededBytes: number,
+  { commands }: ReplicaHost,
+): Promise<void> {
+  const { etcDirectory } = unit.files;
+  await mkdir(etcDirectory, { recursive: true, mode: 0o700 });
+  const isInMemory = memoryFileSystems.includes((await statfs(etcDirectory)).type);
+  if (!isInMemory || process.geteuid?.() !== 0 || (await hasEtcMount(unit))) return;
+  const options = `size=${neededBytes + etcSpareBytes},nr_inodes=16,mode=700,nosuid,nodev,noexec`;
+  await mustRun(commands, "mount", ["-t", "tmpfs", "-o", options, "tmpfs", etcDirectory]);
+}
+
+async function hasEtcMount({ files }: ReplicaUnit): Promise<boolean> {
+  const etc = await unlessMissing(stat(files.etcDirectory));
+  return !!etc && etc.dev !== (await stat(files.directory)).dev;
+}
+
+export async function removeRunFiles(unit: ReplicaUnit, { commands }: ReplicaHost): Promise<void> {
+  if (await hasEtcMount(unit)) await mustRun(commands, "umount", ["-l", unit.files.etcDirectory]);
+  await rm(unit.files.directory, { recursive: true, force: true });
 }
 
 /** Without a `reader`, any user of a container can read the files; on the host, the parent directory protects them. */
