@@ -91,6 +91,19 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
     await checkTraffic(t);
   });
 
+  steps.add("a forged overlay source does not pass the firewalls", async (t) => {
+    await run(outside, "ip address add 10.5.0.9/32 dev eth0");
+    for (const host of hosts) {
+      // This chain sees only what the host's firewall has accepted.
+      const chain = `type filter hook input priority 100; ip saddr 10.5.0.9 counter; ip saddr ${outside.ip} icmp type echo-request counter;`;
+      await run(host, `nft 'table ip seen { chain input { ${chain} }; }'`);
+      await attempt(outside, `busybox ping -c 1 -W 1 -I 10.5.0.9 ${host.ip}`);
+      await prints(t, outside, `busybox ping -c 1 -W 1 -I ${outside.ip} ${host.ip}`, /1 packets received/);
+      t.match(await run(host, "nft list table ip seen"), /10.5.0.9 counter packets 0 .*\n.*packets [1-9]/);
+    }
+    await run(outside, "ip address delete 10.5.0.9/32 dev eth0");
+  });
+
   steps.add("the doctor finds blocked DNS, and its fix works", async (t) => {
     await run(ufw, "ufw delete allow from 10.5.0.0/16 to 10.5.0.0/16 port 53");
     await prints(

@@ -114,7 +114,7 @@ class Network implements NetworkModule {
   #rotation: string | null = null;
   /** The configuration and subnets that this host released because it could not encrypt. */
   #released: { readonly config: NetworkConfig; readonly subnets: Subnets } | null = null;
-  /** Public IPs inside an encrypted network's range. They outlast their leases, which excluded hosts delete. */
+  /** Public IPs inside the range of an encrypted or filtered network. They outlast their leases, which excluded hosts delete. */
   readonly #hosts = new Set<AddressText>();
   #hasLeft = false;
   #timer: Timer | null = null;
@@ -221,7 +221,7 @@ class Network implements NetworkModule {
 
   /** Returns true if the firewall has another address to exempt. */
   #noteHosts(leases: readonly (SubnetLease | null)[]): boolean {
-    if (this.#wanted?.backend.type !== "wireguard") return false;
+    if (this.#wanted?.backend.type !== "wireguard" && !this.#options.restrictsIngress) return false;
     const ranges = [this.#wanted, this.#overlay?.config].flatMap((config) => config?.network ?? []);
     const before = this.#hosts.size;
     for (const address of leases.flatMap((lease) => lease?.attributes.publicIp ?? []))

@@ -176,7 +176,7 @@ export class Overlay {
         this.#modules.hosts,
       ),
       ...(this.#options.restrictsIngress && {
-        ingress: ingressOf(this.config, self, this.#modules.leases()),
+        ingress: ingressOf(this.config, self, this.#modules.leases(), [...this.#modules.hosts]),
       }),
       ...(this.config.backend.type === "wireguard" && { checked: this.#modules.checked }),
       changed: () => this.#plane?.wake(),

@@ -12,7 +12,7 @@ import { backendOf } from "../backends/table.ts";
 import type { NetworkConfig } from "../config.ts";
 import { formatIpv4 } from "../ipv4.ts";
 import type { SubnetLease } from "../lease.ts";
-import { rule, within } from "./plaintext.ts";
+import { overlayRanges, partsWithin, rule, within } from "./plaintext.ts";
 import { familyOf, type Rule } from "./rules.ts";
 
 /** One address family of a network. */
@@ -28,6 +28,8 @@ export interface Ingress {
   /** Where those packets arrive; null if the backend leaves the routes to other software. */
   readonly peerInput: string | null;
   readonly allowFrom: readonly PrefixText[];
+  /** Sources that are forged if they arrive on the external interface. Empty if peers can send without a tunnel. */
+  readonly tunneled: readonly PrefixText[];
 }
 
 export function hasUntunneledPeers({ backend }: NetworkConfig, self: BackendSelf): boolean {
@@ -39,23 +41,27 @@ export function ingressOf(
   config: NetworkConfig,
   self: BackendSelf,
   leases: readonly SubnetLease[],
+  hosts: readonly AddressText[],
 ): Ingress[] {
   const { devices, external } = backendOf(config.backend).desired(config.backend, self, []);
-  const untunneled = hasUntunneledPeers(config, self) ? leases : [];
+  const isDirect = hasUntunneledPeers(config, self);
   return families.flatMap((family): Ingress[] => {
     const [network, subnet] = [self.networks[family], self.subnets[family]];
     if (network === null || subnet === null) return [];
-    const peers = peersOf(self, untunneled, family, null);
+    const peers = peersOf(self, isDirect ? leases : [], family, null);
+    const link = self.external.neighbourhood.filter((prefix) => doOverlap(prefix, network));
     return [
       {
         network,
         subnet,
         external: self.external.name,
-        link: self.external.neighbourhood.filter((prefix) => doOverlap(prefix, network)),
+        link,
         tunnels: devices.map(({ name }) => name),
         peers: peers.flatMap((peer) => [peer.subnet, hostPrefix(peer.publicIp)]),
         peerInput: external,
         allowFrom: (config.allowFrom ?? []).filter((range) => familyOf(range) === familyOf(network)),
+        // If the link overlaps the network, routed hosts and SSH clients are probably in it too.
+        tunneled: isDirect || link.length > 0 ? [] : overlayRanges(config, family, self.external, hosts),
       },
     ];
   });
@@ -69,11 +75,25 @@ export function ingressRules(all: readonly Ingress[]): Rule[] {
     ...[...devices].map((input) => rule(`in on ${input}`, { input }, "return")),
     ...all.flatMap((ingress) => fromContainers(ingress, all)),
     ...all.flatMap(fromOutside),
+    ...all.flatMap(forgedSources),
   ];
 }
 
+/** The host's firewall trusts overlay sources on every interface. These rules come last, so they see only destinations outside the overlay. */
+function forgedSources({ network, external, tunneled, allowFrom }: Ingress): Rule[] {
+  const allowed = tunneled.length === 0 ? [] : allowFrom.filter((range) => isWithin(range, network));
+  return [
+    ...allowed.map((range) => rule(`AllowFrom ${range}`, { source: within(range) }, "return")),
+    ...tunneled.map((range) => dropSource(range, external)),
+  ];
+}
+
+function dropSource(range: PrefixText, input: string): Rule {
+  return rule(`spoofed ${range} on ${input}`, { source: within(range), input }, "drop");
+}
+
 /** The route to the source identifies the containers' bridge, except while there is no bridge and that route is the default one. */
-function fromContainers({ subnet, external }: Ingress, all: readonly Ingress[]): Rule[] {
+function fromContainers({ subnet, external, tunneled }: Ingress, all: readonly Ingress[]): Rule[] {
   const source = within(subnet);
   const spoofed = all
     .filter(({ network }) => familyOf(network) === familyOf(subnet))
@@ -87,6 +107,7 @@ function fromContainers({ subnet, external }: Ingress, all: readonly Ingress[]):
   const discovery = { source: within("fe80::/10"), destination: source, icmpv6: true } as const;
   return [
     ...spoofed,
+    ...partsWithin(subnet, tunneled).map((part) => dropSource(part, external)),
     rule(`containers in ${subnet}`, { source, reversePath: true }, "return"),
     ...(familyOf(subnet) === "ip6" ? [rule(`neighbour discovery in ${subnet}`, discovery, "return")] : []),
   ];

@@ -40,32 +40,43 @@ export function tunnelsOf(
 ): Tunnel[] {
   const { backend, ipv6 } = config;
   if (backend.type !== "wireguard") return [];
+  const known = [...hosts];
+  const tunnel = (family: Family, network: PrefixText): Tunnel => ({
+    device: wireguardDeviceName(backend, family),
+    ranges: overlayRanges(config, family, external, known),
+    subnet: subnets.find((subnet) => isWithin(subnet, network)) ?? null,
+    external: external.name,
+  });
+  return [
+    tunnel("ipv4", formatPrefix(config.network)),
+    ...(ipv6 ? [tunnel("ipv6", formatPrefix6(ipv6.network))] : []),
+  ];
+}
+
+/** The addresses of a network that belong to the overlay alone: not those of the external link or of `hosts`. */
+export function overlayRanges(
+  config: NetworkConfig,
+  family: Family,
+  external: Pick<ExternalInterface, "neighbourhood" | "addresses">,
+  hosts: readonly AddressText[],
+): PrefixText[] {
+  const pool: Pool = family === "ipv4" ? config : config.ipv6!;
+  const network = family === "ipv4" ? formatPrefix(config.network) : formatPrefix6(config.ipv6!.network);
   const addresses = [...Object.values(external.addresses), ...hosts].filter((address) => address !== null);
   const exempt = [...external.neighbourhood, ...addresses.map(hostPrefix)];
-  const tunnel = (family: Family, network: PrefixText, pool: Pool): Tunnel => {
-    const subnetSize = 1n << BigInt(widths[family] - pool.subnetLength);
-    const [start, first] = [BigInt(pool.network.address), BigInt(pool.subnetMin)];
-    const end = BigInt(pool.subnetMax) + subnetSize;
-    const networkEnd = start + (1n << BigInt(widths[family] - pool.network.length));
-    // SubnetMin and SubnetMax may leave part of the network to the hosts themselves, whose traffic must pass.
-    const isShared =
-      first > start + subnetSize ||
-      end < networkEnd ||
-      external.neighbourhood.some((lan) => doOverlap(lan, network));
-    return {
-      device: wireguardDeviceName(backend, family),
-      ranges: exempt.reduce(
-        (ranges, hole) => ranges.flatMap((range) => without(family, range, hole)),
-        isShared ? prefixesBetween(family, first, end) : [network],
-      ),
-      subnet: subnets.find((subnet) => isWithin(subnet, network)) ?? null,
-      external: external.name,
-    };
-  };
-  return [
-    tunnel("ipv4", formatPrefix(config.network), config),
-    ...(ipv6 ? [tunnel("ipv6", formatPrefix6(ipv6.network), ipv6)] : []),
-  ];
+  const subnetSize = 1n << BigInt(widths[family] - pool.subnetLength);
+  const [start, first] = [BigInt(pool.network.address), BigInt(pool.subnetMin)];
+  const end = BigInt(pool.subnetMax) + subnetSize;
+  const networkEnd = start + (1n << BigInt(widths[family] - pool.network.length));
+  // SubnetMin and SubnetMax may leave part of the network to the hosts themselves, whose traffic must pass.
+  const isShared =
+    first > start + subnetSize ||
+    end < networkEnd ||
+    external.neighbourhood.some((lan) => doOverlap(lan, network));
+  return exempt.reduce(
+    (ranges, hole) => ranges.flatMap((range) => without(family, range, hole)),
+    isShared ? prefixesBetween(family, first, end) : [network],
+  );
 }
 
 interface Pool {
@@ -165,7 +176,7 @@ function toContainers({ subnet, ranges, external }: Tunnel): Rule[] {
   ];
 }
 
-function partsWithin(subnet: PrefixText, ranges: readonly PrefixText[]): PrefixText[] {
+export function partsWithin(subnet: PrefixText, ranges: readonly PrefixText[]): PrefixText[] {
   return ranges.some((range) => isWithin(subnet, range))
     ? [subnet]
     : ranges.filter((range) => isWithin(range, subnet));

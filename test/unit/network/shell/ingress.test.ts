@@ -3,6 +3,7 @@ import { test } from "tap";
 import { silent } from "../../../../src/base/ports.ts";
 import { parseFirewall } from "../../../../src/config/firewall.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
+import { isWithin } from "../../../../src/network/core/address.ts";
 import type { Ruleset } from "../../../../src/network/core/firewall/rules.ts";
 import { Firewall } from "../../../../src/network/shell/firewall.ts";
 import { until } from "../../../support/until.ts";
@@ -54,6 +55,29 @@ for (const [backend, accepted] of backends)
     await until(() => sources().length === before.length);
     t.strictSame(sources(), before);
   });
+
+for (const [backend, accepted] of backends)
+  test(`${JSON.stringify(backend)} drops overlay sources on eth0 only if all peers use the tunnel`, async (t) => {
+    const { seen } = await startHost(t, backend, { restrictsIngress: true });
+    const drops = seen.rules!.ingress!.filter(
+      ({ verdict, destination }) => verdict === "drop" && !destination,
+    );
+    const sources = new Set(drops.map(({ input, source }) => `${input} ${source?.prefix}`));
+    // SubnetMax leaves the rest of the network to other machines.
+    t.strictSame([...sources], accepted.length === 1 ? ["eth0 10.5.1.0/24"] : []);
+  });
+
+test("a host whose public IP is inside the overlay's range is not dropped", async (t) => {
+  const { kv, seen } = await startHost(t, { Type: "vxlan" }, { restrictsIngress: true });
+  const dropsHost = (): boolean =>
+    seen.rules!.ingress!.some(
+      ({ verdict, source, destination }) =>
+        verdict === "drop" && !destination && isWithin("10.5.1.77", source!.prefix),
+    );
+  t.ok(dropsHost());
+  await kv.put({ key: key("subnets/10.5.99.0-24"), value: bytes('{"PublicIP":"10.5.1.77"}') });
+  await until(() => !dropsHost());
+});
 
 test("a cluster started with agent run has no such rules", async (t) => {
   const { seen } = await startHost(t, { Type: "vxlan" }, {});

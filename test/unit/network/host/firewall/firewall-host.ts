@@ -27,7 +27,7 @@ const peers = { "10.5.0.0/16": ["10.5.98.0/24"], "fc00:5::/48": ["fc00:5:0:98::/
 const allowFrom = { "10.5.0.0/16": ["192.168.77.10/32"], "fc00:5::/48": ["fc00:77::10/128"] };
 const ingress = (process.argv.includes("secured") ? networks : []).map((each) => ({
   ...{ ...each, external: "wan", link: [], tunnels: ["tunnel"], peerInput: "wan" },
-  ...{ peers: peers[each.network], allowFrom: allowFrom[each.network] },
+  ...{ peers: peers[each.network], allowFrom: allowFrom[each.network], tunneled: [each.network] },
 }));
 firewall.cover("test", {
   networks,

@@ -455,6 +455,7 @@ for (const tool of ["nft", "iptables"]) {
       for (const place of places) place.heardFrom();
       for (const source of [`${lan}9`, ...spoofed])
         for (const destination of [container, gateway, remote]) send(source, destination);
+      for (const source of spoofed) send(source, `${lan}1`);
       send(untunneledPeer, remote);
       t.same(
         [box, host, tunnel].flatMap((place) => place.heardFrom()),
