@@ -12,6 +12,10 @@ export const logLimits = {
 
 export const defaultLines = 100;
 
+/** How long a host waits for journald to store queued lines, and its warning if that was not enough. */
+export const journalWaitMs = 10_000;
+export const journalBehindWarning = "the log is still being written, so its last lines may be missing";
+
 export interface LogLine {
   /** Milliseconds since 1970, by the clock of the unit's host. */
   readonly time: number;

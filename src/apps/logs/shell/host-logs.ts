@@ -2,9 +2,9 @@
 import { AgentError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { type HostRecord, type LogQuery, logLimits } from "../core/records.ts";
+import { type HostRecord, journalBehindWarning, type LogQuery, logLimits } from "../core/records.ts";
 import { covers, type LogTarget } from "../core/target.ts";
-import type { Emit, OpenLogReader } from "./ports.ts";
+import type { Emit, OpenLogReader, ReadLimits } from "./ports.ts";
 
 export interface HostLogsModules {
   /** Null on a host that runs no units. */
@@ -32,20 +32,21 @@ export async function streamHostLogs(
 ): Promise<void> {
   const reader = openReader?.(target, query.since, query.system === true);
   let lastProblem = "";
-  const sendBatch = async (limits: { lines: number; bytes: number }, isBacklog: boolean): Promise<void> => {
+  const sendBatch = async (limits: ReadLimits, isBacklog: boolean): Promise<void> => {
     try {
-      const { lines = [], isCut = false } = (await reader?.read(limits)) ?? {};
+      const { lines = [], isCut = false, isBehind } = (await reader?.read(limits)) ?? {};
       if (isCut && !isBacklog)
         await emit({ warning: "lines were skipped, because they are written faster than they can be sent" });
       else if (isCut && lines.length < limits.lines) await emit({ warning: backlogCutWarning });
       for (const line of lines) await emit(line);
+      if (isBehind) await emit({ warning: journalBehindWarning });
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
       if (error.message !== lastProblem) await emit({ warning: error.message });
       lastProblem = error.message;
     }
   };
-  await sendBatch({ lines: query.lines, bytes: logLimits.backlogBytes }, true);
+  await sendBatch({ lines: query.lines, bytes: logLimits.backlogBytes, waits: !query.follow }, true);
   await emit({ caughtUp: true });
   for (let interval = 1; query.follow; interval++) {
     await sleep(clock, pollMs);

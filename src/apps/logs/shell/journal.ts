@@ -7,11 +7,12 @@ import type { Clock } from "../../../base/ports.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { Commands } from "../../../host/command/commands.ts";
+import { CommandError } from "../../../host/command/errors.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type JournalEntry, journalFields, parseJournalEntry } from "../core/journal-entry.ts";
-import type { LogLine } from "../core/records.ts";
+import { journalWaitMs, type LogLine } from "../core/records.ts";
 import type { LogTarget } from "../core/target.ts";
-import type { LogBatch, LogReader } from "./ports.ts";
+import type { LogBatch, LogReader, ReadLimits } from "./ports.ts";
 
 export interface JournalModules {
   readonly commands: Pick<Commands, "run">;
@@ -28,6 +29,8 @@ interface Scan extends LogBatch {
 const timeoutMs = 30_000;
 /** Room for the entries of a few starts and stops. */
 const spareEntries = 100;
+/** An entry has the time at which journald stored it, so a log whose newest entry is older than this has no queue. */
+const activeMs = 10_000;
 
 export class JournalReader implements LogReader {
   readonly #target: LogTarget;
@@ -51,18 +54,35 @@ export class JournalReader implements LogReader {
     this.#modules = modules;
   }
 
+  async read(limits: ReadLimits): Promise<LogBatch> {
+    let scan = await this.#scan(limits);
+    let isBehind = false;
+    if (limits.waits && scan.newest && this.#modules.clock.wallMs() - scan.newest.time < activeMs) {
+      isBehind = !(await this.#sync());
+      scan = await this.#scan(limits);
+    }
+    const { lines, isCut, newest } = scan;
+    if (newest) [this.#cursor, this.#since] = [newest.cursor, newest.time];
+    return { lines, isCut, ...(isBehind && { isBehind }) };
+  }
+
   /** journalctl cannot exclude entries, so it is run again for more if too many were left out. */
-  async read(limits: { readonly lines: number; readonly bytes: number }): Promise<LogBatch> {
+  async #scan(limits: ReadLimits): Promise<Scan> {
     for (let count = limits.lines + spareEntries; ; count *= 8) {
       const output = await this.#newestEntries(count, limits.bytes);
-      const { lines, isCut, newest, entries } = await runSliced(
-        this.#parse(output, limits.lines),
-        4,
-        this.#modules.clock,
-      );
-      if (!isCut && entries === count && limits.lines > 0) continue;
-      if (newest) [this.#cursor, this.#since] = [newest.cursor, newest.time];
-      return { lines, isCut };
+      const scan = await runSliced(this.#parse(output, limits.lines), 4, this.#modules.clock);
+      if (scan.isCut || scan.entries !== count || limits.lines === 0) return scan;
+    }
+  }
+
+  /** journald responds once it has no more input. False if that takes too long. */
+  async #sync(): Promise<boolean> {
+    try {
+      await this.#modules.commands.run("journalctl", ["--sync"], { timeoutMs: journalWaitMs });
+      return true;
+    } catch (error) {
+      if (error instanceof CommandError && error.code === "command.timeout") return false;
+      throw error;
     }
   }
 

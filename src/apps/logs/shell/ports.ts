@@ -8,12 +8,21 @@ export interface LogBatch {
   readonly lines: readonly LogLine[];
   /** Older lines were left out because of `bytes` or the line limit. */
   readonly isCut: boolean;
+  /** Newer lines may still be queued, although the reader has waited for them. */
+  readonly isBehind?: true;
+}
+
+export interface ReadLimits {
+  readonly lines: number;
+  readonly bytes: number;
+  /** Waits a while for lines that a program has written and the log does not have yet. */
+  readonly waits?: boolean;
 }
 
 /** A position in the logs of one host. */
 export interface LogReader {
   /** The newest lines written since the previous call, from at most about `bytes` of log. Rejects with AgentError. */
-  read(limits: { readonly lines: number; readonly bytes: number }): Promise<LogBatch>;
+  read(limits: ReadLimits): Promise<LogBatch>;
 }
 
 export type OpenLogReader = (target: LogTarget, since: number, system: boolean) => LogReader;

@@ -7,6 +7,7 @@ import { isHostUnit, JournalReader } from "../../../../src/apps/logs/shell/journ
 import { LogFilesReader } from "../../../../src/apps/logs/shell/log-files.ts";
 import type { LogReader } from "../../../../src/apps/logs/shell/ports.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
+import { CommandError } from "../../../../src/host/command/errors.ts";
 
 const target = { service: "web" };
 
@@ -128,4 +129,32 @@ test("journal: the program's output is found behind the messages of systemd and 
     );
   t.strictSame(await read(readerOf(false), 5), ["FATAL", "Failed to load environment files"]);
   t.strictSame(await read(readerOf(true), 1), ["cut", "container died"]);
+});
+
+test("journal: a read waits for the queued lines of an active log", async (t) => {
+  for (const [ageMs, waits, timesOut, text, isBehind] of [
+    [0, true, false, "FATAL", undefined],
+    [0, true, true, "35892", true],
+    [0, false, false, "35892", undefined],
+    [60_000, true, false, "35892", undefined],
+  ]) {
+    const entry = {
+      __CURSOR: "c",
+      __REALTIME_TIMESTAMP: `${(Date.now() - ageMs) * 1000}`,
+      UNIT: "web@1.service",
+      MESSAGE: "35892",
+    };
+    const run = async (_program: string, flags: readonly string[]) => {
+      if (flags.includes("--sync") && timesOut)
+        throw new CommandError("timed out", { code: "command.timeout" });
+      if (flags.includes("--sync")) entry.MESSAGE = "FATAL";
+      return { output: `${JSON.stringify(entry)}\n`, errors: "" };
+    };
+    const reader = new JournalReader(
+      { target, since: 0 },
+      { commands: { run }, isHostUnit: () => false, clock: systemClock },
+    );
+    const batch = await reader.read({ lines: 5, bytes: 1000, waits });
+    t.strictSame([batch.lines[0].text, batch.isBehind], [text, isBehind]);
+  }
 });
