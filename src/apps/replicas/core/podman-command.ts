@@ -56,6 +56,8 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     hasOwnCgroup(host) && "--pids-limit=0",
     // The agent runs the image's check itself.
     "--no-healthcheck",
+    // podman would treat a command such as /sbin/init as systemd, and pass on the host's proxy variables with their passwords.
+    ...(settings.runtime ? ["--systemd=false", "--http-proxy=false"] : []),
     // These two are Docker's values. podman's own would overwrite the setting of the namespace.
     isOverlay && "--sysctl=net.ipv4.ping_group_range=0 2147483647",
     !settings.volumes.some(({ target }) => /^\/dev(\/shm)?\/?$/.test(target)) && `--shm-size=${64 * 2 ** 20}`,

@@ -159,3 +159,8 @@ test("the start timeout is ours, unless the file has one", async (t) => {
   t.equal(timeoutOf("TimeoutStartSec=7\n", {}), "7");
   t.notMatch(render("", { container }), /podman rm .*--time/, "podman 3.4 has no rm --time");
 });
+
+test("podman's systemd mode and proxy variables are off, except for a version of an earlier release", async (t) => {
+  t.match(render("", { container, runtime: 2 }), /--systemd=false.* --http-proxy=false/);
+  t.notMatch(render("", { container }), /--systemd|--http-proxy/);
+});
