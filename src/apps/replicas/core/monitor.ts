@@ -26,9 +26,11 @@ const never = Number.POSITIVE_INFINITY;
 const fastCheckMs = 100;
 /** An exec check starts a process. */
 const fastExecCheckMs = 250;
-/** The first checks follow each other closely. They slow down after this time, and to their interval after `startingMs`. */
+/** The first checks follow each other closely. They slow down after this time, and again after `startingMs`. */
 const fastForMs = 10_000;
 const startingMs = 120_000;
+/** Until a check has passed, a long interval must not delay the next one beyond the rollout's deadline. */
+const slowCheckMs = 5000;
 /** Without a check, a process must run this long to be healthy: at first, and after a failure. */
 const settleMs = 200;
 const recoverMs = 5000;
@@ -318,7 +320,8 @@ export class ReplicaMonitor {
     const { health } = this.#options;
     const intervalMs = health?.intervalMs ?? 1000;
     const ageMs = now - (this.#runningSince ?? now);
-    if (this.#hasPassed || ageMs > startingMs) return intervalMs;
+    if (this.#hasPassed) return intervalMs;
+    if (ageMs > startingMs) return Math.min(intervalMs, slowCheckMs);
     const fastMs = health?.probe.type === "exec" ? fastExecCheckMs : fastCheckMs;
     return Math.min(intervalMs, ageMs < fastForMs ? Math.min(fastMs, fastMs / 5 + ageMs / 2) : 4 * fastMs);
   }

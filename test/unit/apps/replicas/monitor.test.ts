@@ -176,3 +176,11 @@ test("the result of a job", async (t) => {
     t.equal(job.launches.length, 1);
   }
 });
+
+test("a long interval does not delay the first success of a slow starter", async (t) => {
+  const replica = new Replica({ health: { ...http, intervalMs: 300_000 } });
+  replica.checkProblem = "refused";
+  t.equal(replica.runUntil(150_000).health, "starting");
+  replica.checkProblem = null;
+  t.equal(replica.runUntil(155_000).health, "healthy");
+});
