@@ -222,6 +222,8 @@ export class ReplicaMonitor {
 
   /** The `stop` action has finished. */
   stopped(now: number): void {
+    if (this.#hasWaited && this.#cause)
+      this.#cause = { problem: `restarted after failed health checks; ${this.#cause.problem}` };
     this.#enter("waiting");
     this.#isRelaunch = true;
     this.#launchAt = now + (this.#hasWaited ? 0 : this.#backoffMs());

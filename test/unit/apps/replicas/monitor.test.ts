@@ -184,3 +184,12 @@ test("a long interval does not delay the first success of a slow starter", async
   replica.checkProblem = null;
   t.equal(replica.runUntil(155_000).health, "healthy");
 });
+
+test("a restart after failed checks is reported until a check passes", async (t) => {
+  const replica = new Replica({ health: { ...http, startPeriodMs: 0 } });
+  replica.checkProblem = "500";
+  for (const time of [17_000, 35_000])
+    t.equal(replica.runUntil(time).problem, "restarted after failed health checks; 500");
+  replica.checkProblem = null;
+  t.equal(replica.runUntil(36_000).problem, undefined);
+});
