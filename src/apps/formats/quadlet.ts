@@ -77,6 +77,12 @@ const readers: Readonly<Record<string, (value: string, spec: SpecWriter, section
   },
 };
 
+/** Quadlet reads these as lists, in which quotes belong to the items. */
+const listKeys: readonly string[] = [
+  ...["Exec", "Environment", "EnvironmentFile", "Network", "PublishPort", "Volume", "Secret"],
+  ...containerOptions.filter(({ isList }) => isList).map(({ quadlet }) => quadlet),
+];
+
 export const containerKeys: readonly string[] = Object.keys(readers);
 
 export const containerKeyAdvice: Readonly<Record<string, string>> = {
@@ -88,10 +94,13 @@ export const containerKeyAdvice: Readonly<Record<string, string>> = {
 };
 
 export function readContainerSection(
-  options: readonly LocatedOption[],
+  written: readonly LocatedOption[],
   draft: Draft,
   problems: Problems,
 ): void {
+  const options = written.map((option) =>
+    listKeys.includes(option.name) ? option : { ...option, value: unquoted(option.value) },
+  );
   const { file } = draft.position;
   const section: Section = { file, lastValue: (key) => options.findLast(({ name }) => name === key)?.value };
   if (section.lastValue("Image") === undefined)
@@ -102,6 +111,11 @@ export function readContainerSection(
     const origin = { file, line, key: `${name}=` };
     problems.attempt(origin, () => readers[name]!(literal(value), draft.at(origin), section));
   }
+}
+
+/** Removes one enclosing pair of double quotes. In `"/bin/check" "a b"`, the first quote encloses only a word. */
+function unquoted(value: string): string {
+  return /^"[^"]*[^"\\\s]"\s/.test(value) ? value : value.replace(/^"(.*)"$/s, "$1");
 }
 
 /** Quadlet passes values through ExecStart=, where systemd expands them. Here nothing does. */

@@ -113,6 +113,9 @@ test("each key sets its field", async (t) => {
       { health: { probe: shell("curl -f localhost || exit 1") } },
     ],
     [quadlet('HealthCmd=["CMD", "true"]'), { health: { probe: { command: ["true"] } } }],
+    [quadlet('HealthCmd="test -d /tmp || exit 1"'), { health: { probe: shell("test -d /tmp || exit 1") } }],
+    [quadlet('HealthCmd="/bin/check" "a b"'), { health: { probe: shell('"/bin/check" "a b"') } }],
+    [quadlet('User="1000"\nGroup="50"\nExec="a b"'), { container: { user: "1000:50", command: ["a b"] } }],
     [quadlet("Notify=true"), { health: { probe: { type: "notify" } } }],
     [
       compose(`command: a 'b\\c' "d \\" e" f\\ g ''`),
