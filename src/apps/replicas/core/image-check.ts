@@ -8,15 +8,23 @@ const defaultMs = 30_000;
 /** Docker Compose never restarts an unhealthy container, so many images have no start period although they start slowly. */
 const startPeriodMsMin = 60_000;
 
-/** `declared` is the `Healthcheck` of the image's configuration, with durations in nanoseconds. Null if the replica does not use it. */
-export function imageCheckOf(declared: unknown, settings: ReplicaSettings): HealthCheck | null {
+/**
+ * `declared` and `shell` are the `Healthcheck` and `Shell` of the image's configuration, with durations in nanoseconds. Null if the
+ * replica does not use the check.
+ */
+export function imageCheckOf(
+  declared: unknown,
+  settings: ReplicaSettings,
+  shell?: unknown,
+): HealthCheck | null {
   const { disabled, ...overrides } = settings.imageHealth ?? {};
   if (!settings.runtime || settings.health || settings.mode === "job" || disabled) return null;
   const fields = (declared ?? {}) as Readonly<Record<string, unknown>>;
   const [form, ...words] = Array.isArray(fields.Test) ? fields.Test.map(String) : [];
   if (words.length === 0 || (form !== "CMD" && form !== "CMD-SHELL")) return null;
+  const shellWords = Array.isArray(shell) && shell.length > 0 ? shell.map(String) : ["/bin/sh", "-c"];
   return {
-    probe: { type: "exec", command: form === "CMD" ? words : ["/bin/sh", "-c", words.join(" ")] },
+    probe: { type: "exec", command: form === "CMD" ? words : [...shellWords, words.join(" ")] },
     intervalMs: within(Number(fields.Interval) / 1e6 || defaultMs, 100, hourMs),
     timeoutMs: within(Number(fields.Timeout) / 1e6 || defaultMs, 100, hourMs),
     retries: within(Number(fields.Retries) || 3, 1, 100),

@@ -42,12 +42,10 @@ export async function fetchImage(
   if (found === null) return { problem: `failed to inspect image ${image}; remove it with podman rmi` };
   const declared = Object.keys(found.Config?.Volumes ?? {});
   const paths = [...declared, ...(await missingWorkingDirectory(unit, found, host.commands))];
+  const stored = await storedConfig(found).catch(() => null);
   return {
     imageVolumes: uncoveredPaths(paths, settings.volumes).map((path) => imageVolumeOf(name, path, host)),
-    imageCheck: imageCheckOf(
-      found.Healthcheck ?? (await storedHealthcheck(found).catch(() => null)),
-      settings,
-    ),
+    imageCheck: imageCheckOf(found.Healthcheck ?? stored?.Healthcheck, settings, stored?.Shell),
   };
 }
 
@@ -58,16 +56,14 @@ async function inspect(image: string, commands: Commands): Promise<Inspection | 
 }
 
 /**
- * BuildKit writes a HEALTHCHECK into OCI images too, where Docker uses it and podman does not show it. The overlay storage driver keeps
- * the image's configuration in a file that is named after its digest.
+ * BuildKit writes a HEALTHCHECK into OCI images too, where Docker uses it and podman does not show it. Nor does podman show SHELL.
+ * The overlay storage driver keeps the image's configuration in a file that is named after its digest.
  */
-async function storedHealthcheck({ Id, GraphDriver }: Inspection): Promise<unknown> {
+async function storedConfig({ Id, GraphDriver }: Inspection): Promise<Record<string, unknown> | null> {
   const layer = GraphDriver?.Data?.UpperDir;
   if (!layer) return null;
   const path = join(layer, "../../../overlay-images", Id, `=${btoa(`sha256:${Id}`)}`);
-  return (await stat(path)).size > configBytesMax
-    ? null
-    : JSON.parse(await readFile(path, "utf8")).config?.Healthcheck;
+  return (await stat(path)).size > configBytesMax ? null : JSON.parse(await readFile(path, "utf8")).config;
 }
 
 /** Docker creates a missing working directory, and podman refuses to start unless it is on a mount. */

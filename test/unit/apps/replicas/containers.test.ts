@@ -104,3 +104,12 @@ test("errors are explained without being quoted", async (t) => {
   ])
     t.equal(explained("failed", output), text);
 });
+
+test("a HEALTHCHECK in shell form runs in the image's SHELL", async (t) => {
+  const commandOf = (form: string, shell: unknown) =>
+    imageCheckOf({ Test: [form, "ready"] }, { ...settings, runtime: 2 }, shell).probe.command;
+  t.same(commandOf("CMD-SHELL", ["/bin/bash", "-ec"]), ["/bin/bash", "-ec", "ready"]);
+  t.same(commandOf("CMD", ["/bin/bash", "-ec"]), ["ready"]);
+  for (const shell of [undefined, [], "bash"])
+    t.same(commandOf("CMD-SHELL", shell), ["/bin/sh", "-c", "ready"]);
+});
