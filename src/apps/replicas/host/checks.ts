@@ -42,7 +42,8 @@ export async function checkHealth(
           probe.type === "http" ? probe.path : null,
           timeoutMs,
         ).then((problem) => (problem === null ? null : { problem }));
-  return failure && { ...failure, problem: `${probe.type} health check failed: ${failure.problem}` };
+  const check = unit.settings.health ? `${probe.type} health check` : "the image's HEALTHCHECK";
+  return failure && { ...failure, problem: `${check} failed: ${failure.problem}` };
 }
 
 /** With a `path`, sends a GET request and accepts 2xx and 3xx. A plain socket costs much less CPU than node:http. */

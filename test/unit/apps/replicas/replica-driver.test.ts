@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { test } from "tap";
-import { checkPort } from "../../../../src/apps/replicas/host/checks.ts";
+import { checkHealth, checkPort } from "../../../../src/apps/replicas/host/checks.ts";
 import { ReplicaDriver } from "../../../../src/apps/replicas/host/replica-driver.ts";
 import { settingsOptions } from "../../../../src/apps/spec/replica-unit.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -9,7 +9,7 @@ import { systemClock as clock } from "../../../../src/host/clock.ts";
 import { logLines } from "../../../../src/supervisor/host/log-frame.ts";
 import { serializeUnitFile } from "../../../../src/units/core/unit-file.ts";
 import { until } from "../../../support/until.ts";
-import { exited, Manager, running, settings } from "./sample.ts";
+import { container, exited, Manager, running, settings } from "./sample.ts";
 
 const name = "web@1.service";
 const textOf = (changes: object) =>
@@ -193,4 +193,13 @@ test("an out-of-memory kill is told from another SIGKILL", async (t) => {
       });
       t.match(agent.state.problem, problem);
     });
+});
+
+test("a failed check says if it is the image's", async (t) => {
+  const health = { probe: { type: "exec", command: ["ready"] }, timeoutMs: 1000 };
+  const unit = { name, settings: { ...settings, container }, files: { containerPid: t.testdir() } };
+  const commands = { run: async () => ({ status: 1, output: "", errors: "" }) };
+  t.match(await checkHealth(unit, health, null, { commands }), {
+    problem: "the image's HEALTHCHECK failed: exited with status 1",
+  });
 });
