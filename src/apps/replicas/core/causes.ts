@@ -8,7 +8,14 @@ export interface Cause {
   readonly cannotStart?: true;
 }
 
+/** A unit's state, with what the host knows about its last run. */
+export interface RunState extends SystemdState {
+  /** podman created the container, so status 125 is the program's own. */
+  readonly wasCreated?: boolean;
+}
+
 export interface Workload {
+  readonly unit: string;
   readonly isContainer: boolean;
   readonly memoryBytes: number | null;
 }
@@ -81,8 +88,8 @@ const knownErrors: readonly (readonly [RegExp, string])[] = [
 
 /** Why a unit has ended. */
 export function exitCause(
-  { exitStatus, result }: SystemdState,
-  { isContainer, memoryBytes }: Workload,
+  { exitStatus, result, wasCreated }: RunState,
+  { unit, isContainer, memoryBytes }: Workload,
 ): Cause {
   if (result === "oom-kill")
     return {
@@ -93,12 +100,17 @@ export function exitCause(
   if (result) return results[result];
   if (exitStatus === undefined)
     return { problem: "failed to start; check its ExecStartPre= commands and conditions", cannotStart: true };
-  const setup = (isContainer ? podmanStatuses : systemdStatuses)[exitStatus];
+  const setup = wasCreated ? undefined : (isContainer ? podmanStatuses : systemdStatuses)[exitStatus];
   const meaning = setup ?? commonStatuses[exitStatus];
+  const hint = exitStatus >= 125 && exitStatus <= 127 ? `; ${logHint(unit)}` : "";
   return {
-    problem: `exited with status ${exitStatus}${meaning ? ` (${meaning})` : ""}`,
+    problem: `exited with status ${exitStatus}${meaning ? ` (${meaning})` : ""}${hint}`,
     ...(setup && { cannotStart: true }),
   };
+}
+
+export function logHint(unit: string): string {
+  return `see agent logs ${unit.replace(/\.service$/, "")}`;
 }
 
 /** What a started unit is waiting for; null once its program runs. */

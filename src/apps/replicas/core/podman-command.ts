@@ -19,6 +19,9 @@ const containerMemoryBytesMin = 6 * 2 ** 20;
 const saveMemoryEvents =
   'exec 2>/dev/null; group=$(sed -n s/^0:://p /proc/self/cgroup | sed "s,/[.]control$,,"); cat "/sys/fs/cgroup$group/memory.events" >"$0"; true';
 
+/** Renames the file $0 to $1. If $0 is missing, so is $1 afterwards. */
+const movePid = 'mv -f "$0" "$1" 2>/dev/null || rm -f "$0" "$1"';
+
 /** podman stays in the foreground, so the container's output and exit status are the unit's. */
 export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): Line[] {
   const name = containerNameOf(unit.name);
@@ -28,7 +31,10 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
     ["ExecStop", `-${podman(["stop", "--ignore", `--time=${graceSeconds}`, name], true)}`],
     ["ExecStopPost", `-sh -c ${argument(saveMemoryEvents)} ${argument(unit.files.memoryEvents)}`],
     ["ExecStopPost", `-${podman(["rm", "--force", "--ignore", name], true)}`],
-    ["ExecStopPost", `-rm -f ${argument(unit.files.containerPid)}`],
+    [
+      "ExecStopPost",
+      `-sh -c ${argument(movePid)} ${argument(unit.files.containerPid)} ${argument(unit.files.endedPid)}`,
+    ],
     ["TimeoutStopSec", `${graceSeconds + 10}`],
   ];
   if (host.driver === "systemd") lines.push(["Delegate", "yes"]);

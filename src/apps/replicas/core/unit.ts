@@ -19,6 +19,8 @@ export interface RunFiles {
   readonly hosts: string;
   readonly containerResolver: string;
   readonly containerPid: string;
+  /** `containerPid` after the container has ended. Missing if podman did not create one. */
+  readonly endedPid: string;
   readonly memoryEvents: string;
 }
 
@@ -70,6 +72,7 @@ export function runFilesOf(runDirectory: string, unit: string): RunFiles {
     resolver: `${directory}/resolver/resolv.conf`,
     secrets: `${directory}/secrets`,
     containerPid: `${directory}/container.pid`,
+    endedPid: `${directory}/ended.pid`,
     etcDirectory: `${directory}/etc`,
     hosts: `${directory}/etc/hosts`,
     containerResolver: `${directory}/etc/resolv.conf`,

@@ -3,7 +3,7 @@ import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { explained } from "../core/causes.ts";
+import { explained, logHint } from "../core/causes.ts";
 import { embeddedLogDirectory } from "./open-driver.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
@@ -39,7 +39,7 @@ export class FailureLog {
         ),
       );
     }
-    return `${failure.problem}; see agent logs ${unit.replace(/\.service$/, "")}`;
+    return `${failure.problem}; ${logHint(unit)}`;
   }
 }
 

@@ -6,6 +6,7 @@ import type { FoundUnit } from "../../../units/core/driver.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type SystemdState, sameState, unknownState } from "../../../units/core/state.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
+import type { RunState } from "../core/causes.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
 import { containerNameOf, type ReplicaUnit, serviceOption } from "../core/unit.ts";
@@ -20,7 +21,7 @@ import type { JobRecord, ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 import { FailureLog, failureOf, oneLine } from "./replica-log.ts";
 import { ReplicaResources } from "./resources.ts";
-import { fetchSecrets, prepareFiles, ranOutOfMemory } from "./run-files.ts";
+import { createdContainer, fetchSecrets, prepareFiles, ranOutOfMemory } from "./run-files.ts";
 
 const problemLengthMax = 500;
 const removalTimeoutMs = 60_000;
@@ -56,6 +57,7 @@ export class Replica implements LocalReplica {
     const { mode, health, healthyForMs, container, memoryBytes } = unit.settings;
     const restartsEnded = (serviceOption(unit, "Restart") ?? "always") === "always";
     this.#monitor = new ReplicaMonitor({
+      unit: unit.name,
       isJob: mode === "job",
       health,
       healthyForMs,
@@ -112,7 +114,7 @@ export class Replica implements LocalReplica {
     this.#resources.adopt(found);
     this.#isStarted = found.launched;
     this.#order = this.#job?.order ?? found.order;
-    const state = this.#withMemoryResult(found.state);
+    const state = this.#withRunFacts(found.state);
     this.#monitor.observe(state, now);
     if (this.#job?.result) this.#monitor.finish(this.#job.result);
     else if (found.launched || this.#job)
@@ -166,7 +168,7 @@ export class Replica implements LocalReplica {
   }
 
   observe(state: SystemdState): void {
-    this.#monitor.observe(this.#withMemoryResult(state), this.#host.clock.now());
+    this.#monitor.observe(this.#withRunFacts(state), this.#host.clock.now());
     this.#advance();
   }
 
@@ -206,7 +208,8 @@ export class Replica implements LocalReplica {
     this.#timer?.cancel();
   }
 
-  #withMemoryResult(state: SystemdState): SystemdState {
+  #withRunFacts(state: SystemdState): RunState {
+    if (state.exitStatus === 125) return { ...state, wasCreated: createdContainer(this.#unit) };
     return state.exitStatus && ranOutOfMemory(this.#unit) ? { ...state, result: "oom-kill" } : state;
   }
 

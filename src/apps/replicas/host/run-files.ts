@@ -50,7 +50,8 @@ export async function prepareFiles(
   const reader = driver === "embedded" ? owner : null;
   await mkdir(runDirectory, { recursive: true, mode: 0o711 });
   await mkdir(files.directory, { recursive: true, mode: reader ? 0o711 : 0o700 });
-  for (const path of [files.containerPid, files.memoryEvents]) await rm(path, { force: true });
+  for (const path of [files.containerPid, files.endedPid, files.memoryEvents])
+    await rm(path, { force: true });
   if (secrets.size > 0) {
     if (!memoryFileSystems.includes((await statfs(files.directory)).type))
       return `secrets are only written to memory; mount a tmpfs on ${dirname(runDirectory)}`;
@@ -69,6 +70,11 @@ export function ranOutOfMemory({ files }: ReplicaUnit): boolean {
   } catch {
     return false;
   }
+}
+
+/** Whether podman created a container in the unit's last run. */
+export function createdContainer({ files }: ReplicaUnit): boolean {
+  return existsSync(files.containerPid) || existsSync(files.endedPid);
 }
 
 /** Gives the files that a container can write a tmpfs of their own, so that it cannot fill the host's /run. On a disk, they stay unlimited, as in Docker. */

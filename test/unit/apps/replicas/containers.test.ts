@@ -1,7 +1,7 @@
 /** The decisions that make a container behave as under Docker. test/lab/docker.test.ts runs them on real hosts. */
 import { test } from "tap";
 import { readServiceFiles } from "../../../../src/apps/formats/read.ts";
-import { explained } from "../../../../src/apps/replicas/core/causes.ts";
+import { exitCause, explained } from "../../../../src/apps/replicas/core/causes.ts";
 import { hostsFile } from "../../../../src/apps/replicas/core/hosts-file.ts";
 import { imageCheckOf } from "../../../../src/apps/replicas/core/image-check.ts";
 import { missingFeatures, versionIn } from "../../../../src/apps/replicas/core/requirements.ts";
@@ -112,4 +112,14 @@ test("a HEALTHCHECK in shell form runs in the image's SHELL", async (t) => {
   t.same(commandOf("CMD", ["/bin/bash", "-ec"]), ["ready"]);
   for (const shell of [undefined, [], "bash"])
     t.same(commandOf("CMD-SHELL", shell), ["/bin/sh", "-c", "ready"]);
+});
+
+test("podman's exit statuses point to the log, and a program's own 125 is not podman's", async (t) => {
+  const workload = { unit: "web@1.service", isContainer: true, memoryBytes: null };
+  for (const exitStatus of [125, 126, 127])
+    t.match(exitCause({ exitStatus }, workload).problem, /\); see agent logs web@1$/);
+  t.ok(exitCause({ exitStatus: 125, wasCreated: false }, workload).cannotStart);
+  t.strictSame(exitCause({ exitStatus: 125, wasCreated: true }, workload), {
+    problem: "exited with status 125; see agent logs web@1",
+  });
 });

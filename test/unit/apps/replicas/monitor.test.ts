@@ -23,6 +23,7 @@ class Replica {
 
   constructor(options: object = {}) {
     this.monitor = new ReplicaMonitor({
+      unit: "web@1.service",
       isJob: false,
       health: null,
       healthyForMs: 10_000,
