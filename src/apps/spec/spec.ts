@@ -220,7 +220,7 @@ const service = object(
     publish: list(publishedPort, entriesMax),
     secrets: list(secretUse, entriesMax),
     dependsOn: list(serviceName.example("db"), serviceLimits.servicesPerDeploy).describe(
-      "Services of the same deploy whose rollout must finish first",
+      "Services of the same deploy that must be rolled out and healthy first",
     ),
     schedule: text(/^[ -~]{1,256}$/, "a calendar expression", "daily")
       .nullable()

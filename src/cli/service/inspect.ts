@@ -50,6 +50,7 @@ export const handleStatus: Handler = reading(
       ["Virtual IP", address],
       ["Ports", ports.join(", ") || null],
       ["Rollout", `version ${rollout.version}, ${rollout.phase}, started ${timeText(rollout.startedAt)}`],
+      ["Waits for", service.waitingFor?.join(", ") || null],
       ["Failure", rollout.failure?.reason ?? null],
       ["Next run", timeText(nextRunAt) || null],
       ...warnings.map((warning) => ["Warning", warning] as const),

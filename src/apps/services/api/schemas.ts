@@ -84,6 +84,7 @@ export const status = view<views.ServiceStatus>("Service", {
   address: nullable(text("241.0.0.10", "The virtual IP")),
   ports: list(text("80:8080/tcp")),
   warnings: list(text("port 80 is in use on h2")),
+  waitingFor: optional(list(text("db"), "The dependencies that the rollout waits for")),
   runs: list(
     view<views.JobRun>("JobRun", {
       unit,

@@ -4,6 +4,7 @@ import { diffOf, identityOf, secretChanges } from "../../spec/diff.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { sharesVolume, sharingProblem } from "../../spec/mounts.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
+import { outagesOf } from "./dependencies.ts";
 import {
   assertIdle,
   assertNotDraining,
@@ -227,7 +228,8 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
   const rollout = newRollout(
     cluster,
     peers,
-    dependsOn.some((other) => peers.includes(other)),
+    dependsOn.some((other) => peers.includes(other)) ||
+      (action !== "scale" && outagesOf(version, peers, cluster).length > 0),
   );
   const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
   const known = before ?? { ...firstState(name, target, rollout), nextSerial };

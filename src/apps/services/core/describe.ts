@@ -5,6 +5,7 @@ import { keepsData } from "../../spec/mounts.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { awaitedOutages, awaitedServices } from "./dependencies.ts";
 import { isBusy, nextTick, runLimitMsOf } from "./job.ts";
 import {
   type Cluster,
@@ -109,10 +110,12 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
           `the leader runs a release without the setting ${setting}, and does not manage this service; upgrade all servers`,
       ),
       ...(endpoints ? warningsOf(endpoints, cluster) : []),
+      ...awaitedOutages(state, cluster).map(({ problem }) => `the rollout waits, because ${problem}`),
       ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
       ...imageVolumeWarnings(replicas),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],
+    waitingFor: awaitedServices(state, cluster),
     runs: redactedState(state).runs,
     nextRunAt: schedule ? nextTick(schedule, Math.max(state.lastTick, cluster.wallMs)) : null,
   };

@@ -10,6 +10,7 @@
 import { shortDurationText } from "../../../base/duration.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { converge, type Progress } from "./converge.ts";
+import { awaitedOutages } from "./dependencies.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
 import { isCrashing } from "./moves.ts";
 import { type Cluster, hostName, problemOf, type Replica, stoppingProblem } from "./observe.ts";
@@ -22,6 +23,9 @@ import { stopFirstAdvice } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
 import { stopWithdrawn, updateEndpoints } from "./traffic.ts";
 import { forgetEmptyVolumes, isOnHeldHost, recordVolumes } from "./volume-hosts.ts";
+
+/** The reports of a dependency's replicas do not cause a plan for the services that wait for it. */
+const dependencyPollMs = 500;
 
 export function planService(state: ServiceState, cluster: Cluster, timeline: Timeline): Plan {
   const plan = new Plan(state, cluster, timeline);
@@ -96,7 +100,7 @@ function followPeers(plan: Plan): void {
     fail(plan, failure, failed.rollout.phase === "paused" && rollout.phase !== "waiting");
   } else if (rollout.phase === "waiting") {
     const dependencies = plan.version(target.version)?.spec.dependsOn ?? [];
-    if (!unfinished.some(({ name }) => dependencies.includes(name)))
+    if (!unfinished.some(({ name }) => dependencies.includes(name)) && !awaitsOutage(plan))
       plan.setRollout({ phase: "rolling" }, `dependencies are ready; rolling out version ${target.version}`);
   } else if (rollout.phase === "ready" && unfinished.length === 0) {
     plan.set({
@@ -106,6 +110,18 @@ function followPeers(plan: Plan): void {
     });
     plan.setRollout({ phase: "deployed" }, `version ${target.version} is deployed`);
   }
+}
+
+/** Fails the rollout if a dependency is still down at the deadline. */
+function awaitsOutage(plan: Plan): boolean {
+  const [outage] = awaitedOutages(plan.state, plan.cluster);
+  if (!outage) return false;
+  const { deadlineMs } = plan.version(plan.state.target.version)!.spec.rollout;
+  if (plan.hasLasted("dependencies", plan.state.rollout.id, deadlineMs)) {
+    const reason = `after ${shortDurationText(deadlineMs)}, ${outage.problem}; repair ${outage.service}, or deploy without the dependency`;
+    fail(plan, { reason, unit: outage.unit }, false);
+  } else plan.wakeIn(dependencyPollMs);
+  return true;
 }
 
 function succeed(plan: Plan): void {

@@ -85,6 +85,8 @@ export interface ServiceStatus extends ServiceSummary {
   readonly ports: readonly string[];
   /** Hosts that cannot publish a port or balance, one line each. */
   readonly warnings: readonly string[];
+  /** The dependencies that the rollout waits for. Earlier releases leave it out. */
+  readonly waitingFor?: readonly string[];
   /** Newest first. */
   readonly runs: readonly JobRun[];
   readonly nextRunAt: number | null;

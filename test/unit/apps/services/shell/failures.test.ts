@@ -180,3 +180,36 @@ test("a rollback does not either, but it cancels a rollout", async (t) => {
   await world.pass();
   t.same(["web", "api"].map(world.hostsOf), ["h1", "h1"]);
 });
+
+test("a rollout waits for an unchanged dependency that is down", async (t) => {
+  const world = await servicesWorld(t, { h1: {} });
+  const others = [spec("db"), spec("off", "good", { replicas: 0 }), spec("job", "succeed", { mode: "job" })];
+  const web = (command, more = {}) => spec("web", command, { dependsOn: ["off", "job", "db"], ...more });
+  await world.deploy(...others, web("good"));
+  const db = world.running.get("db@1.service");
+  db.set({ health: "unhealthy", problem: "refused" });
+  await world.pass(500);
+  const cause = /db has no healthy replica \(db@1.service: refused\)/;
+  await world.deploy(...others, web("good 2"));
+  t.match(await world.status("web"), {
+    status: "waiting",
+    version: 1,
+    waitingFor: ["db"],
+    warnings: [cause],
+  });
+  await world.pass();
+  t.match(await world.status("web"), {
+    replicas: [{ unit: "web@1.service" }],
+    rollout: { phase: "rolled-back", failure: { reason: cause, unit: "db@1.service" } },
+  });
+  await world.deploy(...others, web("good", { replicas: 2 }));
+  await world.call("restart", "web");
+  await world.pass();
+  t.match(await world.status("web"), { status: "healthy", version: 3, healthy: 2 }, "these do not wait");
+  await world.deploy(...others, web("good 2"));
+  db.set({ health: "stable" });
+  await world.pass();
+  t.match(await world.status("web"), { status: "healthy", version: 4 });
+  await world.deploy(spec("db", "hang"), spec("web", "good 3", { dependsOn: ["db"] }));
+  t.strictSame((await world.status("web")).waitingFor, ["db"]);
+});

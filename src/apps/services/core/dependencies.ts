@@ -1,0 +1,57 @@
+/** What a rollout in the phase `waiting` waits for. */
+import { withoutProgramOutput } from "../../../units/core/program-output.ts";
+import { type Cluster, problemOf, replicasOf } from "./observe.ts";
+import { goalOf, type ServiceState, type Version } from "./records.ts";
+
+export interface Outage {
+  readonly service: string;
+  /** The replica whose log may explain it. */
+  readonly unit: string | null;
+  readonly problem: string;
+}
+
+/**
+ * The dependencies without a healthy replica, apart from the `peers`, whose rollouts are awaited instead. Only a deployed file waits for
+ * them, because a restart may be the repair.
+ */
+export function outagesOf({ spec, cause }: Version, peers: readonly string[], cluster: Cluster): Outage[] {
+  if (cause !== "deploy") return [];
+  return spec.dependsOn.flatMap((name) => (peers.includes(name) ? [] : (outageOf(name, cluster) ?? [])));
+}
+
+function outageOf(service: string, cluster: Cluster): Outage | null {
+  const state = cluster.catalog.state(service);
+  if (!state || goalOf(state)?.replicas === 0) return null;
+  if (cluster.catalog.goalVersion(state)?.spec.mode !== "service") return null;
+  const replicas = replicasOf(service, cluster);
+  if (replicas.some(({ health }) => health === "healthy" || health === "stable")) return null;
+  const replica = replicas.find((each) => problemOf(each, cluster) !== null);
+  const cause = replica ? ` (${replica.name}: ${withoutProgramOutput(problemOf(replica, cluster)!)})` : "";
+  return {
+    service,
+    unit: replica?.name ?? null,
+    problem: `its dependency ${service} has no healthy replica${cause}`,
+  };
+}
+
+/** A change of the number of replicas does not wait for an outage. */
+export function awaitedOutages({ name, rollout, target, stable }: ServiceState, cluster: Cluster): Outage[] {
+  const version = cluster.catalog.version(name, target.version);
+  if (rollout.phase !== "waiting" || !version || target.version === stable?.version) return [];
+  return outagesOf(version, rollout.peers, cluster);
+}
+
+/** The dependencies whose rollout is unfinished, or that are down. */
+export function awaitedServices(state: ServiceState, cluster: Cluster): string[] {
+  const { name, rollout, target } = state;
+  if (rollout.phase !== "waiting") return [];
+  const isUnfinished = (dependency: string): boolean => {
+    const other = cluster.catalog.state(dependency)?.rollout;
+    return other?.id === rollout.id && other.phase !== "ready" && other.phase !== "deployed";
+  };
+  const dependencies = cluster.catalog.version(name, target.version)?.spec.dependsOn ?? [];
+  return [
+    ...dependencies.filter(isUnfinished),
+    ...awaitedOutages(state, cluster).map(({ service }) => service),
+  ];
+}
