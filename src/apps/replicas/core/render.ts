@@ -51,6 +51,8 @@ function defaultLines(settings: ReplicaSettings, { driver }: RenderHost): Line[]
   if (driver !== "systemd") return lines;
   // More than journald can take. Older versions of systemd read 0 as the host's default, not as unlimited.
   lines.push(["LogRateLimitIntervalSec", "1s"], ["LogRateLimitBurst", "10000000"]);
+  // journald reads these with a unit's first line, and uses the host's limit if the unit has ended by then.
+  if (mode === "job" && settings.runtime) lines.push(["ExecStopPost", "-+timeout 9 journalctl --sync"]);
   if (container) lines.push(["SyslogLevelPrefix", "no"]);
   return lines;
 }

@@ -164,3 +164,9 @@ test("podman's systemd mode and proxy variables are off, except for a version of
   t.match(render("", { container, runtime: 2 }), /--systemd=false.* --http-proxy=false/);
   t.notMatch(render("", { container }), /--systemd|--http-proxy/);
 });
+
+test("a job does not end before journald has read its rate limit", async (t) => {
+  const job = { mode: "job", runtime: 2 };
+  t.match(render(program, job), /^ExecStopPost=.*journalctl --sync$/m);
+  t.notMatch(render(program, job, { driver: "embedded" }), /journalctl/);
+});
