@@ -9,7 +9,7 @@ export interface LeaderCall<Result> {
   readonly locally?: (() => Promise<Result | null>) | undefined;
   /** `url` is the leader's client URL. */
   remotely(url: string): Promise<Result | null>;
-  /** Repeats the call for this long while there is no leader. Default: one attempt. */
+  /** Repeats the call for this long after the first attempt, while there is no leader. Default: one attempt. */
   readonly wait?: { readonly clock: Clock; readonly ms: number };
 }
 
@@ -21,11 +21,13 @@ export async function callLeader<Result>(
   call: LeaderCall<Result>,
 ): Promise<Result | null> {
   const { locally, remotely, wait } = call;
-  const end = wait ? wait.clock.now() + wait.ms : 0;
+  let end: number | undefined;
   for (;;) {
     const leader = await locator.leader();
     const result = leader && (await (leader.self && locally ? locally() : remotely(leader.url)));
     if (result !== null || !wait) return result;
+    // The first attempt may itself have lasted as long as an election.
+    end ??= wait.clock.now() + wait.ms;
     await sleep(wait.clock, retryMs);
     if (wait.clock.now() >= end) return null;
   }

@@ -31,6 +31,13 @@ const writesMax = 16;
 const attemptsMax = 40;
 const retryMs = { refused: 50, failed: 1000 } as const;
 
+/** A change that this leader could not write, and that the next leader may be asked for. */
+export class NotWrittenError extends ServiceError {
+  constructor() {
+    super("services.unavailable", "the leader changed and nothing was written; try again");
+  }
+}
+
 export class Controller implements EngineCompanion {
   readonly #context: EngineContext;
   readonly #modules: ControllerModules;
@@ -116,7 +123,7 @@ export class Controller implements EngineCompanion {
       if (write.isEmpty || (await this.#commit(write))) return result;
       await sleep(this.#modules.clock, retryMs.refused);
     }
-    throw new ServiceError("services.unavailable", "the leader changed and nothing was written; try again");
+    throw new NotWrittenError();
   }
 
   /** False if something that the write was decided on has changed. Resolves when the registry shows it. Errors: KvError. */

@@ -5,7 +5,7 @@ import { callLeader } from "../../../units/shell/call-leader.ts";
 import { PeerHttpError } from "../../../units/shell/peer-http.ts";
 import type { LeaderLocator, PeerHttp } from "../../../units/shell/ports.ts";
 import { ServiceError, type ServiceErrorCode, type SpecLocation } from "../../spec/errors.ts";
-import type { Controller } from "./controller.ts";
+import { type Controller, NotWrittenError } from "./controller.ts";
 
 type Method = (...args: never[]) => Promise<unknown>;
 type Methods<Operations> = { [Name in keyof Operations]: Method };
@@ -26,7 +26,7 @@ export type ForwardedResult =
         readonly at?: SpecLocation;
       };
     }
-  | { readonly elsewhere: true };
+  | { readonly elsewhere: true; readonly problem?: string };
 
 export interface ForwardingModules {
   readonly clock: Clock;
@@ -70,14 +70,18 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
     ...args: Parameters<Operations[Name]>
   ): Promise<Awaited<ReturnType<Operations[Name]>>> {
     const { leader, clock } = this.#modules;
-    const taken = (response: ForwardedResult) => ("elsewhere" in response ? null : response);
+    let problem = "the cluster has no leader; check agent status";
+    const taken = (response: ForwardedResult) => {
+      if (!("elsewhere" in response)) return response;
+      problem = response.problem ?? problem;
+      return null;
+    };
     const response = await callLeader(leader, {
       locally: () => this.perform({ operation, args }).then(taken),
       remotely: (url) => this.#forward(url, { operation, args }).then(taken),
       wait: { clock, ms: leaderWaitMs },
     });
-    if (!response)
-      throw new ServiceError("services.unavailable", "the cluster has no leader; check agent status");
+    if (!response) throw new ServiceError("services.unavailable", problem);
     if ("error" in response)
       throw new ServiceError(response.error.code, response.error.message, response.error.at);
     return response.result as Awaited<ReturnType<Operations[Name]>>;
@@ -98,6 +102,7 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
         );
       return { result: await Reflect.apply(method, operations, args) };
     } catch (error) {
+      if (error instanceof NotWrittenError) return { elsewhere: true, problem: error.message };
       if (error instanceof ServiceError) return { error: { ...error.detail, message: error.message } };
       if (!(error instanceof AgentError)) throw error;
       const message =

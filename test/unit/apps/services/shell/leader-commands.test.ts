@@ -1,0 +1,54 @@
+import { test } from "tap";
+import { NotWrittenError } from "../../../../../src/apps/services/shell/controller.ts";
+import { LeaderCommands } from "../../../../../src/apps/services/shell/leader-commands.ts";
+import { sleep } from "../../../../../src/base/sleep.ts";
+import { KvError } from "../../../../../src/store/errors.ts";
+import { servicesWorld, spec } from "../../../../support/services-world.ts";
+import { VirtualClock } from "../../../../support/virtual-clock.ts";
+
+/** Sends a command through a follower to a leader that runs `attempt` for it. */
+async function forward(attempt) {
+  const clock = new VirtualClock();
+  let attempts = 0;
+  class Operations {
+    async deploy() {
+      return attempt(++attempts, clock);
+    }
+  }
+  const leader = new LeaderCommands("services", {});
+  leader.lead({ isClosed: false }, () => new Operations());
+  const follower = new LeaderCommands("services", {
+    clock,
+    leader: { leader: async () => ({ self: false, url: "http://leader" }) },
+    http: { request: (_url, { body }) => leader.perform(body) },
+  });
+  const outcome = follower.call("deploy").catch((error) => error.message);
+  await clock.pass(20_000, 50);
+  return { outcome: await outcome, attempts };
+}
+
+test("a leader that is deposed during a command says that it wrote nothing", async (t) => {
+  const world = await servicesWorld(t);
+  const deploy = world.call("deploy", [spec("web")], false).catch((error) => error);
+  await world.replaceLeader();
+  t.ok((await deploy) instanceof NotWrittenError);
+});
+
+test("a command that wrote nothing is repeated, also after a slow attempt", async (t) => {
+  const result = await forward(async (attempt, clock) => {
+    if (attempt > 1) return "deployed";
+    await sleep(clock, 6000);
+    throw new NotWrittenError();
+  });
+  t.same(result, { outcome: "deployed", attempts: 2 });
+});
+
+test("it fails with its cause after a few seconds", async (t) => {
+  const { outcome } = await forward(() => Promise.reject(new NotWrittenError()));
+  t.match(outcome, "nothing was written");
+});
+
+test("a write with an unknown outcome is not repeated", async (t) => {
+  const result = await forward(() => Promise.reject(new KvError("kv.timeout", "timed out")));
+  t.match(result, { outcome: "the store did not confirm the request", attempts: 1 });
+});
