@@ -38,7 +38,9 @@ async function environment(directory: string): Promise<string> {
   if (existsSync(done) && (await readFile(done, "utf8")) === wanted && existsSync(python)) return python;
   await rm(directory, { recursive: true, force: true });
   await run("python3", ["-m", "venv", directory]);
-  await run(python, ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r", requirements]);
+  // Most of the installed modules are never imported.
+  const flags = ["--quiet", "--disable-pip-version-check", "--no-compile"];
+  await run(python, ["-m", "pip", "install", ...flags, "-r", requirements]);
   await writeFile(done, wanted);
   return python;
 }
