@@ -91,7 +91,7 @@ test("containers on stock hosts", { skip }, async (t) => {
     onBoth("checked", async (name, host, inside) => {
       await deploy(name, box("Exec=sleep 1000\nHealthStartPeriod=10m", "", "checked"), host);
       const status = await statusWhen(name, ({ replicas }) =>
-        /check failed: exited with status 1;?( see|$)/.test(replicas[0]?.problem),
+        /HEALTHCHECK failed: exited with status 1;?( see|$)/.test(replicas[0]?.problem),
       );
       t.equal(status.healthy, 0);
       await inside("touch /tmp/up");
