@@ -27,6 +27,14 @@ const initWords: Record<Init, string> = {
   reaper: "sleep infinity",
 };
 
+/**
+ * Removes the generators and boot-time units that no test uses. They take most of the CPU time of a boot, and of each reload of systemd,
+ * which every replica causes. It must run after pivot_root, where no symbolic link leads to this machine's files.
+ */
+const trimSystemd = `rm -rf /lib/systemd/system-generators
+find /lib/systemd/system/*.target.wants -type l ! -name '*dbus*' ! -name 'systemd-journal*' ! -name systemd-tmpfiles-setup.service \\
+  ! -name systemd-user-sessions.service ! -name systemd-sysctl.service -delete`;
+
 export interface HostScriptOptions {
   readonly name: string;
   /** 32 hexadecimal digits. */
@@ -76,6 +84,7 @@ mkdir -p old
 pivot_root . old
 umount -l /old
 ${isStock ? "mount --make-rshared /" : ""}
+${!isStock && init === "systemd" ? trimSystemd : ""}
 ip link set lo up
 exec env -i container=lab PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin ${initWords[init]}
 `;
