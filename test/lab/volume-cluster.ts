@@ -89,8 +89,17 @@ export class VolumeCluster {
     return this.#output;
   }
 
+  /**
+   * With this cluster's short TTL, a host counts as not responding after 1.5 s without a report, which happens on a busy machine.
+   * Such a rejection changes nothing, so the command is repeated as the error advises.
+   */
   agent(words: string): Promise<string> {
-    return run(this.server, `agent ${words}`);
+    return until(`agent ${words} finds its hosts up`, () =>
+      run(this.server, `agent ${words}`).catch((error: Error) => {
+        if (!error.message.includes("is down or not responding; try again when it is up")) throw error;
+        return null;
+      }),
+    );
   }
 
   volume(id = "db/data"): Promise<VolumeView> {
