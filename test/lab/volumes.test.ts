@@ -223,10 +223,11 @@ test("volumes", { skip: (await skipReason()) ?? (await imagesSkipReason()) ?? fa
       code: 1,
       stderr: /h5.*space|space.*h5/i,
     });
-    await until(
-      "the partial copy is deleted",
-      async () => (await run(h5, `find ${volumesDir} -type f -size +1`)) === "",
-    );
+    await until("the partial copy is deleted", async () => {
+      // find fails if a directory is deleted while it reads it.
+      const { code, stdout } = await attempt(h5, `find ${volumesDir} -type f -size +1`);
+      return code === 0 && stdout === "";
+    });
     await h5.must(`umount --lazy ${volumesDir}`);
   });
 
