@@ -12,10 +12,11 @@ import {
 } from "../core/records.ts";
 import type { HostCleanup } from "../core/views.ts";
 import { spaceOf } from "../shell/content-store.ts";
+import type { HostRequests } from "../shell/peers.ts";
 import type { ImageHost } from "../shell/ports.ts";
 import type { LocalImages } from "./local-images.ts";
 
-export class HostOperations {
+export class HostOperations implements HostRequests {
   readonly #host: ImageHost;
   readonly #images: LocalImages;
   readonly #cleanup = new SharedRun(() => this.#clean());

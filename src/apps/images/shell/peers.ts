@@ -12,7 +12,6 @@ import {
 } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
 import { ImageError, type ImageErrorCode, statusOfImageError } from "../core/errors.ts";
-import type { HostOperations } from "../host/operations.ts";
 import type { ContentStore } from "./content-store.ts";
 import { bodyOf, type Source, stalled, stallMs } from "./transfer.ts";
 
@@ -36,6 +35,15 @@ export interface PartRequest {
   readonly digest: string;
 }
 
+/** The operations of POST /argosy/v1/host-images/:operation. */
+export interface HostRequests {
+  stored(digests: readonly string[]): Promise<unknown>;
+  probe(image: string): Promise<unknown>;
+  running(replica: { unit: string; image: string }): Promise<unknown>;
+  inventory(_: null): Promise<unknown>;
+  prune(_: null): Promise<unknown>;
+}
+
 const responseBytesMax = 2 ** 20;
 export const queryMs = 4000;
 
@@ -48,10 +56,10 @@ export class Peers {
   }
 
   /** The result comes from another host, and is not validated. */
-  async call<Name extends keyof HostOperations>(
+  async call<Name extends keyof HostRequests>(
     peer: Peer,
     operation: Name,
-    argument: Parameters<HostOperations[Name]>[0],
+    argument: Parameters<HostRequests[Name]>[0],
     timeoutMs = queryMs,
   ): Promise<unknown> {
     const signal = AbortSignal.timeout(timeoutMs);
