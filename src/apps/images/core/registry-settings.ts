@@ -43,6 +43,18 @@ function tablesOf({ registry = [], registries = {} }: RegistriesFile): RegistryT
   ];
 }
 
+/** Throws for what podman rejects too. A misread table would skip a block, or send requests to the wrong host. */
+export function assertWellFormed(file: RegistriesFile): void {
+  const isAddress = (text: unknown = ""): boolean => typeof text === "string" && !/:\/\/|\s/.test(text);
+  for (const { prefix, blocked = false, mirror = [], ...table } of tablesOf(file))
+    for (const { location, insecure = false } of [table, ...mirror])
+      if (
+        ![prefix, location].every(isAddress) ||
+        [blocked, insecure].some((flag) => typeof flag !== "boolean")
+      )
+        throw new TypeError("invalid registry table");
+}
+
 function isWithin(path: string, scope: string): boolean {
   if (scope.startsWith("*.")) return path.split("/")[0]!.replace(/:\d+$/, "").endsWith(scope.slice(1));
   return `${path}/`.startsWith(`${scope}/`);

@@ -39,6 +39,11 @@ export function originOf(pin: ImagePin, image: string, version?: Origin["version
   return { name: pin.source === "registry" ? parseImage(image) : null, version };
 }
 
+/** The last byte arrives only after the content was verified and stored. */
+async function awaitStored(content: Content, signal: AbortSignal): Promise<void> {
+  for await (const _ of content.read(Math.max(0, content.size - 1), signal));
+}
+
 /** Methods reject with ImageError. */
 export class ImageCache {
   readonly #host: ImageHost;
@@ -106,7 +111,9 @@ export class ImageCache {
   ): Promise<Buffer> {
     if (wanted.size > imageLimits.documentBytes) throw tooLarge();
     this.#host.store.lease(wanted.digest);
-    return readDocument(this.content(wanted, origin, manifest).read(0, signal));
+    const content = this.content(wanted, origin, manifest);
+    await awaitStored(content, signal);
+    return readDocument(content.read(0, signal));
   }
 
   async document(wanted: Descriptor, origin: Origin, signal?: AbortSignal): Promise<ImageDocument> {
@@ -126,8 +133,7 @@ export class ImageCache {
       const manifest = entry ? await this.document(entry, origin) : root;
       for (const part of manifest.type === "manifest" ? partsOf(manifest) : []) {
         if ((await this.#host.store.sizeOf(part.digest)) !== null) continue;
-        const content = this.content(part, origin, entry?.digest ?? digest);
-        for await (const _ of content.read(Math.max(0, part.size - 1), this.#host.signal));
+        await awaitStored(this.content(part, origin, entry?.digest ?? digest), this.#host.signal);
       }
     }
   }

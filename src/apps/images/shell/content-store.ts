@@ -51,7 +51,7 @@ export class ContentStore {
   readonly garbage = new GarbageMeter();
   readonly #clock: Clock;
   readonly #leases = new Map<string, number>();
-  #prepared: Promise<void> | null = null;
+  #emptied: Promise<void> | null = null;
 
   constructor({ directory, host }: { directory: string; host: string }, clock: Clock) {
     this.directory = directory;
@@ -117,16 +117,16 @@ export class ContentStore {
   /** A new path for temporary files. The first call deletes those of the previous agent. */
   async temporaryPath(): Promise<string> {
     const partial = join(this.directory, "partial");
-    this.#prepared ??= (async () => {
-      await rm(partial, { recursive: true, force: true });
+    this.#emptied ??= rm(partial, { recursive: true, force: true }).catch(() => {});
+    await this.#emptied;
+    try {
+      // Every time, because an operator may delete the directory to free space.
       for (const path of [partial, join(this.directory, "blobs")])
-        await mkdir(path, { recursive: true, mode: 0o700 });
-      for (const path of [".", ".."]) await syncDirectory(join(this.directory, path));
-    })();
-    await this.#prepared.catch((error: unknown) => {
-      this.#prepared = null;
+        if (await mkdir(path, { recursive: true, mode: 0o700 }))
+          for (const parent of [".", ".."]) await syncDirectory(join(this.directory, parent));
+    } catch (error) {
       throw fromDisk(this.host, error);
-    });
+    }
     return join(partial, randomBytes(16).toString("hex"));
   }
 
@@ -138,13 +138,18 @@ export class ContentStore {
   }
 
   async assertSpace(bytes: number): Promise<void> {
-    const { freeBytes, totalBytes } = await spaceOf(this.directory);
+    const { freeBytes, totalBytes } = await spaceOf(this.directory).catch((error) =>
+      Promise.reject(fromDisk(this.host, error)),
+    );
     if (freeBytes - bytes < Math.min(reserveBytes, totalBytes / 10)) throw diskFull(this.host);
   }
 
   /** The stored digests that an image consists of. It is complete if one of its manifests has all its layers. */
   async survey(digest: string, isEntry = false): Promise<{ digests: string[]; isComplete: boolean }> {
-    const document = await this.document(digest);
+    // An index may list something that is no manifest, which must not stop every cleanup.
+    const document = await this.document(digest).catch((error) =>
+      isEntry && hasCode(error, "images.invalid") ? null : Promise.reject(error),
+    );
     if (!document || (isEntry && document.type === "index")) return { digests: [], isComplete: false };
     const digests = [digest];
     if (document.type === "manifest") {
@@ -191,6 +196,7 @@ export class ContentWriter {
   #hash: Hash = createHash("sha256");
   #checkAt = spaceCheckBytes;
   size = 0;
+  wasRewound = false;
 
   constructor(store: ContentStore, path: string, file: FileHandle) {
     this.#store = store;
@@ -221,6 +227,7 @@ export class ContentWriter {
 
   /** Starts again at the first byte. */
   rewind(): void {
+    this.wasRewound ||= this.size > 0;
     this.#hash = createHash("sha256");
     this.size = 0;
   }

@@ -6,7 +6,7 @@ import { createGunzip } from "node:zlib";
 import { AgentError } from "../../../base/errors.ts";
 import { isDigest, repositoryPattern, tagPattern } from "../../spec/image.ts";
 import { hasCode, ImageError, statusOfImageError } from "../core/errors.ts";
-import { imageLimits, parseDocument } from "../core/manifest.ts";
+import { imageLimits, parseDocument, partsOf } from "../core/manifest.ts";
 import {
   type Chunks,
   type ContentStore,
@@ -75,7 +75,8 @@ export class Distribution {
     try {
       await this.#route(exchange);
     } catch (error) {
-      if (request.socket.destroyed) return;
+      // Node takes the socket from a request whose reader has stopped early.
+      if (response.destroyed || response.socket?.destroyed) return;
       const { status, code, message } = rejectionOf(error);
       // The rest of a rejected upload is not read.
       response.writeHead(status, {
@@ -113,9 +114,22 @@ export class Distribution {
     if (reference && isReading) return this.#sendManifest(repository, reference, response);
     if (!reference || request.method !== "PUT")
       throw new Rejection(405, "UNSUPPORTED", "use agent image remove to delete an image");
-    const bytes = await readDocument(body);
-    await this.#destination.putManifest(repository, reference, bytes);
-    created(response, `${base}/manifests`, digestOf(bytes));
+    created(response, `${base}/manifests`, await this.#putManifest(repository, reference, body));
+  }
+
+  async #putManifest(repository: string, reference: string, body: Chunks): Promise<string> {
+    const bytes = await readDocument(body).catch((error) =>
+      Promise.reject(
+        hasCode(error, "images.invalid") ? new Rejection(413, "MANIFEST_INVALID", error.message) : error,
+      ),
+    );
+    await this.#destination.putManifest(repository, reference, bytes).catch(async (error) => {
+      for (const { digest } of hasCode(error, "images.invalid") ? partsOf(parseDocument(bytes)) : [])
+        if ((await this.#destination.sizeOf(digest)) === null)
+          throw new Rejection(400, "MANIFEST_BLOB_UNKNOWN", error.message);
+      throw error;
+    });
+    return digestOf(bytes);
   }
 
   async #sendBlob(digest: string, { request, response }: Exchange): Promise<void> {
@@ -181,14 +195,17 @@ export class Distribution {
   }
 
   async #begin(): Promise<string> {
-    if (this.#uploads.size >= imageLimits.uploads)
+    const writer = await this.#store.writer();
+    // Counted after the wait, during which other uploads may have begun.
+    if (this.#uploads.size >= imageLimits.uploads) {
+      await writer[Symbol.asyncDispose]();
       throw new Rejection(
         429,
         "TOOMANYREQUESTS",
         `${imageLimits.uploads} uploads are in progress; try again later`,
       );
+    }
     const id = randomUUID();
-    const writer = await this.#store.writer();
     const expiry = setTimeout(() => void this.#discard(id), idleUploadMs).unref();
     this.#uploads.set(id, { writer, expiry, isBusy: false });
     return id;
@@ -203,8 +220,11 @@ export class Distribution {
   ): Promise<void> {
     const { writer, expiry } = upload;
     const start = /^(?:bytes[ =])?(\d+)-/.exec(request.headers["content-range"] ?? "")?.[1];
-    if (upload.isBusy || Number(start ?? writer.size) !== writer.size)
+    if (upload.isBusy || Number(start ?? writer.size) !== writer.size) {
+      // The client has not learned the location of this upload, so it cannot continue it.
+      if (request.method === "POST" && !upload.isBusy) await this.#discard(id);
       throw new Rejection(416, "BLOB_UPLOAD_INVALID", `the next chunk must begin at byte ${writer.size}`);
+    }
     upload.isBusy = true;
     try {
       const isCompressed = request.headers["content-encoding"] === "gzip";

@@ -1,4 +1,5 @@
 /** One download into the content store. Any number of readers follow it while it is written, and it ends when the last one leaves. */
+import { crc32 } from "node:zlib";
 import { shortDigest } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import type { Descriptor } from "../core/manifest.ts";
@@ -30,8 +31,12 @@ export class Download {
     return this.#abort.signal.aborted;
   }
 
-  /** The last byte follows only when the digest has been verified. */
-  async *read(offset: number, signal: AbortSignal): AsyncGenerator<Buffer> {
+  /**
+   * The last byte follows only when the digest has been verified. A reader that got bytes from a damaged source fails instead, but only
+   * after the download, so that its next attempt finds the file.
+   */
+  async *read(start: number, signal: AbortSignal): AsyncGenerator<Buffer> {
+    let [offset, checksum] = [start, 0];
     const wake = (): void => this.#notify();
     signal.addEventListener("abort", wake);
     this.#readers++;
@@ -54,14 +59,28 @@ export class Download {
         );
         this.#store.garbage.add(length);
         offset += bytesRead;
+        checksum = crc32(buffer.subarray(0, bytesRead), checksum);
         yield buffer.subarray(0, bytesRead);
       }
+      await this.ended;
       if (this.#outcome !== "stored") throw this.#outcome.error;
+      if (this.#writer!.wasRewound && checksum !== (await this.#storedChecksum(start, offset)))
+        throw mismatch(this.#wanted.digest);
       yield* this.#store.read(this.#wanted.digest, offset);
     } finally {
       signal.removeEventListener("abort", wake);
       if (--this.#readers === 0) this.#abort.abort();
     }
+  }
+
+  async #storedChecksum(start: number, end: number): Promise<number> {
+    let checksum = 0;
+    for await (const chunk of this.#store.read(this.#wanted.digest, start)) {
+      if (start >= end) break;
+      checksum = crc32(chunk.subarray(0, end - start), checksum);
+      start += chunk.length;
+    }
+    return checksum;
   }
 
   async #run(sources: AsyncIterable<Source>): Promise<void> {
@@ -81,19 +100,26 @@ export class Download {
       "images.missing",
       `no reachable host has ${shortDigest(this.#wanted.digest)}; start the hosts that are down, or push the image again`,
     );
-    for await (const source of sources)
+    for await (const source of sources) {
+      let hasForeignBytes = writer.size > 0;
       for (let attempt = 1, reached = writer.size; attempt <= attemptsMax; attempt++) {
         try {
-          return await this.#copy(source, writer);
+          if (writer.size < this.#wanted.size) await this.#copy(source, writer);
+          return await writer.commit(this.#wanted.digest);
         } catch (error) {
           if (this.isAbandoned || hasCode(error, "images.disk") || !(error instanceof ImageError))
             throw error;
           failure = error;
         }
-        if (hasCode(failure, "images.corrupt")) writer.rewind();
-        if (!hasCode(failure, "images.unreachable", "images.stalled") || writer.size === 0) break;
+        if (hasCode(failure, "images.corrupt")) {
+          writer.rewind();
+          // The damage may be in what an earlier source sent.
+          if (!hasForeignBytes) break;
+          [attempt, reached, hasForeignBytes] = [0, 0, false];
+        } else if (!hasCode(failure, "images.unreachable", "images.stalled") || writer.size === 0) break;
         if (writer.size > reached) [attempt, reached] = [0, writer.size];
       }
+    }
     throw failure;
   }
 
@@ -120,7 +146,6 @@ export class Download {
         "images.corrupt",
         `${shortDigest(digest)} is truncated: it has ${writer.size} of ${size} bytes`,
       );
-    await writer.commit(digest);
   }
 
   #notify(): void {

@@ -7,6 +7,7 @@ import { ImageError } from "../core/errors.ts";
 import {
   type AuthFile,
   acceptsUnsigned,
+  assertWellFormed,
   type Endpoint,
   endpointsOf,
   type Login,
@@ -21,7 +22,11 @@ export interface Certificates {
   readonly key?: string;
 }
 
-const textOf = (path: string): Promise<string | null> => readFile(path, "utf8").catch(() => null);
+const textOf = (path: string): Promise<string | null> =>
+  readFile(path, "utf8").then(
+    (text) => text.replace(/^\uFEFF/, ""),
+    () => null,
+  );
 
 async function filesIn(directory: string, extension: string): Promise<string[]> {
   const names = await readdir(directory).catch(() => []);
@@ -50,6 +55,17 @@ export class HostSettings {
     this.environment = environment;
   }
 
+  /** The proxy variables for Node, which ignores an address without a scheme. podman accepts one. */
+  proxies(): NodeJS.ProcessEnv {
+    const variables = Object.entries(this.environment).filter(([name]) => /^(https?|no)_proxy$/i.test(name));
+    return Object.fromEntries(
+      variables.map(([name, value]) => [
+        name,
+        /^no/i.test(name) || !value || value.includes("://") ? value : `http://${value}`,
+      ]),
+    );
+  }
+
   /** Throws ImageError. */
   async endpoints(name: ImageName): Promise<Endpoint[]> {
     const [system, own] = [join(this.#root, "etc/containers"), join(this.#home, ".config/containers")];
@@ -63,7 +79,7 @@ export class HostSettings {
     for (const path of paths) {
       try {
         files.push(parseToml((await textOf(path)) ?? ""));
-        endpointsOf({ registry: "", repository: "", reference: "" }, files);
+        assertWellFormed(files.at(-1)!);
       } catch {
         throw new ImageError("images.unreachable", `${path} is not valid; check it with podman info`);
       }

@@ -208,26 +208,34 @@ export class RegistryClient {
 
   async #send(url: URL, target: Target, { method, headers, signal }: Request): Promise<IncomingMessage> {
     const isSecure = url.protocol === "https:";
-    const proxyEnv = this.#modules.settings.environment;
+    const proxyEnv = this.#modules.settings.proxies();
     const tls = isSecure && {
       secureContext: await this.#secureContext(target),
       rejectUnauthorized: !target.isInsecure,
     };
-    const agent = tls ? new HttpsAgent({ proxyEnv, ...tls }) : new HttpAgent({ proxyEnv });
-    const options = { method, agent, signal, headers: { "user-agent": "argosy", ...headers } };
-    const outgoing = (isSecure ? httpsRequest : httpRequest)(url, options);
-    const timer = setTimeout(() => outgoing.destroy(stalled(target.registry)), this.#silenceMs);
+    // `timeout` closes the connection to a proxy that does not respond to CONNECT.
+    const options = { proxyEnv, timeout: 2 * this.#silenceMs };
+    const silence = new AbortController();
+    const timer = setTimeout(() => silence.abort(), this.#silenceMs);
+    const ended = AbortSignal.any([signal, silence.signal]);
+    const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
+    // Node reports an abort only once the request has a socket, which a proxy can delay.
+    ended.addEventListener("abort", reject);
     try {
-      return await new Promise((resolve, reject) => {
-        outgoing.on("response", resolve).on("error", reject).end();
-        // Node emits no error for a response that switches protocols.
-        outgoing.on("close", () => reject(new Error("no response")));
-      });
+      ended.throwIfAborted();
+      const agent = tls ? new HttpsAgent({ ...options, ...tls }) : new HttpAgent(options);
+      const request = { method, agent, signal: ended, headers: { "user-agent": "argosy", ...headers } };
+      const outgoing = (isSecure ? httpsRequest : httpRequest)(url, request);
+      outgoing.on("response", resolve).on("error", reject).end();
+      // Node emits no error for a response that switches protocols.
+      outgoing.on("close", () => reject(new Error("no response")));
+      return await promise;
     } catch (error) {
       signal.throwIfAborted();
-      throw error instanceof ImageError ? error : unreachable(url, target, error);
+      throw silence.signal.aborted ? stalled(target.registry) : unreachable(url, target, error);
     } finally {
       clearTimeout(timer);
+      ended.removeEventListener("abort", reject);
     }
   }
 
