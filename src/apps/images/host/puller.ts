@@ -4,7 +4,14 @@ import { messageOf } from "../../../base/errors.ts";
 import { explained } from "../../replicas/core/causes.ts";
 import { podmanEnvironment } from "../../replicas/host/programs.ts";
 import type { Failure, ImageFetch, PinnedImages } from "../../replicas/host/replica-host.ts";
-import { type ImageName, type ImagePin, imagesFeature, imageText, parseImage } from "../../spec/image.ts";
+import {
+  type ImageName,
+  type ImagePin,
+  imagesFeature,
+  imageText,
+  parseImage,
+  pushedRepository,
+} from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import {
   entryFor,
@@ -20,7 +27,7 @@ import type { PartRequest } from "../shell/peers.ts";
 import type { ImageHost } from "../shell/ports.ts";
 import { type Source, sendContent, whileOpen } from "../shell/transfer.ts";
 import { type LocalImages, localName } from "./local-images.ts";
-import { openLoopback } from "./loopback.ts";
+import { loopbackRegistry, openLoopback } from "./loopback.ts";
 
 /** For podman while it gets no data from the agent: it is unpacking, or pulling by itself. */
 const podmanMs = 30 * 60_000;
@@ -108,8 +115,10 @@ export class Puller implements PinnedImages {
     const hasRegistry = pin.source === "registry";
     const exact = imageText({ ...name, reference: pin.digest });
     if (hasRegistry && (await this.#images.tag(exact, local))) return null;
-    if (hasRegistry && !(await settings.acceptsUnsigned(name)))
-      return this.#pullDirectly(wanted, transfer.signal);
+    // podman applies its policy to the name that it pulls, and a policy may list the registries that it accepts.
+    const relayed = { ...name, registry: loopbackRegistry, repository: pushedRepository(name) };
+    const accepted = await Promise.all([name, relayed].map((each) => settings.acceptsUnsigned(each)));
+    if (hasRegistry && accepted.includes(false)) return this.#pullDirectly(wanted, transfer.signal);
     try {
       return await this.#pullFromCluster(wanted, transfer);
     } catch (error) {
