@@ -364,7 +364,7 @@ test("images", { skip }, async (t) => {
     await agent("backup run");
     t.match(await agent("backup list"), /^images /m);
     await loseStoredImages([h1, h2]);
-    await until("a server stores it", async () => (await imageOf(pushed)).copies.length > 0);
+    await copiesAre(pushed, "h1,h2");
     await run(h1, `rm -r ${sharedPath}/backups`);
     t.match(await deploy("direct", serviceFile("direct:2", on(h3))), { code: 0 });
     t.same(await served("direct"), ["h3 direct"]);

@@ -102,10 +102,15 @@ export class Copies {
         ...clusterArchitectures(hosts),
       ]);
     }
-    await cache.complete(pin.digest, { name: null }, []).catch(async (error: unknown) => {
-      if (!hasCode(error, "images.missing") || !isInUse || !(await this.#restore(pin.digest))) throw error;
-    });
-    if (!hosts.some(({ id, isServer, isLive }) => isServer && isLive && id !== machineId))
+    const isRestored = await cache.complete(pin.digest, { name: null }, []).then(
+      () => false,
+      async (error: unknown) => {
+        if (hasCode(error, "images.missing") && isInUse && (await this.#restore(pin.digest))) return true;
+        throw error;
+      },
+    );
+    // The other servers would find a restored image only at their next attempt.
+    if (isRestored || !hosts.some(({ id, isServer, isLive }) => isServer && isLive && id !== machineId))
       await pushes.copyElsewhere(pin.digest, hosts);
   }
 
