@@ -44,6 +44,7 @@ export class Updates {
         !cluster ||
         !state ||
         !container ||
+        version.pull === "never" ||
         state.removing ||
         isInProgress(state.rollout.phase) ||
         state.rollout.phase === "paused"

@@ -177,7 +177,7 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
 /** Records the image that a version's replicas already run. Their units stay as they are, so none restarts. */
 export function decidePin(name: string, number: number, image: ImagePin, catalog: Catalog): Edit[] {
   const [state, version] = [stateOf(name, catalog), catalog.version(name, number)];
-  if (!version || version.image || state.removing) return [];
+  if (!version || version.image || version.pull === "never" || state.removing) return [];
   const event = `version ${number} is pinned to the image ${shortDigest(image.digest)}`;
   return [{ state, version: { ...version, image }, event }];
 }

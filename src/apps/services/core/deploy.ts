@@ -181,7 +181,12 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
     identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
   const request = { lookup: facts.images?.get(name), pull: facts.pull?.get(name), isChanged };
   const { pin, hasMoved, warnings } = chooseImage(spec, running, request);
-  const version = { ...unpinned, ...(pin && { image: pin }) };
+  const staysUnpinned = !pin && (request.lookup ? request.pull : running?.pull) === "never";
+  const version: Version = {
+    ...unpinned,
+    ...(pin && { image: pin }),
+    ...(staysUnpinned && { pull: "never" }),
+  };
   const change = { before, diff, warnings, replicas };
   if (!running) return { ...change, version, action: "create" };
   diff.push(...secretChanges(running, version), ...imageChanges(running, version));

@@ -41,6 +41,7 @@ export function chooseImage(
   if (!lookup) return keep();
   if (lookup.type !== "found") {
     const { type, problem } = lookup;
+    if (pull === "never" && isChanged) return { pin: undefined, hasMoved: false, warnings: [] };
     if (problem === null) return keep();
     const canKeep = current !== undefined || (isSameName && !isChanged);
     if (canKeep && pull !== "always") return keep(`did not check for a newer image: ${problem}`);

@@ -42,6 +42,8 @@ export interface Version {
   readonly runtime?: 2;
   /** Without it, each host's podman looks up the name. */
   readonly image?: ImagePin | undefined;
+  /** The operator wants the hosts' own images, so the version never gets `image`. */
+  readonly pull?: "never";
 }
 
 export interface Target {
