@@ -137,7 +137,15 @@ export function isShort({ freeBytes, totalBytes }: { freeBytes: number; totalByt
 /** An update must not repeat an image that failed, or that an operator has rolled back from. */
 export function wasTried(digest: string, state: ServiceState, catalog: Catalog): boolean {
   const stable = state.stable?.version ?? 0;
-  return keptVersions(state, catalog).some(
-    ({ version, image }) => image?.digest === digest && (version >= stable || state.failed.includes(version)),
+  const kept = keptVersions(state, catalog);
+  // A rollback leaves no record, but the next version, such as that of a restart, returns to an earlier image.
+  const wasUndone = (index: number): boolean => {
+    const next = kept[index + 1];
+    if (!next?.image || next.image.digest === digest || next.cause === "auto-update") return false;
+    return kept.slice(0, index).some(({ image }) => image?.digest === next.image!.digest);
+  };
+  return kept.some(
+    ({ version, image }, index) =>
+      image?.digest === digest && (version >= stable || state.failed.includes(version) || wasUndone(index)),
   );
 }

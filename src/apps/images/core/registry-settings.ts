@@ -49,6 +49,7 @@ export function assertWellFormed(file: RegistriesFile): void {
   for (const { prefix, blocked = false, mirror = [], ...table } of tablesOf(file))
     for (const { location, insecure = false } of [table, ...mirror])
       if (
+        mirror.some((each) => !each.location) ||
         ![prefix, location].every(isAddress) ||
         [blocked, insecure].some((flag) => typeof flag !== "boolean")
       )
