@@ -100,9 +100,16 @@ class Archive {
     if (!Array.isArray(Layers))
       throw failure("the archive's manifest.json lists no layers; save the image again");
     const expected = (await this.json<{ rootfs?: { diff_ids?: string[] } }>(Config))?.rootfs?.diff_ids;
+    await this.#pathOf(Config);
+    if (!Array.isArray(expected))
+      throw failure(`${Config} in the archive is not an image's configuration; save the image again`);
+    if (expected.length !== Layers.length)
+      throw failure(
+        `the archive has ${Layers.length} layers, and its configuration lists ${expected.length}; save the image again`,
+      );
     const layers = [];
     for (const [index, name] of Layers.entries()) {
-      const { compression, ...layer } = await this.#pushFile(name, expected?.[index]);
+      const { compression, ...layer } = await this.#pushFile(name, expected[index]);
       layers.push({ mediaType: layerType + compression, ...layer });
     }
     const { digest, size } = await this.#pushFile(Config);
