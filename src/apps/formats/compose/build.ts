@@ -43,6 +43,8 @@ export function readBuild(build: ComposeValue, draft: Draft, project: string): v
     },
   });
   const name = `${project}-${draft.name}`
+    .normalize("NFKD")
+    .replace(/\p{Mark}/gu, "")
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, "-")
     .replace(/^-/, "");
