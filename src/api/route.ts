@@ -90,7 +90,6 @@ export function routesWith<Modules>() {
 export type Tag =
   | "Services"
   | "Volumes"
-  | "Images"
   | "Units"
   | "Network"
   | "Security"

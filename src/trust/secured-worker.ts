@@ -58,7 +58,6 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
     clusterKey: null,
     callLeader,
     machineOf: async () => null,
-    roleOf: () => null,
     hostAddresses: async () => [],
     tls: {
       admit: async (socket, certificate) => revoked.admit(socket, certificate),

@@ -1,7 +1,6 @@
 /** `agent service list`, `status`, `history` and `explain`. */
 
 import { serviceDomain } from "../../apps/spec/endpoints.ts";
-import { shortDigest } from "../../apps/spec/image.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -47,7 +46,6 @@ export const handleStatus: Handler = reading(
       ["Status", mode === "job" ? status : `${status}, ${healthy} of ${wanted} replicas healthy`],
       ["Version", version ?? "none"],
       ["Image", image],
-      ["Digest", service.imageDigest ?? null],
       ["DNS name", address && `${name}.${serviceDomain}`],
       ["Virtual IP", address],
       ["Ports", ports.join(", ") || null],
@@ -55,7 +53,6 @@ export const handleStatus: Handler = reading(
       ["Waits for", service.waitingFor?.join(", ") || null],
       ["Failure", rollout.failure?.reason ?? null],
       ["Next run", timeText(nextRunAt) || null],
-      ...(service.pulls ?? []).map((pull) => ["Pull", pull] as const),
       ...warnings.map((warning) => ["Warning", warning] as const),
     ];
     const parts = [
@@ -102,8 +99,7 @@ export const handleHistory: Handler = reading(
       CREATED: ({ createdAt }) => timeText(createdAt),
       OUTCOME: ({ outcome }) => outcome,
       CAUSE: ({ cause }) => cause,
-      "IMAGE OR COMMAND": ({ spec, imageDigest }) =>
-        (imageDigest && `${spec.container?.image} (${shortDigest(imageDigest)})`) ??
+      "IMAGE OR COMMAND": ({ spec }) =>
         spec.container?.image ??
         spec.unit.findLast(({ name }) => name === "ExecStart")?.value.slice(0, 60) ??
         null,

@@ -59,7 +59,6 @@ export interface State {
   } | null;
   readonly storeBackupAt: number | null;
   readonly storeProblem: string | null;
-  readonly imagesProblem: string | null;
   readonly retentionProblem: string | null;
   /** Of each volume's last backup, by volume ID. */
   readonly pauses: Readonly<Record<string, Pause>>;
@@ -71,7 +70,6 @@ export const initialState: State = {
   run: null,
   storeBackupAt: null,
   storeProblem: null,
-  imagesProblem: null,
   retentionProblem: null,
   pauses: {},
 };

@@ -2,17 +2,16 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Commands } from "../../../host/command/commands.ts";
-import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { imageCheckOf } from "../core/image-check.ts";
 import type { LaunchFacts, ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
-import { imageProblem, pinOf } from "./images.ts";
+import { imageProblem } from "./images.ts";
 import { podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
-export type ImageFacts = Required<Pick<LaunchFacts, "imageVolumes" | "imageCheck" | "image">>;
+export type ImageFacts = Required<Pick<LaunchFacts, "imageVolumes" | "imageCheck">>;
 
 /** Part of the output of `podman image inspect`. */
 interface Inspection {
@@ -25,44 +24,26 @@ interface Inspection {
 const inspectTimeoutMs = 60_000;
 const configBytesMax = 4 * 2 ** 20;
 
-export interface Launch {
-  /** The exact image of the replica's previous launch, for when the registry is not at hand. */
-  readonly previous: string | null;
-  readonly signal: AbortSignal;
-  /** Called if the image has to be pulled first, with the bytes received so far. */
-  readonly pulling: (bytes: number) => void;
-}
-
+/** Calls `pulling` if the image has to be pulled first. */
 export async function fetchImage(
   unit: ReplicaUnit,
   host: ReplicaHost,
-  { previous, signal, pulling }: Launch,
+  pulling: (image: string) => void,
 ): Promise<ImageFacts | Failure> {
   const { name, settings } = unit;
-  if (!settings.container) return { imageVolumes: [], imageCheck: null, image: null };
+  if (!settings.container) return { imageVolumes: [], imageCheck: null };
   const { image } = settings.container;
-  const { service } = settings;
-  const version = replicaNeedsOf(unit.options)?.version ?? 0;
-  const pin = pinOf(host.cluster, service, version);
-  const images = pin && (await host.images?.());
-  const exact = pin && images ? images.nameOf(image, pin) : previous;
-  let found = await inspect(exact ?? image, host.commands);
+  let found = await inspect(image, host.commands);
   if (found === null) {
-    if (images) pulling(0);
-    else if (exact) throw new Error("the store has no record of this version's image");
-    const failure = await (pin && images
-      ? images.fetch({ service, version, image, pin, signal, progress: pulling })
-      : imageProblem(image, host, () => pulling(0)));
+    const failure = await imageProblem(image, host, () => pulling(image));
     if (failure) return failure;
-    found = await inspect(exact ?? image, host.commands);
+    found = await inspect(image, host.commands);
   }
-  if (found === null)
-    return { problem: `failed to inspect image ${exact ?? image}; remove it with podman rmi` };
+  if (found === null) return { problem: `failed to inspect image ${image}; remove it with podman rmi` };
   const declared = Object.keys(found.Config?.Volumes ?? {});
   const paths = [...declared, ...(await missingWorkingDirectory(unit, found, host.commands))];
   const stored = await storedConfig(found).catch(() => null);
   return {
-    image: exact,
     imageVolumes: uncoveredPaths(paths, settings.volumes).map((path) => imageVolumeOf(name, path, host)),
     imageCheck: imageCheckOf(found.Healthcheck ?? stored?.Healthcheck, settings, stored?.Shell),
   };
