@@ -138,7 +138,7 @@ function isOffline(message: string): boolean {
 
 /**
  * Builds a Go program. Unoptimized and without cgo, there is two fifths less to compile with an empty cache, and fewer garbage collections
- * save another quarter. One build runs at a time, so that the second finds the standard library compiled.
+ * save CPU time. One build runs at a time, so that the second finds the standard library compiled.
  */
 export async function buildGo(folder: string, words: readonly string[]): Promise<void> {
   const build = ["go", "build", "-gcflags=all=-N -l -dwarf=false", ...words];

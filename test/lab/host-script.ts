@@ -28,7 +28,7 @@ const initWords: Record<Init, string> = {
 };
 
 /**
- * Removes the generators and boot-time units that no test uses. They take most of the CPU time of a boot, and of each reload of systemd,
+ * Removes the generators and boot-time units that no test uses. They cost CPU time at each boot, and at each reload of systemd,
  * which every replica causes. It must run after pivot_root, where no symbolic link leads to this machine's files.
  */
 const trimSystemd = `rm -rf /lib/systemd/system-generators
