@@ -1,0 +1,154 @@
+/** Manifests and indexes of the OCI image specification, and Docker's equivalents. All of them are untrusted input. */
+import { utf8 } from "../../../base/bytes.ts";
+import { isDigest } from "../../spec/image.ts";
+import { ImageError } from "./errors.ts";
+
+export const imageLimits = {
+  /** Of a manifest, an index or an image's configuration. */
+  documentBytes: 4 * 2 ** 20,
+  /** Layers of a manifest, and entries of an index. */
+  entries: 256,
+  layerBytes: 2 ** 36,
+  pushedTags: 1000,
+  uploads: 64,
+  logins: 100,
+} as const;
+
+export const mediaTypes = {
+  index: "application/vnd.oci.image.index.v1+json",
+  manifest: "application/vnd.oci.image.manifest.v1+json",
+  dockerList: "application/vnd.docker.distribution.manifest.list.v2+json",
+  dockerManifest: "application/vnd.docker.distribution.manifest.v2+json",
+} as const;
+
+export interface Descriptor {
+  readonly digest: string;
+  readonly size: number;
+}
+
+interface IndexEntry extends Descriptor {
+  /** Null for another operating system, or an attestation. */
+  readonly architecture: string | null;
+  readonly variant: string;
+}
+
+export interface Index {
+  readonly type: "index";
+  readonly mediaType: string;
+  readonly entries: readonly IndexEntry[];
+}
+
+export interface Manifest {
+  readonly type: "manifest";
+  readonly mediaType: string;
+  readonly config: Descriptor;
+  readonly layers: readonly Descriptor[];
+}
+
+export type ImageDocument = Index | Manifest;
+
+type Json = Readonly<Record<string, unknown>>;
+
+function invalid(problem: string): ImageError {
+  return new ImageError("images.invalid", `the image's manifest ${problem}`);
+}
+
+export function tooLarge(): ImageError {
+  return invalid(`or configuration is larger than the limit of ${imageLimits.documentBytes / 2 ** 20} MiB`);
+}
+
+function jsonOf(bytes: Uint8Array): Json | null {
+  try {
+    return JSON.parse(utf8.decode(bytes));
+  } catch {
+    return null;
+  }
+}
+
+/** Throws `images.invalid`. */
+export function parseDocument(bytes: Uint8Array): ImageDocument {
+  const { schemaVersion, mediaType, manifests, config, layers } = jsonOf(bytes) ?? {};
+  if (schemaVersion === 1)
+    throw invalid("has Docker's obsolete schema 1; push the image again with a current tool");
+  // A document with both would be one image to the agent and another to podman (CVE-2021-41190).
+  if (schemaVersion !== 2 || (manifests === undefined) === (layers === undefined))
+    throw invalid("is not an OCI or Docker manifest");
+  const [oci, docker] = manifests
+    ? [mediaTypes.index, mediaTypes.dockerList]
+    : [mediaTypes.manifest, mediaTypes.dockerManifest];
+  if (mediaType !== undefined && mediaType !== oci && mediaType !== docker)
+    throw invalid("has an unsupported media type");
+  const common = { mediaType: mediaType === docker ? docker : oci };
+  if (manifests) return { type: "index", ...common, entries: listOf(manifests).map(entryOf) };
+  return {
+    type: "manifest",
+    ...common,
+    config: descriptorOf(config),
+    layers: listOf(layers).map(descriptorOf),
+  };
+}
+
+function listOf(value: unknown): unknown[] {
+  if (Array.isArray(value) && value.length <= imageLimits.entries) return value;
+  throw invalid(`must have a list of at most ${imageLimits.entries} entries`);
+}
+
+function descriptorOf(value: unknown): Descriptor {
+  const { digest, size } = (value ?? {}) as Json;
+  if (!isDigest(digest)) throw invalid("has an entry without a SHA-256 digest");
+  if (typeof size === "number" && Number.isInteger(size) && size >= 0 && size <= imageLimits.layerBytes)
+    return { digest, size };
+  throw invalid(`has an entry whose size is not between 0 and ${imageLimits.layerBytes / 2 ** 30} GiB`);
+}
+
+function entryOf(value: unknown): IndexEntry {
+  const platform = ((value as Json | null)?.platform ?? {}) as Json;
+  const architecture = (platform.os ?? "linux") === "linux" ? wordOf(platform.architecture) : null;
+  return { ...descriptorOf(value), architecture, variant: wordOf(platform.variant) };
+}
+
+function wordOf(value: unknown): string {
+  return typeof value === "string" && /^\w{1,32}$/.test(value) ? value : "";
+}
+
+/** The entry with the lowest variant, which every CPU of the architecture can run. One that names no platform is the last choice. */
+export function entryFor({ entries }: Index, architecture: string): Descriptor | undefined {
+  const matching = entries.filter((entry) => entry.architecture === architecture);
+  const [best] = matching.sort((a, b) => a.variant.localeCompare(b.variant));
+  return best ?? entries.find((entry) => entry.architecture === "");
+}
+
+/** Empty if an entry runs anywhere. */
+export function architecturesOf({ entries }: Index): string[] {
+  const all = [...new Set(entries.map(({ architecture }) => architecture))];
+  if (all.includes("")) return [];
+  const linux = all.filter((architecture) => architecture !== null);
+  return linux.length > 0 ? linux.slice(0, 16) : ["another operating system"];
+}
+
+/** From an image's configuration. Empty if it names none. */
+export function configuredArchitectures(bytes: Uint8Array): string[] {
+  const { os, architecture } = jsonOf(bytes) ?? {};
+  if (os && os !== "linux") return ["another operating system"];
+  return wordOf(architecture) ? [wordOf(architecture)] : [];
+}
+
+export function runsOn(architectures: readonly string[], architecture: string): boolean {
+  return architectures.length === 0 || architectures.includes(architecture);
+}
+
+export function wrongArchitecture(built: readonly string[], needed: readonly string[]): ImageError {
+  const advice = `build it with --platform linux/${needed[0]}`;
+  return new ImageError(
+    "images.invalid",
+    `it is built for ${built.join(", ")}, not for ${needed.join(" or ")}; ${advice}`,
+  );
+}
+
+export function partsOf(document: ImageDocument): readonly Descriptor[] {
+  return document.type === "index" ? document.entries : [document.config, ...document.layers];
+}
+
+export function sizeOf(manifest: Manifest): number {
+  return partsOf(manifest).reduce((sum, { size }) => sum + size, 0);
+}
