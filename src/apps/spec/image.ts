@@ -68,6 +68,12 @@ export function registryName(text: string): string {
   return /^(index|registry-1|registry\.hub)\.docker\.(io|com)$/.test(host) ? "docker.io" : host;
 }
 
+/** A registry, or a path in it such as ghcr.io/team, as in the keys of containers-auth.json(5). A URL's path is not part of it. */
+export function loginScope(text: string): string {
+  const path = /^https?:/i.test(text) ? "" : text.replace(/^[^/]*(\/v[12]\/?$)?|\/+$/g, "");
+  return registryName(text) + path;
+}
+
 export function imageText({ registry, repository, reference }: ImageName): string {
   return `${registry}/${repository}${isDigest(reference) ? "@" : ":"}${reference}`;
 }
@@ -84,4 +90,9 @@ export function pushedRepository({ registry, repository }: ImageName): string {
 /** Such as `app:latest`, or with `@` and a digest. */
 export function pushedName(name: ImageName): string {
   return `${pushedRepository(name)}${isDigest(name.reference) ? "@" : ":"}${name.reference}`;
+}
+
+/** A name as users type it: without `docker.io/library/`, and with the colon that a pushed name lacks. */
+export function familiarName(image: string): string {
+  return image.replace(/^docker\.io\/(library\/)?/, "").replace(/^([^/]+)__(\d+)\//, "$1:$2/");
 }

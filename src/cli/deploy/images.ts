@@ -1,7 +1,7 @@
 /** Builds and pushes the images of a deploy, and says which tags it should follow. */
 import type { ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest } from "../../apps/services/core/views.ts";
-import type { PullPolicy } from "../../apps/spec/image.ts";
+import { familiarName, type PullPolicy } from "../../apps/spec/image.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
@@ -31,7 +31,7 @@ export async function withImages(
     throw failure(`several services build ${clash.image} in different ways; give each its own image`);
   if (dryRun)
     for (const image of builds.keys())
-      steps.out(escaping`Would build ${image}, and roll it out if it has changed\n`);
+      steps.out(escaping`Would build ${familiarName(image)}, and roll it out if it has changed\n`);
   else if (builds.size > 0) {
     const [{ buildImage, installedEngines }, { pushedText, pushImage }, { assertCanPush }] =
       await Promise.all([
@@ -43,7 +43,7 @@ export async function withImages(
     await assertCanPush(client);
     // No tag moves unless every build has succeeded.
     for (const [image, build] of builds) {
-      steps.out(escaping`Building ${image} with ${engine}\n`);
+      steps.out(escaping`Building ${familiarName(image)} with ${engine}\n`);
       await steps.flushed();
       await buildImage(engine, image, build);
     }

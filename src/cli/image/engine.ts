@@ -38,17 +38,40 @@ export async function failureOf(child: ChildProcess): Promise<string | null> {
   );
 }
 
-/** The first engine that has the image. */
+async function query(
+  engine: Engine,
+  args: readonly string[],
+): Promise<{ output: string; problem: string | null }> {
+  const child = spawn(engine, args, { stdio: ["ignore", "pipe", "pipe"] });
+  const [output, problem] = await Promise.all([text(child.stdout), failureOf(child)]);
+  return { output: output.trim(), problem };
+}
+
+/** The engine that has the image. If both have different ones, either choice could deploy stale code. */
 export async function engineWith(image: string, chosen: string | undefined): Promise<Engine> {
-  const problems: string[] = [];
-  for (const engine of installedEngines(chosen)) {
-    const problem = await failureOf(
-      spawn(engine, ["image", "inspect", "--", image], { stdio: ["ignore", "ignore", "pipe"] }),
-    );
-    if (problem === null) return engine;
-    problems.push(`${engine}: ${problem}`);
-  }
-  throw failure(`there is no local image ${image} (${problems.join("; ")}); build it, or pass --archive`);
+  const results = await Promise.all(
+    installedEngines(chosen).map(async (engine) => ({
+      engine,
+      ...(await query(engine, ["image", "inspect", "--format={{json .RootFS.Layers}}", "--", image])),
+    })),
+  );
+  const [first, second = first] = results.filter(({ problem }) => problem === null);
+  if (first?.output !== second?.output)
+    throw failure(`podman and Docker have different images named ${image}; choose one with --engine`);
+  if (first) return first.engine;
+  const problems = results.map(({ engine, problem }) => `${engine}: ${problem}`).join("; ");
+  const isMissing = results.every(({ problem }) => /no such|not known|failed to find/i.test(problem!));
+  throw failure(
+    `cannot read the local image ${image} (${problems})${isMissing ? "; build it, or pass --archive" : ""}`,
+  );
+}
+
+/** Whether the engine runs as a service, which may be on another machine, and cannot push to this process. */
+export async function isRemote(engine: Engine): Promise<boolean> {
+  return (
+    engine === "docker" ||
+    (await query(engine, ["info", "--format={{.Host.ServiceIsRemote}}"])).output === "true"
+  );
 }
 
 /** The builder's output goes to standard error. */

@@ -32,7 +32,9 @@ export const handleList: Handler = async (given, terminal) => {
       SIZE: ({ size }) => sizeText(size),
       HOSTS: ({ hosts }) => hostsText(hosts),
       COPIES: ({ copies }) => hostsText(copies),
-      SERVICES: ({ services }) => services.join(",") || null,
+      SERVICES: ({ running }) => running.join(",") || null,
+      "KEPT FOR": ({ services, running }) =>
+        services.filter((name) => !running.includes(name)).join(",") || null,
     }),
   );
   terminal.complain(...list.problems.map((problem) => `warning: ${problem}`));

@@ -100,6 +100,7 @@ export const registry: Group = {
       },
       examples: [
         ["registry login registry.example.com", "Prompt for the user name and the password"],
+        ["registry login registry.gitlab.com/team", "Use this login only for the images below that path"],
         [
           "registry login ghcr.io --username ci --password-stdin",
           "Read the password or token from standard input",

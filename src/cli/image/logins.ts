@@ -1,7 +1,7 @@
 /** The `agent registry` commands. */
 import { createInterface } from "node:readline/promises";
 import { isatty } from "node:tty";
-import { registryName } from "../../apps/spec/image.ts";
+import { loginScope } from "../../apps/spec/image.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";
@@ -9,7 +9,7 @@ import { show, timeText } from "../output.ts";
 import { columns } from "../table.ts";
 
 export const handleLogin: Handler = async (given, terminal) => {
-  const registry = registryName(given.text("registry"));
+  const registry = loginScope(given.text("registry"));
   const isInteractive = isatty(0) && !given.flag("password-stdin");
   const username = given.maybe("username") ?? (isInteractive ? await askUsername() : undefined);
   if (!username) throw usageError("the user name is missing; pass --username");
@@ -20,6 +20,10 @@ export const handleLogin: Handler = async (given, terminal) => {
   const login = await client.call("PUT /argosy/v1/registries/:registry", {
     ...{ params: { registry }, body: { username, password }, timeoutMs: 20_000 },
   });
+  if (!login.checked)
+    terminal.complain(
+      `warning: ${login.registry} did not ask for a login, so the password was stored unchecked`,
+    );
   return show(given, terminal, login, () => `Logged in to ${login.registry} for the whole cluster\n`);
 };
 
@@ -41,7 +45,7 @@ export const handleList: Handler = async (given, terminal) => {
 };
 
 export const handleLogout: Handler = async (given, terminal) => {
-  const params = { registry: registryName(given.text("registry")) };
+  const params = { registry: loginScope(given.text("registry")) };
   const result = await (await connect(given, terminal)).call("DELETE /argosy/v1/registries/:registry", {
     params,
   });

@@ -6,7 +6,14 @@ import { join } from "node:path";
 import { loopbackRegistry, openLoopback } from "../../apps/images/host/loopback.ts";
 import { ContentStore, digestOf } from "../../apps/images/shell/content-store.ts";
 import { type Destination, Distribution } from "../../apps/images/shell/distribution.ts";
-import { isDigest, parseImage, pushedName, pushedRepository, shortDigest } from "../../apps/spec/image.ts";
+import {
+  familiarName,
+  isDigest,
+  parseImage,
+  pushedName,
+  pushedRepository,
+  shortDigest,
+} from "../../apps/spec/image.ts";
 import { AgentError, errnoOf } from "../../base/errors.ts";
 import { sizeText } from "../../base/size-text.ts";
 import { systemClock } from "../../host/clock.ts";
@@ -14,7 +21,7 @@ import type { ApiClient } from "../client.ts";
 import { failure, usageError } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { pushArchive } from "./archive.ts";
-import { engineWith, failureOf } from "./engine.ts";
+import { engineWith, failureOf, isRemote } from "./engine.ts";
 import { assertCanPush, Upload } from "./upload.ts";
 
 export interface PushSource {
@@ -42,7 +49,7 @@ export async function pushImage(
   terminal: Terminal,
 ): Promise<Pushed> {
   const parsed = parseImage(image);
-  if (!parsed || isDigest(parsed.reference))
+  if (!parsed || isDigest(parsed.reference) || /^[0-9a-f]{12,64}$/.test(image))
     throw usageError(
       `cannot push ${JSON.stringify(image)}; use a name in lower case with an optional tag, such as shop:1.4`,
     );
@@ -50,7 +57,7 @@ export async function pushImage(
   await assertCanPush(client);
   let printAt = performance.now() + lineMs;
   const upload = new Upload(repository, client, (bytes) => {
-    const line = `Pushing ${name}: sent ${sizeText(bytes)}`;
+    const line = `Pushing ${familiarName(name)}: sent ${sizeText(bytes)}`;
     if (terminal.progress) return terminal.progress(line);
     if (performance.now() < printAt) return;
     printAt = performance.now() + lineMs;
@@ -60,18 +67,18 @@ export async function pushImage(
   const digest = await withScratch(terminal, async (scratch) => {
     if (archive !== undefined)
       return pushArchive(archive === "-" ? terminal.chunks() : archive, scratch, target);
-    if ((await engineWith(image, engine)) === "podman")
+    const source = await engineWith(image, engine);
+    if (!(await isRemote(source)))
       return pushFromPodman(image, `${repository}:${target.tag}`, scratch, upload);
-    // Docker's daemon may be on another machine, where it cannot reach this process.
     const path = join(scratch, "image.tar");
     const tagged = /:[^/]*$/.test(image) ? image : `${image}:latest`;
     const problem = await failureOf(
-      spawn("docker", ["save", `--output=${path}`, "--", tagged], { stdio: ["ignore", "ignore", "pipe"] }),
+      spawn(source, ["save", `--output=${path}`, "--", tagged], { stdio: ["ignore", "ignore", "pipe"] }),
     );
-    if (problem !== null) throw failure(`docker failed to save ${image} (${problem})`);
+    if (problem !== null) throw failure(`${source} failed to save ${image} (${problem})`);
     return pushArchive(path, scratch, target);
   });
-  return { name, digest, sentBytes: upload.sentBytes };
+  return { name: familiarName(name), digest, sentBytes: upload.sentBytes };
 }
 
 /** /tmp is often in memory, so layers go to /var/tmp, as podman's do. */
@@ -116,6 +123,7 @@ async function pushFromPodman(image: string, name: string, scratch: string, uplo
     sizeOf: (digest) => noting(upload.sizeOf(digest)),
     blobAdded: (digest) => noting(upload.blob(digest, store.pathOf(digest))),
     findManifest: async () => null,
+    tagsOf: async () => [],
     async putManifest(_repository, reference, bytes) {
       await noting(upload.manifest(reference, bytes));
       outcome.digest = digestOf(bytes);

@@ -63,6 +63,7 @@ export class ImageChecker {
       { ...host, peers: { call: async () => [localDigest] } },
       {
         services: services!,
+        cache: { complete: async () => {} },
         resolver: { lookUp: this.lookUp, fromRegistry: async ({ reference }) => pinOf(reference) },
       },
     );

@@ -32,7 +32,7 @@ const route = routesWith<ServerRouteModules>();
 const problems = list(text("h3 is left out: it is down"));
 const registry = text("ghcr.io");
 const tag = text("shop:latest");
-const login = view<LoginView>("RegistryLogin", { registry, username: text("ci"), updatedAt: time });
+const login = { registry, username: text("ci"), updatedAt: time };
 
 export const imageErrors = {
   ...serviceErrors,
@@ -69,7 +69,8 @@ export const imageRoutes = {
             size: integer(48_000_000, "Bytes of one architecture's layers"),
             hosts: list(host, "The hosts whose podman has it"),
             copies: list(host, "The hosts that store all its layers"),
-            services: list(service),
+            services: list(service, "The services with a kept version that uses it"),
+            running: list(service, "Those that run it"),
           }),
         ),
         problems,
@@ -108,7 +109,7 @@ export const imageRoutes = {
     route("GET /argosy/v1/registries", {
       summary: "List the registry logins, without their passwords",
       roles: viewers,
-      response: object({ registries: list(login) }),
+      response: object({ registries: list(view<LoginView>("RegistryLogin", login)) }),
       handle: async (_request, { server }) => ({ registries: await (await server()).commands.logins() }),
     }),
     route("PUT /argosy/v1/registries/:registry", {
@@ -129,7 +130,7 @@ export const imageRoutes = {
         },
         { username: "ci", password: "s3cret" },
       ),
-      response: login,
+      response: object({ ...login, checked: flag(true, "False if the registry did not ask for a login") }),
       handle: async ({ params, body }, { server }) => (await server()).commands.login(params.registry, body),
     }),
     route("DELETE /argosy/v1/registries/:registry", {
@@ -179,7 +180,7 @@ export const distributionRoutes = {
     route("GET /v2/", { ...distribution, summary: "Check for the OCI distribution API" }),
     route("GET /v2/argosy/*", {
       ...distribution,
-      summary: "Get a manifest, a blob or the state of an upload",
+      summary: "Get a manifest, a blob, the tags or the state of an upload",
     }),
     route("POST /v2/argosy/*", { ...unaudited, summary: "Start an upload" }),
     route("PATCH /v2/argosy/*", { ...unaudited, summary: "Upload a chunk" }),

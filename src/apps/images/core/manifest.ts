@@ -41,11 +41,31 @@ export interface Index {
 export interface Manifest {
   readonly type: "manifest";
   readonly mediaType: string;
+  /** Such as a Helm chart or a signature. */
+  readonly isArtifact: boolean;
   readonly config: Descriptor;
   readonly layers: readonly Descriptor[];
 }
 
 export type ImageDocument = Index | Manifest;
+
+const configTypes: readonly unknown[] = [
+  undefined,
+  "application/vnd.oci.image.config.v1+json",
+  "application/vnd.docker.container.image.v1+json",
+  // Docker 1.10 wrote this.
+  "application/octet-stream",
+];
+/** The kernel's names, which some build tools write. */
+const architectureAliases = new Map([
+  ["x86_64", "amd64"],
+  ["aarch64", "arm64"],
+]);
+/** A 64-bit host runs these if the image has nothing else. */
+const narrowArchitectures = new Map([
+  ["amd64", "386"],
+  ["arm64", "arm"],
+]);
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -55,6 +75,10 @@ function invalid(problem: string): ImageError {
 
 export function tooLarge(): ImageError {
   return invalid(`or configuration is larger than the limit of ${imageLimits.documentBytes / 2 ** 20} MiB`);
+}
+
+export function nestedIndex(): ImageError {
+  return invalid("is an index that contains another index; use the digest of the inner one");
 }
 
 function jsonOf(bytes: Uint8Array): Json | null {
@@ -83,6 +107,7 @@ export function parseDocument(bytes: Uint8Array): ImageDocument {
   return {
     type: "manifest",
     ...common,
+    isArtifact: !configTypes.includes((config as Json | null)?.mediaType),
     config: descriptorOf(config),
     layers: listOf(layers).map(descriptorOf),
   };
@@ -103,7 +128,8 @@ function descriptorOf(value: unknown): Descriptor {
 
 function entryOf(value: unknown): IndexEntry {
   const platform = ((value as Json | null)?.platform ?? {}) as Json;
-  const architecture = (platform.os ?? "linux") === "linux" ? wordOf(platform.architecture) : null;
+  const isImage = (platform.os ?? "linux") === "linux" && !(value as Json | null)?.artifactType;
+  const architecture = isImage ? architectureOf(platform.architecture) : null;
   return { ...descriptorOf(value), architecture, variant: wordOf(platform.variant) };
 }
 
@@ -111,11 +137,22 @@ function wordOf(value: unknown): string {
   return typeof value === "string" && /^\w{1,32}$/.test(value) ? value : "";
 }
 
+function architectureOf(value: unknown): string {
+  return architectureAliases.get(wordOf(value)) ?? wordOf(value);
+}
+
 /** The entry with the lowest variant, which every CPU of the architecture can run. One that names no platform is the last choice. */
-export function entryFor({ entries }: Index, architecture: string): Descriptor | undefined {
-  const matching = entries.filter((entry) => entry.architecture === architecture);
+export function entryFor(index: Index, architecture: string): Descriptor | undefined {
+  const { entries } = index;
+  const wanted = narrowFallback(architecturesOf(index), architecture) ?? architecture;
+  const matching = entries.filter((entry) => entry.architecture === wanted);
   const [best] = matching.sort((a, b) => a.variant.localeCompare(b.variant));
   return best ?? entries.find((entry) => entry.architecture === "");
+}
+
+/** Whether both give each of these architectures the same image. An index also changes with other platforms and with attestations. */
+export function hasSameEntries(one: Index, other: Index, architectures: readonly string[]): boolean {
+  return architectures.every((each) => entryFor(one, each)?.digest === entryFor(other, each)?.digest);
 }
 
 /** Empty if an entry runs anywhere. */
@@ -130,11 +167,17 @@ export function architecturesOf({ entries }: Index): string[] {
 export function configuredArchitectures(bytes: Uint8Array): string[] {
   const { os, architecture } = jsonOf(bytes) ?? {};
   if (os && os !== "linux") return ["another operating system"];
-  return wordOf(architecture) ? [wordOf(architecture)] : [];
+  return wordOf(architecture) ? [architectureOf(architecture)] : [];
 }
 
 export function runsOn(architectures: readonly string[], architecture: string): boolean {
-  return architectures.length === 0 || architectures.includes(architecture);
+  const wanted = narrowFallback(architectures, architecture) ?? architecture;
+  return architectures.length === 0 || architectures.includes(wanted);
+}
+
+function narrowFallback(architectures: readonly string[], architecture: string): string | undefined {
+  const narrow = narrowArchitectures.get(architecture);
+  return architectures.length === 1 && architectures[0] === narrow ? narrow : undefined;
 }
 
 export function wrongArchitecture(built: readonly string[], needed: readonly string[]): ImageError {

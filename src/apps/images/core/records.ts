@@ -2,7 +2,7 @@
 import type { Registry } from "../../../units/core/registry.ts";
 import { type Catalog, parseRecord } from "../../services/core/catalog.ts";
 import { type ServiceState, type Version, versionsInUse } from "../../services/core/records.ts";
-import { type ImagePin, isDigest } from "../../spec/image.ts";
+import { type ImageName, type ImagePin, imageText, isDigest, parseImage } from "../../spec/image.ts";
 import { isRunning, isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
 
 export const imageKeys = {
@@ -24,8 +24,8 @@ export interface KnownImage {
   readonly tags: string[];
   /** With a kept version that uses it. */
   readonly services: string[];
-  /** A version that runs, or is being rolled out, uses it. */
-  isInUse: boolean;
+  /** Those of the services in which a version that runs, or is being rolled out, uses it. */
+  readonly running: string[];
   /** A version that has been rolled out uses it. */
   isDeployed: boolean;
 }
@@ -55,7 +55,7 @@ export function pinOfTag({ digest, size, architectures }: PushedTag): ImagePin {
 export function knownImages(catalog: Catalog): Map<string, KnownImage> {
   const images = new Map<string, KnownImage>();
   const entryOf = (pin: ImagePin): KnownImage => {
-    const empty = { pin, names: [], tags: [], services: [], isInUse: false, isDeployed: false };
+    const empty = { pin, names: [], tags: [], services: [], running: [], isDeployed: false };
     const known = images.get(pin.digest) ?? empty;
     // A pushed image must be kept, even if a registry has the same one.
     const entry = pin.source === "pushed" ? { ...known, pin } : known;
@@ -69,11 +69,20 @@ export function knownImages(catalog: Catalog): Map<string, KnownImage> {
       const entry = entryOf(image);
       add(entry.names, spec.container.image);
       add(entry.services, state.name);
-      entry.isInUse ||= versionsInUse(state).includes(version);
+      if (versionsInUse(state).includes(version)) add(entry.running, state.name);
       entry.isDeployed ||= state.stable?.version === version;
     }
   for (const [name, tag] of pushedTags(catalog.registry)) entryOf(pinOfTag(tag)).tags.push(name);
   return images;
+}
+
+/** The registry images that kept versions have under this name. */
+export function knownUnder(name: ImageName, catalog: Catalog): KnownImage[] {
+  const isNamed = (text: string): boolean =>
+    [parseImage(text)].some((each) => each && imageText(each) === imageText(name));
+  return [...knownImages(catalog).values()].filter(
+    ({ pin, names }) => pin.source === "registry" && names.some(isNamed),
+  );
 }
 
 /** False if a later release or a manual edit has left a record whose images are unknown. Nothing may be deleted then. */
@@ -116,13 +125,13 @@ export function mayFetch(
 }
 
 /** Whether a host keeps the image in podman. podman itself refuses to remove one that a container uses. */
-export function isKeptUnpacked({ services, isInUse }: KnownImage, isDiskShort: boolean): boolean {
-  return isDiskShort ? isInUse : services.length > 0;
+export function isKeptUnpacked({ services, running }: KnownImage, isDiskShort: boolean): boolean {
+  return (isDiskShort ? running : services).length > 0;
 }
 
 /** Whether a host keeps the layers that it has. */
-export function isKeptStored({ pin, isInUse }: KnownImage, isDiskShort: boolean): boolean {
-  return pin.source === "pushed" || isInUse || !isDiskShort;
+export function isKeptStored({ pin, running }: KnownImage, isDiskShort: boolean): boolean {
+  return pin.source === "pushed" || running.length > 0 || !isDiskShort;
 }
 
 /** Whether a server fetches the layers that it lacks, so that failover needs neither the registry nor one particular server. */

@@ -1,6 +1,6 @@
 /** Applies a host's containers-registries.conf(5), containers-auth.json(5) and containers-policy.json(5) to an image name. */
 import { utf8 } from "../../../base/bytes.ts";
-import { type ImageName, isDigest, registryName } from "../../spec/image.ts";
+import { type ImageName, isDigest, loginScope } from "../../spec/image.ts";
 import { ImageError } from "./errors.ts";
 
 export interface Login {
@@ -92,17 +92,20 @@ export interface AuthFile {
   readonly credsStore?: string;
 }
 
-/** `podman` if only podman can use the login, because it comes from a credential helper or is an identity token. */
-export function loginIn(
-  files: readonly AuthFile[],
+/** Of the keys of logins, the longest that covers the repository. */
+export function closestScope(
+  keys: readonly string[],
   { registry, repository }: Endpoint,
-): Login | "podman" | null {
+): string | undefined {
+  const matching = keys.filter((key) => isWithin(`${registry}/${repository}`, loginScope(key)));
+  return matching.sort((a, b) => loginScope(a).length - loginScope(b).length).at(-1);
+}
+
+/** `podman` if only podman can use the login, because it comes from a credential helper or is an identity token. */
+export function loginIn(files: readonly AuthFile[], endpoint: Endpoint): Login | "podman" | null {
   for (const { auths = {}, credHelpers = {} } of files) {
-    if (Object.hasOwn(credHelpers, registry)) return "podman";
-    const scopeOf = (key: string): string =>
-      /^https?:/.test(key) || !key.includes("/") ? registryName(key) : key;
-    const keys = Object.keys(auths).filter((key) => isWithin(`${registry}/${repository}`, scopeOf(key)));
-    const key = keys.sort((a, b) => scopeOf(a).length - scopeOf(b).length).at(-1);
+    if (Object.hasOwn(credHelpers, endpoint.registry)) return "podman";
+    const key = closestScope(Object.keys(auths), endpoint);
     if (key === undefined) continue;
     const { auth, identitytoken } = auths[key] ?? {};
     const [, username, password] =
@@ -133,10 +136,10 @@ export function acceptsUnsigned({ registry, repository }: ImageName, policy: Pol
   return requirements.every(({ type }) => type === "insecureAcceptAnything");
 }
 
+export type Challenge = { scheme: "basic" } | { scheme: "bearer"; realm: string; service?: string };
+
 /** Of a WWW-Authenticate header (RFC 9110, section 11.6.1). Bearer is preferred. */
-export function parseChallenge(
-  header: string,
-): { scheme: "basic" } | { scheme: "bearer"; realm: string; service?: string } | null {
+export function parseChallenge(header: string): Challenge | null {
   const bearer = /(?:^|,)\s*bearer\s+(.*)/i.exec(header)?.[1];
   if (bearer === undefined) return /(?:^|,)\s*basic\b/i.test(header) ? { scheme: "basic" } : null;
   const parameter = (name: string): string | undefined => {

@@ -12,6 +12,8 @@ export interface ImageView {
   readonly copies: readonly string[];
   /** With a kept version that uses it. */
   readonly services: readonly string[];
+  /** Those of them that run it. */
+  readonly running: readonly string[];
 }
 
 export interface ImageList {

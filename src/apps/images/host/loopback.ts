@@ -10,6 +10,8 @@ import type { AddressInfo } from "node:net";
 /** RFC 6761 reserves .invalid, so no real registry can have this name. */
 export const loopbackRegistry = "argosy.invalid";
 
+const connectionsMax = 256;
+
 export interface Loopback extends Disposable {
   /** For podman. */
   readonly environment: Readonly<Record<string, string>>;
@@ -20,10 +22,13 @@ export async function openLoopback(
   serve: (request: IncomingMessage, response: ServerResponse) => Promise<void>,
 ): Promise<Loopback> {
   const login = `argosy:${randomBytes(16).toString("hex")}`;
-  const server = createServer({ requestTimeout: 0 }, (request, response) => {
+  // Any local user can connect, and must not be able to use up this process's descriptors.
+  const limits = { requestTimeout: 0, headersTimeout: 10_000, connectionsCheckingInterval: 5000 };
+  const server = createServer(limits, (request, response) => {
     if (request.headers["proxy-authorization"] === `Basic ${btoa(login)}`) void serve(request, response);
-    else response.writeHead(407).end();
+    else response.writeHead(407, { connection: "close" }).end();
   });
+  server.maxConnections = connectionsMax;
   await once(server.listen(0, "127.0.0.1"), "listening");
   const proxy = `http://${login}@127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {

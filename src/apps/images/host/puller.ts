@@ -277,6 +277,9 @@ export class Puller implements PinnedImages {
         },
         (error: unknown) => ({ status: null, errors: messageOf(error) }),
       );
-    return status === 0 ? null : { problem: explained("podman failed", errors), output: errors };
+    // podman exits with 0 after SIGTERM.
+    return status === 0 && !signal.aborted
+      ? null
+      : { problem: explained("podman failed", errors), output: errors };
   }
 }

@@ -86,10 +86,7 @@ export class ImageCache {
     const { store } = this.#host;
     const download = (): Download => this.#download(wanted, this.#sources(wanted.digest, origin, manifest));
     async function* read(offset: number, signal: AbortSignal): AsyncGenerator<Buffer> {
-      const size = await store.sizeOf(wanted.digest);
-      if (size !== null && size !== wanted.size)
-        throw new ImageError("images.corrupt", "the image's manifest has a wrong size for a layer");
-      yield* size === null ? download().read(offset, signal) : store.read(wanted.digest, offset);
+      yield* (await store.has(wanted)) ? store.read(wanted.digest, offset) : download().read(offset, signal);
     }
     return { size: wanted.size, read };
   }
@@ -132,7 +129,7 @@ export class ImageCache {
     for (const entry of entries) {
       const manifest = entry ? await this.document(entry, origin) : root;
       for (const part of manifest.type === "manifest" ? partsOf(manifest) : []) {
-        if ((await this.#host.store.sizeOf(part.digest)) !== null) continue;
+        if (await this.#host.store.has(part)) continue;
         await awaitStored(this.content(part, origin, entry?.digest ?? digest), this.#host.signal);
       }
     }

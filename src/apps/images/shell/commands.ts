@@ -1,7 +1,15 @@
 /** The image and registry commands, which any server performs. Methods reject with AgentError. */
 import { AgentError } from "../../../base/errors.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { imagesFeature, parseImage, pushedName, registryName, shortDigest } from "../../spec/image.ts";
+import {
+  familiarName,
+  imagesFeature,
+  loginScope,
+  parseImage,
+  pushedName,
+  registryName,
+  shortDigest,
+} from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import { imageKeys, knownImages, pushedTag } from "../core/records.ts";
 import type { Login } from "../core/registry-settings.ts";
@@ -14,11 +22,11 @@ const loginCheckMs = 8000;
 const timeoutMs = { inventory: 20_000, prune: 120_000 } as const;
 
 function checkedRegistry(text: string): string {
-  const registry = registryName(text);
-  if (/^[a-z0-9][a-z0-9.-]{0,252}(:\d{1,5})?$/.test(registry)) return registry;
+  const registry = loginScope(text);
+  if (/^[a-z0-9][a-z0-9.-]{0,252}(:\d{1,5})?(\/[a-z0-9._/-]{1,200})?$/.test(registry)) return registry;
   throw new ServiceError(
     "services.invalid",
-    "the registry must be a host name with an optional port, such as ghcr.io",
+    "the registry must be a host name with an optional port and path, such as ghcr.io or ghcr.io/team",
   );
 }
 
@@ -41,11 +49,14 @@ export class ImageCommands {
       results.flatMap(({ host, result: { [field]: list } }) =>
         Array.isArray(list) && list.includes(digest) ? host : [],
       );
-    const images = [...knownImages(records.catalog)].map(([digest, { pin, names, tags, services }]) => ({
-      ...{ digest, source: pin.source, names: tags.length > 0 ? tags : names, size: pin.size, services },
-      hosts: hostsWith("unpacked", digest),
-      copies: hostsWith("complete", digest),
-    }));
+    const images = [...knownImages(records.catalog)].map(
+      ([digest, { pin, names, tags, services, running }]) => ({
+        ...{ digest, source: pin.source, size: pin.size, services, running },
+        names: (tags.length > 0 ? tags : names).map(familiarName),
+        hosts: hostsWith("unpacked", digest),
+        copies: hostsWith("complete", digest),
+      }),
+    );
     for (const { digest, source, names, copies } of images) {
       const subject = `${names[0]} (${shortDigest(digest)})`;
       if (source !== "pushed") continue;
@@ -69,7 +80,7 @@ export class ImageCommands {
         `there is no pushed tag ${JSON.stringify(image)}; see agent image list`,
       );
     });
-    return { name };
+    return { name: familiarName(name) };
   }
 
   /** With `all`, also the pushed tags that no kept version uses. */
@@ -92,7 +103,7 @@ export class ImageCommands {
       images: count(result.images),
       bytes: count(result.bytes),
     }));
-    return { tags: unused.flatMap(({ tags }) => tags), hosts, problems };
+    return { tags: unused.flatMap(({ tags }) => tags.map(familiarName)), hosts, problems };
   }
 
   logins(): Promise<LoginView[]> {
@@ -100,21 +111,23 @@ export class ImageCommands {
   }
 
   /** Stores the login only if the registry accepts it. */
-  async login(text: string, { username, password }: Login): Promise<LoginView> {
+  async login(text: string, { username, password }: Login): Promise<LoginView & { checked: boolean }> {
     const registry = checkedRegistry(text);
     const signal = AbortSignal.timeout(loginCheckMs);
-    await this.#registry.checkLogin(registry, { username, password }, signal).catch((error: unknown) => {
-      if (!signal.aborted && !(error instanceof ImageError)) throw error;
-      const problem = signal.aborted
-        ? `${registry} did not respond`
-        : hasCode(error, "images.unauthorized")
-          ? `${registry} rejected the user name or the password`
-          : (error as Error).message;
-      throw new ServiceError("services.invalid", `${problem}; nothing was stored`);
-    });
+    const checked = await this.#registry
+      .checkLogin(registryName(registry), { username, password }, signal)
+      .catch((error: unknown) => {
+        if (!signal.aborted && !(error instanceof ImageError)) throw error;
+        const problem = signal.aborted
+          ? `${registry} did not respond`
+          : hasCode(error, "images.unauthorized")
+            ? `${registry} rejected the user name or the password`
+            : (error as Error).message;
+        throw new ServiceError("services.invalid", `${problem}; nothing was stored`);
+      });
     const view = { registry, username, updatedAt: Math.floor(this.#host.clock.wallMs()) };
     await this.#logins.set({ ...view, password });
-    return view;
+    return { ...view, checked };
   }
 
   async logout(text: string): Promise<{ registry: string }> {

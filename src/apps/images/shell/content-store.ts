@@ -8,7 +8,14 @@ import { GarbageMeter } from "../../../host/garbage-meter.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { isDigest, shortDigest } from "../../spec/image.ts";
 import { diskFull, fromDisk, hasCode, ImageError } from "../core/errors.ts";
-import { type ImageDocument, imageLimits, parseDocument, partsOf, tooLarge } from "../core/manifest.ts";
+import {
+  type Descriptor,
+  type ImageDocument,
+  imageLimits,
+  parseDocument,
+  partsOf,
+  tooLarge,
+} from "../core/manifest.ts";
 
 /** Images must not take the space that the write-ahead log needs. */
 const reserveBytes = 256 * 2 ** 20;
@@ -51,6 +58,7 @@ export class ContentStore {
   readonly garbage = new GarbageMeter();
   readonly #clock: Clock;
   readonly #leases = new Map<string, number>();
+  readonly #holds = new Set<{ readonly image: string; readonly until: number }>();
   #emptied: Promise<void> | null = null;
 
   constructor({ directory, host }: { directory: string; host: string }, clock: Clock) {
@@ -71,6 +79,35 @@ export class ContentStore {
   /** Keeps the content for an hour, or until a cleanup finds a record that refers to it. */
   lease(digest: string): void {
     this.#leases.set(digest, this.#clock.now() + leaseMs);
+  }
+
+  /** Keeps a whole image until the result is disposed of or the time has passed, whatever happens to the records meanwhile. */
+  hold(image: string, ms = Number.POSITIVE_INFINITY): Disposable {
+    const hold = { image, until: this.#clock.now() + ms };
+    this.#holds.add(hold);
+    return { [Symbol.dispose]: () => void this.#holds.delete(hold) };
+  }
+
+  /** Whether it is stored. A file of another size is verified, and deleted if it is damaged. */
+  async has({ digest, size }: Descriptor): Promise<boolean> {
+    const stored = await this.sizeOf(digest);
+    if (stored === null || stored === size) return stored !== null;
+    if (!(await this.verify(digest))) return false;
+    throw new ImageError(
+      "images.invalid",
+      `the image's manifest has a wrong size for ${shortDigest(digest)}`,
+    );
+  }
+
+  /** Reads a whole file. False if it was damaged, and is now deleted. */
+  async verify(digest: string): Promise<boolean> {
+    try {
+      for await (const _ of this.read(digest));
+      return true;
+    } catch (error) {
+      if (hasCode(error, "images.corrupt")) return false;
+      throw error;
+    }
   }
 
   /** Deletes a damaged file, so that it is fetched again. The last chunk follows only after the check. */
@@ -153,8 +190,8 @@ export class ContentStore {
     if (!document || (isEntry && document.type === "index")) return { digests: [], isComplete: false };
     const digests = [digest];
     if (document.type === "manifest") {
-      const parts = new Set(partsOf(document).map((part) => part.digest));
-      for (const part of parts) if ((await this.sizeOf(part)) !== null) digests.push(part);
+      const parts = new Map(partsOf(document).map((part) => [part.digest, part.size]));
+      for (const [part, size] of parts) if ((await this.sizeOf(part)) === size) digests.push(part);
       return { digests, isComplete: digests.length > parts.size };
     }
     let isComplete = false;
@@ -166,7 +203,7 @@ export class ContentStore {
     return { digests, isComplete };
   }
 
-  /** Deletes what is neither leased nor part of the images that `kept` returns. Returns the number of bytes. */
+  /** Deletes what is neither leased, held nor part of the images that `kept` returns. Returns the number of bytes. */
   async sweep(kept: () => Promise<Iterable<string>>): Promise<number> {
     const names = await readdir(join(this.directory, "blobs")).catch(() => []);
     const unused = new Set(names.map((name) => `sha256:${name}`).filter(isDigest));
@@ -176,6 +213,9 @@ export class ContentStore {
         unused.delete(digest);
         if (this.#leases.get(digest) === before.get(digest)) this.#leases.delete(digest);
       }
+    for (const hold of this.#holds)
+      if (hold.until < this.#clock.now()) this.#holds.delete(hold);
+      else for (const digest of (await this.survey(hold.image)).digests) unused.delete(digest);
     for (const [digest, until] of this.#leases) if (until < this.#clock.now()) this.#leases.delete(digest);
     let bytes = 0;
     for (const digest of unused) {

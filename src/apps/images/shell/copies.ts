@@ -16,12 +16,16 @@ import { clusterArchitectures } from "./resolver.ts";
 export type RestoreImage = (digest: string, directory: string) => Promise<boolean>;
 
 const restoreRetryMs = 60_000;
+/** A pushed image exists nowhere else, so damage must be found while another host still has a good copy. */
+const verifyMs = 24 * 3_600_000;
 
 export class Copies {
   readonly #host: ImageHost;
   readonly #modules: { readonly cache: ImageCache; readonly pushes: Pushes; readonly restore: RestoreImage };
   /** By digest, so that a lasting problem is logged once. */
   #problems = new Map<string, string>();
+  /** By digest. */
+  readonly #verifyAt = new Map<string, number>();
   #restoreAt = 0;
 
   constructor(
@@ -37,7 +41,9 @@ export class Copies {
     const { records, store, logger } = this.#host;
     const isDiskShort = await spaceOf(store.directory).then(isShort, () => false);
     const problems = new Map<string, string>();
-    for (const [digest, image] of knownImages(records.catalog)) {
+    const known = knownImages(records.catalog);
+    for (const digest of this.#verifyAt.keys()) if (!known.has(digest)) this.#verifyAt.delete(digest);
+    for (const [digest, image] of known) {
       try {
         if (isCopiedToServers(image, isDiskShort)) await this.#repair(image);
       } catch (error) {
@@ -58,7 +64,7 @@ export class Copies {
   async backUp(save: (directory: string, digests: readonly string[]) => Promise<void>): Promise<void> {
     const { records, store } = this.#host;
     const used = [...knownImages(records.catalog).values()].filter(
-      ({ pin, isInUse }) => pin.source === "pushed" && isInUse,
+      ({ pin, running }) => pin.source === "pushed" && running.length > 0,
     );
     if (used.length === 0) return;
     const directory = await store.temporaryPath();
@@ -66,7 +72,7 @@ export class Copies {
     try {
       for (const { pin } of used) {
         // One lost image must not keep the others out of the backup.
-        const isComplete = await this.#modules.cache.complete(pin.digest, { name: null }, []).then(
+        const isComplete = await this.#verify(pin.digest).then(
           () => true,
           (error: unknown) => failures.push(error) < 0,
         );
@@ -85,9 +91,17 @@ export class Copies {
     }
   }
 
-  async #repair({ pin, names, services, isInUse }: KnownImage): Promise<void> {
+  /** Completes a pushed image, and replaces the files that are damaged. */
+  async #verify(digest: string): Promise<void> {
+    const { store, clock } = this.#host;
+    for (const part of (await store.survey(digest)).digests) await store.verify(part);
+    await this.#modules.cache.complete(digest, { name: null }, []);
+    this.#verifyAt.set(digest, clock.now() + verifyMs);
+  }
+
+  async #repair({ pin, names, services, running }: KnownImage): Promise<void> {
     const { cache, pushes } = this.#modules;
-    const { records, machineId } = this.#host;
+    const { records, machineId, clock } = this.#host;
     const hosts = await this.#host.hosts();
     if (pin.source === "registry") {
       const stable = services.map((service) => ({
@@ -102,10 +116,16 @@ export class Copies {
         ...clusterArchitectures(hosts),
       ]);
     }
-    const isRestored = await cache.complete(pin.digest, { name: null }, []).then(
+    if (!this.#verifyAt.has(pin.digest)) this.#verifyAt.set(pin.digest, clock.now() + verifyMs);
+    const isDue = clock.now() >= this.#verifyAt.get(pin.digest)!;
+    const isRestored = await (isDue
+      ? this.#verify(pin.digest)
+      : cache.complete(pin.digest, { name: null }, [])
+    ).then(
       () => false,
       async (error: unknown) => {
-        if (hasCode(error, "images.missing") && isInUse && (await this.#restore(pin.digest))) return true;
+        if (hasCode(error, "images.missing") && running.length > 0 && (await this.#restore(pin.digest)))
+          return true;
         throw error;
       },
     );
@@ -126,11 +146,13 @@ export class Copies {
       for (const name of await readdir(join(directory, "images"))) {
         const part = `sha256:${name}`;
         if (!isDigest(part) || (await store.sizeOf(part)) !== null) continue;
-        await store.add(
-          part,
-          createReadStream(join(directory, "images", name), { highWaterMark: chunkBytes }),
-        );
+        const file = createReadStream(join(directory, "images", name), { highWaterMark: chunkBytes });
+        // A damaged file may belong to another image of this backup.
+        await store
+          .add(part, file)
+          .catch((error) => hasCode(error, "images.corrupt") || Promise.reject(error));
       }
+      if (!(await store.survey(digest)).isComplete) return false;
       logger.info({ digest }, "restored an image from a backup");
       isRestored = true;
       return true;

@@ -24,6 +24,8 @@ export interface Destination {
   blobAdded(digest: string): Promise<void>;
   /** The digest of a manifest in the content store. */
   findManifest(repository: string, reference: string): Promise<string | null>;
+  /** In lexical order. */
+  tagsOf(repository: string): Promise<string[]>;
   putManifest(repository: string, reference: string, bytes: Buffer): Promise<void>;
 }
 
@@ -42,7 +44,7 @@ interface Upload {
 /** Every repository is below this path, which etcd's v2 API does not use. */
 export const repositoriesPath = "/v2/argosy/";
 const routePattern = new RegExp(
-  `^${repositoriesPath}(?=.{1,500}$)(${repositoryPattern})/(?:manifests/(${tagPattern}|sha256:\\w+)|blobs/(sha256:\\w+)|blobs/uploads/([\\w-]*))$`,
+  `^${repositoriesPath}(?=.{1,500}$)(${repositoryPattern})/(?:manifests/(${tagPattern}|sha256:\\w+)|blobs/(sha256:\\w+)|blobs/uploads/([\\w-]*)|tags/list)$`,
 );
 const idleUploadMs = 10 * 60_000;
 
@@ -110,6 +112,7 @@ export class Distribution {
       throw new Rejection(400, "DIGEST_INVALID", "invalid SHA-256 digest");
     const base = `${repositoriesPath}${repository}`;
     if (upload !== undefined) return this.#upload(exchange, { base, id: upload, query: url.searchParams });
+    if (isReading && !named) return this.#sendTags(repository, url.searchParams, response);
     if (blob && isReading) return this.#sendBlob(blob, exchange);
     if (reference && isReading) return this.#sendManifest(repository, reference, response);
     if (!reference || request.method !== "PUT")
@@ -130,6 +133,17 @@ export class Distribution {
       throw error;
     });
     return digestOf(bytes);
+  }
+
+  async #sendTags(repository: string, query: URLSearchParams, response: ServerResponse): Promise<void> {
+    const all = await this.#destination.tagsOf(repository);
+    if (all.length === 0)
+      throw new Rejection(404, "NAME_UNKNOWN", "the cluster has no such image; see agent image list");
+    const tags = all
+      .filter((tag) => tag > (query.get("last") ?? ""))
+      .slice(0, Number(query.get("n") ?? all.length));
+    response.writeHead(200, { "content-type": "application/json" });
+    response.end(JSON.stringify({ name: `argosy/${repository}`, tags }));
   }
 
   async #sendBlob(digest: string, { request, response }: Exchange): Promise<void> {

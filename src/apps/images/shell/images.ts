@@ -43,7 +43,7 @@ export interface Images {
 const checkMs = 3000;
 /** A replica's container outlives its version by the time that it takes to stop, so a cleanup is repeated at these intervals. */
 const cleanupMs = [6000, 12_000, 60_000, 300_000];
-/** After a failure, and to notice a damaged file. */
+/** After a failure, and to notice a missing file. */
 const repairMs = { failed: 15_000, idle: 600_000 } as const;
 
 export function openImages(host: ImageHost, modules: ServerModules | null): Images {
@@ -82,7 +82,10 @@ export function openImages(host: ImageHost, modules: ServerModules | null): Imag
 
 function openServer(host: ImageHost, { secrets, services, restore }: ServerModules): ImageServer {
   const logins = new Logins(host.records, secrets);
-  const registry = new RegistryClient({ settings: host.settings, loginFor: (name) => logins.find(name) });
+  const registry = new RegistryClient({
+    settings: host.settings,
+    loginFor: (endpoint) => logins.find(endpoint),
+  });
   const cache = new ImageCache(host, registry);
   const resolver = new Resolver(host, { cache, registry });
   const pushes = new Pushes(host, { cache, resolver });
@@ -91,7 +94,7 @@ function openServer(host: ImageHost, { secrets, services, restore }: ServerModul
     commands: new ImageCommands(host, { logins, registry }),
     distribution: new Distribution(host.store, pushes),
     copies: new Copies(host, { cache, pushes, restore }),
-    updates: new Updates(host, { resolver, services }),
+    updates: new Updates(host, { resolver, cache, services }),
   };
 }
 

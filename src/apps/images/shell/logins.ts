@@ -4,7 +4,7 @@ import { parseRecord } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { imageLimits } from "../core/manifest.ts";
 import { imageKeys } from "../core/records.ts";
-import type { Login } from "../core/registry-settings.ts";
+import { closestScope, type Endpoint, type Login } from "../core/registry-settings.ts";
 import type { LoginView } from "../core/views.ts";
 import type { ImageRecords } from "./image-records.ts";
 
@@ -30,8 +30,13 @@ export class Logins {
     this.#secrets = secrets;
   }
 
-  async find(registry: string): Promise<Login | null> {
-    const found = (await this.#read()).find((login) => login.registry === registry);
+  async find(endpoint: Endpoint): Promise<Login | null> {
+    const logins = await this.#read();
+    const scope = closestScope(
+      logins.map(({ registry }) => registry),
+      endpoint,
+    );
+    const found = logins.find(({ registry }) => registry === scope);
     return found ? { username: found.username, password: found.password } : null;
   }
 

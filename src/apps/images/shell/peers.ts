@@ -1,7 +1,7 @@
 /** Calls the image routes of other agents (api/host-routes.ts). */
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
-import { errnoOf } from "../../../base/errors.ts";
+import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { printable } from "../../../base/printable.ts";
 import {
   type AgentRequest,
@@ -11,7 +11,7 @@ import {
   TransportError,
 } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
-import { ImageError, type ImageErrorCode, statusOfImageError } from "../core/errors.ts";
+import { hasCode, ImageError, type ImageErrorCode, statusOfImageError } from "../core/errors.ts";
 import type { ContentStore } from "./content-store.ts";
 import { bodyOf, type Source, stalled, stallMs } from "./transfer.ts";
 
@@ -75,7 +75,12 @@ export class Peers {
   }
 
   storedContent(peer: Peer, digest: string): Source {
-    return this.#source(peer, `/argosy/v1/host-images/content/${digest}?`);
+    const source = this.#source(peer, `/argosy/v1/host-images/content/${digest}?`);
+    // A download ends at a disk error, which it takes for this host's. The peer's must only lead to the next source.
+    return (offset, signal) =>
+      source(offset, signal).catch((error: unknown) => {
+        throw hasCode(error, "images.disk") ? new ImageError("images.unreachable", messageOf(error)) : error;
+      });
   }
 
   /** `revision`: the server must have seen the assignment. `isRelayed`: the caller is a server, and this is the leader. */
@@ -112,6 +117,9 @@ export class Peers {
       });
       (await sending.finally(() => clearTimeout(timer))).resume();
     }
+    // Its cleanup may have deleted a shared layer during a long transfer.
+    if (present.length < digests.length && (await this.stored(peer, digests)).length < digests.length)
+      throw new ImageError("images.unreachable", `${peer.name} has deleted a layer meanwhile; try again`);
   }
 
   #source(peer: Peer, path: string): Source {

@@ -2,7 +2,7 @@
 import { AgentError } from "../../../base/errors.ts";
 import { imagesFeature, isDigest, shortDigest } from "../../spec/image.ts";
 import { ImageError } from "../core/errors.ts";
-import { imageLimits, parseDocument, partsOf } from "../core/manifest.ts";
+import { imageLimits, nestedIndex, parseDocument, partsOf } from "../core/manifest.ts";
 import { imageKeys, knownImages, type PushedTag, pushedTag, pushedTags } from "../core/records.ts";
 import type { ImageCache } from "./cache.ts";
 import { digestOf, mismatch } from "./content-store.ts";
@@ -45,16 +45,32 @@ export class Pushes implements Destination {
     return (await store.sizeOf(digest)) === null ? null : digest;
   }
 
+  async tagsOf(repository: string): Promise<string[]> {
+    const { records } = this.#host;
+    await records.sync();
+    const names = [...pushedTags(records.registry).keys()].filter((name) =>
+      name.startsWith(`${repository}:`),
+    );
+    return names.map((name) => name.slice(repository.length + 1)).sort();
+  }
+
   async putManifest(repository: string, reference: string, bytes: Buffer): Promise<void> {
     const { store, records, clock } = this.#host;
     const digest = digestOf(bytes);
     if (isDigest(reference) && reference !== digest) throw mismatch(reference);
-    for (const part of partsOf(parseDocument(bytes)))
-      if ((await this.sizeOf(part.digest)) !== part.size)
+    const document = parseDocument(bytes);
+    // The leases of layers that another image shares may end at any cleanup.
+    using _hold = store.hold(digest);
+    for (const part of partsOf(document)) {
+      store.lease(part.digest);
+      if (!(await store.has(part)))
         throw new ImageError(
           "images.invalid",
-          `the manifest refers to ${shortDigest(part.digest)}, which was not uploaded with that size`,
+          `the manifest refers to ${shortDigest(part.digest)}, which is missing or was damaged; push again`,
         );
+      if (document.type === "index" && (await store.document(part.digest))?.type === "index")
+        throw nestedIndex();
+    }
     await store.add(digest, [bytes]);
     // The entries of an index arrive like this, before the index gets its tag.
     if (isDigest(reference)) return;

@@ -16,17 +16,21 @@ import {
   architecturesOf,
   configuredArchitectures,
   entryFor,
+  hasSameEntries,
+  nestedIndex,
   runsOn,
   sizeOf,
   wrongArchitecture,
 } from "../core/manifest.ts";
-import { knownImages, pinOfTag, pushedTag } from "../core/records.ts";
+import { knownImages, knownUnder, pinOfTag, pushedTag } from "../core/records.ts";
 import type { ImageCache, Origin } from "./cache.ts";
 import type { Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
 import type { RegistryClient } from "./registry-client.ts";
 
 const resolveMs = 12_000;
+/** From a lookup until its version is written. The tag may move meanwhile. */
+const deployMs = 30_000;
 
 export function clusterArchitectures(hosts: readonly Peer[]): string[] {
   const running = hosts.filter(({ features }) => features?.includes("podman"));
@@ -56,30 +60,49 @@ export class Resolver {
       type: "failed",
       problem: `cannot use ${image}: ${problem}`,
     });
-    let pin = name ? this.#pushed(name) : undefined;
+    const placed = ({ onlyOn: _onlyOn, ...pin }: ImagePin): ImagePin => {
+      const able = architectures.filter((each) => runsOn(pin.architectures, each));
+      return able.length === 1 && architectures.length > 1 ? { ...pin, onlyOn: able[0]! } : pin;
+    };
+    // Image IDs, and names that only podman can make sense of, are left to the hosts.
+    if (!name) return { type: "hosts", problem: null };
+    let pin = this.#pushed(name);
+    if (pin) this.#host.store.hold(pin.digest, deployMs);
+    else if (
+      architectures.length === 0 ||
+      outdatedServer(hosts) ||
+      name.registry === "localhost" ||
+      pull === "never"
+    )
+      return { type: "hosts", problem: null };
     try {
-      // Image IDs, and names that only podman can make sense of, are left to the hosts.
-      if (!name || (!pin && (architectures.length === 0 || outdatedServer(hosts))))
-        return { type: "hosts", problem: null };
-      if (!pin && (name.registry === "localhost" || pull === "never"))
-        return { type: "hosts", problem: null };
-      pin ??= await this.fromRegistry(name, architectures);
+      pin ??= await this.#orEquivalent(await this.fromRegistry(name, architectures), name, architectures);
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
-      if (
-        hasCode(error, "images.unreachable", "images.stalled") ||
-        (await this.#hostsCan(image, error, hosts))
-      )
-        return { type: "hosts", problem: `cannot look up ${image}: ${error.message}` };
+      const problem = `cannot look up ${image}: ${error.message}`;
+      const isDown = hasCode(error, "images.unreachable", "images.stalled");
+      const known = knownUnder(name, this.#host.records.catalog).findLast(({ isDeployed }) => isDeployed);
+      if (known && (isDown || hasCode(error, "images.busy")))
+        return { type: "known", problem, pin: placed(known.pin) };
+      if (isDown || (await this.#hostsCan(image, error, hosts))) return { type: "hosts", problem };
       return failed(error.message);
     }
-    const able = architectures.filter((each) => runsOn(pin.architectures, each));
-    if (able.length === 0 && architectures.length > 0)
+    if (architectures.length > 0 && !architectures.some((each) => runsOn(pin.architectures, each)))
       return failed(wrongArchitecture(pin.architectures, architectures).message);
-    return {
-      type: "found",
-      pin: able.length === 1 && architectures.length > 1 ? { ...pin, onlyOn: able[0]! } : pin,
-    };
+    return { type: "found", pin: placed(pin) };
+  }
+
+  /** A tag has not moved if its new index gives every host the image that a kept version already has. */
+  async #orEquivalent(pin: ImagePin, name: ImageName, architectures: readonly string[]): Promise<ImagePin> {
+    const { store, records } = this.#host;
+    const known = knownUnder(name, records.catalog).map((image) => image.pin);
+    const index = known.some(({ digest }) => digest === pin.digest) ? null : await store.document(pin.digest);
+    if (index?.type !== "index") return pin;
+    for (const earlier of known) {
+      const other = await store.document(earlier.digest);
+      if (other?.type === "index" && hasSameEntries(index, other, architectures)) return earlier;
+    }
+    return pin;
   }
 
   /** Stores the manifest, so that the tag may move or the registry go down. Rejects with AgentError. */
@@ -113,13 +136,17 @@ export class Resolver {
   ): Promise<Pick<ImagePin, "size" | "architectures">> {
     const root = await this.#cache.root(digest, origin);
     if (root.type === "manifest") {
+      if (root.isArtifact)
+        throw new ImageError(
+          "images.invalid",
+          "it is not a container image, but an artifact such as a Helm chart",
+        );
       const config = await this.#cache.bytes(root.config, origin, digest, signal);
       return { size: sizeOf(root), architectures: configuredArchitectures(config) };
     }
     const entry = [...preferred, this.#host.architecture].map((each) => entryFor(root, each)).find(Boolean);
     const manifest = entry && (await this.#cache.document(entry, origin, signal));
-    if (manifest?.type === "index")
-      throw new ImageError("images.invalid", "its index contains another index");
+    if (manifest?.type === "index") throw nestedIndex();
     return { size: manifest ? sizeOf(manifest) : 0, architectures: architecturesOf(root) };
   }
 
@@ -130,8 +157,7 @@ export class Resolver {
       const tag = pushedTag(registry, pushedName(name));
       return tag && pinOfTag(tag);
     }
-    const { onlyOn: _onlyOn, ...pin } = knownImages(catalog).get(name.reference)?.pin ?? {};
-    return "digest" in pin ? (pin as ImagePin) : undefined;
+    return knownImages(catalog).get(name.reference)?.pin;
   }
 
   /** Whether some host has an image of this name, or a login that the leader lacks. A host of an earlier release may. */

@@ -4,8 +4,13 @@ import { type Cluster, replicasOf } from "../../services/core/observe.ts";
 import { isInProgress, type ServiceState, type Version } from "../../services/core/records.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";
 import { type ImagePin, imagesFeature, isDigest, parseImage } from "../../spec/image.ts";
+import { keepsData } from "../../spec/mounts.ts";
 import { defaultAutoUpdateMs } from "../../spec/spec.ts";
+import { hasCode } from "../core/errors.ts";
+import { runsOn } from "../core/manifest.ts";
 import { wasTried } from "../core/records.ts";
+import { type ImageCache, originOf } from "./cache.ts";
+import type { Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
 import { clusterArchitectures, outdatedServer, type Resolver } from "./resolver.ts";
 
@@ -14,6 +19,7 @@ const pinRetryMs = { first: 15_000, max: 3_600_000 } as const;
 export class Updates {
   readonly #host: ImageHost;
   readonly #resolver: Resolver;
+  readonly #cache: ImageCache;
   readonly #services: Pick<LeaderAccess, "cluster" | "call">;
   /** By service. A new leader checks each service at once. */
   #checks = new Map<
@@ -23,10 +29,15 @@ export class Updates {
 
   constructor(
     host: ImageHost,
-    modules: { readonly resolver: Resolver; readonly services: Pick<LeaderAccess, "cluster" | "call"> },
+    modules: {
+      readonly resolver: Resolver;
+      readonly cache: ImageCache;
+      readonly services: Pick<LeaderAccess, "cluster" | "call">;
+    },
   ) {
     this.#host = host;
     this.#resolver = modules.resolver;
+    this.#cache = modules.cache;
     this.#services = modules.services;
   }
 
@@ -75,41 +86,66 @@ export class Updates {
     }
   }
 
-  async #update(state: ServiceState, { spec, version }: Version, { catalog }: Cluster): Promise<void> {
-    const lookup = await this.#resolver.lookUp(spec.container!.image);
+  async #update(state: ServiceState, { spec, version, image }: Version, { catalog }: Cluster): Promise<void> {
+    const name = spec.container!.image;
+    const lookup = await this.#resolver.lookUp(name);
     if (lookup.type !== "found")
-      this.#host.logger.warn({ service: spec.name, problem: lookup.problem }, "failed to look up an image");
-    else if (!wasTried(lookup.pin.digest, state, catalog))
-      await this.#services.call("updateImage", spec.name, version, lookup.pin);
+      return this.#host.logger.warn(
+        { service: spec.name, problem: lookup.problem },
+        "failed to look up an image",
+      );
+    const { pin } = lookup;
+    // Once its pushed tag is removed, the name means a registry's image, which may be a stranger's.
+    if (wasTried(pin.digest, state, catalog) || (image!.source === "pushed" && pin.source !== "pushed"))
+      return;
+    // A failed version is never tried again, so a registry's temporary failure must not cause one. Hosts can pull despite a full disk here.
+    await this.#cache
+      .complete(pin.digest, originOf(pin, name), clusterArchitectures(await this.#host.hosts()))
+      .catch((error) => hasCode(error, "images.disk") || Promise.reject(error));
+    await this.#services.call("updateImage", spec.name, version, pin);
   }
 
-  /** A host's report counts only if the registry has that digest in the same repository, and a server is asked before a worker. */
-  async #pin({ spec, version }: Version, cluster: Cluster): Promise<void> {
+  /** A host's report counts only if the registry has that digest in the same repository. */
+  async #pin(version: Version, cluster: Cluster): Promise<void> {
     const hosts = await this.#host.hosts();
     if (outdatedServer(hosts)) return;
-    const { image } = spec.container!;
-    const running = replicasOf(spec.name, cluster).flatMap(
-      ({ name: unit, machine, health, version: own }) => {
-        const peer = hosts.find(({ id, features }) => id === machine && features?.includes(imagesFeature));
-        return peer && own === version && health === "stable" ? [{ unit, peer }] : [];
-      },
-    );
-    const [first] = running.sort((a, b) => Number(b.peer.isServer) - Number(a.peer.isServer));
-    const reported =
-      first && (await this.#host.peers.call(first.peer, "running", { unit: first.unit, image }));
+    const name = parseImage(version.spec.container!.image)!;
+    const architectures = clusterArchitectures(hosts);
     let pin: ImagePin | null = null;
-    for (const reference of Array.isArray(reported) ? reported.filter(isDigest).slice(0, 4) : []) {
+    for (const reference of await this.#runningDigests(version, cluster, hosts)) {
       const found = await this.#resolver
-        .fromRegistry({ ...parseImage(image)!, reference }, clusterArchitectures(hosts))
-        .catch(ignored);
-      // podman knows both the index and its own entry, and other architectures need the index.
-      if (found && (!pin || (await this.#host.store.document(reference))?.type === "index")) pin = found;
+        .fromRegistry({ ...name, reference }, architectures)
+        .catch((error) => (hasCode(error, "images.missing") ? null : Promise.reject(error)));
+      // A host may run another architecture's image by emulation, which a pin would end.
+      if (!found || !architectures.every((each) => runsOn(found.architectures, each))) continue;
+      // podman knows both the index and its own entry, and hosts that join later may need the index.
+      if (!pin || (await this.#host.store.document(reference))?.type === "index") pin = found;
     }
-    if (pin) await this.#services.call("pinImage", spec.name, version, pin);
+    if (pin) await this.#services.call("pinImage", version.spec.name, version.version, pin);
   }
-}
 
-function ignored(error: unknown): null {
-  if (error instanceof AgentError) return null;
-  throw error;
+  /**
+   * Those of one replica, on a server if possible. With volumes, those that all replicas share: they may run different builds, and a
+   * pin would give one of them another program for its data.
+   */
+  async #runningDigests(
+    { spec, version }: Version,
+    cluster: Cluster,
+    hosts: readonly Peer[],
+  ): Promise<string[]> {
+    const replicas = replicasOf(spec.name, cluster);
+    const running = replicas.flatMap(({ name: unit, machine, health, version: own }) => {
+      const peer = hosts.find(({ id, features }) => id === machine && features?.includes(imagesFeature));
+      return peer && own === version && health === "stable" ? [{ unit, peer }] : [];
+    });
+    if (keepsData(spec) && running.length < replicas.length) return [];
+    running.sort((a, b) => Number(b.peer.isServer) - Number(a.peer.isServer));
+    const [first = [], ...others] = await Promise.all(
+      (keepsData(spec) ? running : running.slice(0, 1)).map(async ({ unit, peer }) => {
+        const reported = await this.#host.peers.call(peer, "running", { unit, image: spec.container!.image });
+        return Array.isArray(reported) ? reported.filter(isDigest).slice(0, 4) : [];
+      }),
+    );
+    return first.filter((digest) => others.every((each) => each.includes(digest)));
+  }
 }

@@ -8,7 +8,7 @@ import type { LaunchFacts, ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
-import { imageProblem, pinOf } from "./images.ts";
+import { imageProblem, imageSourceOf } from "./images.ts";
 import { podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
@@ -43,7 +43,7 @@ export async function fetchImage(
   const { image } = settings.container;
   const { service } = settings;
   const version = replicaNeedsOf(unit.options)?.version ?? 0;
-  const pin = pinOf(host.cluster, service, version);
+  const { pin, mayPull } = imageSourceOf(host.cluster, service, version);
   const images = pin && (await host.images?.());
   const exact = pin && images ? images.nameOf(image, pin) : previous;
   let found = await inspect(exact ?? image, host.commands);
@@ -52,7 +52,7 @@ export async function fetchImage(
     else if (exact) throw new Error("the store has no record of this version's image");
     const failure = await (pin && images
       ? images.fetch({ service, version, image, pin, signal, progress: pulling })
-      : imageProblem(image, host, () => pulling(0)));
+      : imageProblem({ image, mayPull }, host, () => pulling(0)));
     if (failure) return failure;
     found = await inspect(exact ?? image, host.commands);
   }

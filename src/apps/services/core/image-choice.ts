@@ -10,7 +10,9 @@ export type ImageLookup =
   | { readonly type: "found"; readonly pin: ImagePin }
   /** Each host looks the name up in its own podman. `problem` says why the cluster could not. */
   | { readonly type: "hosts"; readonly problem: string | null }
-  | { readonly type: "failed"; readonly problem: string };
+  | { readonly type: "failed"; readonly problem: string }
+  /** The registry is down or rate-limited, and `pin` is what a kept version runs under this name. */
+  | { readonly type: "known"; readonly problem: string; readonly pin: ImagePin };
 
 export interface ImageRequest {
   /** Absent if no image is looked up, as in a restart. */
@@ -45,17 +47,25 @@ export function chooseImage(
     if (problem === null) return keep();
     const canKeep = current !== undefined || (isSameName && !isChanged);
     if (canKeep && pull !== "always") return keep(`did not check for a newer image: ${problem}`);
+    if (type === "known" && pull !== "always" && !isSameName) {
+      const warning = `${problem}; using ${shortDigest(lookup.pin.digest)}, which the cluster already has`;
+      return { pin: lookup.pin, hasMoved: false, warnings: [warning] };
+    }
     if (type === "failed" || current) throw invalid(spec, "container.image", `${spec.name}: ${problem}`);
-    return keep(`each host uses its own image of this name: ${problem}`);
+    return keep(`${problem}; the version has no digest, so each host looks up the name itself`);
   }
   const { pin } = lookup;
   if (!isSameName) return { pin, hasMoved: false, warnings: [] };
   if (pin.digest === current?.digest) return { pin, hasMoved: false, warnings: [] };
   if (pull === "always") return { pin, hasMoved: true, warnings: [] };
   // A newer database may convert its files, which a rollback cannot undo. Changing a variable must not cause that.
-  const holdsBack = current !== undefined && pin.source === "registry" && keepsData(spec);
+  // Nor may the removal of a pushed tag, after which the name means whatever a stranger has published under it.
+  const holdsBack = pin.source === "registry" && (keepsData(spec) || current?.source === "pushed");
   if (isChanged && !holdsBack) return { pin, hasMoved: false, warnings: [] };
-  if (!current && pin.source === "registry") return keep();
+  if (!current && pin.source === "registry")
+    return isChanged
+      ? keep(`each host keeps its own ${image}; deploy with --pull to use the registry's`)
+      : keep();
   return keep(`${image} has moved to ${shortDigest(pin.digest)}; deploy with --pull to roll it out`);
 }
 

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
-import { imageProblem, pinOf } from "../../replicas/host/images.ts";
+import { imageProblem, imageSourceOf } from "../../replicas/host/images.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
 import { unlessMissing } from "../../replicas/host/records.ts";
@@ -161,11 +161,11 @@ export class HostVolumes {
 
   async #pull({ image, service, version }: RequestOf<"pull">, signal: AbortSignal): Promise<undefined> {
     const { commands, logger, cluster, images } = this.#modules;
-    const pin = pinOf(cluster, service, version);
+    const { pin, mayPull } = imageSourceOf(cluster, service, version);
     const pull =
       pin && images
         ? (await images()).fetch({ image, service, version, pin, signal, progress: () => {} })
-        : imageProblem(image, { commands, pulls: this.#pulls }, () => {});
+        : imageProblem({ image, mayPull }, { commands, pulls: this.#pulls }, () => {});
     const failure = await unlessAborted(pull, signal);
     if (failure === null) return;
     if (failure.output) logger.warn({ problem: failure.output }, "volume operation failed");

@@ -14,6 +14,7 @@ const versions = {
   none: null,
   pinned: { spec: specOf("docker.io/library/app"), image: pinOf("a") },
   unpinned: { spec: specOf("app") },
+  built: { spec: specOf("app"), image: pinOf("a", "pushed") },
   renamed: { spec: specOf("other"), image: pinOf("a") },
 };
 const lookups = {
@@ -23,6 +24,7 @@ const lookups = {
   pushed: { type: "found", pin: pinOf("b", "pushed") },
   local: { type: "hosts", problem: null },
   down: { type: "hosts", problem: "down" },
+  known: { type: "known", problem: "down", pin: pinOf("c") },
   missing: { type: "failed", problem: "missing" },
 };
 
@@ -31,11 +33,19 @@ test("the pin, whether it alone makes a version, and the warning", async (t) => 
   const cases: Record<string, string | RegExp> = {
     "none moved changed": "b",
     "none local changed": "-",
-    "none down changed": /^- each host uses its own image/,
+    "none down changed": /^- down; the version has no digest/,
     "none missing changed": /^error web: missing/,
     "renamed moved changed volume": "b",
     "renamed missing changed": /^error/,
-    "renamed down changed": /^- each host/,
+    "renamed down changed": /^- down; the version/,
+    "none known changed": /^c down; using sha256:c{12}, which the cluster already has/,
+    "none known changed always": /^- down; the version has no digest/,
+    "pinned known changed": /^a did not check/,
+    "pinned known always": /^error web: down/,
+    "unpinned known changed volume": /^- down/,
+    "unpinned moved changed volume": /^- each host keeps its own app; deploy with --pull/,
+    "built moved changed": /^a app has moved/,
+    "built moved always": "b new",
     "pinned restart changed": "a",
     "pinned same always": "a",
     "pinned moved": /^a app has moved to sha256:b{12}; deploy with --pull/,
