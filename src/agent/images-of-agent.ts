@@ -126,6 +126,7 @@ async function load(
     settings: new HostSettings(),
     peers: new Peers(modules.pass),
     hosts: () => listing.run(),
+    joinedCount: async () => (await modules.security?.hostAddresses())?.length ?? 0,
     leader: () => modules.leader.leader(),
     commands: new Commands(),
     logger: modules.logger.child({ module: "images" }),

@@ -267,7 +267,7 @@ test("images", { skip }, async (t) => {
       await registry.stop();
       t.match(await deploy("legacy", serviceFile(legacy.image, on(h2))), {
         code: 0,
-        stdout: "each host uses its own image of this name",
+        stdout: "so each host looks up the name itself",
       });
       t.equal((await status("legacy")).imageDigest, undefined);
       legacy.container = await containerOf(h2, "legacy");

@@ -99,7 +99,7 @@ async function withScratch<Result>(
   } catch (error) {
     if (error instanceof AgentError || !errnoOf(error)) throw error;
     throw failure(
-      `cannot write to ${parent} (${errnoOf(error)}); set TMPDIR to a directory with room for the image`,
+      `cannot write to ${parent} (${errnoOf(error)}); set TMPDIR to an existing directory with disk space for the image`,
     );
   } finally {
     process.off("SIGINT", interrupted).off("SIGTERM", interrupted);

@@ -65,7 +65,8 @@ export class HostOperations implements HostRequests {
   }
 
   /** Removes what no kept version and no pushed tag uses. Rejects with AgentError, such as without a quorum. */
-  prune(_: null): Promise<HostCleanup> {
+  prune(request: { isPeriodic?: boolean } | null): Promise<HostCleanup> {
+    if (!request?.isPeriodic) this.#host.store.releaseFound();
     return this.#cleanup.run();
   }
 

@@ -1,5 +1,6 @@
 /** The image and registry commands, which any server performs. Methods reject with AgentError. */
 import { AgentError } from "../../../base/errors.ts";
+import { SharedRun } from "../../../base/shared-run.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import {
   familiarName,
@@ -32,6 +33,7 @@ function checkedRegistry(text: string): string {
 
 export class ImageCommands {
   readonly #host: ImageHost;
+  readonly #listing = new SharedRun(() => this.#list());
   readonly #logins: Logins;
   readonly #registry: RegistryClient;
 
@@ -41,7 +43,12 @@ export class ImageCommands {
     this.#registry = modules.registry;
   }
 
-  async list(): Promise<ImageList> {
+  /** It runs podman on every host, so concurrent callers share one run. */
+  list(): Promise<ImageList> {
+    return this.#listing.run();
+  }
+
+  async #list(): Promise<ImageList> {
     const { records } = this.#host;
     await records.sync();
     const { results, problems } = await this.#askHosts("inventory");
@@ -57,13 +64,13 @@ export class ImageCommands {
         copies: hostsWith("complete", digest),
       }),
     );
+    const hostCount = Math.max(results.length, await this.#host.joinedCount());
     for (const { digest, source, names, copies } of images) {
       const subject = `${names[0]} (${shortDigest(digest)})`;
       if (source !== "pushed") continue;
       if (copies.length === 0)
         problems.push(`no reachable host stores ${subject}; start the hosts that are down, or push it again`);
-      else if (copies.length < Math.min(2, results.length))
-        problems.push(`only ${copies[0]} stores ${subject}`);
+      else if (copies.length < Math.min(2, hostCount)) problems.push(`only ${copies[0]} stores ${subject}`);
     }
     return { images: images.sort((a, b) => a.names[0]!.localeCompare(b.names[0]!)), problems };
   }

@@ -22,6 +22,8 @@ const reserveBytes = 256 * 2 ** 20;
 const spaceCheckBytes = 32 * 2 ** 20;
 /** How long content is kept that no record refers to yet, such as the layers of a push. */
 const leaseMs = 3_600_000;
+/** For files that the first cleanup after a start finds unused. After a reset or a restore, they may be the last copy of an image. */
+const foundMs = 7 * 24 * 3_600_000;
 export const chunkBytes = 256 * 1024;
 
 export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
@@ -59,6 +61,8 @@ export class ContentStore {
   readonly #clock: Clock;
   readonly #leases = new Map<string, number>();
   readonly #holds = new Set<{ readonly image: string; readonly until: number }>();
+  #found: { readonly digests: ReadonlySet<string>; readonly until: number } | null = null;
+  #uncheckedBytes = 0;
   #emptied: Promise<void> | null = null;
 
   constructor({ directory, host }: { directory: string; host: string }, clock: Clock) {
@@ -174,6 +178,19 @@ export class ContentStore {
     return new ContentWriter(this, path, file);
   }
 
+  /** Counts the bytes of all writers together, so that many of them cannot pass one check each and fill the reserve. */
+  async willWrite(bytes: number): Promise<void> {
+    this.#uncheckedBytes += bytes;
+    if (this.#uncheckedBytes < spaceCheckBytes) return;
+    await this.assertSpace(spaceCheckBytes);
+    this.#uncheckedBytes = 0;
+  }
+
+  /** Lets the next sweep delete the files that were found unused at the start. */
+  releaseFound(): void {
+    this.#found = { digests: new Set(), until: 0 };
+  }
+
   async assertSpace(bytes: number): Promise<void> {
     const { freeBytes, totalBytes } = await spaceOf(this.directory).catch((error) =>
       Promise.reject(fromDisk(this.host, error)),
@@ -217,8 +234,13 @@ export class ContentStore {
       if (hold.until < this.#clock.now()) this.#holds.delete(hold);
       else for (const digest of (await this.survey(hold.image)).digests) unused.delete(digest);
     for (const [digest, until] of this.#leases) if (until < this.#clock.now()) this.#leases.delete(digest);
+    this.#found ??= {
+      digests: new Set([...unused].filter((digest) => !this.#leases.has(digest))),
+      until: this.#clock.now() + foundMs,
+    };
     let bytes = 0;
     for (const digest of unused) {
+      if (this.#found.digests.has(digest) && this.#clock.now() < this.#found.until) continue;
       const size = await this.sizeOf(digest);
       if (this.#leases.has(digest)) continue;
       await rm(this.pathOf(digest), { force: true });
@@ -234,7 +256,6 @@ export class ContentWriter {
   readonly #path: string;
   readonly file: FileHandle;
   #hash: Hash = createHash("sha256");
-  #checkAt = spaceCheckBytes;
   size = 0;
   wasRewound = false;
 
@@ -251,10 +272,7 @@ export class ContentWriter {
         `a layer is larger than the limit of ${imageLimits.layerBytes / 2 ** 30} GiB`,
       );
     try {
-      if (this.size >= this.#checkAt) {
-        this.#checkAt += spaceCheckBytes;
-        await this.#store.assertSpace(spaceCheckBytes);
-      }
+      await this.#store.willWrite(chunk.length);
       for (let at = 0; at < chunk.length; )
         at += (await this.file.write(chunk, at, chunk.length - at, this.size + at)).bytesWritten;
     } catch (error) {

@@ -60,7 +60,7 @@ export function openImages(host: ImageHost, modules: ServerModules | null): Imag
     async (state) => {
       cleanups = state === cleaned ? Math.min(cleanups + 1, cleanupMs.length - 1) : 0;
       cleaned = state;
-      await operations.prune(null);
+      await operations.prune({ isPeriodic: true });
       return cleanupMs[cleanups]!;
     },
   );

@@ -17,6 +17,8 @@ export interface ImageHost {
   readonly peers: Peers;
   /** The known hosts, including this one. A worker can call only the servers. Without a leader, the last known list. */
   readonly hosts: () => Promise<readonly Peer[]>;
+  /** The hosts that have joined, including those that `hosts` has forgotten while they were down. 0 if the cluster keeps no list. */
+  readonly joinedCount: () => Promise<number>;
   /** Null while there is none. */
   readonly leader: () => Promise<{ readonly url: string; readonly self: boolean } | null>;
   readonly commands: Commands;

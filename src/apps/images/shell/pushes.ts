@@ -115,7 +115,7 @@ export class Pushes implements Destination {
         problem = error.message;
       }
     }
-    if (others.length > 0)
+    if (others.length > 0 || hosts.length === 0 || (await this.#host.joinedCount()) > 1)
       throw new ImageError(
         "images.unreachable",
         `cannot store a second copy of the image: ${problem}; check agent status`,

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import { type ImageName, isDigest } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
-import { mediaTypes } from "../core/manifest.ts";
+import { mediaTypes, parseDocument } from "../core/manifest.ts";
 import { type Challenge, type Endpoint, type Login, parseChallenge } from "../core/registry-settings.ts";
 import { digestOf, mismatch, readDocument } from "./content-store.ts";
 import type { HostSettings } from "./host-settings.ts";
@@ -20,6 +20,8 @@ interface Target extends Endpoint {
   readonly login: Login | null;
 }
 
+/** Leaves time for the registry itself within a lookup. */
+const mirrorMs = 5000;
 const tokensMax = 256;
 const accept = Object.values(mediaTypes).join(", ");
 
@@ -29,6 +31,8 @@ export class RegistryClient {
   readonly #silenceMs: number;
   /** By repository and login. An expired one is replaced after its rejection. */
   readonly #authorizations = new Map<string, string>();
+  /** Those that did not respond to their last lookup. Layers are requested from them last. */
+  readonly #silentMirrors = new Set<string>();
   readonly #http: RegistryHttp;
 
   constructor(modules: RegistryModules) {
@@ -44,7 +48,7 @@ export class RegistryClient {
     signal: AbortSignal,
   ): Promise<{ digest: string; bytes: Buffer | null }> {
     const [path, headers] = [`manifests/${name.reference}`, { accept }];
-    return this.#first(name, async (target) => {
+    return this.#first(name, signal, async (target, signal, isMirror) => {
       const head = (await this.#authorized(target, path, { method: "HEAD", headers, signal })).resume();
       const announced = head.statusCode === 200 && head.headers["docker-content-digest"];
       const isExpected = isDigest(announced) && (!isDigest(name.reference) || announced === name.reference);
@@ -56,13 +60,15 @@ export class RegistryClient {
       // The digest of a signed schema 1 manifest is not that of its bytes. The parser rejects it with a better message.
       const isSigned = response.headers["content-type"]?.includes("prettyjws");
       if (isDigest(expected) && expected !== digestOf(bytes) && !isSigned) throw mismatch(expected);
+      if (isMirror) parseDocument(bytes);
       return { digest: digestOf(bytes), bytes };
     });
   }
 
   /** For each mirror, and for the registry itself. `name.reference` is a digest. */
   async *sources(name: ImageName, kind: "manifests" | "blobs"): AsyncGenerator<Source> {
-    for (const target of await this.#targets(name))
+    const rank = ({ registry }: Target): number => Number(this.#silentMirrors.has(registry));
+    for (const target of (await this.#targets(name)).sort((a, b) => rank(a) - rank(b)))
       yield async (offset, signal) => {
         const headers = kind === "manifests" ? { accept } : rangeHeader(offset);
         return this.#body(
@@ -99,16 +105,23 @@ export class RegistryClient {
     return targets;
   }
 
-  async #first<Result>(name: ImageName, attempt: (target: Target) => Promise<Result>): Promise<Result> {
+  async #first<Result>(
+    name: ImageName,
+    signal: AbortSignal,
+    attempt: (target: Target, signal: AbortSignal, isMirror: boolean) => Promise<Result>,
+  ): Promise<Result> {
     const targets = await this.#targets(name);
     for (const mirror of targets.slice(0, -1)) {
+      const limit = AbortSignal.timeout(mirrorMs);
+      this.#silentMirrors.delete(mirror.registry);
       try {
-        return await attempt(mirror);
+        return await attempt(mirror, AbortSignal.any([signal, limit]), true);
       } catch (error) {
-        if (!(error instanceof ImageError)) throw error;
+        if (limit.aborted) this.#silentMirrors.add(mirror.registry);
+        else if (!(error instanceof ImageError)) throw error;
       }
     }
-    return attempt(targets.at(-1)!);
+    return attempt(targets.at(-1)!, signal, false);
   }
 
   #body(response: IncomingMessage, { registry }: Endpoint): Body {

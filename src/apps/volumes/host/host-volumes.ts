@@ -159,7 +159,10 @@ export class HostVolumes {
     return /^\d{1,15}\s/.test(output) ? Number.parseInt(output, 10) : null;
   }
 
-  async #pull({ image, service, version }: RequestOf<"pull">, signal: AbortSignal): Promise<undefined> {
+  async #pull(
+    { image, service = "", version = 0 }: RequestOf<"pull">,
+    signal: AbortSignal,
+  ): Promise<undefined> {
     const { commands, logger, cluster, images } = this.#modules;
     const { pin, mayPull } = imageSourceOf(cluster, service, version);
     const pull =

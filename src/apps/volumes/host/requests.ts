@@ -56,7 +56,12 @@ const operations = {
     (value: unknown): value is FoundDirectory[] => Array.isArray(value) && value.every(found),
   ],
   pull: [
-    fields({ image: matching(/^[A-Za-z0-9][\w.:/@-]{0,511}$/), service: isDirectoryName, version: count }),
+    fields({
+      image: matching(/^[A-Za-z0-9][\w.:/@-]{0,511}$/),
+      // A leader of an earlier release sends only the name.
+      service: (value: unknown): value is string | undefined => value === undefined || isDirectoryName(value),
+      version: (value: unknown): value is number | undefined => value === undefined || count(value),
+    }),
     nothing,
   ],
   "await-unused": [nameOrPath, nothing],

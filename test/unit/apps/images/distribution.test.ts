@@ -25,6 +25,7 @@ async function serverOf(t) {
   const distribution = new Distribution(store, {
     sizeOf: (wanted) => pushes.sizeOf(wanted),
     blobAdded: async () => {},
+    tagsOf: async (repository) => (repository === "team/app" ? ["1", "2", "3"] : []),
     putManifest: (...args) => pushes.putManifest(...args),
     findManifest: async (_, reference) => ((await store.sizeOf(reference)) ? reference : null),
   });
@@ -92,7 +93,7 @@ test("a manifest is accepted after its blobs, and all of it can be pulled", asyn
     t.match(await call("PUT", path, manifest), {
       status: 400,
       code: "MANIFEST_BLOB_UNKNOWN",
-      message: /sha256:\w+, which was not uploaded/,
+      message: /sha256:\w+, which is missing/,
     });
     t.match(await call("GET", path), { status: 404, code: "MANIFEST_UNKNOWN" });
     await store.add(digestOf(blob), [blob]);
@@ -199,6 +200,47 @@ test("a sweep deletes what has neither a record nor a lease", async (t) => {
   store.lease(digestOf(config));
   t.equal(await sweep([manifest], () => store.lease(layerDigest)), "manifest,config,layer");
   t.equal(await sweep([]), "layer", "a record ends only a lease that is older than the sweep");
+});
+
+test("held images, and files of an earlier cluster, survive a sweep", async (t) => {
+  const clock = new HandClock();
+  const earlier = openStore(t, clock);
+  for (const bytes of [manifest, config, layer]) await earlier.add(digestOf(bytes), [bytes]);
+  const store = new ContentStore(earlier, clock);
+  const survives = async () => {
+    await store.sweep(async () => []);
+    return (await store.survey(digest)).isComplete;
+  };
+  t.ok(await survives(), "no record names it after a reset");
+  await clock.advance(6 * 24 * 3_600_000);
+  t.ok(await survives());
+  store.releaseFound();
+  {
+    using _hold = store.hold(digest);
+    t.ok(await survives(), "during a push");
+  }
+  store.hold(digest, 1000);
+  t.ok(await survives(), "during a deploy");
+  await clock.advance(1001);
+  t.notOk(await survives());
+});
+
+test("a truncated layer is no copy, and can be pushed again", async (t) => {
+  const { store, call } = await serverOf(t);
+  for (const bytes of [manifest, config, layer]) await store.add(digestOf(bytes), [bytes]);
+  writeFileSync(store.pathOf(layerDigest), head);
+  t.notOk((await store.survey(digest)).isComplete);
+  t.match(await call("PUT", `${base}/manifests/${digest}`, manifest), { code: "MANIFEST_BLOB_UNKNOWN" });
+  t.match(await call("HEAD", `${base}/blobs/${layerDigest}`), { status: 404 });
+});
+
+test("tags are listed, and a nested index is rejected", async (t) => {
+  const { store, call } = await serverOf(t);
+  t.same(JSON.parse((await call("GET", `${base}/tags/list?last=1&n=1`)).bytes).tags, ["2"]);
+  t.match(await call("GET", "/v2/argosy/other/tags/list"), { code: "NAME_UNKNOWN" });
+  const inner = indexOf([manifest]);
+  await store.add(digestOf(inner), [inner]);
+  t.match(await call("PUT", `${base}/manifests/1`, indexOf([inner])), { message: /contains another index/ });
 });
 
 test("the store survives damage, leftovers and the deletion of its directory", async (t) => {

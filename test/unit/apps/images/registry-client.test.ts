@@ -37,7 +37,7 @@ for (const cleanup of cleanups) cleanup();
 /** Every registry of the client has the login, unless `logins` lists them. */
 function clientOf(t, files, { logins = null, environment = {}, silenceMs = 240_000 } = {}) {
   const settings = new HostSettings(directoryWith(t, files), environment);
-  const loginFor = async (host) => (!logins || logins.includes(host) ? login : null);
+  const loginFor = async ({ registry }) => (!logins || logins.includes(registry) ? login : null);
   const client = new RegistryClient({ settings, loginFor, silenceMs });
   const resolve = (image: string, { isStored = false, signal = never } = {}) =>
     client.resolve(parseImage(image)!, async () => isStored, signal);
@@ -169,10 +169,7 @@ test("a redirect to another host carries no login, even if that host asks for on
     const mock = await secure(t, withPassword(status(307, { location: `https://${other.host}/signed` })));
     const result = await mock.resolve(mock.image).catch((error) => error);
     t.match(result, asks ? failure("unauthorized", /./) : { digest });
-    t.same(
-      other.requests.map(({ headers }) => headers.authorization),
-      [undefined, undefined],
-    );
+    t.same([...new Set(other.requests.map(({ headers }) => headers.authorization))], [undefined]);
   }
 });
 
@@ -213,14 +210,43 @@ test("HTTPS_PROXY and NO_PROXY", async (t) => {
     socket.on("error", () => upstream.destroy()).write("HTTP/1.1 200 OK\r\n\r\n");
     socket.pipe(upstream).pipe(socket);
   });
-  for (const NO_PROXY of ["", "127.0.0.1"]) {
-    const mock = await secure(t, good, { environment: { HTTPS_PROXY: `http://${proxy.host}`, NO_PROXY } });
-    t.match(await mock.resolve(mock.image), { digest });
-    t.equal(tunnels, 2);
+  const { host } = await listen(t, good, { cert, key });
+  const named = host.replace("127.0.0.1", "registry.test");
+  const { resolve } = clientOf(t, { [conf]: insecure(named) }, { environment: { HTTPS_PROXY: proxy.host } });
+  t.match(await resolve(`${named}/app`), { digest });
+  t.equal(tunnels, 2);
+  for (const [NO_PROXY, address, isDirect] of [
+    ["", "localhost:5000", true],
+    ["", "[::1]", true],
+    ["", "reg.lab.test", false],
+    ["*", "reg.lab.test", true],
+    ["a, lab.test", "reg.lab.test", true],
+    [".lab.test", "lab.test", false],
+    ["lab.test", "otherlab.test", false],
+    ["lab.test:443", "lab.test:5000", false],
+    ["10.0.0.0/8", "10.1.2.3:5000", true],
+    ["10.0.0.0/8,fd00::/8", "11.1.2.3", false],
+  ] as const) {
+    const chosen = new HostSettings("/", { HTTPS_PROXY: "proxy:1", NO_PROXY }).proxyFor(
+      new URL(`https://${address}`),
+    );
+    t.equal(chosen, isDirect ? undefined : "http://proxy:1", `${NO_PROXY} ${address}`);
   }
-  const mock = await secure(t, good, { environment: { HTTPS_PROXY: proxy.host } });
-  await mock.resolve(mock.image);
-  t.equal(tunnels, 4, "as in podman, the scheme is optional");
+});
+
+test("a registry that rejects without a challenge gets the login, and a new token", async (t) => {
+  for (const code of [400, 403, 404]) {
+    let valid = "first";
+    const mock = await secure(t, (request, response) => {
+      const { url, headers } = request;
+      if (url!.startsWith("/token")) return response.end(JSON.stringify({ token: valid }));
+      if (headers.authorization === `Bearer ${valid}`) return good(request, response);
+      const challenge = { "www-authenticate": `Bearer realm="https://${headers.host}/token"` };
+      return (url === "/v2/" ? status(401, challenge) : status(code))(request, response);
+    });
+    for (valid of ["first", "second"])
+      t.match(await mock.resolve(mock.image), { digest }, `${code} ${valid}`);
+  }
 });
 
 for (const silent of ["registry", "proxy"])
@@ -230,12 +256,14 @@ for (const silent of ["registry", "proxy"])
     proxy.server.on("connect", (_, socket) => tunnels.push(socket.on("error", () => {})));
     t.teardown(() => tunnels.map((socket) => socket.destroy()));
     const environment = silent === "proxy" ? { HTTPS_PROXY: `http://${proxy.host}` } : {};
+    // Loopback addresses never go through a proxy.
+    const imageOf = ({ image }) => (silent === "proxy" ? "registry.test/app" : image);
     const patient = await secure(t, () => {}, { environment });
     const cancel = new AbortController();
-    const cancelled = patient.resolve(patient.image, { signal: cancel.signal });
+    const cancelled = patient.resolve(imageOf(patient), { signal: cancel.signal });
     await until(() => patient.requests.length + tunnels.length > 0);
     cancel.abort(new Error("cancelled"));
     await t.rejects(cancelled, { message: "cancelled" });
     const mock = await secure(t, () => {}, { environment, silenceMs: 20 });
-    await t.rejects(mock.resolve(mock.image), failure("stalled", /download from 127.* stalled/));
+    await t.rejects(mock.resolve(imageOf(mock)), failure("stalled", /download from .* stalled/));
   });
