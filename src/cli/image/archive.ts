@@ -49,9 +49,11 @@ export async function pushArchive(
   const words = ["--extract", "--force-local", "--no-same-owner", `--file=${path}`, `--directory=${root}`];
   const tar = spawn("tar", words, { stdio: ["ignore", "ignore", "pipe"] });
   let errors = "";
-  tar.stderr.on("data", (chunk) => (errors ||= `${chunk}`.split("\n")[0]!));
+  tar.stderr.on("data", (chunk) => (errors = `${errors}${chunk}`.slice(0, 1000)));
   if ((await failureOf(tar)) !== null)
-    throw failure(`cannot unpack the archive (${errors}); create it with docker save or podman save`);
+    throw failure(
+      `cannot unpack the archive (${errors.split("\n")[0]}); create it with docker save or podman save`,
+    );
   const files = new Archive(await realpath(root), target);
   const docker = await files.json<DockerEntry[]>("manifest.json");
   const layout = await files.json<{ manifests?: LayoutEntry[] }>("index.json");
