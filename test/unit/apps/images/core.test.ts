@@ -17,13 +17,35 @@ import {
   mayFetch,
   wasTried,
 } from "../../../../src/apps/images/core/records.ts";
-import { acceptsUnsigned, parseChallenge } from "../../../../src/apps/images/core/registry-settings.ts";
+import {
+  acceptsUnsigned,
+  closestScope,
+  parseChallenge,
+} from "../../../../src/apps/images/core/registry-settings.ts";
 import { HostSettings } from "../../../../src/apps/images/shell/host-settings.ts";
-import { imageText, parseImage, pushedName } from "../../../../src/apps/spec/image.ts";
+import {
+  familiarName,
+  imageText,
+  loginScope,
+  parseImage,
+  pushedName,
+} from "../../../../src/apps/spec/image.ts";
 import { descriptor, directoryWith, indexOf, json } from "./mock-registry.ts";
 
 const digestOf = (letter: string): string => `sha256:${letter.repeat(64)}`;
 const a = digestOf("a");
+
+test("the login with the longest path applies", async (t) => {
+  const typed = ["https://index.docker.io/v1/", "GHCR.io/", "ghcr.io/v2/", "ghcr.io/team/", "r:5000/v2x"];
+  t.same(typed.map(loginScope), ["docker.io", "ghcr.io", "ghcr.io", "ghcr.io/team", "r:5000/v2x"]);
+  const scopeOf = (repository) =>
+    closestScope(["ghcr.io/team", "ghcr.io"], { registry: "ghcr.io", repository });
+  t.same(["team/app", "teams/app"].map(scopeOf), ["ghcr.io/team", "ghcr.io"]);
+});
+
+test("names are shown as users type them", async (t) => {
+  t.same(["docker.io/library/app", "r__5000/a__1/b:2"].map(familiarName), ["app", "r:5000/a__1/b:2"]);
+});
 
 test("names", async (t) => {
   for (const [text, full, pushed] of [
