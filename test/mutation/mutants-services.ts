@@ -64,8 +64,8 @@ export const serviceMutants: readonly Mutant[] = [
     name: "update-repeats-failed-image",
     what: "an automatic update tries a digest again after its rollout has failed",
     file: "src/apps/images/shell/updates.ts",
-    find: "!wasTried(lookup.pin.digest, state, catalog)",
-    replace: "state && catalog",
+    find: "wasTried(pin.digest, state, catalog)",
+    replace: "!(state && catalog)",
   },
   {
     name: "tick-not-claimed",
