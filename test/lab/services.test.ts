@@ -3,6 +3,7 @@
  * embedded driver, and gets podman later.
  */
 
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import tap, { test } from "tap";
 import { skipReason } from "./cluster.ts";
@@ -273,8 +274,17 @@ test("services", { skip }, async (t) => {
   });
 
   steps.add("restarting the agents restarts no replica", { needs: [program, volumes, jobs] }, async (t) => {
-    const processes = () =>
-      Promise.all(lab.hosts.map((host) => run(host, "pgrep -f '^(/bin/)?(busybox httpd|httpd|sleep 1000)'")));
+    // httpd forks for each health check, and those children come and go.
+    const processesOn = async (host: Host) => {
+      const rows = [
+        ...(await run(host, "ps -eo pid=,ppid=,args=")).matchAll(
+          /^ *(\d+) +(\d+) (?:\/bin\/)?(?:busybox httpd|httpd|sleep 1000)/gm,
+        ),
+      ];
+      assert.ok(rows.length > 0, `${host.name} runs no replica`);
+      return rows.filter(([, , parent]) => !rows.some(([, pid]) => pid === parent)).map(([, pid]) => pid);
+    };
+    const processes = () => Promise.all(lab.hosts.map(processesOn));
     const before = [await processes(), (await statusOf("site")).replicas];
     await Promise.all(lab.hosts.map((host) => host.must("systemctl restart argosy.service")));
     const { replicas } = await statusWhen("site", "is stable", ({ replicas }) =>
