@@ -18,7 +18,7 @@ const levels = [
   ["setup", "doctor"],
   ["agent"],
   ["apps/backup"],
-  ["apps/volumes", "apps/dns", "apps/balancer", "apps/logs", "apps/secrets", "trust"],
+  ["apps/volumes", "apps/images", "apps/dns", "apps/balancer", "apps/logs", "apps/secrets", "trust"],
   ["apps/services", "apps/replicas", "apps/formats"],
   ["apps/spec"],
   ["server", "supervisor"],

@@ -6,11 +6,13 @@ import { BalancerOfAgent } from "../apps/balancer/shell/open.ts";
 import { DnsOfAgent } from "../apps/dns/shell/open.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import type { LogStreams } from "../apps/logs/shell/streams.ts";
+import type { PinnedImages } from "../apps/replicas/host/replica-host.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import type { SecretUsers } from "../apps/secrets/shell/ports.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
 import { Directory } from "../apps/services/shell/directory.ts";
 import { EventFeed } from "../apps/services/shell/event-feed.ts";
+import type { PullPolicy } from "../apps/spec/image.ts";
 import { uploadRoutes, volumeRoutes } from "../apps/volumes/api/routes.ts";
 import { VolumeAccess } from "../apps/volumes/shell/access.ts";
 import type { VolumeHosts } from "../apps/volumes/shell/ports.ts";
@@ -27,6 +29,7 @@ import type { KvClient } from "../store/kv.ts";
 import type { Security } from "../trust/security.ts";
 import type { FindHost, LeaderLocator, PassHolder } from "../units/shell/ports.ts";
 import { type BackupsOfAgent, openBackups } from "./backup-of-agent.ts";
+import { type ImagesOfAgent, openImagesOfAgent } from "./images-of-agent.ts";
 import type { LogsModules } from "./log-streams.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import { openSecrets } from "./secrets-of-agent.ts";
@@ -90,14 +93,16 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   );
   const { secrets, fetchSecrets, machineOf } = openSecrets({ machineId }, { kv, security, clock });
   const hosts = (): Promise<VolumeHosts> => volumeHosts.hosts();
-  const services = openServices(config, { ...shell, server, secrets, volumeHosts: hosts });
+  const pinnedImages = async (): Promise<PinnedImages> => (await images.images()).puller;
+  const lookUpImage = server ? (image: string, pull?: PullPolicy) => images.lookUp(image, pull) : undefined;
+  const services = openServices(config, { ...shell, server, secrets, volumeHosts: hosts, lookUpImage });
   const checks = { passed: 0, failed: 0 };
   workloadMetrics(metrics.registry, { cluster: () => services.cluster, checks, dns, clock });
   const units = await openUnits(
     config,
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
     {
-      ...{ ...shell, fetchSecrets, dns, checks, left: modules.left },
+      ...{ ...shell, fetchSecrets, dns, checks, images: pinnedImages, left: modules.left },
       findHost: security && server ? await openHostIdentities(config, shell) : undefined,
       startController: (context) => services.startController(context),
     },
@@ -116,12 +121,28 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   );
   const volumeHosts = openVolumeHosts(
     { name: config.name, machineId },
-    { units, security, pass: storePass, tls, scope, clock, logger },
+    { units, security, images: pinnedImages, pass: storePass, tls, scope, clock, logger },
   );
   const volumes = new VolumeAccess({ services, hosts, pass, tls, signal: scope.signal });
-  const backups = await openBackups(
+  const images: ImagesOfAgent = openImagesOfAgent(
     { ...config, machineId },
-    { ...shell, server, secrets, services, volumes, units, calls: volumeHosts.calls },
+    {
+      ...{ ...shell, server, security, secrets, services, units: units.module, pass: storePass },
+      restore: (digest, directory) => backups.restoreImage(digest, directory),
+    },
+  );
+  const backups: BackupsOfAgent = await openBackups(
+    { ...config, machineId },
+    {
+      ...shell,
+      server,
+      secrets,
+      services,
+      volumes,
+      units,
+      calls: volumeHosts.calls,
+      withImages: images.backUp,
+    },
   );
   backupMetrics(metrics.registry, async () => services.cluster && backups.status());
   const users: SecretUsers = {
@@ -141,6 +162,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       serveRoutes(uploadRoutes, { volumes }),
       volumeHosts.routes,
       ...backups.routes,
+      ...images.routes,
       serveRoutes(secretRoutes, { kv, secrets, users, machineOf }),
       serveRoutes(balancerRoutes, { balancer, network: modules.network }),
       serveRoutes(logRoutes, { streams }),

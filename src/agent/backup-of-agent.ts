@@ -7,6 +7,7 @@ import { backupRoutes } from "../apps/backup/api/routes.ts";
 import { backupKeys } from "../apps/backup/core/records.ts";
 import type { BackupStatus } from "../apps/backup/core/views.ts";
 import type { BackupHost, HostBackups } from "../apps/backup/host/host-backups.ts";
+import type { BackupModules } from "../apps/backup/shell/leader.ts";
 import type { BackupOperations } from "../apps/backup/shell/operations.ts";
 import type { RepositoryModules } from "../apps/backup/shell/repository.ts";
 import { embeddedOptions, replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
@@ -34,6 +35,7 @@ interface BackupsModules {
   readonly volumes: VolumeAccess;
   readonly units: UnitsOfAgent;
   readonly calls: () => Promise<HostCalls>;
+  readonly withImages: NonNullable<BackupModules["withImages"]>;
   readonly scope: Scope;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -43,6 +45,8 @@ export interface BackupsOfAgent {
   readonly routes: readonly FastifyPluginAsync[];
   /** From this agent's copy of the registry, so it needs no leader. Null without backups, and on a worker. */
   status(): Promise<BackupStatus | null>;
+  /** False without a backup of that pushed image. */
+  restoreImage(digest: string, directory: string): Promise<boolean>;
 }
 
 const cacheDirectory = "/var/cache/argosy-restic";
@@ -92,7 +96,11 @@ export async function openBackups(
           "the leader changed, or is not a server; check agent status",
         );
       const own = { kv, view, clock, logger, admin: server.admin, storeId: hex(server.identity.clusterId) };
-      return new BackupOperations(volumeLeader, { ...repositoryModules, ...own });
+      return new BackupOperations(volumeLeader, {
+        ...repositoryModules,
+        ...own,
+        withImages: modules.withImages,
+      });
     });
     // The schedule starts with the operations. If that fails, this agent no longer leads.
     void controller.ready.then(() => (isSetUp() ? leader.local() : null)).catch(() => {});
@@ -107,6 +115,17 @@ export async function openBackups(
       serveRoutes(backupRoutes, { leader, dump }),
       serveRoutes(backupHostRoutes, { machineId: config.machineId, backups: hostBackups }),
     ],
+    async restoreImage(digest, directory) {
+      if (!isSetUp()) return false;
+      const { openRepository, restoreImage } = await import("../apps/backup/shell/repository.ts");
+      await hostBackups();
+      return restoreImage(
+        await openRepository(view.registry, repositoryModules),
+        digest,
+        directory,
+        scope.signal,
+      );
+    },
     async status() {
       if (!isSetUp()) return null;
       const { statusOf } = await import("../apps/backup/core/status.ts");

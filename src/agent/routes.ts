@@ -7,6 +7,8 @@ import { accessTable, type RouteGroup, routesWith, type SignatureOf } from "../a
 import { backupHostRoutes } from "../apps/backup/api/host-routes.ts";
 import { backupRoutes } from "../apps/backup/api/routes.ts";
 import { balancerRoutes } from "../apps/balancer/routes.ts";
+import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-routes.ts";
+import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
@@ -44,6 +46,10 @@ export const routeGroups = [
   uploadRoutes,
   backupRoutes,
   backupHostRoutes,
+  imageRoutes,
+  distributionRoutes,
+  hostImageRoutes,
+  hostImageUploadRoutes,
   logRoutes,
   balancerRoutes,
   secretRoutes,

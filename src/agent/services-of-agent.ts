@@ -1,6 +1,7 @@
 /** Connects the service controller to the rest of the agent. */
 import type { Secrets } from "../apps/secrets/shell/store.ts";
 import { LeaderAccess } from "../apps/services/shell/leader-access.ts";
+import type { OperationPorts } from "../apps/services/shell/operations.ts";
 import type { VolumeHosts } from "../apps/volumes/shell/ports.ts";
 import { utf8 } from "../base/bytes.ts";
 import type { Clock, Logger } from "../base/ports.ts";
@@ -19,6 +20,7 @@ export interface ServicesModules {
   readonly leader: LeaderLocator;
   readonly secrets: Secrets;
   readonly volumeHosts: () => Promise<VolumeHosts>;
+  readonly lookUpImage: OperationPorts["lookUpImage"];
   readonly pass: PassHolder;
   readonly tls: Dialing;
   readonly scope: Scope;

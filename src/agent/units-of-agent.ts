@@ -16,7 +16,7 @@ import {
   usesSystemd,
 } from "../apps/replicas/host/open-driver.ts";
 import { ReplicaDriver } from "../apps/replicas/host/replica-driver.ts";
-import type { CheckCounts, ClusterDns } from "../apps/replicas/host/replica-host.ts";
+import type { CheckCounts, ClusterDns, PinnedImages } from "../apps/replicas/host/replica-host.ts";
 import {
   goalOf,
   isState,
@@ -90,6 +90,7 @@ export async function openUnits(
   modules: Pick<UnitsModules, "startController" | "findHost"> & {
     /** Fetches the secrets of a replica on this host, by name. */
     fetchSecrets?: (unit: string) => Promise<ReadonlyMap<string, Uint8Array>>;
+    images?: () => Promise<PinnedImages>;
     dns?: ClusterDns;
     checks?: CheckCounts;
     kv: KvClient;
@@ -107,7 +108,7 @@ export async function openUnits(
 ): Promise<UnitsOfAgent> {
   const { scope, clock } = modules;
   const logger = modules.logger.child({ module: "units" });
-  const { fetchSecrets, dns, checks } = modules;
+  const { fetchSecrets, images, dns, checks } = modules;
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
   const replicas = replicaOptions(config.dataDir, (await usesSystemd(config)) ? "systemd" : "embedded");
   const local = new LocalReplicas();
@@ -125,6 +126,7 @@ export async function openUnits(
     logger,
     overlay: overlay.promise,
     ...(fetchSecrets && { fetchSecrets }),
+    ...(images && { images }),
     ...(dns && { dns }),
     ...(checks && { checks }),
   };

@@ -1,6 +1,7 @@
 /** Connects the volume operations to this host's replicas and to the other hosts. Their code is loaded at the first use. */
 import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
+import type { PinnedImages } from "../apps/replicas/host/replica-host.ts";
 import { hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
 import type { HostCalls } from "../apps/volumes/shell/host-calls.ts";
 import type { VolumeHosts } from "../apps/volumes/shell/ports.ts";
@@ -17,6 +18,7 @@ import type { UnitsOfAgent } from "./units-of-agent.ts";
 export interface VolumeHostsModules {
   readonly units: Pick<UnitsOfAgent, "module" | "replicas" | "cluster">;
   readonly security: Security | null;
+  readonly images: () => Promise<PinnedImages>;
   /** The token from the store, because workers cannot verify the token of a server. */
   readonly pass: PassHolder;
   readonly tls: Dialing;
@@ -64,6 +66,7 @@ async function load(
   const own = new HostVolumes({
     ...{ replicas, cluster, clock: modules.clock, signal: modules.scope.signal },
     directories: await replicas.directories(),
+    images: modules.images,
     commands: new Commands(),
     logger: modules.logger.child({ module: "volumes" }),
     reached: (revision) => units.view.reached(revision),

@@ -90,6 +90,7 @@ export function routesWith<Modules>() {
 export type Tag =
   | "Services"
   | "Volumes"
+  | "Images"
   | "Units"
   | "Network"
   | "Security"

@@ -11,6 +11,7 @@ import { withDefaultConnection } from "./default-connection.ts";
 import { deploy } from "./deploy/index.ts";
 import { doctor } from "./doctor/index.ts";
 import { events } from "./events/index.ts";
+import { image, registry } from "./image/index.ts";
 import { leave } from "./leave/index.ts";
 import { logs } from "./logs/index.ts";
 import { machine } from "./machine/index.ts";
@@ -47,6 +48,8 @@ const commands: readonly Command[] = [
   backup,
   logs,
   secret,
+  image,
+  registry,
   volume,
   unit,
   machine,

@@ -16,7 +16,7 @@ import {
   requestOf,
 } from "../api/core/request.ts";
 import { localUrl } from "../base/address-text.ts";
-import { errnoOf } from "../base/errors.ts";
+import { AgentError, errnoOf } from "../base/errors.ts";
 import { CliError, usageError } from "./errors.ts";
 import { type Answer, errorOf, notAnAgent } from "./response-errors.ts";
 
@@ -28,6 +28,8 @@ const keepAliveMs = 15_000;
 interface CallOptions {
   /** Keeps the connection for further calls. */
   readonly agent?: Agent;
+  /** For a route that waits for a registry or for other hosts. */
+  readonly timeoutMs?: number;
 }
 
 type CallArguments<Key extends keyof Api> = InputArguments<Api[Key], CallOptions>;
@@ -44,6 +46,7 @@ interface RequestOptions {
   readonly agent?: Agent | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly isPooled?: boolean;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Sent instead of the password; an empty one sends nothing. */
   readonly token?: string | undefined;
 }
@@ -148,6 +151,17 @@ export class ApiClient {
     (await this.#accepted(key, response)).resume();
   }
 
+  /** For the OCI distribution protocol: any request to the agent that was last reached, without a time limit. */
+  request(
+    method: string,
+    path: string,
+    options: Pick<RequestOptions, "body" | "headers"> = {},
+  ): Promise<IncomingMessage> {
+    return this.#ask(method, path, options).catch((error: unknown) => {
+      throw error instanceof AgentError ? error : unreachable(this.endpoint, error);
+    });
+  }
+
   async #accepted(key: RouteKey, response: IncomingMessage): Promise<IncomingMessage> {
     if (response.statusCode === 200 || response.statusCode === 204) return response;
     const timer = setTimeout(() => response.destroy(), answerMs);
@@ -164,7 +178,7 @@ export class ApiClient {
   ): Promise<Answer> {
     const { method, path, body } = requestOf(key, input);
     return this.#firstReachable(async () => {
-      const signal = AbortSignal.timeout(answerMs);
+      const signal = AbortSignal.timeout(input.timeoutMs ?? answerMs);
       const response = await this.#ask(method, path, { body: text ?? body, agent: input.agent, signal });
       return { status: response.statusCode ?? 0, text: await readText(response) };
     });
@@ -245,7 +259,7 @@ export class ApiClient {
   async #ask(
     method: string,
     path: string,
-    { body, agent, signal, isPooled, token }: RequestOptions,
+    { body, agent, signal, isPooled, token, headers: extra }: RequestOptions,
   ): Promise<IncomingMessage> {
     const { url, socketPath } = this.#places[0]!;
     const isSecure = url.protocol === "https:";
@@ -261,6 +275,7 @@ export class ApiClient {
           ...(body === undefined
             ? {}
             : { "content-type": typeof body === "string" ? "application/json" : "application/x-tar" }),
+          ...extra,
           ...(token === undefined ? authorizationOf(this.#credentials) : token && { authorization: token }),
         };
         request = start(new URL(path, url), {

@@ -28,6 +28,10 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
   ],
   [/\/v1\/secrets/, (endpoint) => `the agent at ${endpoint} is too old to store secrets; upgrade it`],
   [/\/v1\/volume/, (endpoint) => `the agent at ${endpoint} is too old to manage volumes; upgrade it`],
+  [
+    /\/v1\/(images|registries)/,
+    (endpoint) => `the agent at ${endpoint} is too old to manage images; upgrade it`,
+  ],
   [/\/v1\/logs/, (endpoint) => `the agent at ${endpoint} is too old to serve logs; upgrade it`],
   [
     /\/rotate-keys$/,
@@ -41,7 +45,7 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
 ];
 
 /** Their errors about a request are printed without the endpoint. */
-const serviceRoutes = /\/v1\/(services|deploys|rebalance|events|volume)/;
+const serviceRoutes = /\/v1\/(services|deploys|rebalance|events|volume|images|registries)/;
 
 export function errorOf(
   { status, text }: Answer,

@@ -106,6 +106,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       const caller = hostNameOf(callerOf(request));
       return caller === null ? null : ((await records.get("hosts", caller, "local"))?.machineId ?? null);
     },
+    roleOf: (request) => kindOf(callerOf(request)),
     hostAddresses: async () =>
       (await records.state("local")).hosts.map((host) => ({
         name: host.name,

@@ -58,6 +58,7 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
     clusterKey: null,
     callLeader,
     machineOf: async () => null,
+    roleOf: () => null,
     hostAddresses: async () => [],
     tls: {
       admit: async (socket, certificate) => revoked.admit(socket, certificate),

@@ -1,6 +1,6 @@
 /** What the agent of a secured cluster adds to its client port. secured-server.ts and secured-worker.ts provide it. */
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import type { AccessOf } from "../api/core/access.ts";
+import type { AccessOf, Role } from "../api/core/access.ts";
 import type { MonitorModules } from "../api/ops/plugin.ts";
 import type { Gate } from "../api/v3/gate.ts";
 import type { Clock, Logger } from "../base/ports.ts";
@@ -38,6 +38,8 @@ export interface Security {
   readonly callLeader: CallLeader;
   /** The machine ID that the calling host joined with. Null for other clients, and on a worker. */
   readonly machineOf: (request: FastifyRequest) => Promise<string | null>;
+  /** Null on a worker. */
+  readonly roleOf: (request: FastifyRequest) => Role | null;
   /** All hosts, at the addresses that they joined with. Empty on a worker. */
   hostAddresses(): Promise<HostAddress[]>;
   readonly tls: TlsPolicy;

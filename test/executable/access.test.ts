@@ -82,6 +82,10 @@ const routes = [
   ["AOV", "AO", "", /^\/argosy\/v1\/backup\/(list|run|restore|jobs\/:id)$/],
   ["AOV", "A", "", /^\/argosy\/v1\/backup(\/schedule)?$/],
   ["", "A", "server", /^\/argosy\/v1\/host-(backup|volumes\/:operation)$/],
+  ["AOV", "AO", "", /^\/argosy\/v1\/(images(\/(:name|prune))?|registries(\/:registry)?)$/],
+  ["AO", "AO", "", /^\/v2\/(argosy\/\*)?$/],
+  ["A", "A", "server", /^\/argosy\/v1\/host-images\/(:operation|content\/:digest)$/],
+  ["AW", "", "", /^\/argosy\/v1\/image-parts\/:digest$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/secrets(\/:name)?$/],
   ["AW", "", "", /^\/argosy\/v1\/self\/secrets\/:unit\/:name\/:version$/],
   ["AO", "", "", /^\/argosy\/v1\/logs\/:name$/],
@@ -310,10 +314,13 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       const expected = (who) => list.filter(({ row }) => row[2] === who).map(describe);
       t.strictSame(passed(local.filter(onWorker), list), expected("local"));
       t.strictSame(passed(remote.filter(onWorker), list).sort(), [
+        "GET /argosy/v1/host-images/content/:digest",
         "GET /argosy/v1/host-logs/:name",
         "POST /argosy/v1/announce",
         "POST /argosy/v1/host-backup",
+        "POST /argosy/v1/host-images/:operation",
         "POST /argosy/v1/host-volumes/:operation",
+        "PUT /argosy/v1/host-images/content/:digest",
       ]);
       t.strictSame(servedRpcs(await tryRpcs({ socketPath: cluster.socketOf("w1") })), []);
       t.strictSame(servedRpcs(await tryRpcs(workerPort(accepted.server))), []);

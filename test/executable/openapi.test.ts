@@ -200,7 +200,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
     [`${v1}/network/explain-service`]: "?destination=web",
   };
   for (const { key, method, path, tags, "x-internal": isInternal } of api.operations) {
-    const needsInit = ["Security", "Volumes"].includes(tags[0]) || /secrets|rotate-keys/.test(path);
+    const needsInit = ["Security", "Volumes", "Images"].includes(tags[0]) || /secrets|rotate-keys/.test(path);
     if (method !== "GET" || isInternal || needsInit) continue;
     const filled = key.replace(/(\w+)\/\{\w+\}/, (_, kind) => `${kind}/${values[kind]}`);
     await call(filled + (queries[path] ?? ""), undefined, path === "/ui" ? 302 : undefined);
@@ -254,6 +254,10 @@ async function securedCluster(t): Promise<DocumentedApi> {
   await anonymous(`POST ${v1}/join`, { ...host, token: id, secret, attempt: randomHex(16), publicKey });
   await call(`POST ${v1}/credentials`, { name: "shop", role: "application", prefix: "/shop/", publicKey });
   await call(`POST ${v1}/credentials/shop/certificate`, { publicKey, ttlMs: 60_000 });
+  for (const path of ["images", "registries"]) await call(`GET ${v1}/${path}`);
+  await call(`POST ${v1}/images/prune`, { all: true });
+  await call(`DELETE ${v1}/images/shop`, undefined, 404);
+  await call(`DELETE ${v1}/registries/registry.example.com`, undefined, 404);
   await call(`POST ${v1}/secrets`, { name: "db", value: "YQ==" });
   await call(`PUT ${v1}/secrets/db`, { value: "Yg==" });
   await call(`PUT ${v1}/network/config`, { Network: "10.200.0.0/16", Backend: { Type: "wireguard" } });
@@ -293,9 +297,11 @@ test("the OpenAPI document", { skip, timeout: 300_000 }, async (t) => {
     [`GET ${v1}/join`, `POST ${v1}/join`, `POST ${v1}/announce`],
     "every documented route is registered, except those of the anonymous server and of workers",
   );
-  // The routes of volumes need several hosts, so test/lab/volume-routes.ts calls them.
+  // The routes of volumes need several hosts, so test/lab/volume-routes.ts calls them. Those of images need a registry or a push.
   const isOwn = (each) =>
-    /^\/(argosy|fleet)\//.test(each.path) && !each["x-internal"] && each.tags[0] !== "Volumes";
+    /^\/(argosy|fleet)\//.test(each.path) &&
+    !each["x-internal"] &&
+    !["Volumes", "Images"].includes(each.tags[0]);
   t.strictSame(
     keysOf((each) => isOwn(each) && !plain.succeeded.has(each.key) && !secured.succeeded.has(each.key)),
     [],

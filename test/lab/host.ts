@@ -69,6 +69,11 @@ export class Host {
     return join(this.#base, "disk");
   }
 
+  /** The files that the host has written to its root file system, on this machine. */
+  get written(): string {
+    return join(this.#base, "upper");
+  }
+
   get #pid(): number {
     if (!this.#running) throw new Error(`${this.name} is off`);
     return this.#running.pid;
@@ -193,7 +198,7 @@ export class Host {
 
   /** Reads a file of the host's disk, also while it is off (then: only what the host itself has written). */
   read(path: string): string {
-    return readFileSync(this.on ? join(this.root, path) : join(this.#base, "upper", path), "utf8");
+    return readFileSync(this.on ? join(this.root, path) : join(this.written, path), "utf8");
   }
 
   /** SIGKILL to every process of the host at one moment. Its disk stays. */

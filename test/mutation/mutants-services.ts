@@ -61,6 +61,13 @@ export const serviceMutants: readonly Mutant[] = [
     replace: '|| replica.health === "starting"',
   },
   {
+    name: "update-repeats-failed-image",
+    what: "an automatic update tries a digest again after its rollout has failed",
+    file: "src/apps/images/shell/updates.ts",
+    find: "wasTried(pin.digest, state, catalog)",
+    replace: "!(state && catalog)",
+  },
+  {
     name: "tick-not-claimed",
     what: "a job's tick is started without being recorded",
     file: `${core}/job.ts`,

@@ -23,6 +23,8 @@ npm run bench -- balancer [--runs 5]
     Benchmark the service balancer: throughput, the delay of a health change, and 10 against 5,000 services. Requires root.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
+npm run bench -- images [--mb 500]
+    Benchmark a deploy of a large image against podman pull, and agent deploy --build. Requires root and docker-registry.
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
     Benchmark the overlay network on lab hosts, and with 1,000 hosts in one process (docs/performance.md). Requires root.
 `;
@@ -56,6 +58,10 @@ await runTask(usage, async () => {
   }
   if (process.argv[2] === "volumes") {
     await import("../bench/volumes.ts");
+    return;
+  }
+  if (process.argv[2] === "images") {
+    await import("../bench/images.ts");
     return;
   }
   if (process.argv[2] === "network") {

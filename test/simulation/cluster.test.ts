@@ -46,7 +46,7 @@ test("services under faults", async (t) => {
   t.equal(code, 0, text);
   t.match(
     text,
-    /checkedRemovals [1-9].*checkedStops [1-9].*rollbacks [1-9].*jobRuns [1-9].*volumeMoves [1-9]/,
+    /checkedRemovals [1-9].*checkedStops [1-9].*rollbacks [1-9].*jobRuns [1-9].*volumeMoves [1-9].*pins [1-9].*autoUpdates [1-9]/,
     "the checks had something to check",
   );
   t.comment(text);

@@ -85,6 +85,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       ...ports,
       hasSecret: async (name) => secrets.has(name),
       hasOverlay: async () => true,
+      lookUpImage: async () => ({ type: "hosts", problem: null }),
       filledPaths: async (machine, paths) =>
         paths.filter((name) => disks.disk(machine, { owner: "db", name }).active),
     });

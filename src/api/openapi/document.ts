@@ -11,6 +11,7 @@ const tags: Readonly<Record<Tag, Pick<Section, "description"> & Partial<Section>
     description: "Services, jobs, events, logs and secrets. Secrets need a cluster created by `agent init`.",
   },
   Volumes: { description: "Volumes and their backups." },
+  Images: { description: "Container images, and logins for registries." },
   Units: { description: "Operations on units and machines that fleet's API lacks." },
   Network: { description: "The overlay network." },
   Security: {

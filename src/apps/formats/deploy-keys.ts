@@ -35,6 +35,8 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Deadline: sets("rollout.deadlineMs", duration),
   DrainFor: sets("rollout.drainForMs", duration),
   OnFailure: sets("rollout.onFailure", choice("rollback", "pause")),
+  AutoUpdate: sets("container.autoUpdate", autoUpdate),
+  AutoUpdateInterval: sets("container.autoUpdateIntervalMs", duration),
   CPU: sets("cpuMillis", cpuMillis),
   Memory: sets("memoryBytes", bytes),
   Spread: sets("spread", verbatim),
@@ -47,6 +49,12 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Publish: adds("publish", published),
   Secret: adds("secrets", secret),
 };
+
+/** `local` follows the name in the cluster, as `registry` does for a pushed image. */
+function autoUpdate(text: string): "registry" {
+  choice("registry", "local")(text);
+  return "registry";
+}
 
 function replicaCount(text: string): number | "all" {
   if (text === "all") return text;

@@ -1,4 +1,5 @@
 /** A spec under construction. It records where each field was written, so that validation errors can name the file and line. */
+import type { PullPolicy } from "../spec/image.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
 import { type Origin, type Position, reject } from "./problems.ts";
 
@@ -16,7 +17,30 @@ export type SpecPath = keyof SpecFields;
 /** `never` for a field that is not a list. */
 export type ItemAt<Path extends SpecPath> = SpecFields[Path] extends readonly (infer Item)[] ? Item : never;
 
+/** How `agent deploy --build` builds a service's image. Paths are absolute. */
+export interface Build {
+  readonly context: string;
+  /** Without it, the builder looks in the context. */
+  readonly dockerfile?: string | undefined;
+  readonly target?: string | undefined;
+  readonly network?: string | undefined;
+  readonly platform?: string | undefined;
+  readonly noCache: boolean;
+  readonly pull: boolean;
+  readonly args: Readonly<Record<string, string>>;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** Where a service's image comes from. It concerns one deploy, and is no part of the spec. */
+export interface ImageSource {
+  readonly pull?: PullPolicy | undefined;
+  readonly build?: Build | undefined;
+  /** Builds without `--build` too. */
+  readonly alwaysBuilds?: boolean;
+}
+
 export interface SpecWriter {
+  setSource(source: ImageSource): void;
   set<Path extends SpecPath>(field: Path, value: SpecFields[Path]): void;
   /** Appends to a list. */
   add<Path extends SpecPath>(field: Path, value: ItemAt<Path>): void;
@@ -27,6 +51,7 @@ export interface SpecWriter {
 export class Draft {
   readonly name: string;
   readonly position: Position;
+  source: ImageSource = {};
   readonly #values = new Map<string, unknown>();
   readonly #origins = new Map<string, Origin>();
 
@@ -44,6 +69,9 @@ export class Draft {
       this.#origins.set(`${field}.${index}`, origin);
     };
     return {
+      setSource: (source) => {
+        this.source = { ...this.source, ...source };
+      },
       set: (field, value) => {
         const earlier = this.#origins.get(field);
         if (earlier && JSON.stringify(this.get(field)) !== JSON.stringify(value))

@@ -10,6 +10,7 @@ import { pathFrom } from "./text-files.ts";
 import {
   adds,
   boolean,
+  choice,
   expected,
   type KeyReader,
   publishedPort,
@@ -29,6 +30,11 @@ const readers: Readonly<Record<string, (value: string, spec: SpecWriter, section
   Image: sets("container.image", (image) =>
     /\.(image|build)$/.test(image) ? reject(`the unit ${image} is not supported; name the image`) : image,
   ),
+  Pull: (text, spec) => {
+    const policies = { always: "always", newer: "always", never: "never", missing: undefined } as const;
+    spec.setSource({ pull: policies[choice("always", "missing", "never", "newer")(text)] });
+  },
+  AutoUpdate: deployKeys.AutoUpdate!,
   Exec: sets("container.command", words),
   Entrypoint: sets("container.entrypoint", (text) => jsonWords(text) ?? [text]),
   Environment: (value, spec) => {
@@ -87,7 +93,6 @@ export const containerKeys: readonly string[] = Object.keys(readers);
 
 export const containerKeyAdvice: Readonly<Record<string, string>> = {
   ContainerName: "remove it, because each replica gets its own name",
-  AutoUpdate: "deploy a new image tag to update",
   Pod: "deploy each container as a service",
   HealthOnFailure: "remove it, because an unhealthy replica is always restarted",
   Mount: "use Volume=",

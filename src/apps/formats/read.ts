@@ -3,7 +3,7 @@ import { basename, extname } from "node:path";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
 import { defaultRollout, type ServiceSpec } from "../spec/spec.ts";
 import { checkedSpecs } from "../spec/validate.ts";
-import type { Draft } from "./draft.ts";
+import type { Draft, ImageSource } from "./draft.ts";
 import { fileError, located, Problems, ServiceFileError } from "./problems.ts";
 import { readTextFile } from "./text-files.ts";
 import { readUnitService } from "./unit.ts";
@@ -16,6 +16,8 @@ export interface ReadOptions {
 
 export interface ServiceFiles {
   readonly specs: readonly ServiceSpec[];
+  /** By service. */
+  readonly sources: ReadonlyMap<string, ImageSource>;
   /** Adds the file and line to an error about a field of a spec. */
   locate(message: string, at: SpecLocation | undefined): string;
 }
@@ -55,7 +57,8 @@ export async function readServiceFiles(
   problems.throwIfAny();
   const locate: ServiceFiles["locate"] = (message, at) => withPosition(drafts, message, at);
   try {
-    return { specs: checkedSpecs(drafts.map((draft) => draft.toJson())), locate };
+    const sources = new Map(drafts.map(({ name, source }) => [name, source]));
+    return { specs: checkedSpecs(drafts.map((draft) => draft.toJson())), sources, locate };
   } catch (error) {
     if (error instanceof ServiceError) throw new ServiceFileError([locate(error.message, error.detail.at)]);
     throw error;

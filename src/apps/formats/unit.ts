@@ -36,6 +36,8 @@ export function readUnitService(source: UnitSource, problems: Problems): Draft {
     const spec = draft.at(origin);
     problems.attempt(origin, () => {
       const { section, name, value } = option;
+      if (section === "X-Deploy" && name.startsWith("AutoUpdate") && !isQuadlet)
+        reject("only a container has an image to update; remove it");
       if (section === "X-Deploy") return deployKeys[name]!(value, spec);
       checkValue(option);
       if (section !== "Unit" || !/^(After|Requires|Wants)$/.test(name))

@@ -28,6 +28,7 @@ export const serviceLimits = {
 } as const;
 
 export const defaultDrainForMs = 5000;
+export const defaultAutoUpdateMs = 3_600_000;
 
 const hourMs = 3_600_000;
 const entriesMax = 64;
@@ -84,6 +85,11 @@ const container = object(
     readOnly: flag.default(false),
     stopGraceMs: duration(0, hourMs).default(10_000).describe("Time between SIGTERM and SIGKILL"),
     init: flag.optional().describe("Runs an init process that forwards signals and reaps zombies"),
+    autoUpdate: choice("registry").optional().describe("Rolls out the image that the tag has moved to"),
+    autoUpdateIntervalMs: duration(5000, 30 * 24 * hourMs)
+      .example(defaultAutoUpdateMs)
+      .optional()
+      .describe(`Time between the checks of \`autoUpdate\`. Default: ${defaultAutoUpdateMs}`),
   },
   "Container",
 );

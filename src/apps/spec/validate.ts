@@ -114,6 +114,13 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
   yield* repeats("volumes", volumes.map(targetOf), "mount point");
   yield* repeats("secrets", secrets.map(targetOf), "secret file");
   yield* repeats("dependsOn", spec.dependsOn, "dependency");
+  if (spec.container?.autoUpdateIntervalMs && !spec.container.autoUpdate)
+    yield ["container.autoUpdateIntervalMs", "AutoUpdateInterval= needs AutoUpdate=registry"];
+  if (spec.container?.autoUpdate && spec.mode === "job" && spec.schedule === null)
+    yield [
+      "container.autoUpdate",
+      "AutoUpdate= would run this job again at each update; add Schedule=, or remove it",
+    ];
   const variables = spec.container?.environment.map(({ name }) => name) ?? [];
   yield* repeats("container.environment", variables, "variable");
 }

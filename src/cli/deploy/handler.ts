@@ -12,6 +12,10 @@ import { connect } from "../connect.ts";
 import { CliError, usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { changeText, followChanges } from "../service/follow.ts";
+import { withImages } from "./images.ts";
+
+/** The leader looks up the images before it responds. */
+const timeoutMs = 45_000;
 
 export const handleDeploy: Handler = async (given, terminal) => {
   const envFile = given.maybe("env-file");
@@ -24,7 +28,7 @@ export const handleDeploy: Handler = async (given, terminal) => {
     const { environment } = terminal;
     const files = await readServiceFiles(given.list("file"), { environment, envFile });
     const client = await connect(given, terminal);
-    const body = { services: files.specs, dryRun: given.flag("dry-run") };
+    const body = await withImages(files, client, given, terminal);
     const response = await submit(body, client).catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
       throw new CliError(files.locate(error.message, error.detail.at), error.detail);
@@ -46,12 +50,12 @@ export const handleDeploy: Handler = async (given, terminal) => {
 /** A leader of an earlier release rejects the fields that are only hints, so it gets the specs without them. */
 async function submit(body: DeployRequest, client: ApiClient): Promise<DeployResponse> {
   try {
-    return await client.call("POST /argosy/v1/deploys", { body });
+    return await client.call("POST /argosy/v1/deploys", { body, timeoutMs });
   } catch (error) {
     const at = error instanceof CliError && error.detail.code === "cli.refused" ? error.detail.at : undefined;
     if (!/(\.create|\.limitsRuns|^imageHealth)$/.test(at?.field ?? "")) throw error;
     const services = body.services.map(withoutHints);
-    return client.call("POST /argosy/v1/deploys", { body: { ...body, services } });
+    return client.call("POST /argosy/v1/deploys", { body: { ...body, services }, timeoutMs });
   }
 }
 

@@ -1,5 +1,6 @@
 /** `agent deploy`. */
 import type { Action } from "../command.ts";
+import { engineOption } from "../image/index.ts";
 import { rolloutOptions } from "../service/index.ts";
 
 export const deploy: Action = {
@@ -8,6 +9,15 @@ export const deploy: Action = {
   summary: "Deploy services from unit, Quadlet or Compose files, and wait until they are healthy",
   options: {
     "dry-run": { type: "boolean", describe: "Show the changes and the placement without deploying" },
+    build: {
+      type: "boolean",
+      describe: "Build the services that have build:, and push their images to the cluster",
+    },
+    pull: {
+      type: "boolean",
+      describe: "Roll out the images that tags have moved to, even if the files are unchanged",
+    },
+    ...engineOption,
     "env-file": {
       type: "string",
       describe: "File of variables for Compose files",
@@ -18,6 +28,7 @@ export const deploy: Action = {
   examples: [
     ["deploy web.service", "Deploy a program; a failed rollout is rolled back"],
     ["deploy web.container db.container", "Deploy two containers, which succeed or roll back together"],
+    ["deploy --build compose.yaml", "Build here, send the new layers to the cluster, and roll out"],
     ["deploy compose.yaml --dry-run", "Show what would change"],
   ],
   load: async () => (await import("./handler.ts")).handleDeploy,

@@ -17,6 +17,7 @@ import { aftermath, verdictOf } from "./verdict.ts";
 const pollMs = { first: 100, max: 500 } as const;
 /** A new replica is not placed or healthy at first, which is worth a line only after this time. */
 const quietMs = 3000;
+const pullLineMs = 3000;
 
 interface Result {
   readonly name: string;
@@ -54,7 +55,7 @@ export async function followChanges(
   print(changes.map(changeText).join(""));
   const health = new Map<string, string>();
   const onStatus = (status: ServiceStatus): void => {
-    health.set(status.name, `${status.name}: ${healthText(status)}`);
+    health.set(status.name, `${status.name}: ${status.pulls?.[0] ?? healthText(status)}`);
     terminal.progress?.([...health.values()].join("; "));
   };
   const results = await Promise.all(changes.map((change) => follow(change, client, print, onStatus)));
@@ -75,7 +76,8 @@ async function follow(
   onStatus: (status: ServiceStatus) => void,
 ): Promise<Result> {
   const { name } = change;
-  const start = performance.now();
+  let start = performance.now();
+  let pulled = { text: "", at: 0 };
   let status: ServiceStatus | null = null;
   let deadlineMs: number | undefined;
   const warned = new Set(change.warnings);
@@ -107,6 +109,14 @@ async function follow(
       const lines = progressLines(status, isOverdue);
       for (const line of lines) if (!shown.has(line)) print(escaping`${name}: ${line}\n`);
       shown = new Set(lines);
+
+      const pulls = status.pulls?.slice(0, 5).join("; ");
+      if (pulls && pulls !== pulled.text && performance.now() > pulled.at + pullLineMs) {
+        print(escaping`${name}: ${pulls}\n`);
+        // A pull that makes progress does not use up the deadline.
+        start = performance.now();
+        pulled = { text: pulls, at: start };
+      }
 
       const elapsedMs = performance.now() - start;
       if (verdict.type === "converging") {

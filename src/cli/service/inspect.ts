@@ -1,6 +1,7 @@
 /** `agent service list`, `status`, `history` and `explain`. */
 
 import { serviceDomain } from "../../apps/spec/endpoints.ts";
+import { shortDigest } from "../../apps/spec/image.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -46,6 +47,7 @@ export const handleStatus: Handler = reading(
       ["Status", mode === "job" ? status : `${status}, ${healthy} of ${wanted} replicas healthy`],
       ["Version", version ?? "none"],
       ["Image", image],
+      ["Digest", service.imageDigest ?? null],
       ["DNS name", address && `${name}.${serviceDomain}`],
       ["Virtual IP", address],
       ["Ports", ports.join(", ") || null],
@@ -53,6 +55,7 @@ export const handleStatus: Handler = reading(
       ["Waits for", service.waitingFor?.join(", ") || null],
       ["Failure", rollout.failure?.reason ?? null],
       ["Next run", timeText(nextRunAt) || null],
+      ...(service.pulls ?? []).map((pull) => ["Pull", pull] as const),
       ...warnings.map((warning) => ["Warning", warning] as const),
     ];
     const parts = [
@@ -99,7 +102,8 @@ export const handleHistory: Handler = reading(
       CREATED: ({ createdAt }) => timeText(createdAt),
       OUTCOME: ({ outcome }) => outcome,
       CAUSE: ({ cause }) => cause,
-      "IMAGE OR COMMAND": ({ spec }) =>
+      "IMAGE OR COMMAND": ({ spec, imageDigest }) =>
+        (imageDigest && `${spec.container?.image} (${shortDigest(imageDigest)})`) ??
         spec.container?.image ??
         spec.unit.findLast(({ name }) => name === "ExecStart")?.value.slice(0, 60) ??
         null,

@@ -69,7 +69,7 @@ export function auditRoutes(
       if (!isAuditedRoute(accessOf(method, url), { method, caller, body }))
         return handler.call(this, request, reply);
       // From the route, because a client can spell one URL in many ways.
-      const path = url.replace(/:(\w+)/g, (_, name) =>
+      const path = url.replace(/:(\w+)|\*/g, (_, name = "*") =>
         (request.params as Record<string, string>)[name]!.slice(0, 256),
       );
       pending.set(request, { caller, action: `${method} ${path}`, address: socket.remoteAddress });

@@ -61,6 +61,7 @@ export const reportLimits = {
   memoryBytes: 2 ** 50,
   restarts: 1_000_000_000,
   exitStatus: 255,
+  pulledBytes: 2 ** 40,
   /** Beyond this total, a machine keeps only the units that the registry currently gives it. */
   units: 65_536,
 } as const;
@@ -184,7 +185,7 @@ function validBalancer({ revision, busyPorts, problem }: BalancerReport, registr
 }
 
 function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
-  const { name, launched, restarts, exitStatus, health, problem, imageVolumes } = unit;
+  const { name, launched, restarts, exitStatus, health, problem, imageVolumes, pulledBytes } = unit;
   const [address, address6] = [validAddress(unit.address, host), validAddress(unit.address6, host)];
   return {
     name,
@@ -200,6 +201,7 @@ function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
     ...(unit.cannotStart === true && { cannotStart: true }),
     ...(address && { address }),
     ...(address6 && { address6 }),
+    ...(pulledBytes && { pulledBytes: Math.min(pulledBytes, reportLimits.pulledBytes) }),
     ...(imageVolumes && { imageVolumes: line(imageVolumes, reportLimits.imageVolumes) }),
   };
 }

@@ -161,7 +161,7 @@ export function readReport(json: unknown): MachineReport | undefined {
   for (const unit of units as unknown[]) {
     if (!isRecord(unit) || typeof unit.launched !== "boolean") return undefined;
     if (!hasTexts(unit, ["name", "hash", "load", "active", "sub"])) return undefined;
-    if (![unit.restarts ?? 0, unit.exitStatus ?? 0].every(isCount)) return undefined;
+    if (![unit.restarts ?? 0, unit.exitStatus ?? 0, unit.pulledBytes ?? 0].every(isCount)) return undefined;
     if (
       ![unit.health, unit.problem, unit.address, unit.address6, unit.imageVolumes].every(
         (text) => typeof (text ?? "") === "string",

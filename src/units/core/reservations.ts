@@ -18,6 +18,7 @@ interface Host {
 const missingFeature: Readonly<Record<string, string>> = {
   podman: "podman is not installed",
   overlay: "has no overlay network",
+  images: "runs a release without pushed images; upgrade it",
   systemd: "does not run systemd, which a program with a volume needs",
 };
 

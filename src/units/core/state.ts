@@ -58,6 +58,8 @@ export interface SystemdState {
   readonly address6?: string;
   /** The paths that its image declares with VOLUME and that no volume of the service covers, separated by ", ". */
   readonly imageVolumes?: string;
+  /** The most that one attempt to pull its image has received. */
+  readonly pulledBytes?: number;
 }
 
 /** Of a unit that its service manager has not said anything about. */
@@ -85,6 +87,7 @@ const stateFields = [
   "address",
   "address6",
   "imageVolumes",
+  "pulledBytes",
 ] as const;
 
 export function sameState(one: SystemdState, other: SystemdState): boolean {

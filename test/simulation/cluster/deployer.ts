@@ -9,7 +9,7 @@
  */
 
 import { Catalog } from "../../../src/apps/services/core/catalog.ts";
-import type { ServiceState } from "../../../src/apps/services/core/records.ts";
+import type { ServiceState, Version } from "../../../src/apps/services/core/records.ts";
 import type { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
 import type { Endpoints } from "../../../src/apps/spec/endpoints.ts";
 import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/spec.ts";
@@ -24,6 +24,7 @@ import type { EngineContext } from "../../../src/units/shell/engine-companion.ts
 import type { SeededRandom } from "../../support/random.ts";
 import { drainForMs } from "./balancer.ts";
 import type { Host, Life } from "./host.ts";
+import { ImageChecker } from "./images.ts";
 import type { Plan } from "./plan.ts";
 import { healthyForMs } from "./replica-host.ts";
 import type { Turns } from "./turns.ts";
@@ -61,6 +62,7 @@ export class Deployer {
   readonly #problemEvents = new Set<string>();
   readonly #ticks = new Map<string, string>();
   readonly volumes: VolumeChecker;
+  readonly images: ImageChecker;
   /** When the last write that withdrew each replica was sent. */
   readonly #withdrawnAt = new Map<string, number>();
   /** When a leader last counted each host as gone. */
@@ -70,6 +72,7 @@ export class Deployer {
 
   constructor(modules: DeployerModules) {
     this.#modules = modules;
+    this.images = new ImageChecker(modules);
     this.volumes = new VolumeChecker(modules, (what, call) => this.#call(what, (_, life) => call(life)));
   }
 
@@ -77,6 +80,7 @@ export class Deployer {
     const { clock, random } = this.#modules;
     if (this.#isStopped) return;
     this.#act();
+    this.images.act();
     if (random.chance(0.5)) this.volumes.act();
     else this.#deploy(random.pick([["disk"], ["disk"], ["path"], ["left"], ["left", "right"]]));
     clock.at(Instant(clock.now() + random.between(500, 6000)), () => this.start());
@@ -110,14 +114,17 @@ export class Deployer {
     const specs = names.map((name, index): ServiceSpec => {
       const { spec } = services[name]!;
       const command = {
-        section: "Service",
-        name: "ExecStart",
+        // A container has no ExecStart=.
+        ...(name === "web"
+          ? { section: "Unit", name: "Description" }
+          : { section: "Service", name: "ExecStart" }),
         value: `/${kinds[index]} ${fate} ${this.counts.deploys}`,
       };
       return {
         ...defaultSpec(name),
         ...spec,
         ...(name === "disk" && { replicas: random.pick([1, 1, 2]) }),
+        ...(name === "web" && { container: this.images.container() }),
         unit: [command, ...(spec.unit ?? [])],
         dependsOn: index > 0 && random.chance(0.5) ? [names[0]!] : [],
         rollout: { ...defaultRollout, healthyForMs, drainForMs, deadlineMs: 30_000 },
@@ -156,6 +163,10 @@ export class Deployer {
         for (const run of runs) this.#ticks.set(run.unit, `${run.tick}/${run.attempt}`);
       const problems = states.flatMap((state) => this.#problemsOf(state, request, context(), clock.now()));
       problems.push(...this.#neverHealthyIn(request));
+      const keys = request.success!.map((op) => (op.request_put ?? op.request_delete_range)?.key);
+      const changesUnits = keys.some((key) => key && utf8.decode(key).includes("/web@"));
+      const versions = recordsIn<Version>(request, "versions");
+      problems.push(...this.images.problemsOf(states, versions, changesUnits, context().view.registry));
       const response = await kv.txn(request, options);
       if (response.succeeded) problems.push(...this.#repeatedEventsIn(request));
       if (response.succeeded && problems.length > 0) this.#modules.violate(problems.join("; "));
@@ -235,7 +246,7 @@ export class Deployer {
     );
     const isBad = (unit: string): boolean =>
       this.#modules.hosts.some(({ unitHost }) =>
-        /^ExecStart=\/(crash|hang)/m.test(unitHost.units.get(unit)?.text ?? ""),
+        /^(ExecStart|Description)=\/(crash|hang)/m.test(unitHost.units.get(unit)?.text ?? ""),
       );
     return units.filter(isBad).map((unit) => `${unit} gets traffic, and was never healthy`);
   }

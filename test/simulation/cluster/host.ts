@@ -381,11 +381,16 @@ export class Host {
     const connect = () => {
       const driver = processDriver(this.unitHost.connect(), process, turns);
       if (!deployer) return driver;
-      const { volumes } = deployer;
-      return this.replicas.wrap(driver, process, {
-        admit: (unit) => volumes.admit(this, unit),
-        write: () => volumes.write(this),
-      });
+      const { volumes, images } = deployer;
+      return this.replicas.wrap(
+        driver,
+        process,
+        {
+          admit: (unit) => volumes.admit(this, unit),
+          write: () => volumes.write(this),
+        },
+        (unit, text) => images.start(unit, text, life.units?.view.registry),
+      );
     };
     const shared = {
       leader: new MemberLeaderLocator(server),
@@ -403,6 +408,7 @@ export class Host {
         secretVersions: async () => new Map(),
         hasOverlay: async () => false,
         filledPaths: async () => [],
+        lookUpImage: deployer.images.lookUp,
       });
     if (deployer) this.#startVolumes(life, server);
     const startController = (context: EngineContext) => {
@@ -421,7 +427,7 @@ export class Host {
           offer: {
             cpuMillis: 1000,
             memoryBytes: 2 ** 30,
-            features: ["systemd", "volumes", ...settingFeatures],
+            features: ["systemd", "podman", "volumes", ...settingFeatures],
           },
         }),
         // Shorter than many partitions and stand-stills: machines are given up, and fences fire.
@@ -436,6 +442,7 @@ export class Host {
       },
     );
     life.scope.defer(() => life.units?.close());
+    deployer?.images.follow(life);
     if (deployer) this.balancer.follow(life.units, process, this.random);
   }
 

@@ -1,6 +1,6 @@
 /**
- * The replicas of one simulated host. A replica behaves as its ExecStart= says: `good` becomes healthy, `flaky` crashes before
- * HealthyFor= is over, `crash` cannot start on any host, and `hang` stays starting. A job exits after two seconds.
+ * The replicas of one simulated host. A replica behaves as its ExecStart= or Description= says: `good` becomes healthy, `flaky`
+ * crashes before HealthyFor= is over, `crash` cannot start on any host, and `hang` stays starting. A job exits after two seconds.
  */
 import { Instant } from "../../../src/base/ids.ts";
 import { sleep } from "../../../src/base/sleep.ts";
@@ -60,7 +60,12 @@ export class ReplicaHost {
   }
 
   /** Adds health to the states of a driver. Like the real one, it starts from nothing in each process. */
-  wrap(inner: UnitDriver, process: SimProcess, volumes: Volumes): UnitDriver {
+  wrap(
+    inner: UnitDriver,
+    process: SimProcess,
+    volumes: Volumes,
+    imageCrashes: (unit: string, text: string) => boolean,
+  ): UnitDriver {
     const bornAt = this.#turns.now;
     const states = new Map<string, SystemdState>();
     let listener: ((event: DriverEvent) => void) | null = null;
@@ -70,7 +75,11 @@ export class ReplicaHost {
     const waiting = new Map<string, number>();
     const start = async (unit, order) => {
       const host = this.#current();
-      const kind = /^ExecStart=\/(\w+)/m.exec(host.units.get(unit)?.text ?? "")?.[1] ?? "";
+      const text = host.units.get(unit)?.text ?? "";
+      const kind =
+        text && imageCrashes(unit, text)
+          ? "crash"
+          : (/^(?:ExecStart|Description)=\/(\w+)/m.exec(text)?.[1] ?? "");
       if (this.#markers.has(unit)) return;
       const run = { host, kind, startedAt: this.#turns.now, seenAt: this.#turns.now };
       const former = this.#runs.get(unit);

@@ -191,6 +191,7 @@ class World {
         ...this.#v2?.counts,
         ...this.#deployer?.counts,
         ...this.#deployer?.volumes.counts,
+        ...this.#deployer?.images.counts,
       },
       story: this.#story,
       history: this.#workload!.history(),

@@ -19,7 +19,7 @@ export interface Drill {
   readonly steps: readonly Step[];
 }
 
-const pattern = /```sh (h\d+)( fails)?\n([\s\S]*?)```|<!-- test: (.*?) -->|<!-- says: (.*?) -->/g;
+const pattern = /```sh (h\d+|dev)( fails)?\n([\s\S]*?)```|<!-- test: (.*?) -->|<!-- says: (.*?) -->/g;
 
 /** Every `## ` section that has steps. */
 export function readDrills(path: URL): Drill[] {

@@ -1,4 +1,4 @@
-# refused: build ./src /app/node_modules stdin_open tty
+# refused: ./src /app/node_modules stdin_open tty
 services:
   frontend:
     build:

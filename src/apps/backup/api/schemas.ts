@@ -60,7 +60,7 @@ export const job = view<views.JobView>("BackupJob", {
     view<views.BackupView>("Backup", {
       volume: subject,
       time,
-      kind: choice("files", "dump", "store"),
+      kind: choice("files", "dump", "store", "images"),
       snapshot: text("409b81ab", "The ID of the restic snapshot"),
       host,
     }),

@@ -59,6 +59,7 @@ export interface State {
   } | null;
   readonly storeBackupAt: number | null;
   readonly storeProblem: string | null;
+  readonly imagesProblem: string | null;
   readonly retentionProblem: string | null;
   /** Of each volume's last backup, by volume ID. */
   readonly pauses: Readonly<Record<string, Pause>>;
@@ -70,6 +71,7 @@ export const initialState: State = {
   run: null,
   storeBackupAt: null,
   storeProblem: null,
+  imagesProblem: null,
   retentionProblem: null,
   pauses: {},
 };

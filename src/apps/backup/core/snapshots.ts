@@ -17,11 +17,11 @@ export interface Snapshot {
 
 /** The backup of one volume, or of the store. One dump is the backup of all volumes of its replica. */
 export interface Backup {
-  /** A volume ID, or `store`. */
+  /** A volume ID, `store` or `images`. */
   readonly volume: string;
   /** The time of the data. It is the same for volumes that were backed up together. */
   readonly time: number;
-  readonly kind: "files" | "dump" | "store";
+  readonly kind: "files" | "dump" | "store" | "images";
   readonly snapshot: string;
   readonly host: string;
   readonly cluster: string;
@@ -35,6 +35,7 @@ export const pendingTag = "argosy-pending";
 const backupTag = "argosy";
 /** No volume has this ID, since each contains a slash. */
 export const storeId = "store";
+export const imagesId = "images";
 export const fileNames = { dump: "dump", store: "store.db" } as const;
 
 export function kindTag(kind: Backup["kind"]): string {
@@ -43,6 +44,10 @@ export function kindTag(kind: Backup["kind"]): string {
 
 export function volumeTags(volume: Volume): string[] {
   return [`volume=${volumeId(volume)}`, `generation=${volume.createdAt}.${volume.generation}`];
+}
+
+export function imageTag(digest: string): string {
+  return `image=${digest}`;
 }
 
 export function commitTags(cluster: string, time: number): string[] {
@@ -56,10 +61,10 @@ export function backupsOf(snapshots: readonly Snapshot[]): Backup[] {
       tags.filter((tag) => tag.startsWith(`${name}=`)).map((tag) => tag.slice(name.length + 1));
     const [kind] = values("kind");
     const time = Date.parse(values("time")[0] ?? "");
-    const isKnown = kind === "files" || kind === "dump" || kind === "store";
+    const isKnown = kind === "files" || kind === "dump" || kind === "store" || kind === "images";
     if (!tags.includes(backupTag) || !isKnown || Number.isNaN(time)) return [];
     const [cluster = "", generation] = [values("cluster")[0], values("generation").sort().join()];
-    const volumes = kind === "store" ? [storeId] : values("volume");
+    const volumes = kind === "store" || kind === "images" ? [kind] : values("volume");
     return volumes.map((volume) => ({
       volume,
       time,

@@ -40,7 +40,9 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
       ...{ subjects: [], problems: [] },
     };
   const { repository, schedule, keep, freezeLimitMs } = settings;
-  const { run, pauses, storeBackupAt, storeProblem, retentionProblem } = stateIn(catalog.registry);
+  const { run, pauses, storeBackupAt, storeProblem, imagesProblem, retentionProblem } = stateIn(
+    catalog.registry,
+  );
   const volumes = catalog.allVolumes().map((volume): SubjectStatus => {
     const { lastBackupAt, backupProblem, createdAt, hasData } = volume;
     const id = volumeId(volume);
@@ -66,6 +68,7 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
         ? []
         : `the backup of ${nameOf(id)} ${state === "failed" ? "failed" : "is overdue"}: ${problem}`,
     ),
+    ...(imagesProblem ? [`the backup of pushed images failed: ${imagesProblem}`] : []),
     ...(retentionProblem ? [`failed to remove old backups: ${retentionProblem}`] : []),
   ];
   return {

@@ -1,4 +1,4 @@
-/** One run of backups: volumes, then the store, then retention. A failure of one part is recorded, and the others go on. */
+/** One run of backups: volumes, pushed images, the store, and retention. A failure of one part is recorded, and the others go on. */
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -12,6 +12,8 @@ import {
   backupsOf,
   commitTags,
   fileNames,
+  imagesId,
+  imageTag,
   kindTag,
   pendingIds,
   snapshotsToForget,
@@ -66,6 +68,8 @@ export class BackupRun {
       this.#job.problems.push(storeProblem);
       return this.#leader.updateState(() => ({ storeProblem }));
     }
+    const imagesProblem = await this.#attempt("the backup of pushed images failed", () => this.#images());
+    if (imagesProblem !== state.imagesProblem) await this.#leader.updateState(() => ({ imagesProblem }));
     if (hasSaved || !isFresh(state.storeBackupAt, state.storeProblem)) {
       const storeProblem = await this.#attempt("the backup of the store failed", () => this.#store());
       if (storeProblem !== null) return this.#leader.updateState(() => ({ storeProblem }));
@@ -213,6 +217,23 @@ export class BackupRun {
         ...volumes.map((volume) => [volumeId(volume), { method, pauseMs }]),
       ]),
     }));
+  }
+
+  async #images(): Promise<void> {
+    const { modules, volumes } = this.#leader;
+    const job = this.#job;
+    await modules.withImages?.(async (directory, digests) => {
+      const restic = (await this.#open()).repository.restic(volumes.signal);
+      job.begin(`${imagesId}: backing up`);
+      const time = Math.floor(modules.clock.wallMs());
+      const progress = (bytes: number): void => {
+        job.bytes += bytes;
+      };
+      const tags = [kindTag("images"), `generation=${modules.storeId}`, ...digests.map(imageTag)];
+      const options = { tags, time, host: modules.host.name, progress, parent: null };
+      const snapshot = await this.#unlocking(() => restic.saveDirectory(directory, imagesId, options));
+      await this.#commit({ time, snapshots: [snapshot] });
+    });
   }
 
   async #store(): Promise<void> {

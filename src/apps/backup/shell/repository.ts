@@ -9,7 +9,7 @@ import { ServiceError } from "../../spec/errors.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";
 import { type Settings, settingsIn } from "../core/records.ts";
 import type { Access } from "../core/repository.ts";
-import { fileNames } from "../core/snapshots.ts";
+import { backupsOf, fileNames, imageTag } from "../core/snapshots.ts";
 import type { HostCall, HostRequest } from "../host/host-backups.ts";
 import { Restic } from "../host/restic.ts";
 import type { ResticHost } from "../host/restic-process.ts";
@@ -66,6 +66,21 @@ export async function openRepository(registry: Registry, modules: RepositoryModu
     { repository, image, credentials: JSON.parse(utf8.decode(stored)) },
     modules,
   );
+}
+
+/** Restores the newest backup that has a pushed image into `directory`. False if there is none. */
+export async function restoreImage(
+  repository: Repository,
+  digest: string,
+  directory: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const restic = repository.restic(signal);
+  const [backup] = backupsOf(
+    (await restic.snapshots()).filter(({ tags }) => tags?.includes(imageTag(digest))),
+  );
+  if (backup) await restic.restore(backup.snapshot, directory, () => {});
+  return backup !== undefined;
 }
 
 /** Resolves when the first bytes have arrived, so that most errors can still become a response. Destroying the stream stops restic. */

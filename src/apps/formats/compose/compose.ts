@@ -1,5 +1,6 @@
 /** A Compose file (compose-spec.io): its top level, and the rules that span services. */
 import { statSync } from "node:fs";
+import { basename, resolve } from "node:path";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { Draft } from "../draft.ts";
 import { readComposeEnvFile } from "../env-files.ts";
@@ -24,12 +25,19 @@ export function readComposeServices(source: ComposeSource, problems: Problems): 
   const tree = parseYaml(file, text);
   if (!(tree.value instanceof Map) || !tree.value.has("services"))
     throw fileError({ file, line: tree.line }, "a Compose file needs the top-level key services");
-  const project: Project = { volumes: new Set(), secrets: new Map(), awaitedJobs: [] };
+  const project: Project = {
+    name: basename(resolve(file, "..")),
+    volumes: new Set(),
+    secrets: new Map(),
+    awaitedJobs: [],
+  };
   const drafts: Draft[] = [];
   new ComposeValue(tree, "", { file, problems, variables: variablesOf(source) }).readKeys({
-    // The specification defines `version` as informative. `name` names the project, and services are not grouped into projects.
+    // The specification defines `version` as informative. Services are not grouped into projects.
     version: (value) => value.text(),
-    name: (value) => value.text(),
+    name: (value) => {
+      project.name = value.text();
+    },
     volumes: (volumes) => {
       for (const [name, volume] of volumes.entries()) {
         project.volumes.add(name);

@@ -26,11 +26,14 @@ import {
   volumeSource,
   wholeNumber,
 } from "../values.ts";
+import { readBuild, readPullPolicy } from "./build.ts";
 import { readDeploy, scalarReader } from "./deploy.ts";
 import type { ComposeValue, ValueReader } from "./value.ts";
 
 /** What the top level of the file declares. */
 export interface Project {
+  /** Only for the names of built images. */
+  name: string;
   readonly volumes: Set<string>;
   /** The name in the cluster of each secret. */
   readonly secrets: Map<string, string>;
@@ -55,6 +58,8 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
     };
   service.readKeys({
     image: scalar(sets("container.image", qualifiedImage)),
+    build: (value) => readBuild(value, draft, project.name),
+    pull_policy: scalar(readPullPolicy),
     entrypoint: commandLine("container.entrypoint"),
     command: commandLine("container.command"),
     env_file: (files) =>

@@ -12,7 +12,6 @@ export interface ComposeContext {
 export type ValueReader = (value: ComposeValue) => void;
 
 const adviceByKey: Readonly<Record<string, string>> = {
-  build: "build the image, push it to a registry and name it with image",
   container_name: "remove it, because each replica gets its own name",
   networks: "remove it, because all services share one network and reach each other by name",
   links: "remove it and use the other service's name, which has no aliases",

@@ -79,7 +79,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     workingDirectory !== null && `--workdir=${workingDirectory}`,
     container.readOnly && "--read-only",
     "--",
-    container.image,
+    host.image ?? container.image,
     ...(container.command ?? []),
   ];
   return words.filter((word) => word !== false);

@@ -39,6 +39,8 @@ export interface ImageVolume {
 
 /** What a launch finds out. The unit is rendered again if it differs from what was assumed at the load. */
 export interface LaunchFacts {
+  /** podman's name for the version's exact image. Null if the version has only the name in its file. */
+  readonly image?: string | null;
   readonly imageVolumes?: readonly ImageVolume[];
   /** Of the replica's named volumes. Default: 1. */
   readonly instance?: number;

@@ -2,16 +2,17 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Commands } from "../../../host/command/commands.ts";
+import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { imageCheckOf } from "../core/image-check.ts";
 import type { LaunchFacts, ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
-import { imageProblem } from "./images.ts";
+import { imageProblem, imageSourceOf } from "./images.ts";
 import { podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
-export type ImageFacts = Required<Pick<LaunchFacts, "imageVolumes" | "imageCheck">>;
+export type ImageFacts = Required<Pick<LaunchFacts, "imageVolumes" | "imageCheck" | "image">>;
 
 /** Part of the output of `podman image inspect`. */
 interface Inspection {
@@ -24,26 +25,44 @@ interface Inspection {
 const inspectTimeoutMs = 60_000;
 const configBytesMax = 4 * 2 ** 20;
 
-/** Calls `pulling` if the image has to be pulled first. */
+export interface Launch {
+  /** The exact image of the replica's previous launch, for when the registry is not at hand. */
+  readonly previous: string | null;
+  readonly signal: AbortSignal;
+  /** Called if the image has to be pulled first, with the bytes received so far. */
+  readonly pulling: (bytes: number) => void;
+}
+
 export async function fetchImage(
   unit: ReplicaUnit,
   host: ReplicaHost,
-  pulling: (image: string) => void,
+  { previous, signal, pulling }: Launch,
 ): Promise<ImageFacts | Failure> {
   const { name, settings } = unit;
-  if (!settings.container) return { imageVolumes: [], imageCheck: null };
+  if (!settings.container) return { imageVolumes: [], imageCheck: null, image: null };
   const { image } = settings.container;
-  let found = await inspect(image, host.commands);
+  const { service } = settings;
+  const version = replicaNeedsOf(unit.options)?.version ?? 0;
+  const { pin, mayPull } = imageSourceOf(host.cluster, service, version);
+  const images = pin && (await host.images?.());
+  const exact = pin && images ? images.nameOf(image, pin) : previous;
+  let found = await inspect(exact ?? image, host.commands);
   if (found === null) {
-    const failure = await imageProblem(image, host, () => pulling(image));
+    if (images) pulling(0);
+    else if (exact) throw new Error("the store has no record of this version's image");
+    const failure = await (pin && images
+      ? images.fetch({ service, version, image, pin, signal, progress: pulling })
+      : imageProblem({ image, mayPull }, host, () => pulling(0)));
     if (failure) return failure;
-    found = await inspect(image, host.commands);
+    found = await inspect(exact ?? image, host.commands);
   }
-  if (found === null) return { problem: `failed to inspect image ${image}; remove it with podman rmi` };
+  if (found === null)
+    return { problem: `failed to inspect image ${exact ?? image}; remove it with podman rmi` };
   const declared = Object.keys(found.Config?.Volumes ?? {});
   const paths = [...declared, ...(await missingWorkingDirectory(unit, found, host.commands))];
   const stored = await storedConfig(found).catch(() => null);
   return {
+    image: exact,
     imageVolumes: uncoveredPaths(paths, settings.volumes).map((path) => imageVolumeOf(name, path, host)),
     imageCheck: imageCheckOf(found.Healthcheck ?? stored?.Healthcheck, settings, stored?.Shell),
   };

@@ -2,25 +2,43 @@
 
 import { messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
+import { type ImagePin, isDigest } from "../../spec/image.ts";
 import { qualifiedImage } from "../../spec/spec.ts";
 import { explained } from "../core/causes.ts";
+import type { ClusterView } from "../core/volume-gate.ts";
 import { podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
 const pullTimeoutMs = 30 * 60_000;
 const lookupTimeoutMs = 60_000;
 
-/** Null once the image is on this host. Calls `pulling` if it has to be pulled. */
+/** The pin is not in the unit's text, because a version that is already running may get one. */
+export function imageSourceOf(
+  { registry }: ClusterView,
+  service: string,
+  version: number,
+): { pin: ImagePin | null; mayPull: boolean } {
+  try {
+    const { image, pull } = JSON.parse(registry.records.get(`versions/${service}/${version}`)?.value ?? "{}");
+    return { pin: isDigest(image?.digest) ? image : null, mayPull: pull !== "never" };
+  } catch {
+    return { pin: null, mayPull: true };
+  }
+}
+
+/** For a version without a pin. Null once the image is on this host. Calls `pulling` if it has to be pulled. */
 export async function imageProblem(
-  image: string,
+  { image, mayPull }: { image: string; mayPull: boolean },
   { commands, pulls }: Pick<ReplicaHost, "commands" | "pulls">,
   pulling: () => void,
 ): Promise<Failure | null> {
   const { status, errors } = await podman(commands, ["image", "exists", "--", image], lookupTimeoutMs);
   if (status === 0) return null;
   if (status !== 1) return { problem: explained(`failed to look up image ${image}`, errors), output: errors };
-  if (image.startsWith("localhost/"))
-    return { problem: `image ${image} not found on this host; build or load it with podman` };
+  if (!mayPull || image.startsWith("localhost/"))
+    return {
+      problem: `image ${image} not found on this host; build or load it with podman, or run agent image push`,
+    };
   pulling();
   const pull = pulls.get(image) ?? pullImage(image, commands).finally(() => pulls.delete(image));
   pulls.set(image, pull);

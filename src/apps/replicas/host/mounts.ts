@@ -23,12 +23,13 @@ export interface Mounts {
   /** For each of the unit's mounts. */
   readonly volumes: readonly (Volume | null)[];
   readonly imageVolumes: readonly ImageVolume[];
+  readonly image?: string | null;
 }
 
 /** Returns a problem that the operator has to fix, or null. */
 export async function prepareMounts(
   unit: ReplicaUnit,
-  { volumes, imageVolumes }: Mounts,
+  { volumes, imageVolumes, image }: Mounts,
   host: ReplicaHost,
 ): Promise<string | null> {
   const { service, container, volumes: mounts } = unit.settings;
@@ -37,9 +38,13 @@ export async function prepareMounts(
     directories.exclusively(name, async () => {
       if (!container || !(await needsFilling(filling))) return;
       const { commands } = host;
-      await withImageRoot(container.image, commands, async (root) => {
+      await withImageRoot(image ?? container.image, commands, async (root) => {
         await fillFromImage(root, filling, { commands, directories });
-        await giveToUser(root, filling, async () => container.user ?? imageUser(container.image, commands));
+        await giveToUser(
+          root,
+          filling,
+          async () => container.user ?? imageUser(image ?? container.image, commands),
+        );
       });
     });
   for (const [index, mount] of mounts.entries()) {

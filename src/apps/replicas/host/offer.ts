@@ -6,11 +6,15 @@ import type { Timer } from "../../../base/ports.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
+import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { settingFeatures } from "../../spec/settings.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
 import { missingFeatures } from "../core/requirements.ts";
 import { HostInspector } from "./host-facts.ts";
 import type { ReplicaHostModules, ReplicaHostOptions } from "./replica-host.ts";
+
+/** As OCI names it. */
+export const hostArchitecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
 const refreshMs = 5000;
 /** A host that has just started is about to lease its subnet. */
@@ -74,6 +78,8 @@ function offerOf(driver: ReplicaHostOptions["driver"], attacher: OverlayAttacher
       ...Object.entries(features).flatMap(([name, isOffered]) => (isOffered ? [name] : [])),
       ...(canPrepare ? [volumesFeature] : []),
       ...settingFeatures,
+      imagesFeature,
+      architectureFeature(hostArchitecture),
     ],
   };
 }

@@ -6,14 +6,17 @@ import { searchPath } from "../../../supervisor/core/directives/command.ts";
 /** podman gets the agent's proxy and registry settings, but not the rest of its environment. */
 const podmanVariables = /^(?:(?:https?|no)_proxy|REGISTRY_AUTH_FILE|HOME)$/i;
 
+export function podmanEnvironment(): Record<string, string> {
+  const inherited = Object.entries(process.env).filter(([name]) => podmanVariables.test(name));
+  return { ...Object.fromEntries(inherited), PATH: searchPath.join(":") };
+}
+
 export function podman(
   commands: Commands,
   args: readonly string[],
   timeoutMs: number,
 ): Promise<CommandResult> {
-  const inherited = Object.entries(process.env).filter(([name]) => podmanVariables.test(name));
-  const environment = { ...Object.fromEntries(inherited), PATH: searchPath.join(":") };
-  return commands.run("podman", args, { environment, timeoutMs });
+  return commands.run("podman", args, { environment: podmanEnvironment(), timeoutMs });
 }
 
 export async function podmanDisablesCgroups(): Promise<boolean> {

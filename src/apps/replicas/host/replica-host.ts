@@ -4,6 +4,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { UnitDriver } from "../../../units/core/driver.ts";
 import type { SystemdState } from "../../../units/core/state.ts";
+import type { ImagePin } from "../../spec/image.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import type { JobRecord, Records, ReplicaRecord } from "./records.ts";
@@ -31,6 +32,23 @@ export interface Failure {
   readonly output?: string;
 }
 
+export interface ImageFetch {
+  readonly service: string;
+  readonly version: number;
+  readonly image: string;
+  readonly pin: ImagePin;
+  readonly signal: AbortSignal;
+  /** Called with the bytes received so far. */
+  readonly progress: (bytes: number) => void;
+}
+
+/** Gets the exact images of versions into podman. */
+export interface PinnedImages {
+  /** What podman calls the image once it is fetched. */
+  nameOf(image: string, pin: ImagePin): string;
+  fetch(fetch: ImageFetch): Promise<Failure | null>;
+}
+
 /** Health checks that have run on this host. */
 export type CheckCounts = Record<"passed" | "failed", number>;
 
@@ -40,6 +58,7 @@ export interface ReplicaHostModules {
   /** Without it, the cluster counts as empty. Call `local.changed` when it changes. */
   readonly cluster?: ClusterView;
   readonly dns?: ClusterDns;
+  readonly images?: () => Promise<PinnedImages>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Resolves when the agent's network has started; to null if replicas cannot be attached to an overlay. */

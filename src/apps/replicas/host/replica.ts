@@ -24,6 +24,7 @@ import { ReplicaResources } from "./resources.ts";
 import { createdContainer, fetchSecrets, prepareFiles, ranOutOfMemory } from "./run-files.ts";
 
 const problemLengthMax = 500;
+const pullReportMs = 1000;
 const removalTimeoutMs = 60_000;
 
 export class Replica implements LocalReplica {
@@ -46,6 +47,9 @@ export class Replica implements LocalReplica {
   /** Counts the suspensions that have begun. */
   #suspensionSerial = 0;
   readonly #log: FailureLog;
+  /** Ends the pull of a launch that is no longer current. */
+  #pull: { readonly run: number; readonly abort: AbortController } | null = null;
+  #pulledBytes = 0;
   /** Set while `load` or `start` keeps failing. The machine reconciler repeats them. */
   #setupFailure: Pick<SystemdState, "health" | "problem" | "restarts" | "cannotStart"> | null = null;
 
@@ -206,6 +210,7 @@ export class Replica implements LocalReplica {
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
+    this.#pull?.abort.abort();
   }
 
   #withRunFacts(state: SystemdState): RunState {
@@ -244,6 +249,7 @@ export class Replica implements LocalReplica {
       ...(address && { address }),
       ...(address6 && { address6 }),
       ...(imageVolumes && { imageVolumes }),
+      ...(this.#pulledBytes > 0 && { pulledBytes: this.#pulledBytes }),
     };
   }
 
@@ -255,6 +261,7 @@ export class Replica implements LocalReplica {
     const action = isSuspended ? null : this.#monitor.next(clock.now());
     this.#timer?.cancel();
     const { wakeAt, run, result } = this.#monitor;
+    if (this.#pull?.run !== run) this.#pull?.abort.abort();
     this.#timer =
       !isSuspended && Number.isFinite(wakeAt) ? clock.at(Instant(wakeAt), () => this.#advance()) : null;
     if (result && !this.#job?.result) this.#finishJob({ order: this.#order, result });
@@ -281,10 +288,7 @@ export class Replica implements LocalReplica {
     let failure: Failure | null = null;
     let isTransient = false;
     try {
-      const image = await fetchImage(this.#unit, this.#host, (name) => {
-        if (isCurrent()) this.#monitor.progress(`pulling image ${name}`);
-        this.#advance();
-      });
+      const image = await this.#fetchImage(isCurrent);
       if ("problem" in image) failure = image;
       else if (isCurrent() && this.#unit.settings.pullOnly) {
         this.#monitor.finish({ health: "succeeded" });
@@ -304,6 +308,23 @@ export class Replica implements LocalReplica {
     if (problem === null) this.#monitor.launched(clock.now());
     else this.#monitor.launchFailed(problem, isTransient, clock.now());
     this.#advance();
+  }
+
+  /** A repeated attempt counts as progress only once it gets further than the earlier ones. */
+  #fetchImage(isCurrent: () => boolean): Promise<ImageFacts | Failure> {
+    const { clock } = this.#host;
+    const abort = new AbortController();
+    this.#pull = { run: this.#monitor.run, abort };
+    let reportAt = 0;
+    const pulling = (bytes: number): void => {
+      if (!isCurrent() || clock.now() < reportAt) return;
+      reportAt = clock.now() + pullReportMs;
+      this.#pulledBytes = Math.max(this.#pulledBytes, bytes);
+      this.#monitor.progress(`pulling image ${this.#unit.settings.container?.image}`);
+      this.#advance();
+    };
+    const previous = this.#resources.record.image ?? null;
+    return fetchImage(this.#unit, this.#host, { previous, signal: abort.signal, pulling });
   }
 
   /** Waits until the replica may use its volumes. The claim follows the verdict without an await, so two launches cannot both pass. */

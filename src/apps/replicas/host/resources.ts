@@ -74,13 +74,13 @@ export class ReplicaResources {
 
   /** Returns a problem that the operator has to fix, or null. Loads the unit again if the image or the volumes change it. */
   async mount(mounts: Mounts & ImageFacts): Promise<string | null> {
-    const { volumes, imageVolumes, imageCheck } = mounts;
+    const { volumes, imageVolumes, imageCheck, image } = mounts;
     const problem =
       volumes.length + imageVolumes.length > 0 ? await prepareMounts(this.#unit, mounts, this.#host) : null;
     if (problem !== null || !this.#unit.settings.container) return problem;
     const instance = volumes.find((volume) => volume && !isHostPath(volume))?.instance ?? 1;
-    const saved = { instance: 1, imageVolumes: [], imageCheck: null, ...this.#record };
-    const record = { ...saved, instance, imageVolumes, imageCheck };
+    const saved = { instance: 1, imageVolumes: [], imageCheck: null, image: null, ...this.#record };
+    const record = { ...saved, instance, imageVolumes, imageCheck, image };
     if (!isDeepStrictEqual(record, saved)) await this.save(record);
     const rendered = await this.#render();
     if (rendered !== this.#rendered) await this.#loadUnit(rendered);
@@ -88,9 +88,9 @@ export class ReplicaResources {
   }
 
   async #render(): Promise<string> {
-    const { imageVolumes = [], instance = 1 } = this.#record;
+    const { imageVolumes = [], instance = 1, image = null } = this.#record;
     return renderUnit(this.#unit, {
-      ...{ imageVolumes, instance },
+      ...{ imageVolumes, instance, image },
       driver: this.#host.driver,
       hasDns: this.#host.dns?.isExpected ?? false,
       resolverServices: resolverServices(),

@@ -3,6 +3,8 @@ import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
 import {
   checkedByHandler,
+  choice,
+  dictionary,
   flag,
   integer,
   list,
@@ -71,11 +73,17 @@ export const serviceRoutes = {
           dryRun: where(optional(flag(false, "Only report what would change")), {
             "x-error": '"dryRun" must be true or false',
           }),
+          pull: where(optional(dictionary(choice("always", "never"))), {
+            description:
+              "By service. `always` rolls out a tag that has moved, and `never` contacts no registry.",
+            "x-error": '"pull" must map the names of services to "always" or "never"',
+          }),
         },
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),
       errors: { 409: conflict[409] },
-      handle: ({ body }, { leader }) => leader.call("deploy", body.services, body.dryRun === true),
+      handle: ({ body }, { leader }) =>
+        leader.call("deploy", body.services, body.dryRun === true, body.pull ?? {}),
     }),
     route("GET /argosy/v1/services", {
       summary: "List services",

@@ -23,6 +23,9 @@ export const name = text("web");
 export const unit = text("web@1.service");
 export const host = text("h1");
 const image = text("docker.io/library/nginx:1.27");
+const imageDigest = optional(
+  text(`sha256:${"5f".repeat(32)}`, "Absent if each host looks up the name itself"),
+);
 export const version = integer(2);
 const mode = choice("service", "job");
 const exitStatus = nullable(integer(0));
@@ -41,6 +44,7 @@ const summary: PropertiesOf<views.ServiceSummary> = {
   mode,
   version: nullable(integer(2, "Null after a failed first deploy")),
   image: nullable(image),
+  imageDigest,
   status: text("healthy", "A word or short phrase for display"),
   wanted: integer(3),
   healthy: integer(3),
@@ -85,6 +89,7 @@ export const status = view<views.ServiceStatus>("Service", {
   ports: list(text("80:8080/tcp")),
   warnings: list(text("port 80 is in use on h2")),
   waitingFor: optional(list(text("db"), "The dependencies that the rollout waits for")),
+  pulls: optional(list(text("h2: pulled 12 MB of at most 48 MB"), "The image pulls in progress")),
   runs: list(
     view<views.JobRun>("JobRun", {
       unit,
@@ -108,6 +113,7 @@ export const versionView = view<views.VersionView>("ServiceVersion", {
   cause: text("deploy"),
   outcome: choice("current", "deploying", "superseded", "failed"),
   spec,
+  imageDigest,
 });
 
 export const changes = list(

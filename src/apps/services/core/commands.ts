@@ -2,11 +2,13 @@
 
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { type ImagePin, shortDigest } from "../../spec/image.ts";
 import { sharingProblem } from "../../spec/mounts.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
 import { assertIdle, assertNotDraining, assertReplaceable } from "./guards.ts";
+import { imageChanges } from "./image-choice.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
 import {
   goalOf,
@@ -165,11 +167,19 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
     lastTick: lastTickFor(before, version, cluster),
   };
   const diff = diffOf(running && { ...running.spec, replicas }, { ...version.spec, replicas });
-  if (running) diff.push(...secretChanges(running, version));
+  if (running) diff.push(...secretChanges(running, version), ...imageChanges(running, version));
   return {
     edits: [{ state, event: `rollback to version ${version.version} requested` }],
     changes: [{ name, action: "update", version: version.version, diff, placement: [] }],
   };
+}
+
+/** Records the image that a version's replicas already run. Their units stay as they are, so none restarts. */
+export function decidePin(name: string, number: number, image: ImagePin, catalog: Catalog): Edit[] {
+  const [state, version] = [stateOf(name, catalog), catalog.version(name, number)];
+  if (!version || version.image || version.pull === "never" || state.removing) return [];
+  const event = `version ${number} is pinned to the image ${shortDigest(image.digest)}`;
+  return [{ state, version: { ...version, image }, event }];
 }
 
 export function decideRemove(name: string, catalog: Catalog): Edit {

@@ -2,6 +2,7 @@
 
 import { diffOf, identityOf, secretChanges } from "../../spec/diff.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import type { PullPolicy } from "../../spec/image.ts";
 import { sharesVolume, sharingProblem } from "../../spec/mounts.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { outagesOf } from "./dependencies.ts";
@@ -15,6 +16,7 @@ import {
   assertSomeHost,
   invalid,
 } from "./guards.ts";
+import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { noMoves } from "./moves.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText } from "./observe.ts";
 import { formatOf, goalOf, type Rollout, type ServiceState, type Target, type Version } from "./records.ts";
@@ -42,6 +44,9 @@ export interface DeployFacts {
   readonly serverNames: readonly string[];
   /** For each of `newPathsOf` and `createdPathsOf`, the hosts that have files there. */
   readonly filledPaths: ReadonlyMap<string, readonly string[]>;
+  /** By service. One without an entry keeps its image. */
+  readonly images?: ReadonlyMap<string, ImageLookup>;
+  readonly pull?: ReadonlyMap<string, PullPolicy>;
   /** Makes a new version even if nothing differs. */
   readonly force?: boolean;
   readonly dryRun?: boolean;
@@ -57,6 +62,7 @@ interface Change {
   readonly version: Version;
   readonly action: ServiceChange["action"];
   readonly diff: readonly string[];
+  readonly warnings: readonly string[];
   readonly replicas: Target["replicas"];
 }
 
@@ -92,15 +98,17 @@ export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, 
         version: version.version,
         diff,
         placement: placements?.get(draft) ?? [],
-        warnings:
-          action === "none"
+        warnings: [
+          ...draft.warnings,
+          ...(action === "none"
             ? []
             : volumeWarnings(
                 { ...version.spec, replicas: draft.replicas },
                 draft.homes,
                 facts.filledPaths,
                 cluster,
-              ),
+              )),
+        ],
       };
     }),
     edits: facts.dryRun ? [] : changed.map((draft) => editOf(draft, names, facts.cause, cluster)),
@@ -141,7 +149,7 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
       `${name} needs an overlay network, and this cluster has none; set Network=host`,
     );
   const keepsNetwork = running && running.spec.network === spec.network;
-  const version: Version = {
+  const unpinned: Version = {
     version: (before?.versions.at(-1) ?? 0) + 1,
     createdAt: wallMs,
     cause: facts.cause,
@@ -153,7 +161,7 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
     ...((facts.cause === "deploy" || running?.runtime) && { runtime: 2 }),
   };
   const mapped = spec.publish.find(({ hostPort, port }) => hostPort !== port);
-  if (mapped && version.network === "host")
+  if (mapped && unpinned.network === "host")
     throw invalid(
       spec,
       "publish",
@@ -166,15 +174,24 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
     ...(!running.runtime && imageHealth?.disabled && { imageHealth }),
   };
   const diff = diffOf(stored && { ...stored, replicas: goal!.replicas }, spec);
-  if (!running) return { before, version, action: "create", diff, replicas };
-  diff.push(...secretChanges(running, version));
-  if (
-    facts.force ||
+  const isChanged =
+    !running ||
+    facts.force === true ||
     before!.rollout.phase === "paused" ||
-    identityOf({ ...running, spec: stored! }) !== identityOf(version)
-  )
-    return { before, version, action: "update", diff, replicas };
-  return { before, version: running, action: goal!.replicas === replicas ? "none" : "scale", diff, replicas };
+    identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
+  const request = { lookup: facts.images?.get(name), pull: facts.pull?.get(name), isChanged };
+  const { pin, hasMoved, warnings } = chooseImage(spec, running, request);
+  const staysUnpinned = !pin && (request.lookup ? request.pull : running?.pull) === "never";
+  const version: Version = {
+    ...unpinned,
+    ...(pin && { image: pin }),
+    ...(staysUnpinned && { pull: "never" }),
+  };
+  const change = { before, diff, warnings, replicas };
+  if (!running) return { ...change, version, action: "create" };
+  diff.push(...secretChanges(running, version), ...imageChanges(running, version));
+  if (isChanged || hasMoved) return { ...change, version, action: "update" };
+  return { ...change, version: running, action: goal!.replicas === replicas ? "none" : "scale" };
 }
 
 function secretVersion(spec: ServiceSpec, secret: string, { secretVersions }: DeployFacts): number {

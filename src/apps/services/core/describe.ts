@@ -1,4 +1,5 @@
 /** The answers to list, status, history and explain. */
+import { sizeText } from "../../../base/size-text.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import type { Endpoints } from "../../spec/endpoints.ts";
 import { keepsData } from "../../spec/mounts.ts";
@@ -12,6 +13,7 @@ import {
   eligibleHosts,
   hasRoom,
   hostName,
+  observe,
   obstacleText,
   problemOf,
   type Replica,
@@ -53,6 +55,7 @@ export function summaryOf(
     mode: spec?.mode ?? "service",
     version: goal?.version ?? null,
     image: spec?.container?.image ?? null,
+    ...(version?.image && { imageDigest: version.image.digest }),
     status:
       phaseStatus(state) ??
       (version?.spec.mode === "job" ? jobStatus(state, version) : healthStatus(healthy, wanted)),
@@ -116,9 +119,26 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],
     waitingFor: awaitedServices(state, cluster),
+    pulls: pullsOf(state.name, cluster),
     runs: redactedState(state).runs,
     nextRunAt: schedule ? nextTick(schedule, Math.max(state.lastTick, cluster.wallMs)) : null,
   };
+}
+
+/** Layers that a host already has are not pulled, so the size of the image is only an upper bound. */
+function pullsOf(service: string, cluster: Cluster): string[] {
+  const lines = cluster.catalog.unitsOf(service).flatMap((unit) => {
+    const { machine, version, report } = observe(unit, cluster);
+    const size = cluster.catalog.version(service, version)?.image?.size;
+    if (!report?.pulledBytes || !size || !report.problem?.startsWith("pulling image")) return [];
+    return [
+      [
+        machine,
+        `${hostName(machine!, cluster)}: pulled ${sizeText(report.pulledBytes)} of at most ${sizeText(size)}`,
+      ] as const,
+    ];
+  });
+  return [...new Map(lines).values()].sort().slice(0, warningsMax);
 }
 
 function stoppingWarnings(
@@ -225,12 +245,13 @@ export function historyOf(
     return failed.includes(version) ? "failed" : "superseded";
   };
   const kept = versions.flatMap((version) => catalog.version(name, version) ?? []).reverse();
-  return kept.map(({ version, createdAt, cause, spec }) => ({
+  return kept.map(({ version, createdAt, cause, spec, image }) => ({
     version,
     createdAt,
     cause,
     outcome: outcomeOf(version),
     spec,
+    ...(image && { imageDigest: image.digest }),
   }));
 }
 

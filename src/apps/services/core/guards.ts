@@ -1,5 +1,6 @@
 import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { imagesFeature } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
@@ -10,7 +11,11 @@ import { hostPortsOf, needsOf, publishedPortsOf, stopsFirst, trialUnit } from ".
 /** DNS, and the default ports of the vxlan, udp and wireguard backends. */
 const networkPorts = ["53/udp", "53/tcp", "8472/udp", "8285/udp", "51820/udp", "51821/udp"];
 
-export function invalid({ name }: ServiceSpec, field: keyof ServiceSpec, message: string): ServiceError {
+export function invalid(
+  { name }: ServiceSpec,
+  field: keyof ServiceSpec | "container.image",
+  message: string,
+): ServiceError {
   return new ServiceError("services.invalid", message, { service: name, field });
 }
 
@@ -103,7 +108,11 @@ export function assertSettingsSupported(
   for (const { report } of cluster.table.machines.values()) {
     const { id, name, offer } = report.machine;
     const isRequired = serverNames.includes(name) || volumeHosts.includes(id);
-    const obstacle = isRequired && settingObstacle(needs, offer);
+    const lacksImages =
+      needs.features.includes(imagesFeature) && offer?.features.includes(imagesFeature) === false;
+    const obstacle =
+      isRequired &&
+      (lacksImages ? "runs a release without pushed images; upgrade it" : settingObstacle(needs, offer));
     const missing = volumeHosts.includes(id) && featureObstacle(needs, offer);
     if (missing)
       throw new ServiceError(

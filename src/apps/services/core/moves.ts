@@ -68,7 +68,8 @@ function reasonInRollout(plan: Plan, version: Version, replica: Replica): string
 function reasonOutsideRollout(plan: Plan, version: Version, replica: Replica): string | null {
   const { name, health, report } = replica;
   const { moves } = plan.state;
-  const hasLasted = (ms: number): boolean => plan.hasLasted(`failing ${name}`, `${health} ${moves}`, ms);
+  const hasLasted = (ms: number): boolean =>
+    plan.hasLasted(`failing ${name}`, `${health} ${moves} ${report?.pulledBytes}`, ms);
   if (health === "unhealthy" && report!.restarts! >= restartsBeforeMove) {
     const backoffMs = Math.min(moveBackoffMs.max, moveBackoffMs.first * 2 ** moves);
     return hasLasted(backoffMs) ? `still unhealthy after ${report!.restarts} restarts` : null;

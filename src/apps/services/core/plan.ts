@@ -95,6 +95,11 @@ export class Plan {
     return this.#timeline.first(subject, value, this.cluster.now);
   }
 
+  /** See Timeline.highest. */
+  highest(subject: string, scope: string, value: number): number {
+    return this.#timeline.highest(`${subject} ${scope}`, value, this.cluster.now);
+  }
+
   /** Whether `subject` has had this value for `ms`. If not, the service is planned again when it will have. */
   hasLasted(subject: string, value: string, ms: number): boolean {
     const left = ms - this.#timeline.elapsed(subject, value, this.cluster.now);

@@ -3,6 +3,7 @@
  * rollout with nothing stopped, and a slow pull is no downtime. Each host gets a short-lived unit that only pulls.
  */
 import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
+import { architectureIn, imagesFeature } from "../../spec/image.ts";
 import { hostName, problemOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Version } from "./records.ts";
@@ -22,9 +23,10 @@ export function pullImages(plan: Plan, version: Version): PullState {
   )
     return { type: "done" };
   const needs = needsOf(version);
-  const hosts = hostsWithout(container.image, plan).filter((id) => {
+  const hosts = hostsWithout(version, plan).filter((id) => {
     const offer = plan.cluster.table.machines.get(id)?.report.machine.offer;
-    return !settingObstacle(needs, offer) && !featureObstacle(needs, offer);
+    const fitsImage = needs.features.every((each) => !isImageFeature(each) || offer?.features.includes(each));
+    return fitsImage && !settingObstacle(needs, offer) && !featureObstacle(needs, offer);
   });
   if (hosts.length === 0) return { type: "done" };
   const pulls = plan.pulls.filter((pull) => pull.version === version.version && hosts.includes(pull.pin!));
@@ -48,12 +50,23 @@ export function pullImages(plan: Plan, version: Version): PullState {
   return { type: "pulling" };
 }
 
+function isImageFeature(feature: string): boolean {
+  return feature === imagesFeature || architectureIn([feature]) !== undefined;
+}
+
+/** Changes while a replica or a pull unit receives its image, so that a deadline can start again. */
+export function pullProgress({ replicas, pulls }: Plan): number {
+  return [...replicas, ...pulls].reduce((sum, { report }) => sum + (report?.pulledBytes ?? 0), 0);
+}
+
 /** The hosts with a healthy replica of another image, if they can take a unit and run podman. */
-function hostsWithout(image: string, plan: Plan): string[] {
+function hostsWithout(wanted: Version, plan: Plan): string[] {
+  const imageOf = (version: Version | undefined): string | undefined =>
+    version?.image?.digest ?? version?.spec.container?.image;
   const serving = plan.replicas.filter(
     ({ health, draining }) => (health === "stable" || health === "healthy") && !draining,
   );
-  const others = serving.filter(({ version }) => plan.version(version)?.spec.container?.image !== image);
+  const others = serving.filter(({ version }) => imageOf(plan.version(version)) !== imageOf(wanted));
   const hasPodman = (id: string): boolean =>
     plan.cluster.table.machines.get(id)?.report.machine.offer?.features.includes("podman") === true;
   return [...new Set(others.map(({ machine }) => machine!))].filter(hasPodman);

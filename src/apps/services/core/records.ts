@@ -1,5 +1,6 @@
 /** What the store holds of a service. See docs/internals/format-services.md. */
 import { recordsPrefix } from "../../../units/core/registry.ts";
+import type { ImagePin } from "../../spec/image.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { volumeKeyPrefix } from "../../spec/volumes.ts";
@@ -25,7 +26,7 @@ export function storeKey(recordKey: string): string {
   return recordsPrefix + recordKey;
 }
 
-/** Never changes once it is written. */
+/** Never changes once it is written, except that a version without `image` may get one. */
 export interface Version {
   readonly version: number;
   readonly createdAt: number;
@@ -39,6 +40,10 @@ export interface Version {
    * stay as they are until a deploy, which can roll back.
    */
   readonly runtime?: 2;
+  /** Without it, each host's podman looks up the name. */
+  readonly image?: ImagePin | undefined;
+  /** The operator wants the hosts' own images, so the version never gets `image`. */
+  readonly pull?: "never";
 }
 
 export interface Target {
@@ -98,9 +103,11 @@ export type Remains = Pick<ServiceState, "nextSerial" | "homes">;
 
 export type EventRecord = readonly ServiceEvent[];
 
-/** The format of a state that keeps these versions. A controller that reads only format 1 would drop their newer settings. */
+/** The format of a state that keeps these versions. A controller that reads only format 1 would drop their newer settings and pushed images. */
 export function formatOf(versions: readonly Version[]): ServiceState["format"] {
-  return versions.some(({ spec }) => newerSettingsOf(spec).length > 0) ? 2 : 1;
+  const isNewer = ({ spec, image }: Version): boolean =>
+    newerSettingsOf(spec).length > 0 || image?.source === "pushed";
+  return versions.some(isNewer) ? 2 : 1;
 }
 
 /** The version with the present number of replicas, on which it depends whether a host path is its data. */

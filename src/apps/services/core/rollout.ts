@@ -16,7 +16,7 @@ import { isCrashing } from "./moves.ts";
 import { type Cluster, hostName, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import { Plan } from "./plan.ts";
 import { recordProblems } from "./problem-events.ts";
-import { pullImages } from "./pull.ts";
+import { pullImages, pullProgress } from "./pull.ts";
 import { goalOf, hasFailed, type ServiceState, type Version, withTargetFailed } from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { stopFirstAdvice } from "./template.ts";
@@ -138,8 +138,13 @@ function fail(plan: Plan, failure: { reason: string; unit: string | null }, paus
 
 function isPastDeadline(plan: Plan, { spec }: Version): boolean {
   const { rollout, nextSerial } = plan.state;
-  // Each new replica gets the whole time.
-  return plan.hasLasted("rollout", `${rollout.id} ${rollout.phase} ${nextSerial}`, spec.rollout.deadlineMs);
+  // Each new replica gets the whole time, counted from the last progress of a pull.
+  const step = `${rollout.id} ${rollout.phase} ${nextSerial}`;
+  return plan.hasLasted(
+    "rollout",
+    `${step} ${plan.highest("pulled", step, pullProgress(plan))}`,
+    spec.rollout.deadlineMs,
+  );
 }
 
 function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, version: Version): void {

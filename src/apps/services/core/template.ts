@@ -5,6 +5,7 @@ import { type ReplicaNeeds, replicaNeedsOptions, settingFeature } from "../../..
 import { type Requirements, requirementsOf } from "../../../units/core/requirements.ts";
 import type { LostMode } from "../../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
+import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
@@ -68,7 +69,7 @@ function replicaOptions(version: Version, { machine, avoid, pullOnly }: Position
 }
 
 export function needsOf(version: Version): ReplicaNeeds {
-  const { spec, network } = version;
+  const { spec, network, image } = version;
   return {
     service: spec.name,
     version: version.version,
@@ -79,6 +80,9 @@ export function needsOf(version: Version): ReplicaNeeds {
       ...(spec.container ? ["podman"] : spec.volumes.length > 0 ? ["systemd"] : []),
       ...(network === "overlay" ? ["overlay"] : []),
       ...newerSettingsOf(spec).map(settingFeature),
+      // A host of an earlier release would look for the name in a registry.
+      ...(image?.source === "pushed" ? [imagesFeature] : []),
+      ...(image?.onlyOn ? [architectureFeature(image.onlyOn)] : []),
     ],
     uses: version.runtime ? usesOf(version) : [],
     exclusive: [

@@ -27,6 +27,16 @@ export class Timeline {
     return first;
   }
 
+  /** The highest value that consecutive plans have given `subject`. */
+  highest(subject: string, value: number, now: Instant): number {
+    const highest = Math.max(
+      value,
+      Number((this.#current?.get(subject) ?? this.#former?.get(subject))?.value ?? value),
+    );
+    this.elapsed(subject, `${highest}`, now);
+    return highest;
+  }
+
   /** Milliseconds for which consecutive plans have given `subject` this value. */
   elapsed(subject: string, value: string, now: Instant): number {
     const known = this.#current?.get(subject) ?? this.#former?.get(subject);

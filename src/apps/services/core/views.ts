@@ -1,5 +1,6 @@
 /** The JSON bodies of the service routes under /argosy/v1. Times are milliseconds since 1970. */
 import type { ReplicaHealth } from "../../../units/core/state.ts";
+import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 
 /**
@@ -31,6 +32,8 @@ export interface ServiceSummary {
   /** The version that should run. Null after a failed first deploy. */
   readonly version: number | null;
   readonly image: string | null;
+  /** Absent if each host looks up the name itself. */
+  readonly imageDigest?: string | undefined;
   /** One word or a short phrase: healthy, degraded, deploying, rolling back, paused, failed, stopped, scheduled ... */
   readonly status: string;
   readonly wanted: number;
@@ -87,6 +90,8 @@ export interface ServiceStatus extends ServiceSummary {
   readonly warnings: readonly string[];
   /** The dependencies that the rollout waits for. Earlier releases leave it out. */
   readonly waitingFor?: readonly string[];
+  /** The image pulls in progress, one line each. Earlier releases leave it out. */
+  readonly pulls?: readonly string[];
   /** Newest first. */
   readonly runs: readonly JobRun[];
   readonly nextRunAt: number | null;
@@ -100,6 +105,7 @@ export interface VersionView {
   readonly cause: string;
   readonly outcome: "current" | "deploying" | "superseded" | "failed";
   readonly spec: ServiceSpec;
+  readonly imageDigest?: string | undefined;
 }
 
 /** GET /services/NAME/explain. */
@@ -118,6 +124,8 @@ export interface ServiceExplanation {
 export interface DeployRequest {
   readonly services: readonly ServiceSpec[];
   readonly dryRun?: boolean;
+  /** By service. */
+  readonly pull?: Readonly<Record<string, PullPolicy>>;
 }
 
 export interface ServiceChange {

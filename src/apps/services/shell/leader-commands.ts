@@ -36,7 +36,8 @@ export interface ForwardingModules {
 
 /** Long enough for an election. */
 const leaderWaitMs = 4000;
-const callTimeoutMs = 15_000;
+/** A deploy may have to wait for a registry, and then ask the hosts. */
+const callTimeoutMs = { deploy: 40_000, other: 15_000 } as const;
 
 /** Every public method of `Operations` is a command, and takes and returns JSON. */
 export class LeaderCommands<Operations extends Methods<Operations>> {
@@ -119,7 +120,7 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
       return (await this.#modules.http.request(url, {
         method: "POST",
         body: call,
-        timeoutMs: callTimeoutMs,
+        timeoutMs: callTimeoutMs[call.operation === "deploy" ? "deploy" : "other"],
       })) as ForwardedResult;
     } catch (error) {
       const isOld = error instanceof PeerHttpError && error.detail.status === 404;

@@ -4,11 +4,13 @@ import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import {
   decideCancel,
+  decidePin,
   decideRebalance,
   decideRemove,
   decideRollback,
@@ -20,6 +22,7 @@ import {
 import { type DeployFacts, decideDeploy, type Outcome } from "../core/deploy.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
 import { assertPortsFree, assertSettingsSupported } from "../core/guards.ts";
+import type { ImageLookup } from "../core/image-choice.ts";
 import type { Cluster } from "../core/observe.ts";
 import { versionsInUse } from "../core/records.ts";
 import type {
@@ -47,6 +50,8 @@ export interface OperationPorts {
   readonly hasOverlay: () => Promise<boolean>;
   /** Those of the paths that have files on a host. Empty if the host does not respond. */
   readonly filledPaths: (machine: string, paths: readonly string[]) => Promise<readonly string[]>;
+  /** Without it, no version is pinned to an image. */
+  readonly lookUpImage?: ((image: string, pull: PullPolicy | undefined) => Promise<ImageLookup>) | undefined;
 }
 
 export interface SecretUse {
@@ -99,9 +104,32 @@ export class Operations {
     return { replicas: replicasOn(machine, this.#controller.cluster) };
   }
 
-  async deploy(services: unknown, dryRun: boolean): Promise<DeployResponse> {
+  async deploy(
+    services: unknown,
+    dryRun: boolean,
+    policies?: Readonly<Record<string, PullPolicy>>,
+  ): Promise<DeployResponse> {
     const specs = checkedSpecs(services);
-    return this.#deploy(() => specs, { cause: "deploy", dryRun });
+    const pull = new Map(Object.entries(policies ?? {}));
+    return this.#deploy(() => specs, {
+      cause: "deploy",
+      dryRun,
+      pull,
+      images: await this.#lookUpImages(specs, pull),
+    });
+  }
+
+  /** For AutoUpdate=. It does nothing once another version is deployed. */
+  updateImage(name: string, version: number, pin: ImagePin): Promise<DeployResponse> {
+    const specsOf = (cluster: Cluster): ServiceSpec[] =>
+      cluster.catalog.state(name)?.stable?.version === version ? [deployedSpec(name, cluster)] : [];
+    const images = new Map([[name, { type: "found", pin } as const]]);
+    return this.#deploy(specsOf, { cause: "auto-update", images, pull: new Map([[name, "always"]]) });
+  }
+
+  async pinImage(name: string, version: number, pin: ImagePin): Promise<null> {
+    await this.#change(({ catalog }) => ({ edits: decidePin(name, version, pin, catalog) }));
+    return null;
   }
 
   restart(name: string): Promise<DeployResponse> {
@@ -216,7 +244,7 @@ export class Operations {
 
   async #deploy(
     specsOf: (cluster: Cluster) => readonly ServiceSpec[],
-    how: Pick<DeployFacts, "cause" | "force" | "dryRun">,
+    how: Pick<DeployFacts, "cause" | "force" | "dryRun" | "images" | "pull">,
   ): Promise<DeployResponse> {
     const { cluster } = this.#controller;
     const machines = [...cluster.table.machines.values()];
@@ -234,6 +262,24 @@ export class Operations {
     };
     const { changes } = await this.#change((now) => decideDeploy(specsOf(now), facts, now));
     return { changes };
+  }
+
+  /** Once per name, so that the services of one deploy get the same image. */
+  async #lookUpImages(
+    specs: readonly ServiceSpec[],
+    pull: ReadonlyMap<string, PullPolicy>,
+  ): Promise<Map<string, ImageLookup>> {
+    const { lookUpImage } = this.#ports;
+    const [lookups, images] = [new Map<string, Promise<ImageLookup>>(), new Map<string, ImageLookup>()];
+    await Promise.all(
+      specs.map(async ({ name, container }) => {
+        if (!container || !lookUpImage) return;
+        const key = `${container.image} ${pull.get(name) === "never"}`;
+        if (!lookups.has(key)) lookups.set(key, lookUpImage(container.image, pull.get(name)));
+        images.set(name, await lookups.get(key)!);
+      }),
+    );
+    return images;
   }
 
   async #filledPaths(specs: readonly ServiceSpec[], cluster: Cluster): Promise<DeployFacts["filledPaths"]> {

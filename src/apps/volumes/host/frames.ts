@@ -4,8 +4,8 @@
  */
 import { once } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
+import { GarbageMeter } from "../../../host/garbage-meter.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { GarbageMeter } from "./garbage.ts";
 
 export const frameType = { heartbeat: 0, data: 1, progress: 2, result: 3, error: 4 } as const;
 

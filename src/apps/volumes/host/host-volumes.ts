@@ -5,11 +5,11 @@ import { text } from "node:stream/consumers";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
-import { imageProblem } from "../../replicas/host/images.ts";
+import { imageProblem, imageSourceOf } from "../../replicas/host/images.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
 import { unlessMissing } from "../../replicas/host/records.ts";
-import type { Failure } from "../../replicas/host/replica-host.ts";
+import type { Failure, PinnedImages } from "../../replicas/host/replica-host.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
@@ -30,6 +30,7 @@ import {
 export interface HostVolumesModules extends DiskModules {
   readonly replicas: Pick<LocalReplicas, "usersOf" | "awaitUnused">;
   readonly cluster: ClusterView;
+  readonly images?: () => Promise<PinnedImages>;
   /** Resolves when `cluster` has this revision. */
   readonly reached: (revision: number) => Promise<void>;
   /** Aborted when the agent stops. */
@@ -61,7 +62,7 @@ export class HostVolumes {
 
   readonly #handlers: Handlers = {
     survey: ({ owner }, { signal }) => this.#survey(owner, signal),
-    pull: ({ image }, { signal }) => this.#pull(image, signal),
+    pull: (request, { signal }) => this.#pull(request, signal),
     "await-unused": (volume, { signal }) =>
       this.#modules.replicas.awaitUnused(volume, signal).then(() => undefined),
     "check-target": (volume) => this.#modules.directories.assertRenamable(volume).then(() => undefined),
@@ -158,9 +159,16 @@ export class HostVolumes {
     return /^\d{1,15}\s/.test(output) ? Number.parseInt(output, 10) : null;
   }
 
-  async #pull(image: string, signal: AbortSignal): Promise<undefined> {
-    const { commands, logger } = this.#modules;
-    const pull = imageProblem(image, { commands, pulls: this.#pulls }, () => {});
+  async #pull(
+    { image, service = "", version = 0 }: RequestOf<"pull">,
+    signal: AbortSignal,
+  ): Promise<undefined> {
+    const { commands, logger, cluster, images } = this.#modules;
+    const { pin, mayPull } = imageSourceOf(cluster, service, version);
+    const pull =
+      pin && images
+        ? (await images()).fetch({ image, service, version, pin, signal, progress: () => {} })
+        : imageProblem({ image, mayPull }, { commands, pulls: this.#pulls }, () => {});
     const failure = await unlessAborted(pull, signal);
     if (failure === null) return;
     if (failure.output) logger.warn({ problem: failure.output }, "volume operation failed");

@@ -55,7 +55,15 @@ const operations = {
     fields({ owner: orNull(isDirectoryName) }),
     (value: unknown): value is FoundDirectory[] => Array.isArray(value) && value.every(found),
   ],
-  pull: [fields({ image: matching(/^[A-Za-z0-9][\w.:/@-]{0,511}$/) }), nothing],
+  pull: [
+    fields({
+      image: matching(/^[A-Za-z0-9][\w.:/@-]{0,511}$/),
+      // A leader of an earlier release sends only the name.
+      service: (value: unknown): value is string | undefined => value === undefined || isDirectoryName(value),
+      version: (value: unknown): value is number | undefined => value === undefined || count(value),
+    }),
+    nothing,
+  ],
   "await-unused": [nameOrPath, nothing],
   "check-target": [fields(named), nothing],
   "has-files": [fields({ path: matching(/^\/\P{Cc}{0,1023}$/u) }), flag],

@@ -3,8 +3,8 @@ import { pipeline } from "node:stream/promises";
 import type { Logger } from "../../../base/ports.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
+import { GarbageMeter } from "../../../host/garbage-meter.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { GarbageMeter } from "./garbage.ts";
 import { type Call, diskFull } from "./respond.ts";
 
 export interface ScriptModules {

@@ -117,11 +117,12 @@ export class VolumeLeader {
       const { kind } = request;
       const [from, to] = [volumes[0]!.machine, volumes[0]!.task!.to];
       const { catalog } = this.cluster;
-      const images = usersOfAll(volumes, catalog).flatMap(
-        (state) => catalog.goalVersion(state)?.spec.container?.image ?? [],
-      );
+      const images = usersOfAll(volumes, catalog).flatMap((state) => {
+        const { version, spec } = catalog.goalVersion(state) ?? {};
+        return spec?.container ? { image: spec.container.image, service: state.name, version: version! } : [];
+      });
       for (const volume of volumes) if (!isHostPath(volume)) await hosts.checkTarget(to, volume, signal);
-      for (const image of to === from ? [] : new Set(images)) await hosts.pullImage(to, image, signal);
+      for (const image of to === from ? [] : images) await hosts.pullImage(to, image, signal);
       const filled = new Set((await fill(task)).map(volumeId));
       await task.stopReplicas();
       const missing = new Set<string>();

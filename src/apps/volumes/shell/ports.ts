@@ -17,12 +17,18 @@ export interface Transfer {
   readonly progress: (bytes: number) => void;
 }
 
+export interface VersionImage {
+  readonly image: string;
+  readonly service: string;
+  readonly version: number;
+}
+
 export interface VolumeHosts {
   /** The directories of one owner, or of all. */
   survey(machine: string, owner: string | null, signal: AbortSignal): Promise<FoundDirectory[]>;
   /** Rejects if the host could not rename its present directory of the volume. */
   checkTarget(machine: string, volume: VolumeName, signal: AbortSignal): Promise<void>;
-  pullImage(machine: string, image: string, signal: AbortSignal): Promise<void>;
+  pullImage(machine: string, image: VersionImage, signal: AbortSignal): Promise<void>;
   /** Whether a host path is a file, or a directory that is not empty. */
   hasFiles(machine: string, path: string, signal: AbortSignal): Promise<boolean>;
   /** Resolves when no process of a replica uses the volume on that host. Also for a host path. */

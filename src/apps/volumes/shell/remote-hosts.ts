@@ -14,7 +14,7 @@ import {
 } from "../host/requests.ts";
 import type { Call } from "../host/respond.ts";
 import { type HostCalls, onHost } from "./host-calls.ts";
-import type { Directory, FoundDirectory, Transfer, VolumeHosts } from "./ports.ts";
+import type { Directory, FoundDirectory, Transfer, VersionImage, VolumeHosts } from "./ports.ts";
 
 export interface RemoteHostsModules {
   readonly own: HostVolumes;
@@ -62,8 +62,8 @@ export class RemoteVolumeHosts implements VolumeHosts {
     await this.#call(machine, "check-target", { owner, name }, { signal });
   }
 
-  async pullImage(machine: string, image: string, signal: AbortSignal): Promise<void> {
-    await this.#call(machine, "pull", { image }, { signal });
+  async pullImage(machine: string, image: VersionImage, signal: AbortSignal): Promise<void> {
+    await this.#call(machine, "pull", image, { signal });
   }
 
   hasFiles(machine: string, path: string, signal: AbortSignal): Promise<boolean> {

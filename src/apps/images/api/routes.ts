@@ -1,0 +1,190 @@
+/** The routes of images and registry logins. */
+import type { Readable } from "node:stream";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
+import {
+  choice,
+  flag,
+  integer,
+  list,
+  object,
+  optional,
+  text,
+  time,
+  undescribed,
+  view,
+  where,
+} from "../../../api/openapi/schema.ts";
+import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { serviceErrors } from "../../services/api/errors.ts";
+import { closed, host, name as service } from "../../services/api/schemas.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { ImageError, statusOfImageError } from "../core/errors.ts";
+import type { ImageList, ImageView, LoginView, PruneResult } from "../core/views.ts";
+import type { ImageServer } from "../shell/images.ts";
+
+export interface ServerRouteModules {
+  /** Loads the code at the first request. Rejects on a worker. */
+  readonly server: () => Promise<ImageServer>;
+}
+
+const route = routesWith<ServerRouteModules>();
+const problems = list(text("h3 is left out: it is down"));
+const registry = text("ghcr.io");
+const tag = text("shop:latest");
+const login = { registry, username: text("ci"), updatedAt: time };
+
+export const imageErrors = {
+  ...serviceErrors,
+  onError(reply: FastifyReply, error: unknown): FastifyReply {
+    if (!(error instanceof ImageError)) return serviceErrors.onError(reply, error);
+    const { code } = error.detail;
+    return reply.code(statusOfImageError[code]).send({ error: { code, message: error.message } });
+  },
+};
+
+/** A JSON parser's message may quote the password. */
+function withoutBody(error: unknown): unknown {
+  const isParsers = ((error as { statusCode?: number }).statusCode ?? 500) < 500;
+  return isParsers
+    ? new ServiceError("services.invalid", "the request body must be a JSON object of at most 32 KiB")
+    : error;
+}
+
+export const imageRoutes = {
+  tag: "Images",
+  ...imageErrors,
+  onError: (reply, error) => imageErrors.onError(reply, withoutBody(error)),
+  routes: [
+    route("GET /argosy/v1/images", {
+      summary: "List the images of kept versions, and the pushed images",
+      roles: viewers,
+      permission: readsUnits,
+      response: view<ImageList>("ImageList", {
+        images: list(
+          view<ImageView>("Image", {
+            digest: text(`sha256:${"5f".repeat(32)}`),
+            source: choice("registry", "pushed"),
+            names: list(tag),
+            size: integer(48_000_000, "Bytes of one architecture's layers"),
+            hosts: list(host, "The hosts whose podman has it"),
+            copies: list(host, "The hosts that store all its layers"),
+            services: list(service, "The services with a kept version that uses it"),
+            running: list(service, "Those that run it"),
+          }),
+        ),
+        problems,
+      }),
+      handle: async (_request, { server }) => (await server()).commands.list(),
+    }),
+    route("DELETE /argosy/v1/images/:name", {
+      summary: "Remove a pushed tag",
+      description: "Versions that use the image keep it.",
+      roles: operators,
+      response: object({ name: tag }),
+      errors: { 404: "Not found" },
+      handle: async ({ params }, { server }) => (await server()).commands.remove(params.name),
+    }),
+    route("POST /argosy/v1/images/prune", {
+      summary: "Remove unused images from all hosts",
+      roles: operators,
+      bodyLimit: 32 * 1024,
+      body: closed(
+        { all: optional(flag(false, "Also remove the pushed tags that no kept version uses")) },
+        { all: false },
+      ),
+      response: view<PruneResult>("PruneResult", {
+        tags: list(tag),
+        hosts: list(
+          object({
+            host,
+            images: integer(2, "Removed from podman"),
+            bytes: integer(48_000_000, "Of stored layers"),
+          }),
+        ),
+        problems,
+      }),
+      handle: async ({ body }, { server }) => (await server()).commands.prune(body.all === true),
+    }),
+    route("GET /argosy/v1/registries", {
+      summary: "List the registry logins, without their passwords",
+      roles: viewers,
+      response: object({ registries: list(view<LoginView>("RegistryLogin", login)) }),
+      handle: async (_request, { server }) => ({ registries: await (await server()).commands.logins() }),
+    }),
+    route("PUT /argosy/v1/registries/:registry", {
+      summary: "Check a login with the registry, and store it",
+      roles: operators,
+      bodyLimit: 32 * 1024,
+      body: closed(
+        {
+          username: where(text("ci"), {
+            pattern: "^[^:\\x00-\\x1f]{1,256}$",
+            "x-error": 'the user name must have 1 to 256 characters, and no ":"',
+          }),
+          password: where(text("s3cret"), {
+            minLength: 1,
+            maxLength: 8192,
+            "x-error": "the password must have 1 to 8192 characters",
+          }),
+        },
+        { username: "ci", password: "s3cret" },
+      ),
+      response: object({ ...login, checked: flag(true, "False if the registry did not ask for a login") }),
+      handle: async ({ params, body }, { server }) => (await server()).commands.login(params.registry, body),
+    }),
+    route("DELETE /argosy/v1/registries/:registry", {
+      summary: "Delete a registry login",
+      roles: operators,
+      response: object({ registry }),
+      errors: { 404: "Not found" },
+      handle: async ({ params }, { server }) => (await server()).commands.logout(params.registry),
+    }),
+  ],
+} satisfies RouteGroup<ServerRouteModules>;
+
+/** Images may hold private code, so a viewer cannot read them. */
+const distribution = {
+  roles: operators,
+  response: undescribed<unknown>(),
+  description: "The OCI distribution protocol, for repositories below `argosy/`. Only on servers.",
+  async handle(
+    { raw, body }: FastifyRequest,
+    { server }: ServerRouteModules,
+    reply: FastifyReply,
+  ): Promise<FastifyReply> {
+    const { distribution } = await server();
+    await distribution.serve({
+      request: raw,
+      body: (body as Readable | undefined) ?? [],
+      response: reply.raw,
+    });
+    return reply.hijack();
+  },
+};
+
+/** Clients such as podman send chunks without a content type. */
+const anyBody = () => ({
+  onRequest: async ({ raw }: FastifyRequest): Promise<void> => {
+    raw.headers["content-type"] = "application/octet-stream";
+  },
+});
+const writing = { ...distribution, options: anyBody };
+const unaudited = { ...writing, audit: () => false };
+
+export const distributionRoutes = {
+  tag: "Images",
+  ...imageErrors,
+  hasStreamBodies: true,
+  routes: [
+    route("GET /v2/", { ...distribution, summary: "Check for the OCI distribution API" }),
+    route("GET /v2/argosy/*", {
+      ...distribution,
+      summary: "Get a manifest, a blob, the tags or the state of an upload",
+    }),
+    route("POST /v2/argosy/*", { ...unaudited, summary: "Start an upload" }),
+    route("PATCH /v2/argosy/*", { ...unaudited, summary: "Upload a chunk" }),
+    route("PUT /v2/argosy/*", { ...writing, summary: "Finish an upload, or push a manifest" }),
+    route("DELETE /v2/argosy/*", { ...unaudited, summary: "Cancel an upload" }),
+  ],
+} satisfies RouteGroup<ServerRouteModules>;

@@ -1,0 +1,63 @@
+/** The images that the agent has put into this host's podman. Each is named argosy.invalid/REPOSITORY:DIGEST, and no other is touched. */
+import type { Commands } from "../../../host/command/commands.ts";
+import { podman } from "../../replicas/host/programs.ts";
+import { type ImageName, isDigest, pushedRepository } from "../../spec/image.ts";
+import { loopbackRegistry } from "./loopback.ts";
+
+const commandMs = 120_000;
+
+export function localName(name: ImageName, digest: string): string {
+  return `${loopbackRegistry}/${pushedRepository(name)}:${digest.slice("sha256:".length)}`;
+}
+
+export class LocalImages {
+  readonly #commands: Commands;
+
+  constructor(commands: Commands) {
+    this.#commands = commands;
+  }
+
+  /** By their local names, the digests of their pins. */
+  async list(): Promise<Map<string, string>> {
+    const listed = (await this.#output(["images", "--format={{.Repository}}:{{.Tag}}"])) ?? "";
+    const entries = listed.split("\n").map((name) => [name, `sha256:${name.split(":")[1]}`] as const);
+    return new Map(
+      entries.filter(([name, digest]) => name.startsWith(`${loopbackRegistry}/`) && isDigest(digest)),
+    );
+  }
+
+  async has(image: string): Promise<boolean> {
+    return (await this.#output(["image", "exists", "--", image])) !== null;
+  }
+
+  /** False if there is no such image. */
+  async tag(image: string, name: string): Promise<boolean> {
+    return (await this.#output(["tag", "--", image, name])) !== null;
+  }
+
+  /** Removes only the name if the image has another. False if a container uses it. */
+  async remove(name: string): Promise<boolean> {
+    // Without the flag, which podman 3 lacks, unnamed images that this one is built on would go too.
+    const flags = (await this.#output(["rmi", "--help"]))?.includes("--no-prune") ? ["--no-prune"] : [];
+    return (await this.#output(["rmi", ...flags, "--", name])) !== null;
+  }
+
+  /** The repository digests of the image that a container runs. */
+  async digestsOfContainer(container: string): Promise<string[]> {
+    const id = (await this.#output(["container", "inspect", "--format={{.Image}}", "--", container]))?.trim();
+    const listed =
+      id && (await this.#output(["image", "inspect", "--format={{json .RepoDigests}}", "--", id]));
+    return listed ? (JSON.parse(listed) ?? []) : [];
+  }
+
+  async storageDirectory(): Promise<string | null> {
+    return (await this.#output(["info", "--format={{.Store.GraphRoot}}"]))?.trim() ?? null;
+  }
+
+  /** Null if it fails, or podman is not installed. */
+  async #output(args: readonly string[]): Promise<string | null> {
+    if (this.#commands.find("podman") === null) return null;
+    const { status, output } = await podman(this.#commands, args, commandMs);
+    return status === 0 ? output : null;
+  }
+}

@@ -1,0 +1,166 @@
+/** Keeps the copies of images on the servers, and puts pushed images into backups and back. */
+import { createReadStream } from "node:fs";
+import { link, mkdir, readdir, rm } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { AgentError } from "../../../base/errors.ts";
+import { isDigest } from "../../spec/image.ts";
+import { fromDisk, hasCode } from "../core/errors.ts";
+import { isCopiedToServers, isShort, type KnownImage, knownImages } from "../core/records.ts";
+import { type ImageCache, originOf } from "./cache.ts";
+import { chunkBytes, spaceOf } from "./content-store.ts";
+import type { ImageHost } from "./ports.ts";
+import type { Pushes } from "./pushes.ts";
+import { clusterArchitectures } from "./resolver.ts";
+
+/** Restores the newest backup that has the image into `directory`, as `images/HEX`. False if there is none. */
+export type RestoreImage = (digest: string, directory: string) => Promise<boolean>;
+
+const restoreRetryMs = 60_000;
+/** A pushed image exists nowhere else, so damage must be found while another host still has a good copy. */
+const verifyMs = 24 * 3_600_000;
+
+export class Copies {
+  readonly #host: ImageHost;
+  readonly #modules: { readonly cache: ImageCache; readonly pushes: Pushes; readonly restore: RestoreImage };
+  /** By digest, so that a lasting problem is logged once. */
+  #problems = new Map<string, string>();
+  /** By digest. */
+  readonly #verifyAt = new Map<string, number>();
+  #restoreAt = 0;
+
+  constructor(
+    host: ImageHost,
+    modules: { readonly cache: ImageCache; readonly pushes: Pushes; readonly restore: RestoreImage },
+  ) {
+    this.#host = host;
+    this.#modules = modules;
+  }
+
+  /** Fetches what this server lacks. False if something is still missing. */
+  async repair(): Promise<boolean> {
+    const { records, store, logger } = this.#host;
+    const isDiskShort = await spaceOf(store.directory).then(isShort, () => false);
+    const problems = new Map<string, string>();
+    const known = knownImages(records.catalog);
+    for (const digest of this.#verifyAt.keys()) if (!known.has(digest)) this.#verifyAt.delete(digest);
+    for (const [digest, image] of known) {
+      try {
+        if (isCopiedToServers(image, isDiskShort)) await this.#repair(image);
+      } catch (error) {
+        if (!(error instanceof AgentError)) throw error;
+        problems.set(digest, error.message);
+        if (this.#problems.get(digest) !== error.message)
+          logger.warn(
+            { image: image.tags[0] ?? image.names[0], digest, problem: error.message },
+            "failed to copy an image; will retry",
+          );
+      }
+    }
+    this.#problems = problems;
+    return problems.size === 0;
+  }
+
+  /** Calls `save` with a directory whose subdirectory `images` has the pushed images that services use, unless there are none. */
+  async backUp(save: (directory: string, digests: readonly string[]) => Promise<void>): Promise<void> {
+    const { records, store } = this.#host;
+    const used = [...knownImages(records.catalog).values()].filter(
+      ({ pin, running }) => pin.source === "pushed" && running.length > 0,
+    );
+    if (used.length === 0) return;
+    const directory = await store.temporaryPath();
+    const [digests, parts, failures] = [[] as string[], new Set<string>(), [] as unknown[]];
+    try {
+      for (const { pin } of used) {
+        // One lost image must not keep the others out of the backup.
+        const isComplete = await this.#verify(pin.digest).then(
+          () => true,
+          (error: unknown) => failures.push(error) < 0,
+        );
+        if (!isComplete) continue;
+        digests.push(pin.digest);
+        for (const part of (await store.survey(pin.digest)).digests) parts.add(store.pathOf(part));
+      }
+      await mkdir(join(directory, "images"), { recursive: true });
+      for (const path of parts) await link(path, join(directory, "images", basename(path)));
+      if (digests.length > 0) await save(directory, digests);
+      if (failures.length > 0) throw failures[0];
+    } catch (error) {
+      throw fromDisk(store.host, error);
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
+  }
+
+  /** Completes a pushed image, and replaces the files that are damaged. */
+  async #verify(digest: string): Promise<void> {
+    const { store, clock } = this.#host;
+    for (const part of (await store.survey(digest)).digests) await store.verify(part);
+    await this.#modules.cache.complete(digest, { name: null }, []);
+    this.#verifyAt.set(digest, clock.now() + verifyMs);
+  }
+
+  async #repair({ pin, names, services, running }: KnownImage): Promise<void> {
+    const { cache, pushes } = this.#modules;
+    const { records, machineId, clock } = this.#host;
+    const hosts = await this.#host.hosts();
+    if (pin.source === "registry") {
+      const stable = services.map((service) => ({
+        service,
+        version: records.catalog.state(service)?.stable?.version ?? 0,
+      }));
+      const version = stable.find(
+        ({ service, version }) => records.catalog.version(service, version)?.image?.digest === pin.digest,
+      );
+      return cache.complete(pin.digest, originOf(pin, names[0]!, version), [
+        this.#host.architecture,
+        ...clusterArchitectures(hosts),
+      ]);
+    }
+    if (!this.#verifyAt.has(pin.digest)) this.#verifyAt.set(pin.digest, clock.now() + verifyMs);
+    const isDue = clock.now() >= this.#verifyAt.get(pin.digest)!;
+    const isRestored = await (isDue
+      ? this.#verify(pin.digest)
+      : cache.complete(pin.digest, { name: null }, [])
+    ).then(
+      () => false,
+      async (error: unknown) => {
+        if (hasCode(error, "images.missing") && running.length > 0 && (await this.#restore(pin.digest)))
+          return true;
+        throw error;
+      },
+    );
+    // The other servers would find a restored image only at their next attempt.
+    if (isRestored || !hosts.some(({ id, isServer, isLive }) => isServer && isLive && id !== machineId))
+      await pushes.copyElsewhere(pin.digest, hosts);
+  }
+
+  /** Only the leader reads the backup. The other servers then copy from it. */
+  async #restore(digest: string): Promise<boolean> {
+    const { store, clock, logger } = this.#host;
+    if (clock.now() < this.#restoreAt || !(await this.#host.leader())?.self) return false;
+    const directory = await store.temporaryPath();
+    let isRestored = false;
+    try {
+      await mkdir(directory);
+      if (!(await this.#modules.restore(digest, directory))) return false;
+      for (const name of await readdir(join(directory, "images"))) {
+        const part = `sha256:${name}`;
+        if (!isDigest(part) || (await store.sizeOf(part)) !== null) continue;
+        const file = createReadStream(join(directory, "images", name), { highWaterMark: chunkBytes });
+        // A damaged file may belong to another image of this backup.
+        await store
+          .add(part, file)
+          .catch((error) => hasCode(error, "images.corrupt") || Promise.reject(error));
+      }
+      if (!(await store.survey(digest)).isComplete) return false;
+      logger.info({ digest }, "restored an image from a backup");
+      isRestored = true;
+      return true;
+    } catch (error) {
+      throw fromDisk(store.host, error);
+    } finally {
+      if (!isRestored) this.#restoreAt = clock.now() + restoreRetryMs;
+      await rm(directory, { recursive: true, force: true });
+    }
+  }
+}

@@ -1,0 +1,144 @@
+/** Reads the files in which this host's podman keeps its mirrors, logins and certificates. They are read at each use, as podman does. */
+import { readdir, readFile } from "node:fs/promises";
+import { BlockList, isIP } from "node:net";
+import { join } from "node:path";
+import { parse as parseToml } from "smol-toml";
+import type { ImageName } from "../../spec/image.ts";
+import { ImageError } from "../core/errors.ts";
+import {
+  type AuthFile,
+  acceptsUnsigned,
+  assertWellFormed,
+  type Endpoint,
+  endpointsOf,
+  type Login,
+  loginIn,
+  type PolicyFile,
+  type RegistriesFile,
+} from "../core/registry-settings.ts";
+
+export interface Certificates {
+  readonly ca: readonly string[];
+  readonly cert?: string;
+  readonly key?: string;
+}
+
+const textOf = (path: string): Promise<string | null> =>
+  readFile(path, "utf8").then(
+    (text) => text.replace(/^\uFEFF/, ""),
+    () => null,
+  );
+
+async function filesIn(directory: string, extension: string): Promise<string[]> {
+  const names = await readdir(directory).catch(() => []);
+  return names
+    .filter((name) => name.endsWith(extension))
+    .sort()
+    .map((name) => join(directory, name));
+}
+
+async function jsonOf<Value>(path: string): Promise<Value | null> {
+  try {
+    return JSON.parse((await textOf(path)) ?? "null");
+  } catch {
+    return null;
+  }
+}
+
+function isExcepted(url: URL, exception: string): boolean {
+  const host = url.hostname.replace(/^\[|\]$/g, "");
+  const [, name = "", bits, port] = isIP(exception)
+    ? ["", exception]
+    : (/^\[?(.*?)\]?(?:\/(\d+)|:(\d+))?$/.exec(exception) ?? []);
+  if (port && port !== (url.port || (url.protocol === "https:" ? "443" : "80"))) return false;
+  if (!isIP(name))
+    return name === "*" || host === name || (name !== "" && host.endsWith(name.replace(/^\*?\.?/, ".")));
+  const [family, width] = isIP(name) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
+  const range = new BlockList();
+  range.addSubnet(name, Math.min(Number(bits ?? width), width), family);
+  return isIP(host) === isIP(name) && range.check(host, family);
+}
+
+export class HostSettings {
+  readonly #root: string;
+  readonly #home: string;
+  readonly environment: NodeJS.ProcessEnv;
+
+  constructor(root = "/", environment = process.env) {
+    this.#root = root;
+    this.#home = join(root, environment.HOME ?? "root");
+    this.environment = environment;
+  }
+
+  /** Follows the rules of Go's httpproxy package, as podman does. Node's own lack address ranges, subdomains and loopback. */
+  proxyFor(url: URL): string | undefined {
+    const variable = (name: string): string =>
+      this.environment[name.toUpperCase()] || this.environment[name] || "";
+    const proxy = variable(url.protocol === "https:" ? "https_proxy" : "http_proxy");
+    const exceptions = ["localhost", "127.0.0.0/8", "::1", ...variable("no_proxy").toLowerCase().split(",")];
+    if (!proxy || exceptions.some((each) => isExcepted(url, each.trim()))) return undefined;
+    return proxy.includes("://") ? proxy : `http://${proxy}`;
+  }
+
+  /** Throws ImageError. */
+  async endpoints(name: ImageName): Promise<Endpoint[]> {
+    const [system, own] = [join(this.#root, "etc/containers"), join(this.#home, ".config/containers")];
+    const hasOwn = (await textOf(join(own, "registries.conf"))) !== null;
+    const paths = [
+      join(hasOwn ? own : system, "registries.conf"),
+      ...(hasOwn ? [] : await filesIn(join(system, "registries.conf.d"), ".conf")),
+      ...(await filesIn(join(own, "registries.conf.d"), ".conf")),
+    ];
+    const files: RegistriesFile[] = [];
+    for (const path of paths) {
+      try {
+        files.push(parseToml((await textOf(path)) ?? ""));
+        assertWellFormed(files.at(-1)!);
+      } catch {
+        throw new ImageError("images.unreachable", `${path} is not valid; check it with podman info`);
+      }
+    }
+    return endpointsOf(name, files);
+  }
+
+  /** The first file with a login. It includes the one that root gets over ssh, which the agent's podman would not read. */
+  async login(endpoint: Endpoint): Promise<{ path: string; login: Login | "podman" } | null> {
+    const { REGISTRY_AUTH_FILE: named } = this.environment;
+    const paths = [
+      ...(named ? [named] : []),
+      ...["run/containers/0/auth.json", "run/user/0/containers/auth.json"].map((path) =>
+        join(this.#root, path),
+      ),
+      ...[".config/containers/auth.json", ".docker/config.json"].map((path) => join(this.#home, path)),
+    ];
+    for (const path of paths) {
+      const { auths, credHelpers } = (await jsonOf<AuthFile>(path)) ?? {};
+      const login = loginIn([{ auths: auths ?? {}, credHelpers: credHelpers ?? {} }], endpoint);
+      if (login) return { path, login };
+    }
+    return null;
+  }
+
+  /** containers-certs.d(5). */
+  async certificates(registry: string): Promise<Certificates> {
+    const directories = [
+      join(this.#home, ".config/containers/certs.d"),
+      ...["etc/containers/certs.d", "etc/docker/certs.d"].map((path) => join(this.#root, path)),
+    ];
+    const read = async (extension: string): Promise<string[]> => {
+      const paths = await Promise.all(directories.map((path) => filesIn(join(path, registry), extension)));
+      return (await Promise.all(paths.flat().map(textOf))).filter((text) => text !== null);
+    };
+    const [ca, [cert], [key]] = await Promise.all([read(".crt"), read(".cert"), read(".key")]);
+    const bundles = ["etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt"];
+    const system = await Promise.all(bundles.map((path) => textOf(join(this.#root, path))));
+    return { ca: [...ca, ...system.filter((text) => text !== null)], ...(cert && key && { cert, key }) };
+  }
+
+  async acceptsUnsigned(name: ImageName): Promise<boolean> {
+    const policy =
+      (await jsonOf<PolicyFile>(join(this.#home, ".config/containers/policy.json"))) ??
+      (await jsonOf<PolicyFile>(join(this.#root, "etc/containers/policy.json")));
+    return acceptsUnsigned(name, policy ?? {});
+  }
+}

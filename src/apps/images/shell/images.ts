@@ -1,0 +1,138 @@
+/** Puts together one host's part of the subsystem, and runs its periodic work. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { AgentError } from "../../../base/errors.ts";
+import type { LeaderAccess } from "../../services/shell/leader-access.ts";
+import { knownImages } from "../core/records.ts";
+import { LocalImages } from "../host/local-images.ts";
+import { HostOperations } from "../host/operations.ts";
+import { Puller } from "../host/puller.ts";
+import { ImageCache } from "./cache.ts";
+import { ImageCommands } from "./commands.ts";
+import { Copies, type RestoreImage } from "./copies.ts";
+import { Distribution } from "./distribution.ts";
+import { type InternalSecrets, Logins } from "./logins.ts";
+import type { ImageHost } from "./ports.ts";
+import { Pushes } from "./pushes.ts";
+import { RegistryClient } from "./registry-client.ts";
+import { Resolver } from "./resolver.ts";
+import { Updates } from "./updates.ts";
+
+export interface ServerModules {
+  readonly secrets: InternalSecrets;
+  readonly services: LeaderAccess;
+  readonly restore: RestoreImage;
+}
+
+export interface ImageServer {
+  readonly cache: ImageCache;
+  readonly resolver: Resolver;
+  readonly commands: ImageCommands;
+  readonly distribution: Distribution;
+  readonly copies: Copies;
+  readonly updates: Updates;
+}
+
+export interface Images {
+  readonly host: ImageHost;
+  readonly puller: Puller;
+  readonly operations: HostOperations;
+  /** Null on a worker. */
+  readonly server: ImageServer | null;
+}
+
+const checkMs = 3000;
+/** A replica's container outlives its version by the time that it takes to stop, so a cleanup is repeated at these intervals. */
+const cleanupMs = [6000, 12_000, 60_000, 300_000];
+/** After a failure, and to notice a missing file. */
+const repairMs = { failed: 15_000, idle: 600_000 } as const;
+
+export function openImages(host: ImageHost, modules: ServerModules | null): Images {
+  const images = new LocalImages(host.commands);
+  const server = modules && openServer(host, modules);
+  const operations = new HostOperations(host, images);
+  let cleanups = 0;
+  let cleaned = "";
+  const usage = (): string => JSON.stringify([...knownImages(host.records.catalog).values()]);
+  const usageOf = perRevision(host, usage);
+  keepRunning(
+    host,
+    async () => usageOf(),
+    async (state) => {
+      cleanups = state === cleaned ? Math.min(cleanups + 1, cleanupMs.length - 1) : 0;
+      cleaned = state;
+      await operations.prune({ isPeriodic: true });
+      return cleanupMs[cleanups]!;
+    },
+  );
+  if (server) {
+    const state = async (): Promise<string> =>
+      usageOf() === "[]"
+        ? ""
+        : usageOf() + (await host.hosts()).flatMap(({ id, isLive }) => (isLive ? id : []));
+    keepRunning(host, state, async () => ((await server.copies.repair()) ? repairMs.idle : repairMs.failed));
+    keepRunning(
+      host,
+      async () => "",
+      () => server.updates.run().then(() => 0),
+    );
+    host.signal.addEventListener("abort", () => void server.distribution.close());
+  }
+  return { host, operations, server, puller: new Puller(host, { images, cache: server?.cache ?? null }) };
+}
+
+function openServer(host: ImageHost, { secrets, services, restore }: ServerModules): ImageServer {
+  const logins = new Logins(host.records, secrets);
+  const registry = new RegistryClient({
+    settings: host.settings,
+    loginFor: (endpoint) => logins.find(endpoint),
+  });
+  const cache = new ImageCache(host, registry);
+  const resolver = new Resolver(host, { cache, registry });
+  const pushes = new Pushes(host, { cache, resolver });
+  return {
+    ...{ cache, resolver },
+    commands: new ImageCommands(host, { logins, registry }),
+    distribution: new Distribution(host.store, pushes),
+    copies: new Copies(host, { cache, pushes, restore }),
+    updates: new Updates(host, { resolver, cache, services }),
+  };
+}
+
+function perRevision({ records }: ImageHost, compute: () => string): () => string {
+  let known = { revision: -1, value: "" };
+  return () => {
+    const { revision } = records.registry;
+    if (known.revision !== revision) known = { revision, value: compute() };
+    return known.value;
+  };
+}
+
+/** Runs `work` when `state` changes, and when the time that it returned has passed. */
+function keepRunning(
+  host: ImageHost,
+  state: () => Promise<string>,
+  work: (state: string) => Promise<number>,
+): void {
+  const { clock, logger, signal } = host;
+  const loop = async (): Promise<void> => {
+    for (let [seen, dueAt] = ["", 0]; ; ) {
+      await sleep(checkMs, null, { signal, ref: false });
+      const current = await state();
+      if (current === seen && clock.now() < dueAt) continue;
+      seen = current;
+      const waitMs = await work(current).catch((error: unknown) => {
+        signal.throwIfAborted();
+        // Neither a full disk nor an unexpected output of podman may stop the agent.
+        logger[error instanceof AgentError ? "debug" : "error"](
+          { error },
+          "image maintenance failed; will retry",
+        );
+        return repairMs.failed;
+      });
+      dueAt = clock.now() + waitMs;
+    }
+  };
+  loop().catch((error: unknown) => {
+    if (!signal.aborted) throw error;
+  });
+}

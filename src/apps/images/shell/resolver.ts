@@ -1,0 +1,175 @@
+/** Finds the exact image that a name means, on the leader. */
+import { AgentError } from "../../../base/errors.ts";
+import type { ImageLookup } from "../../services/core/image-choice.ts";
+import {
+  architectureIn,
+  type ImageName,
+  type ImagePin,
+  imagesFeature,
+  isDigest,
+  type PullPolicy,
+  parseImage,
+  pushedName,
+} from "../../spec/image.ts";
+import { hasCode, ImageError } from "../core/errors.ts";
+import {
+  architecturesOf,
+  configuredArchitectures,
+  entryFor,
+  hasSameEntries,
+  nestedIndex,
+  runsOn,
+  sizeOf,
+  wrongArchitecture,
+} from "../core/manifest.ts";
+import { knownImages, knownUnder, pinOfTag, pushedTag } from "../core/records.ts";
+import type { ImageCache, Origin } from "./cache.ts";
+import type { Peer } from "./peers.ts";
+import type { ImageHost } from "./ports.ts";
+import type { RegistryClient } from "./registry-client.ts";
+
+const resolveMs = 12_000;
+/** From a lookup until its version is written. The tag may move meanwhile. */
+const deployMs = 30_000;
+
+export function clusterArchitectures(hosts: readonly Peer[]): string[] {
+  const running = hosts.filter(({ features }) => features?.includes("podman"));
+  return [...new Set(running.flatMap(({ features }) => architectureIn(features!) ?? []))].sort();
+}
+
+export function outdatedServer(hosts: readonly Peer[]): Peer | undefined {
+  return hosts.find(({ isServer, features }) => isServer && features?.includes(imagesFeature) === false);
+}
+
+export class Resolver {
+  readonly #host: ImageHost;
+  readonly #cache: ImageCache;
+  readonly #registry: RegistryClient;
+
+  constructor(host: ImageHost, modules: { readonly cache: ImageCache; readonly registry: RegistryClient }) {
+    this.#host = host;
+    this.#cache = modules.cache;
+    this.#registry = modules.registry;
+  }
+
+  async lookUp(image: string, pull?: PullPolicy): Promise<ImageLookup> {
+    const name = parseImage(image);
+    const [hosts] = await Promise.all([this.#host.hosts(), this.#host.records.sync()]);
+    const architectures = clusterArchitectures(hosts);
+    const failed = (problem: string): ImageLookup => ({
+      type: "failed",
+      problem: `cannot use ${image}: ${problem}`,
+    });
+    const placed = ({ onlyOn: _onlyOn, ...pin }: ImagePin): ImagePin => {
+      const able = architectures.filter((each) => runsOn(pin.architectures, each));
+      return able.length === 1 && architectures.length > 1 ? { ...pin, onlyOn: able[0]! } : pin;
+    };
+    // Image IDs, and names that only podman can make sense of, are left to the hosts.
+    if (!name) return { type: "hosts", problem: null };
+    let pin = this.#pushed(name);
+    if (pin) this.#host.store.hold(pin.digest, deployMs);
+    else if (
+      architectures.length === 0 ||
+      outdatedServer(hosts) ||
+      name.registry === "localhost" ||
+      pull === "never"
+    )
+      return { type: "hosts", problem: null };
+    try {
+      pin ??= await this.#orEquivalent(await this.fromRegistry(name, architectures), name, architectures);
+    } catch (error) {
+      if (!(error instanceof AgentError)) throw error;
+      const problem = `cannot look up ${image}: ${error.message}`;
+      const isDown = hasCode(error, "images.unreachable", "images.stalled");
+      const known = knownUnder(name, this.#host.records.catalog).findLast(({ isDeployed }) => isDeployed);
+      if (known && (isDown || hasCode(error, "images.busy")))
+        return { type: "known", problem, pin: placed(known.pin) };
+      if (isDown || (await this.#hostsCan(image, error, hosts))) return { type: "hosts", problem };
+      return failed(error.message);
+    }
+    if (architectures.length > 0 && !architectures.some((each) => runsOn(pin.architectures, each)))
+      return failed(wrongArchitecture(pin.architectures, architectures).message);
+    return { type: "found", pin: placed(pin) };
+  }
+
+  /** A tag has not moved if its new index gives every host the image that a kept version already has. */
+  async #orEquivalent(pin: ImagePin, name: ImageName, architectures: readonly string[]): Promise<ImagePin> {
+    const { store, records } = this.#host;
+    const known = knownUnder(name, records.catalog).map((image) => image.pin);
+    const index = known.some(({ digest }) => digest === pin.digest) ? null : await store.document(pin.digest);
+    if (index?.type !== "index") return pin;
+    for (const earlier of known) {
+      const other = await store.document(earlier.digest);
+      if (other?.type === "index" && hasSameEntries(index, other, architectures)) return earlier;
+    }
+    return pin;
+  }
+
+  /** Stores the manifest, so that the tag may move or the registry go down. Rejects with AgentError. */
+  async fromRegistry(name: ImageName, architectures: readonly string[]): Promise<ImagePin> {
+    const { store } = this.#host;
+    const signal = AbortSignal.any([this.#host.signal, AbortSignal.timeout(resolveMs)]);
+    const isStored = async (digest: string): Promise<boolean> => {
+      store.lease(digest);
+      return (await store.sizeOf(digest)) !== null;
+    };
+    try {
+      const { digest, bytes } = await this.#registry.resolve(name, isStored, signal);
+      if (bytes) await store.add(digest, [bytes]);
+      return {
+        digest,
+        source: "registry",
+        ...(await this.describe(digest, { name }, architectures, signal)),
+      };
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      throw new ImageError("images.stalled", `${name.registry} did not respond within ${resolveMs / 1000} s`);
+    }
+  }
+
+  /** The size is that of the first of `preferred` that the image has. */
+  async describe(
+    digest: string,
+    origin: Origin,
+    preferred: readonly string[],
+    signal?: AbortSignal,
+  ): Promise<Pick<ImagePin, "size" | "architectures">> {
+    const root = await this.#cache.root(digest, origin);
+    if (root.type === "manifest") {
+      if (root.isArtifact)
+        throw new ImageError(
+          "images.invalid",
+          "it is not a container image, but an artifact such as a Helm chart",
+        );
+      const config = await this.#cache.bytes(root.config, origin, digest, signal);
+      return { size: sizeOf(root), architectures: configuredArchitectures(config) };
+    }
+    const entry = [...preferred, this.#host.architecture].map((each) => entryFor(root, each)).find(Boolean);
+    const manifest = entry && (await this.#cache.document(entry, origin, signal));
+    if (manifest?.type === "index") throw nestedIndex();
+    return { size: manifest ? sizeOf(manifest) : 0, architectures: architecturesOf(root) };
+  }
+
+  /** A pushed tag, or any image of the cluster if the name has a digest. */
+  #pushed(name: ImageName): ImagePin | undefined {
+    const { registry, catalog } = this.#host.records;
+    if (!isDigest(name.reference)) {
+      const tag = pushedTag(registry, pushedName(name));
+      return tag && pinOfTag(tag);
+    }
+    return knownImages(catalog).get(name.reference)?.pin;
+  }
+
+  /** Whether some host has an image of this name, or a login that the leader lacks. A host of an earlier release may. */
+  async #hostsCan(image: string, error: unknown, hosts: readonly Peer[]): Promise<boolean> {
+    const can = async (peer: Peer): Promise<boolean> => {
+      if (!peer.features?.includes(imagesFeature)) return true;
+      const found = await this.#host.peers.call(peer, "probe", image).catch(() => null);
+      const { hasImage, login } = (found ?? {}) as Record<string, unknown>;
+      const isUntried = login === "podman" || (login === "file" && peer.id !== this.#host.machineId);
+      return hasImage === true || (isUntried && hasCode(error, "images.unauthorized"));
+    };
+    const asked = hosts.filter(({ isLive, features }) => isLive && features?.includes("podman"));
+    return (await Promise.all(asked.map(can))).includes(true);
+  }
+}

@@ -1,0 +1,170 @@
+/** Pushes the image in the output of `docker save` or `podman save`: an OCI image layout, or Docker's older format. */
+import { spawn } from "node:child_process";
+import { createHash } from "node:crypto";
+import { createReadStream, createWriteStream } from "node:fs";
+import { mkdir, realpath, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { type Descriptor, mediaTypes, parseDocument, partsOf } from "../../apps/images/core/manifest.ts";
+import { chunkBytes, digestOf, readDocument } from "../../apps/images/shell/content-store.ts";
+import { isDigest, parseImage, pushedName } from "../../apps/spec/image.ts";
+import { failure } from "../errors.ts";
+import { failureOf } from "./engine.ts";
+import type { Upload } from "./upload.ts";
+
+interface Target {
+  /** REPOSITORY:TAG, which also chooses among several images. */
+  readonly name: string;
+  readonly tag: string;
+  readonly upload: Upload;
+}
+
+interface DockerEntry {
+  readonly Config: string;
+  readonly Layers: readonly string[];
+  readonly RepoTags?: readonly string[] | null;
+}
+
+interface LayoutEntry {
+  readonly digest: string;
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
+const layerType = "application/vnd.oci.image.layer.v1.tar";
+const compressions: Readonly<Record<string, string>> = { "1f8b": "+gzip", "28b5": "+zstd" };
+
+/** `archive` is a path, or the content. `scratch` is an empty directory. Returns the image's digest. */
+export async function pushArchive(
+  archive: string | AsyncIterable<Uint8Array>,
+  scratch: string,
+  target: Target,
+): Promise<string> {
+  const [path, root] = [
+    typeof archive === "string" ? archive : join(scratch, "archive"),
+    join(scratch, "files"),
+  ];
+  // tar recognizes a compressed archive only if it is a file.
+  if (typeof archive !== "string") await pipeline(archive, createWriteStream(path));
+  await mkdir(root);
+  const words = ["--extract", "--force-local", "--no-same-owner", `--file=${path}`, `--directory=${root}`];
+  const tar = spawn("tar", words, { stdio: ["ignore", "ignore", "pipe"] });
+  let errors = "";
+  tar.stderr.on("data", (chunk) => (errors = `${errors}${chunk}`.slice(0, 1000)));
+  if ((await failureOf(tar)) !== null)
+    throw failure(
+      `cannot unpack the archive (${errors.split("\n")[0]}); create it with docker save or podman save`,
+    );
+  const files = new Archive(await realpath(root), target);
+  const docker = await files.json<DockerEntry[]>("manifest.json");
+  const layout = await files.json<{ manifests?: LayoutEntry[] }>("index.json");
+  // Docker 25 and later write both, and their index may list platforms that were never pulled.
+  if (Array.isArray(docker))
+    return files.pushDocker(chosen(docker, (entry) => entry.RepoTags ?? [], target.name));
+  if (Array.isArray(layout?.manifests))
+    return files.pushLayout(
+      chosen(layout.manifests, (entry) => Object.values(entry.annotations ?? {}), target.name).digest,
+      target.tag,
+    );
+  throw failure("the archive has no image; create it with docker save or podman save, not with export");
+}
+
+function chosen<Entry>(
+  entries: readonly Entry[],
+  namesOf: (entry: Entry) => readonly string[],
+  name: string,
+): Entry {
+  const isNamed = (text: string): boolean =>
+    [parseImage(`${text}`)].some((parsed) => parsed && pushedName(parsed) === name);
+  const entry =
+    entries.length === 1 ? entries[0] : entries.find((each) => each && [namesOf(each)].flat().some(isNamed));
+  if (entry) return entry;
+  throw failure(`the archive has ${entries.length} images, and none is named ${name}; save only one`);
+}
+
+class Archive {
+  readonly #root: string;
+  readonly #target: Target;
+
+  constructor(root: string, target: Target) {
+    this.#root = root;
+    this.#target = target;
+  }
+
+  async json<Value>(name: string): Promise<Value | null> {
+    try {
+      return JSON.parse((await this.#read(name)).toString());
+    } catch {
+      return null;
+    }
+  }
+
+  async pushDocker({ Config, Layers }: DockerEntry): Promise<string> {
+    if (!Array.isArray(Layers))
+      throw failure("the archive's manifest.json lists no layers; save the image again");
+    const expected = (await this.json<{ rootfs?: { diff_ids?: string[] } }>(Config))?.rootfs?.diff_ids;
+    await this.#pathOf(Config);
+    if (!Array.isArray(expected))
+      throw failure(`${Config} in the archive is not an image's configuration; save the image again`);
+    if (expected.length !== Layers.length)
+      throw failure(
+        `the archive has ${Layers.length} layers, and its configuration lists ${expected.length}; save the image again`,
+      );
+    const layers = [];
+    for (const [index, name] of Layers.entries()) {
+      const { compression, ...layer } = await this.#pushFile(name, expected[index]);
+      layers.push({ mediaType: layerType + compression, ...layer });
+    }
+    const { digest, size } = await this.#pushFile(Config);
+    const config = { mediaType: "application/vnd.oci.image.config.v1+json", digest, size };
+    const bytes = Buffer.from(
+      JSON.stringify({ schemaVersion: 2, mediaType: mediaTypes.manifest, config, layers }),
+    );
+    await this.#target.upload.manifest(this.#target.tag, bytes);
+    return digestOf(bytes);
+  }
+
+  async pushLayout(digest: string, reference: string): Promise<string> {
+    const nameOf = (part: string): string => `blobs/${isDigest(part) ? part.replace(":", "/") : ""}`;
+    const bytes = await this.#read(nameOf(digest));
+    if (digestOf(bytes) !== digest) throw damaged(nameOf(digest));
+    const document = parseDocument(bytes);
+    for (const part of partsOf(document)) {
+      if (document.type === "index") await this.pushLayout(part.digest, part.digest);
+      else if ((await this.#pushFile(nameOf(part.digest))).digest !== part.digest)
+        throw damaged(nameOf(part.digest));
+    }
+    await this.#target.upload.manifest(reference, bytes);
+    return digest;
+  }
+
+  /** `plainDigest` is what an uncompressed file must have. */
+  async #pushFile(name: string, plainDigest?: string): Promise<Descriptor & { compression: string }> {
+    const path = await this.#pathOf(name);
+    const hash = createHash("sha256");
+    let [size, compression] = [0, ""];
+    for await (const chunk of createReadStream(path, { highWaterMark: chunkBytes })) {
+      if (size === 0) compression = compressions[chunk.toString("hex", 0, 2)] ?? "";
+      hash.update(chunk);
+      size += chunk.length;
+    }
+    const digest = `sha256:${hash.digest("hex")}`;
+    if (compression === "" && digest !== (plainDigest ?? digest)) throw damaged(name);
+    await this.#target.upload.blob(digest, path, { compresses: compression === "" });
+    return { digest, size, compression };
+  }
+
+  async #read(name: string): Promise<Buffer> {
+    return readDocument(createReadStream(await this.#pathOf(name)));
+  }
+
+  /** Docker links repeated layers. A link that leaves the archive would upload a file of this machine. */
+  async #pathOf(name: string): Promise<string> {
+    const path = await realpath(join(this.#root, `${name}`)).catch(() => "");
+    if (path.startsWith(`${this.#root}/`) && (await stat(path)).isFile()) return path;
+    throw failure(`the archive lacks ${name}; save the image again`);
+  }
+}
+
+function damaged(name: string): Error {
+  return failure(`${name} in the archive does not match its digest; save the image again`);
+}

@@ -1,0 +1,95 @@
+/** Runs the local podman or Docker. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import type { Build } from "../../apps/formats/draft.ts";
+import { Commands } from "../../host/command/commands.ts";
+import { failure } from "../errors.ts";
+
+export type Engine = "podman" | "docker";
+
+/** `chosen` is the value of --engine. */
+export function installedEngines(chosen: string | undefined): [Engine, ...Engine[]] {
+  const commands = new Commands();
+  const [first, ...rest] = (["podman", "docker"] as const).filter(
+    (engine) => (chosen ?? engine) === engine && commands.find(engine),
+  );
+  if (first) return [first, ...rest];
+  throw failure(
+    chosen
+      ? `${chosen} is not installed`
+      : "neither podman nor Docker is installed; install one, or push an archive with agent image push --archive",
+  );
+}
+
+/** Resolves with its error output if it fails. */
+export async function failureOf(child: ChildProcess): Promise<string | null> {
+  const errors = child.stderr ? text(child.stderr) : "";
+  const [status] = await once(child, "close").catch((error: Error) =>
+    Promise.reject(failure(`cannot run ${child.spawnfile} (${error.message})`)),
+  );
+  if (status === 0) return null;
+  return (
+    (await errors)
+      .trim()
+      .split("\n")
+      .at(-1)
+      ?.replace(/^Error:? /, "") || `exit status ${status ?? child.signalCode}`
+  );
+}
+
+async function query(
+  engine: Engine,
+  args: readonly string[],
+): Promise<{ output: string; problem: string | null }> {
+  const child = spawn(engine, args, { stdio: ["ignore", "pipe", "pipe"] });
+  const [output, problem] = await Promise.all([text(child.stdout), failureOf(child)]);
+  return { output: output.trim(), problem };
+}
+
+/** The engine that has the image. If both have different ones, either choice could deploy stale code. */
+export async function engineWith(image: string, chosen: string | undefined): Promise<Engine> {
+  const results = await Promise.all(
+    installedEngines(chosen).map(async (engine) => ({
+      engine,
+      ...(await query(engine, ["image", "inspect", "--format={{json .RootFS.Layers}}", "--", image])),
+    })),
+  );
+  const [first, second = first] = results.filter(({ problem }) => problem === null);
+  if (first?.output !== second?.output)
+    throw failure(`podman and Docker have different images named ${image}; choose one with --engine`);
+  if (first) return first.engine;
+  const problems = results.map(({ engine, problem }) => `${engine}: ${problem}`).join("; ");
+  const isMissing = results.every(({ problem }) => /no such|not known|failed to find/i.test(problem!));
+  throw failure(
+    `cannot read the local image ${image} (${problems})${isMissing ? "; build it, or pass --archive" : ""}`,
+  );
+}
+
+/** Whether the engine runs as a service, which may be on another machine, and cannot push to this process. */
+export async function isRemote(engine: Engine): Promise<boolean> {
+  return (
+    engine === "docker" ||
+    (await query(engine, ["info", "--format={{.Host.ServiceIsRemote}}"])).output === "true"
+  );
+}
+
+/** The builder's output goes to standard error. */
+export async function buildImage(engine: Engine, image: string, build: Build): Promise<void> {
+  const { context, dockerfile, target, network, platform, args, labels } = build;
+  const options = Object.entries({ file: dockerfile, target, network, platform }).filter(
+    ([, value]) => value !== undefined,
+  );
+  const words = [
+    ...["build", `--tag=${image}`, ...options.map(([name, value]) => `--${name}=${value}`)],
+    // podman's own format drops HEALTHCHECK and SHELL.
+    ...(engine === "podman" ? ["--format=docker"] : []),
+    ...(build.noCache ? ["--no-cache"] : []),
+    ...(build.pull ? [engine === "podman" ? "--pull-always" : "--pull"] : []),
+    ...Object.entries(args).map(([name, value]) => `--build-arg=${name}=${value}`),
+    ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
+  ];
+  const problem = await failureOf(spawn(engine, [...words, context], { stdio: ["ignore", 2, 2] }));
+  if (problem !== null)
+    throw failure(`${engine} failed to build ${image} (${problem}); nothing was deployed`);
+}

@@ -1,0 +1,77 @@
+/** The keys that say where an image comes from. */
+import { join } from "node:path";
+import { test } from "tap";
+import { readServiceFiles } from "../../../../src/apps/formats/read.ts";
+import { directoryWith } from "../images/mock-registry.ts";
+
+const compose = (lines: string, after = "") => ({
+  "c.yaml": `services:\n  web:\n${lines.replace(/^/gm, "    ")}\n${after}`,
+});
+const quadlet = (lines: string) => ({ "web.container": `[Container]\nImage=app\n${lines}\n` });
+
+/** The file is in the directory `My Shop`, which the result calls DIR. */
+async function read(t, files: Record<string, string>) {
+  const [name, text] = Object.entries(files)[0]!;
+  const directory = join(directoryWith(t, { [`My Shop/${name}`]: text }), "My Shop");
+  const result = await readServiceFiles([join(directory, name)], { environment: { SET: "yes" } }).then(
+    ({ specs, sources }) => ({ ...specs[0]!.container, ...sources.get("web") }),
+    ({ message }) => ({ error: message }),
+  );
+  return JSON.parse(JSON.stringify(result).replaceAll(directory, "DIR"));
+}
+
+test("each key sets its field", async (t) => {
+  const full =
+    "context: src, dockerfile: ci/File, target: t, network: host, no_cache: true, pull: true, platforms: [linux/arm64]";
+  const built = { context: "DIR/src", dockerfile: "DIR/src/ci/File", target: "t", network: "host" };
+  for (const [files, expected] of [
+    [compose("build: ."), { image: "localhost/my-shop-web", build: { context: "DIR", noCache: false } }],
+    [compose("build: {}", "name: store"), { image: "localhost/store-web", build: { context: "DIR" } }],
+    ...["Cafés", "Cafe\u0301s"].map((name) => [
+      compose("build: .", `name: ${name}`),
+      { image: "localhost/cafes-web" },
+    ]),
+    [compose("build: ./app\nimage: r.test/app:1"), { image: "r.test/app:1", build: { context: "DIR/app" } }],
+    [compose("image: r.test/app:1\nbuild: /srv"), { image: "r.test/app:1", build: { context: "/srv" } }],
+    [
+      compose(`build: {${full}}`),
+      { build: { ...built, noCache: true, pull: true, platform: "linux/arm64" } },
+    ],
+    [compose("build: .\npull_policy: build"), { alwaysBuilds: true, pull: undefined }],
+    [compose("image: app\npull_policy: always"), { pull: "always" }],
+    [compose("image: app\npull_policy: never"), { pull: "never" }],
+    [compose("image: app\npull_policy: if_not_present"), { pull: undefined }],
+    [quadlet("Pull=newer"), { pull: "always" }],
+    [quadlet("Pull=never"), { pull: "never" }],
+    [quadlet("Pull=always\nPull=missing"), { pull: undefined }],
+    [quadlet("AutoUpdate=local"), { autoUpdate: "registry" }],
+    [quadlet("AutoUpdate=registry\n[X-Deploy]\nAutoUpdateInterval=5min"), { autoUpdateIntervalMs: 300_000 }],
+  ])
+    t.has(await read(t, files), { error: undefined, ...expected }, Object.values(files)[0]);
+  for (const pairs of ["[A=b=c, N=1.10, E=, SET, UNSET]", '{A: b=c, N: 1.10, E: "", SET: , UNSET: }']) {
+    const { build } = await read(t, compose(`build: {args: ${pairs}, labels: ${pairs}}`));
+    const given = { A: "b=c", N: "1.10", E: "" };
+    t.strictSame(build.args, { ...given, SET: "yes" });
+    t.strictSame(build.labels, { ...given, SET: "", UNSET: "" });
+  }
+});
+
+test("a rejection names the line", async (t) => {
+  for (const [files, message] of [
+    [compose("build: https://r.test/app.git"), /c.yaml, line 3.*remote context is not supported/],
+    [compose("build: {platforms: [linux/amd64, linux/arm64]}"), /c.yaml, line 3.*only one platform/],
+    [compose("build:\n  ssh: [default]"), /c.yaml, line 4.*ssh/],
+    [compose("build: [.]"), /c.yaml, line 3/],
+    [compose("build: {no_cache: maybe}"), /c.yaml, line 3.*maybe/],
+    [compose("image: app\npull_policy: daily"), /c.yaml, line 4.*always.*daily/],
+    [quadlet("Pull=sometimes"), /web.container, line 3.*always.*sometimes/],
+    [quadlet("AutoUpdate=yes"), /web.container, line 3.*registry/],
+    [quadlet("[X-Deploy]\nAutoUpdateInterval=1h"), /web.container, line 4.*needs AutoUpdate=registry/],
+    [quadlet("AutoUpdate=registry\n[X-Deploy]\nAutoUpdateInterval=1s"), /web.container, line 5/],
+    [
+      { "web.service": "[Service]\nExecStart=/a\n[X-Deploy]\nAutoUpdate=registry" },
+      /web.service, line 4.*only a container/,
+    ],
+  ])
+    t.match((await read(t, files)).error, message, Object.values(files)[0]);
+});
