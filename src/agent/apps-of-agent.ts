@@ -128,7 +128,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     { ...config, machineId },
     {
       ...{ ...shell, server, security, secrets, services, units: units.module, pass: storePass },
-      restore: (digest, directory) => backups.restoreImage(digest, directory),
+      findBackup: (digest) => backups.findImageBackup(digest),
     },
   );
   const backups: BackupsOfAgent = await openBackups(

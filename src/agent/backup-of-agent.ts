@@ -10,6 +10,7 @@ import type { BackupHost, HostBackups } from "../apps/backup/host/host-backups.t
 import type { BackupModules } from "../apps/backup/shell/leader.ts";
 import type { BackupOperations } from "../apps/backup/shell/operations.ts";
 import type { RepositoryModules } from "../apps/backup/shell/repository.ts";
+import type { FindBackup } from "../apps/images/shell/copies.ts";
 import { embeddedOptions, replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
 import type { Secrets } from "../apps/secrets/shell/store.ts";
 import { Catalog } from "../apps/services/core/catalog.ts";
@@ -45,8 +46,7 @@ export interface BackupsOfAgent {
   readonly routes: readonly FastifyPluginAsync[];
   /** From this agent's copy of the registry, so it needs no leader. Null without backups, and on a worker. */
   status(): Promise<BackupStatus | null>;
-  /** False without a backup of that pushed image. */
-  restoreImage(digest: string, directory: string): Promise<boolean>;
+  readonly findImageBackup: FindBackup;
 }
 
 const cacheDirectory = "/var/cache/argosy-restic";
@@ -115,16 +115,11 @@ export async function openBackups(
       serveRoutes(backupRoutes, { leader, dump }),
       serveRoutes(backupHostRoutes, { machineId: config.machineId, backups: hostBackups }),
     ],
-    async restoreImage(digest, directory) {
-      if (!isSetUp()) return false;
-      const { openRepository, restoreImage } = await import("../apps/backup/shell/repository.ts");
+    async findImageBackup(digest) {
+      if (!isSetUp()) return undefined;
+      const { openRepository, findImageBackup } = await import("../apps/backup/shell/repository.ts");
       await hostBackups();
-      return restoreImage(
-        await openRepository(view.registry, repositoryModules),
-        digest,
-        directory,
-        scope.signal,
-      );
+      return findImageBackup(await openRepository(view.registry, repositoryModules), digest, scope.signal);
     },
     async status() {
       if (!isSetUp()) return null;

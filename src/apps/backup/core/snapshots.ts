@@ -25,6 +25,9 @@ export interface Backup {
   readonly snapshot: string;
   readonly host: string;
   readonly cluster: string;
+  /** See `imageTag` and `bytesTag`. */
+  readonly images: readonly string[];
+  readonly bytes: number;
   /** Changes whenever the volume gets another directory. */
   readonly generation: string;
 }
@@ -46,8 +49,14 @@ export function volumeTags(volume: Volume): string[] {
   return [`volume=${volumeId(volume)}`, `generation=${volume.createdAt}.${volume.generation}`];
 }
 
+/** A backup of images has this image, and a backup of the store needs it. */
 export function imageTag(digest: string): string {
   return `image=${digest}`;
+}
+
+/** The size of all files in a backup of images. */
+export function bytesTag(bytes: number): string {
+  return `bytes=${bytes}`;
 }
 
 export function commitTags(cluster: string, time: number): string[] {
@@ -73,9 +82,16 @@ export function backupsOf(snapshots: readonly Snapshot[]): Backup[] {
       host: hostname,
       cluster,
       generation,
+      images: values("image"),
+      bytes: Number(values("bytes")[0]) || 0,
     }));
   });
   return backups.sort((a, b) => b.time - a.time || a.volume.localeCompare(b.volume));
+}
+
+/** The newest backup of a pushed image. */
+export function backupOfImage(digest: string, backups: readonly Backup[]): Backup | undefined {
+  return backups.find(({ kind, images }) => kind === "images" && images.includes(digest));
 }
 
 /** The newest backup that has all these volumes, up to the end of the second `at`. Null if there is none. */
@@ -123,7 +139,8 @@ const periods: Readonly<Record<keyof Retention, (time: number) => number | strin
 /**
  * The IDs of the snapshots to forget. Like restic, it counts only periods that have a backup, so the backups of a removed or lost
  * volume never expire. The last backup of each generation stays too: otherwise a volume that was started empty would push out the data
- * that it replaced. Call it only while no backup is running, because it includes the pending snapshots.
+ * that it replaced. An image stays for as long as a backup of the store needs it. Call it only while no backup is running, because it
+ * includes the pending snapshots.
  */
 export function snapshotsToForget(snapshots: readonly Snapshot[], keep: Retention): string[] {
   const backups = backupsOf(snapshots);
@@ -132,11 +149,16 @@ export function snapshotsToForget(snapshots: readonly Snapshot[], keep: Retentio
   const rules = Object.keys(periods) as (keyof Retention)[];
   // By time, so that volumes that were backed up together stay together.
   const kept = new Set(
-    [...Map.groupBy(backups, ({ volume }) => volume).values()].flatMap((own) => [
+    [...Map.groupBy(backups.filter(({ kind }) => kind !== "images"), ({ volume }) => volume).values()].flatMap((own) => [
       ...newestOfEach(own, ({ generation }) => generation),
       ...rules.flatMap((rule) => newestOfEach(own, ({ time }) => periods[rule](time)).slice(0, keep[rule])),
     ]),
   );
+  const stores = backups.filter(({ kind, time }) => kind === "store" && kept.has(time));
+  for (const digest of new Set(stores.flatMap(({ images }) => images))) {
+    const backup = backupOfImage(digest, backups);
+    if (backup) kept.add(backup.time);
+  }
   const expired = backups.filter(({ time }) => !kept.has(time)).map(({ snapshot }) => snapshot);
   return [...new Set([...expired, ...pendingIds(snapshots)])];
 }

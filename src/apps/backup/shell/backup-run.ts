@@ -1,6 +1,7 @@
-/** One run of backups: volumes, pushed images, the store, and retention. A failure of one part is recorded, and the others go on. */
+/** One run of backups: volumes, the store with its pushed images, and retention. A failure of one part is recorded, and the others go on. */
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { runningPushedImages } from "../../images/core/records.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import { assertReachable, conflict, groupOf, isLive } from "../../volumes/core/groups.ts";
@@ -10,6 +11,7 @@ import { idsOf } from "../core/restore.ts";
 import {
   type Backup,
   backupsOf,
+  bytesTag,
   commitTags,
   fileNames,
   imagesId,
@@ -68,9 +70,7 @@ export class BackupRun {
       this.#job.problems.push(storeProblem);
       return this.#leader.updateState(() => ({ storeProblem }));
     }
-    const imagesProblem = await this.#attempt("the backup of pushed images failed", () => this.#images());
-    if (imagesProblem !== state.imagesProblem) await this.#leader.updateState(() => ({ imagesProblem }));
-    if (hasSaved || !isFresh(state.storeBackupAt, state.storeProblem)) {
+    if (hasSaved || !isFresh(state.storeBackupAt, state.storeProblem ?? state.imagesProblem)) {
       const storeProblem = await this.#attempt("the backup of the store failed", () => this.#store());
       if (storeProblem !== null) return this.#leader.updateState(() => ({ storeProblem }));
     }
@@ -219,53 +219,63 @@ export class BackupRun {
     }));
   }
 
-  async #images(): Promise<void> {
+  async #images(wanted: readonly string[]): Promise<void> {
     const { modules, volumes } = this.#leader;
     const job = this.#job;
-    await modules.withImages?.(async (directory, digests) => {
+    await modules.withImages?.(wanted, async (directory, digests, bytes) => {
       const restic = (await this.#open()).repository.restic(volumes.signal);
       job.begin(`${imagesId}: backing up`);
       const time = Math.floor(modules.clock.wallMs());
-      const progress = (bytes: number): void => {
-        job.bytes += bytes;
+      const progress = (saved: number): void => {
+        job.bytes += saved;
       };
-      const tags = [kindTag("images"), `generation=${modules.storeId}`, ...digests.map(imageTag)];
+      const tags = [kindTag("images"), bytesTag(bytes), ...digests.map(imageTag)];
       const options = { tags, time, host: modules.host.name, progress, parent: null };
       const snapshot = await this.#unlocking(() => restic.saveDirectory(directory, imagesId, options));
       await this.#commit({ time, snapshots: [snapshot] });
     });
   }
 
+  /** The snapshot counts as a backup only after its images have been saved, or have failed. */
   async #store(): Promise<void> {
     const { modules, volumes } = this.#leader;
     const job = this.#job;
     const { repository } = await this.#open();
     job.begin(`${storeId}: backing up`);
     const time = Math.floor(modules.clock.wallMs());
+    const images = new Set<string>();
+    const noteImages = (): void => {
+      for (const digest of runningPushedImages(volumes.cluster.catalog)) images.add(digest);
+    };
     async function* blobs(): AsyncIterable<Uint8Array> {
+      // Before and after, because a rollout may begin or end while the snapshot is taken.
+      noteImages();
       // A blob is valid only until the next one is read.
       for await (const { blob } of modules.admin.snapshot({ signal: volumes.signal })) {
         job.bytes += blob.length;
         yield Buffer.from(blob);
       }
+      noteImages();
     }
     const tags = [kindTag("store"), `generation=${modules.storeId}`];
     const options = { tags, time, host: modules.host.name, progress: () => {} };
     const restic = repository.restic(volumes.signal);
     const snapshot = await this.#unlocking(() => restic.saveStream(blobs(), fileNames.store, options));
-    await this.#commit({ time, snapshots: [snapshot] });
+    const imagesProblem = await this.#attempt("the backup of pushed images failed", () => this.#images([...images]));
+    await this.#commit({ time, snapshots: [snapshot] }, [...images].map(imageTag));
     await this.#leader.updateState(() => ({
       storeId: modules.storeId,
       storeBackupAt: time,
       storeProblem: null,
+      imagesProblem,
     }));
   }
 
   /** The listing proves that the snapshots are in the repository that the leader sees. */
-  async #commit({ time, snapshots }: Pick<Captured, "time" | "snapshots">): Promise<void> {
+  async #commit({ time, snapshots }: Pick<Captured, "time" | "snapshots">, tags: readonly string[] = []): Promise<void> {
     const { repository } = await this.#open();
     const restic = repository.restic(this.#leader.volumes.signal);
-    await this.#unlocking(() => restic.commit(snapshots, commitTags(repository.settings.cluster, time)));
+    await this.#unlocking(() => restic.commit(snapshots, [...commitTags(repository.settings.cluster, time), ...tags]));
     const made = backupsOf(await restic.snapshots()).filter((backup) => backup.time === time);
     if (new Set(made.map(({ snapshot }) => snapshot)).size < snapshots.length)
       throw conflict(

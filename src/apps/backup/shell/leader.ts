@@ -16,9 +16,10 @@ export interface BackupModules extends RepositoryModules {
   /** The store's cluster ID. */
   readonly storeId: string;
   readonly admin: Pick<AdminClient, "snapshot">;
-  /** Calls `save` with a directory whose subdirectory `images` has the pushed images that services use, if there are any. */
+  /** Calls `save` with a directory whose subdirectory `images` has these pushed images, if there are any. */
   readonly withImages?: (
-    save: (directory: string, digests: readonly string[]) => Promise<void>,
+    wanted: readonly string[],
+    save: (directory: string, digests: readonly string[], bytes: number) => Promise<void>,
   ) => Promise<void>;
   readonly kv: KvClient;
   readonly view: RegistryView;

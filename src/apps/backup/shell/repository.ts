@@ -9,7 +9,8 @@ import { ServiceError } from "../../spec/errors.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";
 import { type Settings, settingsIn } from "../core/records.ts";
 import type { Access } from "../core/repository.ts";
-import { backupsOf, fileNames, imageTag } from "../core/snapshots.ts";
+import type { ImageBackup } from "../../images/shell/copies.ts";
+import { backupOfImage, backupsOf, fileNames } from "../core/snapshots.ts";
 import type { HostCall, HostRequest } from "../host/host-backups.ts";
 import { Restic } from "../host/restic.ts";
 import type { ResticHost } from "../host/restic-process.ts";
@@ -68,19 +69,15 @@ export async function openRepository(registry: Registry, modules: RepositoryModu
   );
 }
 
-/** Restores the newest backup that has a pushed image into `directory`. False if there is none. */
-export async function restoreImage(
+/** The newest backup that has a pushed image. */
+export async function findImageBackup(
   repository: Repository,
   digest: string,
-  directory: string,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<ImageBackup | undefined> {
   const restic = repository.restic(signal);
-  const [backup] = backupsOf(
-    (await restic.snapshots()).filter(({ tags }) => tags?.includes(imageTag(digest))),
-  );
-  if (backup) await restic.restore(backup.snapshot, directory, () => {});
-  return backup !== undefined;
+  const backup = backupOfImage(digest, backupsOf(await restic.snapshots()));
+  return backup && { bytes: backup.bytes, restore: (directory) => restic.restore(backup.snapshot, directory, () => {}) };
 }
 
 /** Resolves when the first bytes have arrived, so that most errors can still become a response. Destroying the stream stops restic. */

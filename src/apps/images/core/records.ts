@@ -76,6 +76,13 @@ export function knownImages(catalog: Catalog): Map<string, KnownImage> {
   return images;
 }
 
+/** The digests of the pushed images that a backup includes. */
+export function runningPushedImages(catalog: Catalog): string[] {
+  return [...knownImages(catalog)].flatMap(([digest, { pin, running }]) =>
+    pin.source === "pushed" && running.length > 0 ? digest : [],
+  );
+}
+
 /** The registry images that kept versions have under this name. */
 export function knownUnder(name: ImageName, catalog: Catalog): KnownImage[] {
   const isNamed = (text: string): boolean =>

@@ -12,8 +12,20 @@ import type { ImageHost } from "./ports.ts";
 import type { Pushes } from "./pushes.ts";
 import { clusterArchitectures } from "./resolver.ts";
 
-/** Restores the newest backup that has the image into `directory`, as `images/HEX`. False if there is none. */
-export type RestoreImage = (digest: string, directory: string) => Promise<boolean>;
+export interface ImageBackup {
+  /** Of all its images. */
+  readonly bytes: number;
+  /** Writes its files as `images/HEX`. */
+  restore(directory: string): Promise<void>;
+}
+
+export type FindBackup = (digest: string) => Promise<ImageBackup | undefined>;
+
+interface CopiesModules {
+  readonly cache: ImageCache;
+  readonly pushes: Pushes;
+  readonly findBackup: FindBackup;
+}
 
 const restoreRetryMs = 60_000;
 /** A pushed image exists nowhere else, so damage must be found while another host still has a good copy. */
@@ -21,7 +33,7 @@ const verifyMs = 24 * 3_600_000;
 
 export class Copies {
   readonly #host: ImageHost;
-  readonly #modules: { readonly cache: ImageCache; readonly pushes: Pushes; readonly restore: RestoreImage };
+  readonly #modules: CopiesModules;
   /** By digest, so that a lasting problem is logged once. */
   #problems = new Map<string, string>();
   /** By digest. */
@@ -30,7 +42,7 @@ export class Copies {
 
   constructor(
     host: ImageHost,
-    modules: { readonly cache: ImageCache; readonly pushes: Pushes; readonly restore: RestoreImage },
+    modules: CopiesModules,
   ) {
     this.#host = host;
     this.#modules = modules;
@@ -60,29 +72,34 @@ export class Copies {
     return problems.size === 0;
   }
 
-  /** Calls `save` with a directory whose subdirectory `images` has the pushed images that services use, unless there are none. */
-  async backUp(save: (directory: string, digests: readonly string[]) => Promise<void>): Promise<void> {
-    const { records, store } = this.#host;
-    const used = [...knownImages(records.catalog).values()].filter(
-      ({ pin, running }) => pin.source === "pushed" && running.length > 0,
-    );
-    if (used.length === 0) return;
+  /** Calls `save` with a directory whose subdirectory `images` has these pushed images. */
+  async backUp(
+    wanted: readonly string[],
+    save: (directory: string, digests: readonly string[], bytes: number) => Promise<void>,
+  ): Promise<void> {
+    const { store } = this.#host;
+    using holds = new DisposableStack();
+    for (const digest of wanted) holds.use(store.hold(digest));
     const directory = await store.temporaryPath();
     const [digests, parts, failures] = [[] as string[], new Set<string>(), [] as unknown[]];
     try {
-      for (const { pin } of used) {
-        // One lost image must not keep the others out of the backup.
-        const isComplete = await this.#verify(pin.digest).then(
-          () => true,
-          (error: unknown) => failures.push(error) < 0,
-        );
-        if (!isComplete) continue;
-        digests.push(pin.digest);
-        for (const part of (await store.survey(pin.digest)).digests) parts.add(store.pathOf(part));
+      for (const digest of wanted) {
+        try {
+          await this.#verify(digest);
+          for (const part of (await store.survey(digest)).digests) parts.add(part);
+          digests.push(digest);
+        } catch (error) {
+          // One lost image must not keep the others out of the backup.
+          failures.push(error);
+        }
       }
       await mkdir(join(directory, "images"), { recursive: true });
-      for (const path of parts) await link(path, join(directory, "images", basename(path)));
-      if (digests.length > 0) await save(directory, digests);
+      let bytes = 0;
+      for (const part of parts) {
+        await link(store.pathOf(part), join(directory, "images", basename(store.pathOf(part))));
+        bytes += (await store.sizeOf(part)) ?? 0;
+      }
+      if (digests.length > 0) await save(directory, digests, bytes);
       if (failures.length > 0) throw failures[0];
     } catch (error) {
       throw fromDisk(store.host, error);
@@ -141,16 +158,19 @@ export class Copies {
     const directory = await store.temporaryPath();
     let isRestored = false;
     try {
+      const backup = await this.#modules.findBackup(digest);
+      if (!backup) return false;
+      await store.assertSpace(backup.bytes);
       await mkdir(directory);
-      if (!(await this.#modules.restore(digest, directory))) return false;
+      await backup.restore(directory);
       for (const name of await readdir(join(directory, "images"))) {
-        const part = `sha256:${name}`;
-        if (!isDigest(part) || (await store.sizeOf(part)) !== null) continue;
-        const file = createReadStream(join(directory, "images", name), { highWaterMark: chunkBytes });
+        const [part, path] = [`sha256:${name}`, join(directory, "images", name)];
         // A damaged file may belong to another image of this backup.
-        await store
-          .add(part, file)
-          .catch((error) => hasCode(error, "images.corrupt") || Promise.reject(error));
+        if (isDigest(part) && (await store.sizeOf(part)) === null)
+          await store
+            .add(part, createReadStream(path, { highWaterMark: chunkBytes }))
+            .catch((error) => hasCode(error, "images.corrupt") || Promise.reject(error));
+        await rm(path, { recursive: true });
       }
       if (!(await store.survey(digest)).isComplete) return false;
       logger.info({ digest }, "restored an image from a backup");

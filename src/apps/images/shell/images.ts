@@ -8,7 +8,7 @@ import { HostOperations } from "../host/operations.ts";
 import { Puller } from "../host/puller.ts";
 import { ImageCache } from "./cache.ts";
 import { ImageCommands } from "./commands.ts";
-import { Copies, type RestoreImage } from "./copies.ts";
+import { Copies, type FindBackup } from "./copies.ts";
 import { Distribution } from "./distribution.ts";
 import { type InternalSecrets, Logins } from "./logins.ts";
 import type { ImageHost } from "./ports.ts";
@@ -20,7 +20,7 @@ import { Updates } from "./updates.ts";
 export interface ServerModules {
   readonly secrets: InternalSecrets;
   readonly services: LeaderAccess;
-  readonly restore: RestoreImage;
+  readonly findBackup: FindBackup;
 }
 
 export interface ImageServer {
@@ -80,7 +80,7 @@ export function openImages(host: ImageHost, modules: ServerModules | null): Imag
   return { host, operations, server, puller: new Puller(host, { images, cache: server?.cache ?? null }) };
 }
 
-function openServer(host: ImageHost, { secrets, services, restore }: ServerModules): ImageServer {
+function openServer(host: ImageHost, { secrets, services, findBackup }: ServerModules): ImageServer {
   const logins = new Logins(host.records, secrets);
   const registry = new RegistryClient({
     settings: host.settings,
@@ -93,7 +93,7 @@ function openServer(host: ImageHost, { secrets, services, restore }: ServerModul
     ...{ cache, resolver },
     commands: new ImageCommands(host, { logins, registry }),
     distribution: new Distribution(host.store, pushes),
-    copies: new Copies(host, { cache, pushes, restore }),
+    copies: new Copies(host, { cache, pushes, findBackup }),
     updates: new Updates(host, { resolver, cache, services }),
   };
 }
