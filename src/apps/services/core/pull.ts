@@ -54,9 +54,14 @@ function isImageFeature(feature: string): boolean {
   return feature === imagesFeature || architectureIn([feature]) !== undefined;
 }
 
-/** Changes while a replica or a pull unit receives its image, so that a deadline can start again. */
-export function pullProgress({ replicas, pulls }: Plan): number {
-  return [...replicas, ...pulls].reduce((sum, { report }) => sum + (report?.pulledBytes ?? 0), 0);
+/**
+ * Grows while a replica or a pull unit receives its image, so that a deadline can start again. It counts thousandths of the image, so
+ * neither a trickle nor a false report extends a deadline for ever. Another architecture's image may be larger than the recorded size.
+ */
+export function pullProgress({ replicas, pulls }: Plan, { image }: Version): number {
+  if (!image?.size) return 0;
+  const thousandths = (bytes = 0): number => Math.floor(1000 * Math.min(bytes / image.size, 2));
+  return [...replicas, ...pulls].reduce((sum, { report }) => sum + thousandths(report?.pulledBytes), 0);
 }
 
 /** The hosts with a healthy replica of another image, if they can take a unit and run podman. */

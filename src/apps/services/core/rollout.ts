@@ -136,14 +136,14 @@ function fail(plan: Plan, failure: { reason: string; unit: string | null }, paus
   plan.setRollout({ phase: pauses ? "paused" : "rolling-back", failure }, event);
 }
 
-function isPastDeadline(plan: Plan, { spec }: Version): boolean {
+function isPastDeadline(plan: Plan, version: Version): boolean {
   const { rollout, nextSerial } = plan.state;
   // Each new replica gets the whole time, counted from the last progress of a pull.
   const step = `${rollout.id} ${rollout.phase} ${nextSerial}`;
   return plan.hasLasted(
     "rollout",
-    `${step} ${plan.highest("pulled", step, pullProgress(plan))}`,
-    spec.rollout.deadlineMs,
+    `${step} ${plan.highest("pulled", step, pullProgress(plan, version))}`,
+    version.spec.rollout.deadlineMs,
   );
 }
 

@@ -42,6 +42,8 @@ test("a version with Pull=never gets no pin, even after a restart", async (t) =>
 for (const [name, bytesAt, phase] of [
   ["makes progress", (step) => step * 1e6, "rolling"],
   ["stalls", () => 1e6, "rolled-back"],
+  ["gets a byte at a time", (step) => 1e6 + step, "rolled-back"],
+  ["reports far more than the image's size", (step) => step * 1e8, "rolled-back"],
   ["keeps starting over", (step) => (1 + (step % 2)) * 1e6, "rolled-back"],
 ] as const)
   test(`the deadline of a rollout whose pull ${name}`, async (t) => {
