@@ -92,6 +92,14 @@ export function knownUnder(name: ImageName, catalog: Catalog): KnownImage[] {
   );
 }
 
+/** The digests of the known images that did not come from this repository. */
+export function imagesFromElsewhere({ registry, repository }: ImageName, catalog: Catalog): Set<string> {
+  const isOwn = ({ pin, names }: KnownImage): boolean =>
+    pin.source === "registry" &&
+    names.map(parseImage).some((name) => name?.registry === registry && name.repository === repository);
+  return new Set([...knownImages(catalog)].flatMap(([digest, image]) => (isOwn(image) ? [] : digest)));
+}
+
 /** False if a later release or a manual edit has left a record whose images are unknown. Nothing may be deleted then. */
 export function knowsAllImages(catalog: Catalog): boolean {
   const { registry } = catalog;

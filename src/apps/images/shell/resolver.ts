@@ -18,11 +18,12 @@ import {
   entryFor,
   hasSameEntries,
   nestedIndex,
+  partsOf,
   runsOn,
   sizeOf,
   wrongArchitecture,
 } from "../core/manifest.ts";
-import { knownImages, knownUnder, pinOfTag, pushedTag } from "../core/records.ts";
+import { imagesFromElsewhere, knownImages, knownUnder, pinOfTag, pushedTag } from "../core/records.ts";
 import type { ImageCache, Origin } from "./cache.ts";
 import type { Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
@@ -107,15 +108,20 @@ export class Resolver {
 
   /** Stores the manifest, so that the tag may move or the registry go down. Rejects with AgentError. */
   async fromRegistry(name: ImageName, architectures: readonly string[]): Promise<ImagePin> {
-    const { store } = this.#host;
+    const { store, records } = this.#host;
+    // Digests are no secret. A registry that names another repository's image must send its manifest, or it could have that image run.
+    const foreign = imagesFromElsewhere(name, records.catalog);
     const signal = AbortSignal.any([this.#host.signal, AbortSignal.timeout(resolveMs)]);
     const isStored = async (digest: string): Promise<boolean> => {
       store.lease(digest);
-      return (await store.sizeOf(digest)) !== null;
+      return !foreign.has(digest) && (await store.sizeOf(digest)) !== null;
     };
     try {
       const { digest, bytes } = await this.#registry.resolve(name, isStored, signal);
       if (bytes) await store.add(digest, [bytes]);
+      for (const part of partsOf(await this.#cache.root(digest, { name })))
+        if (foreign.has(part.digest))
+          await this.#registry.resolve({ ...name, reference: part.digest }, isStored, signal);
       return {
         digest,
         source: "registry",
