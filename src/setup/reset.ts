@@ -156,7 +156,7 @@ async function leaveCluster(
     try {
       await callHost(server, {
         method: "DELETE",
-        path: "/self",
+        path: isForced ? "/self?force" : "/self",
         tls: files.dialing(silent),
         timeoutMs: 20_000,
       });

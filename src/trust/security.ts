@@ -32,6 +32,9 @@ export interface HostAddress {
   readonly tls: Dialing;
 }
 
+/** Returns why the removal of a host would lose data, or null. A forced removal skips it. */
+export type RemovalCheck = (host: string) => Promise<string | null>;
+
 export interface Security {
   /** Null on a worker. */
   readonly clusterKey: Pick<ClusterKey, "keys" | "onRotation"> | null;
@@ -42,6 +45,8 @@ export interface Security {
   readonly roleOf: (request: FastifyRequest) => Role | null;
   /** All hosts, at the addresses that they joined with. Empty on a worker. */
   hostAddresses(): Promise<HostAddress[]>;
+  /** Only on a server. */
+  onRemoval?(check: RemovalCheck): void;
   readonly tls: TlsPolicy;
   /** What the v3 API serves. */
   readonly rpcs: { readonly kv: KvClient; readonly admin: AdminClient; readonly gate: Gate };

@@ -81,7 +81,9 @@ export const machine: Group = {
       name: "remove",
       positionals: "<name>",
       summary: "Remove a host from a cluster created by agent init, and revoke its certificate at once",
-      options: { ...connectionOptions, ...outputOption },
+      options: {
+        force: { type: "boolean", describe: "Remove it even if it has the only copy of a pushed image" },
+        ...connectionOptions, ...outputOption },
       examples: [["machine remove h4", "Remove the host named h4; its units move after the agent TTL"]],
       load: async () => (await import("./remove.ts")).handleRemove,
     },

@@ -2,7 +2,7 @@
 import type { FastifyRequest, RouteShorthandOptions } from "fastify";
 import { admins, hosts as anyHost, nobody, unlessFromHost, viewers } from "../../api/core/access.ts";
 import { pageOf } from "../../api/openapi/pages.ts";
-import { empty, undescribed } from "../../api/openapi/schema.ts";
+import { empty, flag, optional, undescribed } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { TrustError } from "../core/errors.ts";
@@ -22,7 +22,9 @@ interface Modules {
   readonly roster: Roster;
   /** As the leader sees them. */
   readonly listHosts: () => Promise<HostView[]>;
-  readonly removeHost: (name: string) => Promise<void>;
+  readonly removeHost: (name: string, force: boolean) => Promise<void>;
+  /** Rejects if the cluster would lose data. */
+  readonly assertRemovable: (name: string) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -59,8 +61,11 @@ export const hostRoutes = {
       bodyLimit,
       response: empty,
       errors: { 404: "Not found", 409: "The cluster cannot do without this host" },
-      async handle({ params }, { removeHost }) {
-        await removeHost(checkedName(params.name));
+      query: { force: optional(flag(false, "Remove it even if it has the only copy of a pushed image")) },
+      async handle({ params, query: { force = false } }, { assertRemovable, removeHost }) {
+        const name = checkedName(params.name);
+        if (!force) await assertRemovable(name);
+        await removeHost(name, force);
         return {};
       },
     }),
@@ -75,7 +80,8 @@ export const hostRoutes = {
     route("DELETE /argosy/v1/self", {
       summary: "Remove the calling host",
       ...betweenHosts,
-      async handle(request, { hosts }) {
+      async handle(request, { hosts, assertRemovable }) {
+        if (!("force" in request.query)) await assertRemovable(ownName(request));
         await hosts.remove(await hosts.find(ownName(request), "linearizable"), { mayRetry: true });
         return {};
       },

@@ -12,15 +12,27 @@ import {
   shortDigest,
 } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
-import { imageKeys, knownImages, pushedTag } from "../core/records.ts";
+import { imageKeys, type KnownImage, knownImages, pushedTag } from "../core/records.ts";
 import type { Login } from "../core/registry-settings.ts";
 import type { ImageList, LoginView, PruneResult } from "../core/views.ts";
 import type { Logins } from "./logins.ts";
+import { queryMs } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
 import type { RegistryClient } from "./registry-client.ts";
 
 const loginCheckMs = 8000;
 const timeoutMs = { inventory: 20_000, prune: 120_000 } as const;
+
+interface HostResult {
+  readonly host: string;
+  readonly result: Record<string, unknown>;
+}
+
+function hostsWith(inventories: readonly HostResult[], field: "unpacked" | "complete", digest: string): string[] {
+  return inventories.flatMap(({ host, result: { [field]: list } }) =>
+    Array.isArray(list) && list.includes(digest) ? host : [],
+  );
+}
 
 function checkedRegistry(text: string): string {
   const registry = loginScope(text);
@@ -52,16 +64,12 @@ export class ImageCommands {
     const { records } = this.#host;
     await records.sync();
     const { results, problems } = await this.#askHosts("inventory");
-    const hostsWith = (field: string, digest: string): string[] =>
-      results.flatMap(({ host, result: { [field]: list } }) =>
-        Array.isArray(list) && list.includes(digest) ? host : [],
-      );
     const images = [...knownImages(records.catalog)].map(
       ([digest, { pin, names, tags, services, running }]) => ({
         ...{ digest, source: pin.source, size: pin.size, services, running },
         names: (tags.length > 0 ? tags : names).map(familiarName),
-        hosts: hostsWith("unpacked", digest),
-        copies: hostsWith("complete", digest),
+        hosts: hostsWith(results, "unpacked", digest),
+        copies: hostsWith(results, "complete", digest),
       }),
     );
     const hostCount = Math.max(results.length, await this.#host.joinedCount());
@@ -73,6 +81,20 @@ export class ImageCommands {
       else if (copies.length < Math.min(2, hostCount)) problems.push(`only ${copies[0]} stores ${subject}`);
     }
     return { images: images.sort((a, b) => a.names[0]!.localeCompare(b.names[0]!)), problems };
+  }
+
+  /** The names of the pushed images that only this other host has. No host is asked unless this server lacks one. */
+  async storedOnlyOn(host: string): Promise<string[]> {
+    const { records, store } = this.#host;
+    await records.sync();
+    const lacking: KnownImage[] = [];
+    for (const [digest, image] of knownImages(records.catalog))
+      if (image.pin.source === "pushed" && !(await store.survey(digest)).isComplete) lacking.push(image);
+    if (lacking.length === 0) return [];
+    const { results } = await this.#askHosts("inventory", queryMs);
+    return lacking
+      .filter(({ pin }) => hostsWith(results, "complete", pin.digest).join() === host)
+      .map(({ tags, names }) => familiarName(tags[0] ?? names[0]!));
   }
 
   /** The versions that use the image keep it. */
@@ -143,10 +165,7 @@ export class ImageCommands {
     return { registry };
   }
 
-  async #askHosts(operation: keyof typeof timeoutMs): Promise<{
-    results: { host: string; result: Record<string, unknown> }[];
-    problems: string[];
-  }> {
+  async #askHosts(operation: keyof typeof timeoutMs, withinMs: number = timeoutMs[operation]): Promise<{ results: HostResult[]; problems: string[] }> {
     const hosts = (await this.#host.hosts()).filter(
       ({ features }) => features?.includes(imagesFeature) !== false,
     );
@@ -157,7 +176,7 @@ export class ImageCommands {
         .map(async (peer) => {
           try {
             if (!peer.isLive) throw new ImageError("images.unreachable", "it is down");
-            const result = await this.#host.peers.call(peer, operation, null, timeoutMs[operation]);
+            const result = await this.#host.peers.call(peer, operation, null, withinMs);
             return [{ host: peer.name, result: (result ?? {}) as Record<string, unknown> }];
           } catch (error) {
             if (!(error instanceof AgentError)) throw error;
