@@ -329,7 +329,10 @@ export function unreachable(endpoint: string, cause: unknown): CliError {
   const reset = endpoint.startsWith("https:")
     ? "the server may require a client certificate; pass --cert and --key, and check that they are not expired or revoked"
     : "if the server uses TLS, use https:// in --endpoint";
-  const start = 'start the agent with "agent run", or check --endpoint';
+  const isRemote = /^https?:\/\/(?!127\.|localhost\b|\[::1\])/.test(endpoint);
+  const start = isRemote
+    ? "check the address, that the agent runs on that host, and that no firewall blocks the port"
+    : 'start the agent with "agent run", or check --endpoint';
   const message = `cannot reach ${endpoint} (${why}); ${remedy ?? (certificateProblem(cause) ? "check the client and server certificates" : errno === "ECONNRESET" ? reset : start)}`;
   return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });
 }

@@ -36,6 +36,8 @@ test("a certificate that is not trusted is no reason to start an agent", (t) => 
     const cause = Object.assign(new Error("no"), { code });
     t.match(unreachable("https://127.0.0.1:2379", cause).message, advice, code);
   }
+  const refused = Object.assign(new Error("no"), { code: "ECONNREFUSED" });
+  t.match(unreachable("https://192.0.2.1:2379", refused).message, /; check the address, that the agent runs/);
   t.end();
 });
 

@@ -116,7 +116,7 @@ export function logHint(unit: string): string {
 /** What a started unit is waiting for; null once its program runs. */
 export function delayOf({ active, sub }: SystemdState, isJob: boolean): string | null {
   if (active === "inactive")
-    return "waiting for the units that it depends on, or for a condition of the unit";
+    return "waiting to be started; if this lasts, check the units that it depends on, and its conditions";
   if (active !== "activating") return null;
   if (sub === "start") return isJob ? null : "waiting for the program to report that it is ready";
   return sub === "start-post" ? "running ExecStartPost=" : "running ExecStartPre=";
