@@ -96,7 +96,8 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
       if (!loaded && image.startsWith("localhost/")) return { type: "hosts", problem: null };
       return (await server()).resolver.lookUp(image, pull);
     },
-    backUp: async (wanted, save) => (wanted.length > 0 ? (await server()).copies.backUp(wanted, save) : undefined),
+    backUp: async (wanted, save) =>
+      wanted.length > 0 ? (await server()).copies.backUp(wanted, save) : undefined,
   };
 }
 

@@ -27,7 +27,13 @@ import { checkInMs, type HostView } from "./core/messages.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
 import { type CallerKind, callerKindOf, clusterPrefixes, roleOfHost } from "./core/roles.ts";
 import { callAny, callHost } from "./host/call.ts";
-import { type CallLeader, localUser, type RemovalCheck, type Security, type SecurityModules } from "./security.ts";
+import {
+  type CallLeader,
+  localUser,
+  type RemovalCheck,
+  type Security,
+  type SecurityModules,
+} from "./security.ts";
 import { addRole } from "./shell/accounts.ts";
 import { Authority } from "./shell/authority.ts";
 import { ClusterKey, openEncryptionKey } from "./shell/cluster-key.ts";
@@ -142,13 +148,16 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         const role = kindOf(user) as Caller["role"];
         return { user, role, keyPrefixes: role === "admin" ? [""] : clusterPrefixes };
       };
-      const removeHost = (removed: string, force: boolean): Promise<void> => remove({ name: removed, force }, { hosts, authority }, modules);
+      const removeHost = (removed: string, force: boolean): Promise<void> =>
+        remove({ name: removed, force }, { hosts, authority }, modules);
       const rotateKey = async (): Promise<string> => {
         await assertServersRotate(await records.list("hosts", "linearizable"), modules.tls);
         return clusterKey.rotate();
       };
       await app.register(serveRoutes(callerRoutes, { describeCaller }));
-      await app.register(serveRoutes(hostRoutes, { hosts, roster, listHosts, removeHost, assertRemovable, clock, logger }));
+      await app.register(
+        serveRoutes(hostRoutes, { hosts, roster, listHosts, removeHost, assertRemovable, clock, logger }),
+      );
       await app.register(
         serveRoutes(credentialRoutes, { authority, credentials, clusterKey, rotateKey, logger }),
       );
@@ -246,7 +255,12 @@ async function remove(
       "trust.conflict",
       `${name} is the only server; to delete the cluster, run agent reset --force on it`,
     );
-  await callAny(others, { method: "DELETE", path: `/hosts/${name}${force ? "?force=true" : ""}`, tls, timeoutMs: 20_000 });
+  await callAny(others, {
+    method: "DELETE",
+    path: `/hosts/${name}${force ? "?force=true" : ""}`,
+    tls,
+    timeoutMs: 20_000,
+  });
 }
 
 /** The record of a server that was downgraded may still have its encryption key, so the reachable servers are asked. */

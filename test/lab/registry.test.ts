@@ -14,7 +14,7 @@ import { attempt as attemptHere } from "./command.ts";
 import { diskPath, sharedPath } from "./host-script.ts";
 import { type Host, Lab, until } from "./hosts.ts";
 import { configurePodman, podmanSkipReason } from "./podman.ts";
-import { password, Registry, registryName, registrySkipReason } from "./registry.ts";
+import { busybox, password, Registry, registryName, registrySkipReason } from "./registry.ts";
 import { attempt, call, copy, dataDir, run } from "./secured-hosts.ts";
 import { type StepOptions, Steps } from "./steps.ts";
 
@@ -368,6 +368,66 @@ test("images", { skip }, async (t) => {
     await run(h1, `rm -r ${sharedPath}/backups`);
     t.match(await deploy("direct", serviceFile("direct:2", on(h3))), { code: 0 });
     t.same(await served("direct"), ["h3 direct"]);
+  });
+
+  let large = "";
+  const filled = steps.add("a full disk, and the only copy", { needs: [built] }, async (t) => {
+    const push = (server: Host) =>
+      attempt(
+        dev,
+        `agent image push large:1 --credentials dev.credentials --endpoint https://${server.ip}:2379 2>&1`,
+      );
+    dev.write("/root/large/Dockerfile", `FROM ${busybox}\nCOPY . /www/\nCMD httpd -f -p 8080 -h /www\n`);
+    dev.write("/root/large/index.html", "large");
+    await run(dev, "head -c 8000000 /dev/urandom >large/data; podman build --quiet --tag large:1 large");
+    await h2.must(`mount -t tmpfs -o size=5m none ${dataDir}/images`);
+    t.match(await push(h2), { code: 1, stdout: "the disk of h2 is full" });
+    await until(
+      "no partial file is left",
+      () => readdirSync(`${h2.root}${dataDir}/images/partial`).length === 0,
+    );
+
+    t.match(await push(h1), { code: 0 });
+    await Promise.all(hosts.map((host) => host.must("systemctl kill --signal KILL argosy")));
+    large = await until("the push has survived kill -9 of all agents", async () => {
+      const listed = await call(h1, "/argosy/v1/images").catch(() => null);
+      const found = listed?.images?.find(({ names }) => names[0] === "large:1");
+      return found?.copies.join() === "h1,h3" && found.digest;
+    });
+
+    await h3.must(`rm -r ${dataDir}/images`);
+    for (const server of [h1, h2])
+      t.match(await attempt(server, "agent machine remove h1"), {
+        code: 1,
+        stderr: /h1 has the only copy of the pushed image .*large:1/,
+      });
+    await h2.must(`umount --lazy ${dataDir}/images; systemctl restart argosy`);
+    await copiesAre(large, "h1,h2");
+  });
+
+  steps.add("a pull goes on when its source dies", { needs: [filled] }, async (t) => {
+    const limit = `ip daddr ${h3.ip} meta length > 1400 quota over 3 mbytes counter drop`;
+    for (const server of [h1, h2])
+      await server.must(
+        `nft 'add table ip slow; add chain ip slow out { type filter hook output priority 0; }; add rule ip slow out ${limit}'`,
+      );
+    t.match(await deploy("large", serviceFile("large:1", on(h3)), "--detach"), { code: 0 });
+    const source = await until("a server has sent a part of the image", async () => {
+      for (const server of [h1, h2])
+        if (/packets [1-9]/.test(await server.must("nft list table ip slow"))) return server;
+    });
+    // The socket goes too: the kernel would otherwise deliver what the agent has already written.
+    await source.must(
+      `systemctl kill --signal STOP argosy; ss --kill dst ${h3.ip}; systemctl kill --signal KILL argosy; systemctl stop argosy`,
+    );
+    for (const server of [h1, h2]) await server.must("nft delete table ip slow");
+    await until("h3 has the image", async () =>
+      (await localImages(h3)).includes(`argosy.invalid/large:${hex(large)}`),
+    );
+    await source.must("systemctl start argosy");
+    await copiesAre(large, "h1,h2");
+    t.same(await served("large"), ["h3 large"]);
+    await agent("service remove large");
   });
 
   steps.add("a lost copy is replaced", { needs: [direct] }, async (t) => {

@@ -83,7 +83,9 @@ export const machine: Group = {
       summary: "Remove a host from a cluster created by agent init, and revoke its certificate at once",
       options: {
         force: { type: "boolean", describe: "Remove it even if it has the only copy of a pushed image" },
-        ...connectionOptions, ...outputOption },
+        ...connectionOptions,
+        ...outputOption,
+      },
       examples: [["machine remove h4", "Remove the host named h4; its units move after the agent TTL"]],
       load: async () => (await import("./remove.ts")).handleRemove,
     },

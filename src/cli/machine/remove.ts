@@ -10,7 +10,10 @@ export const handleRemove: Handler = async (given, terminal) => {
   const name = checkedName(given.text("name"));
   const client = await connect(given, terminal);
   const volumes = (await knownVolumes(client)).filter(({ host }) => host === name);
-  await client.call("DELETE /argosy/v1/hosts/:name", { params: { name }, query: given.flag("force") ? { force: true } : {} });
+  await client.call("DELETE /argosy/v1/hosts/:name", {
+    params: { name },
+    query: given.flag("force") ? { force: true } : {},
+  });
   return show(
     given,
     terminal,

@@ -119,7 +119,8 @@ export const reset: Action = {
   options: {
     force: {
       type: "boolean",
-      describe: "Clean the host even if the cluster is unreachable, this is its last server, or it has the only copy of a pushed image",
+      describe:
+        "Clean the host even if the cluster is unreachable, this is its last server, or it has the only copy of a pushed image",
     },
     ...dataDirOption,
     ...outputOption,

@@ -62,8 +62,9 @@ export const hostRoutes = {
       response: empty,
       errors: { 404: "Not found", 409: "The cluster cannot do without this host" },
       query: { force: optional(flag(false, "Remove it even if it has the only copy of a pushed image")) },
-      async handle({ params, query: { force = false } }, { assertRemovable, removeHost }) {
+      async handle({ params, query }, { assertRemovable, removeHost }) {
         const name = checkedName(params.name);
+        const force = query.force === "true";
         if (!force) await assertRemovable(name);
         await removeHost(name, force);
         return {};

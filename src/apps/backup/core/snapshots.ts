@@ -149,7 +149,12 @@ export function snapshotsToForget(snapshots: readonly Snapshot[], keep: Retentio
   const rules = Object.keys(periods) as (keyof Retention)[];
   // By time, so that volumes that were backed up together stay together.
   const kept = new Set(
-    [...Map.groupBy(backups.filter(({ kind }) => kind !== "images"), ({ volume }) => volume).values()].flatMap((own) => [
+    [
+      ...Map.groupBy(
+        backups.filter(({ kind }) => kind !== "images"),
+        ({ volume }) => volume,
+      ).values(),
+    ].flatMap((own) => [
       ...newestOfEach(own, ({ generation }) => generation),
       ...rules.flatMap((rule) => newestOfEach(own, ({ time }) => periods[rule](time)).slice(0, keep[rule])),
     ]),

@@ -261,7 +261,9 @@ export class BackupRun {
     const options = { tags, time, host: modules.host.name, progress: () => {} };
     const restic = repository.restic(volumes.signal);
     const snapshot = await this.#unlocking(() => restic.saveStream(blobs(), fileNames.store, options));
-    const imagesProblem = await this.#attempt("the backup of pushed images failed", () => this.#images([...images]));
+    const imagesProblem = await this.#attempt("the backup of pushed images failed", () =>
+      this.#images([...images]),
+    );
     await this.#commit({ time, snapshots: [snapshot] }, [...images].map(imageTag));
     await this.#leader.updateState(() => ({
       storeId: modules.storeId,
@@ -272,10 +274,15 @@ export class BackupRun {
   }
 
   /** The listing proves that the snapshots are in the repository that the leader sees. */
-  async #commit({ time, snapshots }: Pick<Captured, "time" | "snapshots">, tags: readonly string[] = []): Promise<void> {
+  async #commit(
+    { time, snapshots }: Pick<Captured, "time" | "snapshots">,
+    tags: readonly string[] = [],
+  ): Promise<void> {
     const { repository } = await this.#open();
     const restic = repository.restic(this.#leader.volumes.signal);
-    await this.#unlocking(() => restic.commit(snapshots, [...commitTags(repository.settings.cluster, time), ...tags]));
+    await this.#unlocking(() =>
+      restic.commit(snapshots, [...commitTags(repository.settings.cluster, time), ...tags]),
+    );
     const made = backupsOf(await restic.snapshots()).filter((backup) => backup.time === time);
     if (new Set(made.map(({ snapshot }) => snapshot)).size < snapshots.length)
       throw conflict(

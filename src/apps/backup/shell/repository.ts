@@ -4,12 +4,12 @@ import { PassThrough, type Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { utf8 } from "../../../base/bytes.ts";
 import type { Registry } from "../../../units/core/registry.ts";
+import type { ImageBackup } from "../../images/shell/copies.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";
 import { type Settings, settingsIn } from "../core/records.ts";
 import type { Access } from "../core/repository.ts";
-import type { ImageBackup } from "../../images/shell/copies.ts";
 import { backupOfImage, backupsOf, fileNames } from "../core/snapshots.ts";
 import type { HostCall, HostRequest } from "../host/host-backups.ts";
 import { Restic } from "../host/restic.ts";
@@ -77,7 +77,12 @@ export async function findImageBackup(
 ): Promise<ImageBackup | undefined> {
   const restic = repository.restic(signal);
   const backup = backupOfImage(digest, backupsOf(await restic.snapshots()));
-  return backup && { bytes: backup.bytes, restore: (directory) => restic.restore(backup.snapshot, directory, () => {}) };
+  return (
+    backup && {
+      bytes: backup.bytes,
+      restore: (directory) => restic.restore(backup.snapshot, directory, () => {}),
+    }
+  );
 }
 
 /** Resolves when the first bytes have arrived, so that most errors can still become a response. Destroying the stream stops restic. */

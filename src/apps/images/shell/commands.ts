@@ -28,7 +28,11 @@ interface HostResult {
   readonly result: Record<string, unknown>;
 }
 
-function hostsWith(inventories: readonly HostResult[], field: "unpacked" | "complete", digest: string): string[] {
+function hostsWith(
+  inventories: readonly HostResult[],
+  field: "unpacked" | "complete",
+  digest: string,
+): string[] {
   return inventories.flatMap(({ host, result: { [field]: list } }) =>
     Array.isArray(list) && list.includes(digest) ? host : [],
   );
@@ -165,7 +169,10 @@ export class ImageCommands {
     return { registry };
   }
 
-  async #askHosts(operation: keyof typeof timeoutMs, withinMs: number = timeoutMs[operation]): Promise<{ results: HostResult[]; problems: string[] }> {
+  async #askHosts(
+    operation: keyof typeof timeoutMs,
+    withinMs: number = timeoutMs[operation],
+  ): Promise<{ results: HostResult[]; problems: string[] }> {
     const hosts = (await this.#host.hosts()).filter(
       ({ features }) => features?.includes(imagesFeature) !== false,
     );

@@ -1,6 +1,5 @@
 /** This host's manifests and layers: one file per digest in DATA/images. A file gets its name only after it was verified and synced. */
 import { createHash, type Hash, randomBytes } from "node:crypto";
-import { createReadStream } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../base/ports.ts";
@@ -26,6 +25,10 @@ const leaseMs = 3_600_000;
 const foundMs = 7 * 24 * 3_600_000;
 export const chunkBytes = 256 * 1024;
 
+/**
+ * Throughout this subsystem, a chunk is valid only until the next one is requested, because its buffer is reused. A new buffer for each
+ * would outlive the young generation while it waits for a slow reader, and stay until a full collection.
+ */
 export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 export function digestOf(bytes: Uint8Array): string {
@@ -43,7 +46,7 @@ export async function readDocument(chunks: Chunks): Promise<Buffer> {
   for await (const chunk of chunks) {
     bytes += chunk.length;
     if (bytes > imageLimits.documentBytes) throw tooLarge();
-    parts.push(chunk);
+    parts.push(Buffer.from(chunk));
   }
   return Buffer.concat(parts);
 }
@@ -117,25 +120,25 @@ export class ContentStore {
   /** Deletes a damaged file, so that it is fetched again. The last chunk follows only after the check. */
   async *read(digest: string, offset = 0): AsyncGenerator<Buffer> {
     const hash = offset === 0 ? createHash("sha256") : null;
-    let previous: Buffer | undefined;
     try {
-      for await (const chunk of createReadStream(this.pathOf(digest), {
-        start: offset,
-        highWaterMark: chunkBytes,
-      })) {
-        if (previous) yield previous;
+      await using file = await open(this.pathOf(digest));
+      const { size } = await file.stat();
+      const buffer = Buffer.allocUnsafe(Math.min(size, chunkBytes));
+      for (let isLast = false; !isLast; ) {
+        const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
+        const chunk = buffer.subarray(0, bytesRead);
+        offset += bytesRead;
+        isLast = offset >= size || bytesRead === 0;
         hash?.update(chunk);
-        this.garbage.add(chunk.length);
-        previous = chunk;
+        if (isLast && hash && `sha256:${hash.digest("hex")}` !== digest) {
+          await rm(this.pathOf(digest), { force: true });
+          throw mismatch(digest);
+        }
+        if (bytesRead > 0) yield chunk;
       }
     } catch (error) {
       throw fromDisk(this.host, error);
     }
-    if (hash && `sha256:${hash.digest("hex")}` !== digest) {
-      await rm(this.pathOf(digest), { force: true });
-      throw mismatch(digest);
-    }
-    if (previous) yield previous;
   }
 
   /** Null if it is not stored, or was damaged. */

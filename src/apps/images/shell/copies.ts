@@ -40,10 +40,7 @@ export class Copies {
   readonly #verifyAt = new Map<string, number>();
   #restoreAt = 0;
 
-  constructor(
-    host: ImageHost,
-    modules: CopiesModules,
-  ) {
+  constructor(host: ImageHost, modules: CopiesModules) {
     this.#host = host;
     this.#modules = modules;
   }

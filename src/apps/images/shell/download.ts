@@ -37,6 +37,7 @@ export class Download {
    */
   async *read(start: number, signal: AbortSignal): AsyncGenerator<Buffer> {
     let [offset, checksum] = [start, 0];
+    const buffer = Buffer.allocUnsafe(Math.min(this.#wanted.size, chunkBytes));
     const wake = (): void => this.#notify();
     signal.addEventListener("abort", wake);
     this.#readers++;
@@ -51,13 +52,7 @@ export class Download {
           await this.#changed.promise;
           continue;
         }
-        const { buffer, bytesRead } = await this.#writer!.file.read(
-          Buffer.allocUnsafe(length),
-          0,
-          length,
-          offset,
-        );
-        this.#store.garbage.add(length);
+        const { bytesRead } = await this.#writer!.file.read(buffer, 0, length, offset);
         offset += bytesRead;
         checksum = crc32(buffer.subarray(0, bytesRead), checksum);
         yield buffer.subarray(0, bytesRead);

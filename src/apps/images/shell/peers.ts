@@ -105,7 +105,9 @@ export class Peers {
       async function* chunks(): AsyncGenerator<Buffer> {
         for await (const chunk of store.read(digest)) {
           timer.refresh();
-          yield chunk;
+          store.garbage.add(chunk.length);
+          // The stream reads ahead.
+          yield Buffer.from(chunk);
         }
       }
       const request = { method: "PUT", path: `/argosy/v1/host-images/content/${digest}` } as const;

@@ -1,7 +1,9 @@
 /** Sends and receives content over HTTP, with a limit on silence instead of a limit on time. */
-import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { finished, type Readable } from "node:stream";
+import { setImmediate } from "node:timers/promises";
 import { ImageError } from "../core/errors.ts";
+import { chunkBytes } from "./content-store.ts";
 
 /** A server gives up on a registry before a host gives up on that server. */
 export const stallMs = { registry: 25_000, agent: 60_000 } as const;
@@ -28,13 +30,44 @@ export function stalled(peer: string): ImageError {
   return new ImageError("images.stalled", `the download from ${peer} stalled`);
 }
 
+/** Joins what arrives in one event-loop iteration. TLS delivers 16 KiB at a time, and each chunk costs a write to a file or a socket. */
+async function* gathered(stream: Readable): AsyncGenerator<Buffer> {
+  let [filling, spare] = [Buffer.allocUnsafe(chunkBytes), Buffer.allocUnsafe(chunkBytes)];
+  let filled = 0;
+  let end = null as { readonly error: unknown } | null;
+  let changed = Promise.withResolvers<void>();
+  stream.on("data", (chunk: Buffer) => {
+    const copied = chunk.copy(filling, filled);
+    if (filled === 0) changed.resolve();
+    filled += copied;
+    if (copied < chunk.length) stream.pause().unshift(chunk.subarray(copied));
+  });
+  finished(stream, (error) => {
+    end = { error };
+    changed.resolve();
+  });
+  try {
+    while (filled > 0 || !end) {
+      await changed.promise;
+      await setImmediate();
+      const chunk = filling.subarray(0, filled);
+      [filling, spare, filled, changed] = [spare, filling, 0, Promise.withResolvers()];
+      stream.resume();
+      if (chunk.length > 0) yield chunk;
+    }
+    if (end.error) throw end.error;
+  } finally {
+    stream.destroy();
+  }
+}
+
 /** Time that the reader spends on a chunk does not count as silence. */
 export function bodyOf(response: IncomingMessage, peer: string, silenceMs: number): Body {
   async function* chunks(): AsyncGenerator<Buffer> {
     const watch = (): NodeJS.Timeout => setTimeout(() => response.destroy(stalled(peer)), silenceMs);
     let timer = watch();
     try {
-      for await (const chunk of response) {
+      for await (const chunk of gathered(response)) {
         clearTimeout(timer);
         yield chunk;
         timer = watch();
@@ -73,6 +106,8 @@ export async function sendContent(
   chunks: AsyncIterable<Buffer>,
 ): Promise<void> {
   const signal = whileOpen(response);
+  let written = Promise.withResolvers<unknown>();
+  signal.addEventListener("abort", () => written.resolve(null));
   const begin = (): unknown =>
     response.headersSent ||
     response.writeHead(offset > 0 ? 206 : 200, {
@@ -84,7 +119,10 @@ export async function sendContent(
   try {
     for await (const chunk of chunks) {
       begin();
-      if (!response.write(chunk)) await once(response, "drain", { signal });
+      signal.throwIfAborted();
+      written = Promise.withResolvers();
+      response.write(chunk, written.resolve);
+      await written.promise;
     }
     begin();
     response.end();

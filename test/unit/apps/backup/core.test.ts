@@ -35,6 +35,25 @@ function kept(snapshots, keep) {
   return snapshots.flatMap(({ id }) => (forgotten.includes(id) ? [] : id)).join(" ");
 }
 
+test("an image stays for as long as a backup of the store needs it", async (t) => {
+  const of = (kind, days, images) => ({
+    id: `${kind}${days}`,
+    tags: [
+      ...commitTags("c", start + days * day),
+      `kind=${kind}`,
+      ...[...images].map((each) => `image=${each}`),
+    ],
+  });
+  // b is lost after the second day, and the run of that day ends after midnight.
+  const runs = [
+    ...[of("store", 0, "a"), of("images", 0.1, "a"), of("store", 1.9, "bc"), of("images", 2.1, "bc")],
+    ...[of("store", 2.5, "bc"), of("images", 2.6, "c"), of("store", 3, "bc"), of("images", 3.1, "c")],
+  ];
+  t.equal(kept(runs, { daily: 1 }), "images2.1 store3 images3.1");
+  t.equal(kept(runs, { daily: 4 }), "store0 images0.1 store1.9 images2.1 store2.5 store3 images3.1");
+  t.equal(kept([...runs, of("store", 4, "")], { daily: 1 }), "store4");
+});
+
 test("retention", async (t) => {
   t.equal(kept(daily("a", 0, 9), { last: 2 }), "a8 a9");
   t.equal(kept(daily("a", 0, 30), { daily: 2, weekly: 3, monthly: 2 }), "a20 a26 a27 a29 a30");

@@ -1,10 +1,9 @@
 /** Downloads into a server's store, from mock registries and peers that fail in the middle. */
 import { get } from "node:http";
-import { buffer } from "node:stream/consumers";
 import { test } from "tap";
 import { diskFull, ImageError } from "../../../../src/apps/images/core/errors.ts";
 import { ImageCache } from "../../../../src/apps/images/shell/cache.ts";
-import { digestOf } from "../../../../src/apps/images/shell/content-store.ts";
+import { digestOf, readDocument } from "../../../../src/apps/images/shell/content-store.ts";
 import { HostSettings } from "../../../../src/apps/images/shell/host-settings.ts";
 import { RegistryClient } from "../../../../src/apps/images/shell/registry-client.ts";
 import { bodyOf, rangeHeader } from "../../../../src/apps/images/shell/transfer.ts";
@@ -84,7 +83,7 @@ function reader() {
       response.destroy();
     }, next);
   const readAll = async (source: AsyncIterable<Buffer>) => {
-    for await (const chunk of source) chunks.push(chunk);
+    for await (const chunk of source) chunks.push(Buffer.from(chunk));
     return received();
   };
   return { dies, readAll, received };
@@ -95,7 +94,12 @@ test("an image is downloaded once, for the wanted architectures only", async (t)
   const index = indexOf([arm.manifest, "linux/arm64"], [manifest, "linux/amd64"]);
   const { cache, store, origin, read, requests } = await serverOf(t, serving(index, manifest, config, layer));
   const complete = () => cache.complete(digestOf(index), origin, ["amd64"]);
-  const [first, second] = await Promise.all([buffer(read()), buffer(read()), complete(), complete()]);
+  const [first, second] = await Promise.all([
+    readDocument(read()),
+    readDocument(read()),
+    complete(),
+    complete(),
+  ]);
   t.ok(first.equals(layer) && second.equals(layer));
   await complete();
   const paths = [index, manifest].map((bytes) => `manifests/${digestOf(bytes)}`);
@@ -172,7 +176,7 @@ test("a download continues from the next source", async (t) => {
     if (isIntact) t.ok((await readAll(read())).equals(layer), name);
     else await t.rejects(readAll(read()), { detail: { code: "images.corrupt" } }, name);
     t.equal(received().length === layer.length, isIntact);
-    t.ok((await buffer(read())).equals(layer), "the next reader gets the stored file");
+    t.ok((await readDocument(read())).equals(layer), "the next reader gets the stored file");
     t.same([requests.map(({ headers }) => headers.range), partialFiles(store)], [ranges, []]);
   }
 });
@@ -182,7 +186,7 @@ test("a stalled peer is abandoned", async (t) => {
     peers: [(_, response) => response.write("l")],
     peerSilenceMs: 20,
   });
-  t.ok((await buffer(read())).equals(layer));
+  t.ok((await readDocument(read())).equals(layer));
 });
 
 test("a manifest is never parsed from a damaged source", async (t) => {
@@ -208,7 +212,7 @@ test("a download ends when its last reader leaves", async (t) => {
     for await (const _ of read(leave.signal)) leave.abort(new Error("left"));
   }, /left/);
   await until(() => requests[0]!.socket.destroyed && partialFiles(store).length === 0);
-  t.ok((await buffer(read())).equals(layer));
+  t.ok((await readDocument(read())).equals(layer));
 });
 
 test("a worker gets only the parts of its own version's image", async (t) => {
@@ -217,7 +221,7 @@ test("a worker gets only the parts of its own version's image", async (t) => {
   await store.add(digestOf(secret), [secret]);
   const fetch = async (machine, bytes, more = {}) => {
     const request = { service: "web", version: 1, digest: digestOf(bytes), ...more };
-    return buffer((await cache.part(request, { machine, isRelayed: false })).read(0, never));
+    return readDocument((await cache.part(request, { machine, isRelayed: false })).read(0, never));
   };
   for (const bytes of [manifest, config, layer]) t.ok((await fetch("w1", bytes)).equals(bytes));
   for (const args of [

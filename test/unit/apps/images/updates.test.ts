@@ -2,15 +2,19 @@
 import { test } from "tap";
 import { ImageError } from "../../../../src/apps/images/core/errors.ts";
 import { parseDocument } from "../../../../src/apps/images/core/manifest.ts";
+import { ImageCache } from "../../../../src/apps/images/shell/cache.ts";
 import { digestOf } from "../../../../src/apps/images/shell/content-store.ts";
+import { HostSettings } from "../../../../src/apps/images/shell/host-settings.ts";
+import { RegistryClient } from "../../../../src/apps/images/shell/registry-client.ts";
 import { Resolver } from "../../../../src/apps/images/shell/resolver.ts";
 import { Updates } from "../../../../src/apps/images/shell/updates.ts";
+import { parseImage } from "../../../../src/apps/spec/image.ts";
 import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { HandClock } from "../../../support/hand-clock.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 import { container } from "../replicas/sample.ts";
-import { indexOf, json, openStore, sampleImage } from "./mock-registry.ts";
+import { directoryWith, indexOf, json, listen, openStore, sampleImage, serving } from "./mock-registry.ts";
 
 const features = ["overlay", "systemd", "podman", "images", "arch=amd64"];
 const image = "registry.test/app:1";
@@ -107,4 +111,31 @@ test("a lookup ignores other platforms, rejects artifacts, and survives the regi
   const chart = JSON.parse(`${own}`);
   chart.config.mediaType = "application/vnd.cncf.helm.config.v1+json";
   t.match(await lookUp(json(chart)), { type: "failed", problem: /not a container image/ });
+});
+
+test("a registry cannot claim another repository's image by its digest", async (t) => {
+  const { world } = await deployed(t);
+  const secret = sampleImage();
+  await world.call("pinImage", "web", 1, pinOf(secret.digest, { source: "pushed" }));
+  await world.pass();
+  const index = indexOf([secret.manifest, "linux/amd64"]);
+  const announces = (_, response) =>
+    response.writeHead(200, { "docker-content-digest": secret.digest }).end("{}");
+  for (const [name, handler, problem] of [
+    ["as its tag", announces, /does not match its digest/],
+    ["in an index", serving(index), /does not have it/],
+    ["unless it has the manifest", serving(index, secret.manifest), null],
+  ] as const) {
+    const { host: address } = await listen(t, handler);
+    const conf = `[[registry]]\nlocation = "${address}"\ninsecure = true`;
+    const settings = new HostSettings(directoryWith(t, { "etc/containers/registries.conf": conf }), {});
+    const registry = new RegistryClient({ settings, loginFor: async () => null });
+    const store = openStore(t);
+    for (const bytes of [secret.manifest, secret.config]) await store.add(digestOf(bytes), [bytes]);
+    const host = { store, records: world.cluster(), signal: new AbortController().signal };
+    const resolver = new Resolver(host, { cache: new ImageCache(host, registry), registry });
+    const resolving = resolver.fromRegistry(parseImage(`${address}/app`), ["amd64"]);
+    if (problem) await t.rejects(resolving, problem, name);
+    else t.match(await resolving, { digest: digestOf(index) }, name);
+  }
 });
