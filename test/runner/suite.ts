@@ -1,5 +1,6 @@
 /** Runs test files side by side and prints what came of them. Shared by `npm test` and `npm run check`. */
 import { availableParallelism } from "node:os";
+import { SpareCpu } from "./cpu-time.ts";
 import { secondsOf } from "./durations.ts";
 import { type Group, groupOf } from "./groups.ts";
 import { type Failure, type FileOutcome, runTogether, type Skip } from "./test-run.ts";
@@ -13,14 +14,13 @@ interface Task {
 
 /** One more than there are CPUs, because even the busy tests wait at times. */
 export const busyProcesses = availableParallelism() + 1;
-/** Further processes, which only run tests that mostly wait. */
-const waitingProcesses = availableParallelism();
-/** Further processes at a low priority, which use the CPU time that the others leave. */
-const backgroundProcesses = availableParallelism();
 /** Several short tasks spread better over the CPUs than one long task. */
 const sharedSecondsMax = 20;
 
-/** Runs the longest tasks first, so that the short ones fill the gaps at the end. A line is printed at the end of each file. */
+/**
+ * Runs the longest tasks first, so that the short ones fill the gaps at the end. A line is printed at the end of each file. Beyond one
+ * task per CPU, a task starts only while CPU time is spare: a cluster uses CPU time for as long as it exists, so overload adds work.
+ */
 export async function runFiles(files: readonly string[]): Promise<FileOutcome[]> {
   const outcomes: FileOutcome[] = [];
   const tasks = [...Map.groupBy(files, groupOf)]
@@ -29,20 +29,25 @@ export async function runFiles(files: readonly string[]): Promise<FileOutcome[]>
   const waiting = tasks.filter(({ group }) => group.mostlyWaits);
   const background = tasks.filter(({ group }) => group.isBackground);
   const busy = tasks.filter(({ group }) => !group.mostlyWaits && !group.isBackground);
-  const work = async (next: () => Task | undefined): Promise<void> => {
-    for (let task = next(); task; task = next()) {
+  const spareCpu = new SpareCpu();
+  const work = async (queues: readonly Task[][], { needsSpareCpu = false } = {}): Promise<void> => {
+    const next = () => queues.find((queue) => queue.length > 0);
+    while (next()) {
+      if (needsSpareCpu) await spareCpu.claim(() => next() !== undefined);
+      const task = next()?.shift();
+      if (!task) return;
       await runTogether(task.files.sort(), task.group, (outcome) => {
         outcomes.push(outcome);
         console.log(line(outcome));
       });
     }
   };
+  const processes = (count: number, run: () => Promise<void>) => Array.from({ length: count }, run);
   await Promise.all([
-    ...Array.from({ length: waitingProcesses }, () => work(() => waiting.shift())),
     // The waiting tests should end first: by themselves, they would leave the CPUs idle.
-    work(() => waiting.shift() ?? busy.shift()),
-    ...Array.from({ length: busyProcesses - 1 }, () => work(() => busy.shift() ?? waiting.shift())),
-    ...Array.from({ length: backgroundProcesses }, () => work(() => background.shift())),
+    ...processes(availableParallelism(), () => work([waiting, busy])),
+    ...processes(busyProcesses, () => work([busy, waiting], { needsSpareCpu: true })),
+    ...processes(availableParallelism(), () => work([background])),
   ]);
   return outcomes;
 }
