@@ -5,15 +5,18 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-const collectEveryBytes = 4 * 2 ** 20;
-
 export class GarbageMeter {
+  readonly #collectEveryBytes: number;
   #bytes = 0;
   #collect: ((options: { type: "minor" }) => void) | undefined;
 
+  constructor(collectEveryBytes = 4 * 2 ** 20) {
+    this.#collectEveryBytes = collectEveryBytes;
+  }
+
   add(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes < collectEveryBytes) return;
+    if (this.#bytes < this.#collectEveryBytes) return;
     this.#bytes = 0;
     if (!this.#collect) setFlagsFromString("--expose-gc");
     this.#collect ??= runInNewContext("gc");

@@ -4,47 +4,81 @@ import { parseArgs } from "node:util";
 import { diskPath } from "../lab/host-script.ts";
 import { type Host, Lab, until } from "../lab/hosts.ts";
 import { configurePodman } from "../lab/podman.ts";
-import { copy, run } from "../lab/secured-hosts.ts";
+import { copy, dataDir, run } from "../lab/secured-hosts.ts";
 
 const { values } = parseArgs({ allowPositionals: true, options: { mb: { type: "string", default: "500" } } });
 const layers = [1, 2, 3, 4, 5];
 const say = (what: string, value: string): void => console.log(`${what.padEnd(64)}${value}`);
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
-const agentProcess = "/proc/$(systemctl show --value -p MainPID argosy)";
 
-console.log(`${cpus().length} CPUs, ${cpus()[0]?.model}; h1 to h3 are servers, and h4 and h5 workers\n`);
+console.log(`${cpus().length} CPUs, ${cpus()[0]?.model}; h1 to h3 are servers, and h4 and h5 workers`);
 await using lab = await Lab.up(6);
 const [hosts, h1, dev] = [lab.hosts.slice(0, 5), lab.host(1), lab.host(6)];
 const image = `${dev.ip}:5000/large:1`;
 const onAll = (script: string) => Promise.all(hosts.map((host) => run(host, script)));
 await prepare();
+const pids = await onAll("systemctl show --value -p MainPID argosy");
 
-const pullMs = await timed(() => onAll(`podman pull --quiet ${image}`));
-say("five parallel podman pulls", seconds(pullMs));
-await onAll(`podman rmi ${image}`);
-const before = await layerRequests();
-const idle = await onAll(`echo 5 >${agentProcess}/clear_refs; ${memory("VmRSS")}`);
-const deployMs = await timed(() => run(dev, "agent deploy --credentials dev.credentials pulled.yaml"));
-say(
-  "agent deploy, until five replicas are healthy",
-  `${seconds(deployMs)} (${(deployMs / pullMs).toFixed(2)} times)`,
-);
-say("downloads from the registry, of 5 layers and a configuration", `${(await layerRequests()) - before}`);
-await reportGrowth("during the deploy");
-
-await run(dev, "agent service remove --credentials dev.credentials large");
-await build("first --build");
-await reportGrowth("until the end of the first --build");
+await compare("The registry's link is unlimited");
+await run(dev, "tc qdisc add dev eth0 root tbf rate 200mbit burst 1mb latency 50ms");
+await compare("The registry's link has 200 Mbit/s");
+await run(dev, "tc qdisc del dev eth0 root");
+console.log("\nWithout a registry");
+await withUsage(() => build("first --build"));
 for (const round of [1, 2, 3]) await build(`--build with a new layer of 1 MB, run ${round}`);
 
-function memory(field: string): string {
-  return `awk '/${field}/ { print $2 }' ${agentProcess}/status`;
+async function compare(title: string): Promise<void> {
+  console.log(`\n${title}`);
+  const pullMs = await timed(() => onAll(`podman pull --quiet ${image}`));
+  say("five parallel podman pulls", seconds(pullMs));
+  await onAll(`podman rmi ${image}`);
+  const before = await layerRequests();
+  await withUsage(async () => {
+    const ms = await timed(() => run(dev, "agent deploy --credentials dev.credentials pulled.yaml"));
+    say(
+      "agent deploy, until five replicas are healthy",
+      `${seconds(ms)} (${(ms / pullMs).toFixed(2)} times)`,
+    );
+  });
+  say("downloads from the registry, of 5 layers and a configuration", `${(await layerRequests()) - before}`);
+  await run(h1, "agent image prune; agent service remove large");
+  await until("no host has the image", async () => {
+    await run(h1, "agent image prune");
+    const left = await onAll(
+      `podman images --quiet --filter reference=large; find ${dataDir}/images -size +5M`,
+    );
+    return left.join("") === "";
+  });
 }
 
-async function reportGrowth(when: string): Promise<void> {
-  const peaks = await onAll(memory("VmHWM"));
-  const growth = peaks.map((peak, at) => Math.round(((Number(peak) - Number(idle[at])) * 1024) / 1e6));
-  say(`peak memory above idle ${when}`, `${growth.join(", ")} MB`);
+/** VmRSS includes the pages of the executable that an idle agent has released, and that any work maps again. */
+async function withUsage(work: () => Promise<void>): Promise<void> {
+  const cpuBefore = cpuSeconds();
+  const samples = [];
+  const sample = () => samples.push(hosts.map((host, at) => host.read(`/proc/${pids[at]}/status`)));
+  sample();
+  using _timer = setInterval(sample, 100);
+  await work();
+  say(
+    "CPU time of the agents",
+    `${cpuSeconds()
+      .map((used, at) => (used - cpuBefore[at]).toFixed(1))
+      .join(", ")} s`,
+  );
+  for (const field of ["RssAnon", "VmRSS"]) {
+    const growth = hosts.map((_, at) => {
+      const sizes = samples.map((all) => Number.parseInt(all[at].split(`${field}:`)[1], 10));
+      return Math.round(((Math.max(...sizes) - sizes[0]) * 1024) / 1e6);
+    });
+    say(`peak growth of ${field}`, `${growth.join(", ")} MB`);
+  }
+}
+
+function cpuSeconds(): number[] {
+  return hosts.map((host, at) => {
+    const fields = host.read(`/proc/${pids[at]}/stat`).split(" ");
+    return (Number(fields[13]) + Number(fields[14])) / 100;
+  });
 }
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
@@ -119,6 +153,13 @@ async function prepare(): Promise<void> {
   await run(h1, "agent init; agent credentials create dev --role operator");
   for (const host of hosts.slice(1)) await join(host, hosts.indexOf(host) < 3 ? "server" : "worker");
   await copy(h1, dev, "dev.credentials");
+  // A host's first container starts threads and the firewall, whatever its image.
+  dev.write("/root/small/Dockerfile", "FROM scratch\nCOPY busybox /\n");
+  dev.write("/root/small/compose.yaml", compose("small", "build: .", 5));
+  await run(
+    dev,
+    "cp /bin/busybox small; agent deploy --build --credentials dev.credentials small/compose.yaml",
+  );
 }
 
 async function join(host: Host, role: string): Promise<void> {

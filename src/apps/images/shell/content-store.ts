@@ -23,7 +23,7 @@ const spaceCheckBytes = 32 * 2 ** 20;
 const leaseMs = 3_600_000;
 /** For files that the first cleanup after a start finds unused. After a reset or a restore, they may be the last copy of an image. */
 const foundMs = 7 * 24 * 3_600_000;
-export const chunkBytes = 256 * 1024;
+export const chunkBytes = 128 * 1024;
 
 /**
  * Throughout this subsystem, a chunk is valid only until the next one is requested, because its buffer is reused. A new buffer for each
@@ -60,7 +60,8 @@ export async function spaceOf(path: string): Promise<{ freeBytes: number; totalB
 export class ContentStore {
   readonly directory: string;
   readonly host: string;
-  readonly garbage = new GarbageMeter();
+  /** Node allocates each received byte twice, for the socket and for the body. */
+  readonly garbage = new GarbageMeter(2 * 2 ** 20);
   readonly #clock: Clock;
   readonly #leases = new Map<string, number>();
   readonly #holds = new Set<{ readonly image: string; readonly until: number }>();
