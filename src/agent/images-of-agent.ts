@@ -71,11 +71,7 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
       )
         void images();
     });
-  security?.onRemoval?.(async (host) => {
-    const names = loaded ? await (await server()).commands.storedOnlyOn(host) : [];
-    if (names.length === 0) return null;
-    return `${host} has the only copy of the pushed image ${names.join(", ")}; wait until agent image list shows a second copy, or pass --force`;
-  });
+  security?.onRemoval?.(async (host) => loaded && (await server()).commands.removalProblem(host));
   const workerOf = async (request: FastifyRequest): Promise<string | null> => {
     if (security?.roleOf(request) !== "worker") return null;
     // No replica is assigned to an empty ID.

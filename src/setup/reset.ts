@@ -68,6 +68,7 @@ export async function resetHost(
     );
   const membership = await membershipOf(files, local?.status ?? null);
   if (membership.type === "blocked" && !isForced) throw failure(membership.problem);
+  if (membership.type === "member" && !isForced) await assertRemovable(membership.server, files);
 
   progress.working("Removing this host from the cluster");
   // The agent keeps running after the handover, because the cluster may need its vote to remove it.
@@ -133,6 +134,16 @@ function isMemberOpen({ dataDir }: HostFiles): Promise<boolean> {
   return isListening(join(memberDirectory(dataDir), "lock"));
 }
 
+/** It must precede the handover, after which the servers no longer copy from this host. An older server checks nothing. */
+async function assertRemovable(server: string, files: HostFiles): Promise<void> {
+  await callHost(server, {
+    method: "GET",
+    path: "/self?removable",
+    tls: files.dialing(silent),
+    timeoutMs: 20_000,
+  });
+}
+
 /** False if the agent is gone or fails; the units that remain are stopped later. */
 function tryLeave(agent: LocalAgent, options: { keepsRunning: boolean }): Promise<boolean> {
   return agent.leave(options).then(
@@ -156,7 +167,7 @@ async function leaveCluster(
     try {
       await callHost(server, {
         method: "DELETE",
-        path: isForced ? "/self?force" : "/self",
+        path: "/self",
         tls: files.dialing(silent),
         timeoutMs: 20_000,
       });

@@ -396,10 +396,14 @@ test("images", { skip }, async (t) => {
     });
 
     await h3.must(`rm -r ${dataDir}/images`);
-    for (const server of [h1, h2])
-      t.match(await attempt(server, "agent machine remove h1"), {
+    for (const [server, words] of [
+      [h1, "machine remove h1"],
+      [h2, "machine remove h1"],
+      [h1, "reset"],
+    ] as const)
+      t.match(await attempt(server, `agent ${words}`), {
         code: 1,
-        stderr: /h1 has the only copy of the pushed image .*large:1/,
+        stderr: /h1 (has|may have) the only copy of the pushed image .*large:1/,
       });
     await h2.must(`umount --lazy ${dataDir}/images; systemctl restart argosy`);
     await copiesAre(large, "h1,h2");

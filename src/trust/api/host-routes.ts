@@ -73,16 +73,16 @@ export const hostRoutes = {
     route("GET /argosy/v1/self", {
       summary: "Get the calling host's record",
       ...betweenHosts,
-      async handle(request, { hosts }) {
+      async handle(request, { hosts, assertRemovable }) {
         const { name, role, joining } = await hosts.find(ownName(request), "linearizable");
+        if ("removable" in request.query) await assertRemovable(name);
         return { name, role, joined: !joining };
       },
     }),
     route("DELETE /argosy/v1/self", {
       summary: "Remove the calling host",
       ...betweenHosts,
-      async handle(request, { hosts, assertRemovable }) {
-        if (!("force" in request.query)) await assertRemovable(ownName(request));
+      async handle(request, { hosts }) {
         await hosts.remove(await hosts.find(ownName(request), "linearizable"), { mayRetry: true });
         return {};
       },

@@ -59,8 +59,8 @@ export class HostOperations implements HostRequests {
   async inventory(_: null): Promise<{ unpacked: string[]; complete: string[] }> {
     const { store, records } = this.#host;
     const complete: string[] = [];
-    for (const digest of knownImages(records.catalog).keys())
-      if ((await store.survey(digest)).isComplete) complete.push(digest);
+    for (const [digest, { pin }] of knownImages(records.catalog))
+      if (await store.hasImage(pin)) complete.push(digest);
     return { unpacked: [...(await this.#images.list()).values()], complete };
   }
 

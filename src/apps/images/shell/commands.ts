@@ -87,18 +87,22 @@ export class ImageCommands {
     return { images: images.sort((a, b) => a.names[0]!.localeCompare(b.names[0]!)), problems };
   }
 
-  /** The names of the pushed images that only this other host has. No host is asked unless this server lacks one. */
-  async storedOnlyOn(host: string): Promise<string[]> {
+  /** Why the removal of this other host could lose a pushed image, or null. No host is asked unless this server lacks one. */
+  async removalProblem(host: string): Promise<string | null> {
     const { records, store } = this.#host;
     await records.sync();
     const lacking: KnownImage[] = [];
-    for (const [digest, image] of knownImages(records.catalog))
-      if (image.pin.source === "pushed" && !(await store.survey(digest)).isComplete) lacking.push(image);
-    if (lacking.length === 0) return [];
+    for (const image of knownImages(records.catalog).values())
+      if (image.pin.source === "pushed" && !(await store.hasImage(image.pin))) lacking.push(image);
+    if (lacking.length === 0) return null;
+    if (!(await this.#host.hosts()).some(({ name, isLive }) => name === host && isLive)) return null;
     const { results } = await this.#askHosts("inventory", queryMs);
-    return lacking
-      .filter(({ pin }) => hostsWith(results, "complete", pin.digest).join() === host)
+    const hasResponded = results.some((each) => each.host === host);
+    const names = lacking
+      .filter(({ pin }) => hostsWith(results, "complete", pin.digest).join() === (hasResponded ? host : ""))
       .map(({ tags, names }) => familiarName(tags[0] ?? names[0]!));
+    if (names.length === 0) return null;
+    return `${host} ${hasResponded ? "has" : "may have"} the only copy of the pushed image ${names.join(", ")}; wait until agent image list shows a copy on another host, or pass --force`;
   }
 
   /** The versions that use the image keep it. */

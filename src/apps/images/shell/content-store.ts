@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Clock } from "../../../base/ports.ts";
 import { GarbageMeter } from "../../../host/garbage-meter.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
-import { isDigest, shortDigest } from "../../spec/image.ts";
+import { type ImagePin, isDigest, shortDigest } from "../../spec/image.ts";
 import { diskFull, fromDisk, hasCode, ImageError } from "../core/errors.ts";
 import {
   type Descriptor,
@@ -200,6 +200,20 @@ export class ContentStore {
       Promise.reject(fromDisk(this.host, error)),
     );
     if (freeBytes - bytes < Math.min(reserveBytes, totalBytes / 10)) throw diskFull(this.host);
+  }
+
+  /** A copy of a pushed index needs all its architectures, because no registry has them. A file that cannot be read counts as missing. */
+  async hasImage({ digest, source }: Pick<ImagePin, "digest" | "source">): Promise<boolean> {
+    try {
+      const root = source === "pushed" ? await this.document(digest) : null;
+      const needed =
+        root?.type === "index" ? root.entries.filter((each) => each.architecture !== null) : [{ digest }];
+      for (const each of needed) if (!(await this.survey(each.digest)).isComplete) return false;
+      return true;
+    } catch (error) {
+      if (error instanceof ImageError) return false;
+      throw error;
+    }
   }
 
   /** The stored digests that an image consists of. It is complete if one of its manifests has all its layers. */

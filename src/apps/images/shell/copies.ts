@@ -38,7 +38,8 @@ export class Copies {
   #problems = new Map<string, string>();
   /** By digest. */
   readonly #verifyAt = new Map<string, number>();
-  #restoreAt = 0;
+  /** By digest, so that an image without a backup does not delay the others. */
+  readonly #restoreAt = new Map<string, number>();
 
   constructor(host: ImageHost, modules: CopiesModules) {
     this.#host = host;
@@ -51,7 +52,8 @@ export class Copies {
     const isDiskShort = await spaceOf(store.directory).then(isShort, () => false);
     const problems = new Map<string, string>();
     const known = knownImages(records.catalog);
-    for (const digest of this.#verifyAt.keys()) if (!known.has(digest)) this.#verifyAt.delete(digest);
+    for (const times of [this.#verifyAt, this.#restoreAt])
+      for (const digest of times.keys()) if (!known.has(digest)) times.delete(digest);
     for (const [digest, image] of known) {
       try {
         if (isCopiedToServers(image, isDiskShort)) await this.#repair(image);
@@ -151,7 +153,7 @@ export class Copies {
   /** Only the leader reads the backup. The other servers then copy from it. */
   async #restore(digest: string): Promise<boolean> {
     const { store, clock, logger } = this.#host;
-    if (clock.now() < this.#restoreAt || !(await this.#host.leader())?.self) return false;
+    if (clock.now() < (this.#restoreAt.get(digest) ?? 0) || !(await this.#host.leader())?.self) return false;
     const directory = await store.temporaryPath();
     let isRestored = false;
     try {
@@ -169,14 +171,14 @@ export class Copies {
             .catch((error) => hasCode(error, "images.corrupt") || Promise.reject(error));
         await rm(path, { recursive: true });
       }
-      if (!(await store.survey(digest)).isComplete) return false;
+      if (!(await store.hasImage({ digest, source: "pushed" }))) return false;
       logger.info({ digest }, "restored an image from a backup");
       isRestored = true;
       return true;
     } catch (error) {
       throw fromDisk(store.host, error);
     } finally {
-      if (!isRestored) this.#restoreAt = clock.now() + restoreRetryMs;
+      if (!isRestored) this.#restoreAt.set(digest, clock.now() + restoreRetryMs);
       await rm(directory, { recursive: true, force: true });
     }
   }

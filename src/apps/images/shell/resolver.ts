@@ -25,6 +25,7 @@ import {
 } from "../core/manifest.ts";
 import { imagesFromElsewhere, knownImages, knownUnder, pinOfTag, pushedTag } from "../core/records.ts";
 import type { ImageCache, Origin } from "./cache.ts";
+import { mismatch } from "./content-store.ts";
 import type { Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
 import type { RegistryClient } from "./registry-client.ts";
@@ -119,9 +120,11 @@ export class Resolver {
     try {
       const { digest, bytes } = await this.#registry.resolve(name, isStored, signal);
       if (bytes) await store.add(digest, [bytes]);
-      for (const part of partsOf(await this.#cache.root(digest, { name })))
-        if (foreign.has(part.digest))
-          await this.#registry.resolve({ ...name, reference: part.digest }, isStored, signal);
+      for (const { digest: reference } of partsOf(await this.#cache.root(digest, { name }))) {
+        if (!foreign.has(reference)) continue;
+        const sent = await this.#registry.resolve({ ...name, reference }, isStored, signal);
+        if (sent.digest !== reference) throw mismatch(reference);
+      }
       return {
         digest,
         source: "registry",

@@ -2,6 +2,7 @@
 import { shortDurationText } from "../../../base/duration.ts";
 import { problemOf, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
+import { pullProgress } from "./pull.ts";
 import type { ServiceState, Version } from "./records.ts";
 import { trialUnit } from "./template.ts";
 
@@ -68,8 +69,10 @@ function reasonInRollout(plan: Plan, version: Version, replica: Replica): string
 function reasonOutsideRollout(plan: Plan, version: Version, replica: Replica): string | null {
   const { name, health, report } = replica;
   const { moves } = plan.state;
-  const hasLasted = (ms: number): boolean =>
-    plan.hasLasted(`failing ${name}`, `${health} ${moves} ${report?.pulledBytes}`, ms);
+  const hasLasted = (ms: number): boolean => {
+    const pulled = plan.highest("pulled", name, pullProgress([replica], version));
+    return plan.hasLasted(`failing ${name}`, `${health} ${moves} ${pulled}`, ms);
+  };
   if (health === "unhealthy" && report!.restarts! >= restartsBeforeMove) {
     const backoffMs = Math.min(moveBackoffMs.max, moveBackoffMs.first * 2 ** moves);
     return hasLasted(backoffMs) ? `still unhealthy after ${report!.restarts} restarts` : null;

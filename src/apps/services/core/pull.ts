@@ -4,7 +4,7 @@
  */
 import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
 import { architectureIn, imagesFeature } from "../../spec/image.ts";
-import { hostName, problemOf } from "./observe.ts";
+import { hostName, problemOf, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Version } from "./records.ts";
 import { needsOf, stopsFirst } from "./template.ts";
@@ -58,10 +58,10 @@ function isImageFeature(feature: string): boolean {
  * Grows while a replica or a pull unit receives its image, so that a deadline can start again. It counts thousandths of the image, so
  * neither a trickle nor a false report extends a deadline for ever. Another architecture's image may be larger than the recorded size.
  */
-export function pullProgress({ replicas, pulls }: Plan, { image }: Version): number {
+export function pullProgress(units: readonly Replica[], { image }: Version): number {
   if (!image?.size) return 0;
   const thousandths = (bytes = 0): number => Math.floor(1000 * Math.min(bytes / image.size, 2));
-  return [...replicas, ...pulls].reduce((sum, { report }) => sum + thousandths(report?.pulledBytes), 0);
+  return units.reduce((sum, { report }) => sum + thousandths(report?.pulledBytes), 0);
 }
 
 /** The hosts with a healthy replica of another image, if they can take a unit and run podman. */

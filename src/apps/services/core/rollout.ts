@@ -142,7 +142,7 @@ function isPastDeadline(plan: Plan, version: Version): boolean {
   const step = `${rollout.id} ${rollout.phase} ${nextSerial}`;
   return plan.hasLasted(
     "rollout",
-    `${step} ${plan.highest("pulled", step, pullProgress(plan, version))}`,
+    `${step} ${plan.highest("pulled", step, pullProgress([...plan.replicas, ...plan.pulls], version))}`,
     version.spec.rollout.deadlineMs,
   );
 }

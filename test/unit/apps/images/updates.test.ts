@@ -119,11 +119,16 @@ test("a registry cannot claim another repository's image by its digest", async (
   await world.call("pinImage", "web", 1, pinOf(secret.digest, { source: "pushed" }));
   await world.pass();
   const index = indexOf([secret.manifest, "linux/amd64"]);
+  const signed = (request, response) =>
+    request.url.includes("sha256")
+      ? response.writeHead(200, { "content-type": "prettyjws" }).end("{}")
+      : response.end(index);
   const announces = (_, response) =>
     response.writeHead(200, { "docker-content-digest": secret.digest }).end("{}");
   for (const [name, handler, problem] of [
     ["as its tag", announces, /does not match its digest/],
     ["in an index", serving(index), /does not have it/],
+    ["as a signed manifest", signed, /does not match its digest/],
     ["unless it has the manifest", serving(index, secret.manifest), null],
   ] as const) {
     const { host: address } = await listen(t, handler);
