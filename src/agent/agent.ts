@@ -122,6 +122,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     {
       ...{ kv, server, security, memory, units, dns, balancer },
       backups: apps.backups,
+      images: apps.images,
       pass: storePass,
       probe: (urls) => probeServer(urls, servers),
       network: network.current,

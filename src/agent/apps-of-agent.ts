@@ -62,6 +62,7 @@ export interface AppsOfAgent {
   readonly dns: DnsOfAgent;
   readonly balancer: BalancerOfAgent;
   readonly backups: BackupsOfAgent;
+  readonly images: ImagesOfAgent;
   readonly routes: readonly FastifyPluginAsync[];
   /** Call it once, when the network has started. */
   useOverlay(attacher: OverlayAttacher | null, network: NetworkModule): void;
@@ -155,6 +156,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     dns,
     balancer,
     backups,
+    images,
     routes: [
       ...units.routes,
       serveRoutes(serviceRoutes, { leader: services, events }),

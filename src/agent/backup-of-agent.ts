@@ -10,7 +10,7 @@ import type { BackupHost, HostBackups } from "../apps/backup/host/host-backups.t
 import type { BackupModules } from "../apps/backup/shell/leader.ts";
 import type { BackupOperations } from "../apps/backup/shell/operations.ts";
 import type { RepositoryModules } from "../apps/backup/shell/repository.ts";
-import type { FindBackup } from "../apps/images/shell/copies.ts";
+import type { FindBackup } from "../apps/images/shell/restores.ts";
 import { embeddedOptions, replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
 import type { Secrets } from "../apps/secrets/shell/store.ts";
 import { Catalog } from "../apps/services/core/catalog.ts";

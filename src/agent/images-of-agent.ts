@@ -46,6 +46,8 @@ export interface ImagesOfAgent {
   /** These two reject with ServiceError on a worker. */
   readonly lookUp: ImageServer["resolver"]["lookUp"];
   readonly backUp: ImageServer["copies"]["backUp"];
+  /** For `agent status`. */
+  problems(): Promise<string[]>;
   readonly routes: readonly FastifyPluginAsync[];
 }
 
@@ -87,6 +89,7 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
   return {
     images,
     routes,
+    problems: async () => (await loaded)?.server?.copies.problems() ?? [],
     async lookUp(image, pull) {
       // A name that only a host's own podman has needs none of the code.
       if (!loaded && image.startsWith("localhost/")) return { type: "hosts", problem: null };

@@ -17,6 +17,7 @@ import { statusOfKvError } from "../store/wire/status.ts";
 import type { Security } from "../trust/security.ts";
 import type { BalancerReport } from "../units/core/report.ts";
 import type { BackupsOfAgent } from "./backup-of-agent.ts";
+import type { ImagesOfAgent } from "./images-of-agent.ts";
 import { plainHosts } from "./plain-hosts.ts";
 import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./status-document.ts";
 import type { UnitsOfAgent, UnitsStatus } from "./units-of-agent.ts";
@@ -41,6 +42,7 @@ type Probe = (clientUrls: readonly string[]) => Promise<boolean | null>;
 type UnitsPart = Omit<UnitsStatus, "problem"> & Pick<AgentStatus, "unavailable">;
 
 const backupProblemsMax = 5;
+const imageProblemsMax = 5;
 
 const unitsUnavailable: UnitsPart = {
   machines: [],
@@ -61,6 +63,7 @@ export class StatusGatherer implements StatusSource {
   readonly #units: UnitsOfAgent | null;
   readonly #network: () => NetworkModule | null;
   readonly #dns: { readonly problem: string | null } | undefined;
+  readonly #images: Pick<ImagesOfAgent, "problems"> | undefined;
   readonly #backups: Pick<BackupsOfAgent, "status"> | undefined;
   readonly #balancer: { readonly report: BalancerReport | undefined } | undefined;
 
@@ -77,6 +80,7 @@ export class StatusGatherer implements StatusSource {
       units: UnitsOfAgent | null;
       network: () => NetworkModule | null;
       dns?: { readonly problem: string | null };
+      images?: Pick<ImagesOfAgent, "problems">;
       backups?: Pick<BackupsOfAgent, "status">;
       balancer?: { readonly report: BalancerReport | undefined };
     },
@@ -92,6 +96,7 @@ export class StatusGatherer implements StatusSource {
     this.#units = modules.units;
     this.#network = modules.network;
     this.#dns = modules.dns;
+    this.#images = modules.images;
     this.#backups = modules.backups;
     this.#balancer = modules.balancer;
   }
@@ -126,6 +131,8 @@ export class StatusGatherer implements StatusSource {
         problem: `port ${port} is not published on this host because another program listens on it`,
         advice: "",
       });
+    const uncopied = (await this.#images?.problems()) ?? [];
+    problems.push(...uncopied.slice(0, imageProblemsMax).map(problemOfText));
     const failed = (await this.#backups?.status())?.problems ?? [];
     problems.push(...failed.slice(0, backupProblemsMax).map(problemOfText));
     if (failed.length > backupProblemsMax)

@@ -208,6 +208,17 @@ test("images", { skip }, async (t) => {
     t.equal((await history("app")).length, 1, "no rollout has started");
   });
 
+  steps.add("a damaged layer fails the rollout with that cause", { needs: [deployed] }, async (t) => {
+    const image = `${registryName}/app:damaged`;
+    const pathOf = (digest: string) =>
+      `/root/registry/data/docker/registry/v2/blobs/sha256/${hex(digest).slice(0, 2)}/${hex(digest)}/data`;
+    const layer = JSON.parse(dev.read(pathOf(await registry.publish(image, "damaged")))).layers.at(-1);
+    dev.write(pathOf(layer.digest), "x".repeat(layer.size));
+    t.match(await deploy("twin", serviceFile(image, on(h3))), { code: 1, stdout: "rolled back" });
+    t.match((await status("twin")).rollout.failure.reason, "does not match its digest");
+    t.same(await served("twin"), ["h3 one"]);
+  });
+
   const site = `${registryName}/site:1`;
   steps.add("a version is an exact image", { needs: [loggedIn] }, async (t) => {
     const old = await registry.publish(site, "old");
@@ -370,6 +381,11 @@ test("images", { skip }, async (t) => {
     t.same(await served("direct"), ["h3 direct"]);
   });
 
+  // The worker may get a copy too, while a server is down.
+  const serversStore = (digest: string) =>
+    until(`the servers store ${digest}`, async () =>
+      (await imageOf(digest))?.copies.join().startsWith("h1,h2"),
+    );
   let large = "";
   const filled = steps.add("a full disk, and the only copy", { needs: [built] }, async (t) => {
     const push = (server: Host) =>
@@ -395,7 +411,7 @@ test("images", { skip }, async (t) => {
       return found?.copies.join() === "h1,h3" && found.digest;
     });
 
-    await h3.must(`rm -r ${dataDir}/images`);
+    await h3.must(`mount -t tmpfs -o size=5m none ${dataDir}/images`);
     for (const [server, words] of [
       [h1, "machine remove h1"],
       [h2, "machine remove h1"],
@@ -405,8 +421,9 @@ test("images", { skip }, async (t) => {
         code: 1,
         stderr: /h1 (has|may have) the only copy of the pushed image .*large:1/,
       });
+    await h3.must(`umount --lazy ${dataDir}/images; rm -r ${dataDir}/images`);
     await h2.must(`umount --lazy ${dataDir}/images; systemctl restart argosy`);
-    await copiesAre(large, "h1,h2");
+    await serversStore(large);
   });
 
   steps.add("a pull goes on when its source dies", { needs: [filled] }, async (t) => {
@@ -429,7 +446,7 @@ test("images", { skip }, async (t) => {
       (await localImages(h3)).includes(`argosy.invalid/large:${hex(large)}`),
     );
     await source.must("systemctl start argosy");
-    await copiesAre(large, "h1,h2");
+    await serversStore(large);
     t.same(await served("large"), ["h3 large"]);
     await agent("service remove large");
   });

@@ -37,7 +37,7 @@ export const handleList: Handler = async (given, terminal) => {
         services.filter((name) => !running.includes(name)).join(",") || null,
     }),
   );
-  terminal.complain(...list.problems.map((problem) => `warning: ${problem}`));
+  for (const problem of list.problems) terminal.complain(`warning: ${problem}`);
   return 0;
 };
 
@@ -65,6 +65,6 @@ export const handlePrune: Handler = async (given, terminal) => {
       ),
   ];
   show(given, terminal, result, () => lines.join("") || "Nothing to remove.\n");
-  terminal.complain(...result.problems.map((problem) => `warning: ${problem}`));
+  for (const problem of result.problems) terminal.complain(`warning: ${problem}`);
   return 0;
 };

@@ -50,7 +50,7 @@ export const handleInit: Handler = async (given, terminal) => {
 };
 
 const restoreHint =
-  "The volumes are not restored yet. Join the other hosts, then run agent volume restore --all.\n\n";
+  "The volumes are not restored yet. Join the other hosts, then run agent volume restore --all, with the same --at if you gave one.\n\n";
 
 async function backupSource(repository: string, given: Arguments, terminal: Terminal): Promise<BackupSource> {
   const at = atOf(given) ?? null;

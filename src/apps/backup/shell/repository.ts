@@ -4,7 +4,7 @@ import { PassThrough, type Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { utf8 } from "../../../base/bytes.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import type { ImageBackup } from "../../images/shell/copies.ts";
+import type { ImageBackup } from "../../images/shell/restores.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";

@@ -83,7 +83,8 @@ export class Puller implements PinnedImages {
     if (signal.aborted) leave();
     signal.addEventListener("abort", leave);
     const failure = await pull.result.finally(() => signal.removeEventListener("abort", leave));
-    return failure && { ...failure, problem: `failed to pull image ${image}: ${failure.problem}` };
+    // The leader would take text after a colon for podman's output, and remove it.
+    return failure && { ...failure, problem: `failed to pull image ${image} (${failure.problem})` };
   }
 
   #start(wanted: Wanted): Pull {

@@ -20,6 +20,7 @@ import { Download } from "./download.ts";
 import type { PartRequest, Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
 import type { RegistryClient } from "./registry-client.ts";
+import type { Restores } from "./restores.ts";
 import type { Source } from "./transfer.ts";
 
 /** Where content comes from if no server has it. */
@@ -28,6 +29,8 @@ export interface Origin {
   readonly name: ImageName | null;
   /** Lets the leader fetch the content. Without it, this server asks the registry itself. */
   readonly version?: Pick<PartRequest, "service" | "version"> | undefined;
+  /** The digest of the pushed image to restore from a backup. */
+  readonly restorable?: string;
 }
 
 export interface Content {
@@ -48,12 +51,14 @@ async function awaitStored(content: Content, signal: AbortSignal): Promise<void>
 export class ImageCache {
   readonly #host: ImageHost;
   readonly #registry: RegistryClient;
+  readonly #restores: Restores;
   readonly #downloads = new Map<string, Download>();
   readonly #roots = new Map<string, Promise<ImageDocument>>();
 
-  constructor(host: ImageHost, registry: RegistryClient) {
+  constructor(host: ImageHost, registry: RegistryClient, restores: Restores) {
     this.#host = host;
     this.#registry = registry;
+    this.#restores = restores;
   }
 
   /** A part of a version's image, for a host. `machine` restricts the caller to its own replicas. */
@@ -67,7 +72,10 @@ export class ImageCache {
     const denied = new ImageError("images.denied", "it is not the image of a replica on the calling host");
     if (!image || !spec?.container || (machine !== null && !mayFetch(machine, request, catalog)))
       throw denied;
-    const origin = originOf(image, spec.container.image, isRelayed ? undefined : { service, version });
+    const origin = {
+      ...originOf(image, spec.container.image, isRelayed ? undefined : { service, version }),
+      ...(image.source === "pushed" && { restorable: image.digest }),
+    };
     let parent = await this.root(image.digest, origin);
     if (digest === image.digest)
       return this.content({ digest, size: (await this.#host.store.sizeOf(digest)) ?? 0 }, origin);
@@ -93,7 +101,7 @@ export class ImageCache {
 
   /** The index or manifest that a pin names. Its size is not known in advance. */
   root(digest: string, origin: Origin): Promise<ImageDocument> {
-    const key = `${digest} ${origin.version !== undefined}`;
+    const key = `${digest} ${origin.version !== undefined} ${origin.restorable}`;
     const loading =
       this.#roots.get(key) ?? this.#loadRoot(digest, origin).finally(() => this.#roots.delete(key));
     this.#roots.set(key, loading);
@@ -169,7 +177,7 @@ export class ImageCache {
 
   async *#sources(
     digest: string,
-    { name, version }: Origin,
+    { name, version, restorable }: Origin,
     manifest: string | undefined,
   ): AsyncGenerator<Source> {
     const { peers, machineId, records, store } = this.#host;
@@ -180,10 +188,11 @@ export class ImageCache {
     // Workers hold copies only of pushed images.
     for (const group of name ? [servers] : [servers, others.filter(({ isServer }) => !isServer)])
       for (const peer of await this.#holders(group, digest)) yield peers.storedContent(peer, digest);
+    if (restorable) await this.#restores.restore(restorable);
     // Another download may have ended since this one was requested.
     if ((await store.sizeOf(digest)) !== null)
       yield async (offset) => ({ offset, chunks: store.read(digest, offset) });
-    if (!name) return;
+    if (!name && !version) return;
     const located = await this.#host.leader();
     const leader = version && servers.find(({ url }) => url === located?.url);
     const outcome = { isFinal: false };
@@ -209,7 +218,7 @@ export class ImageCache {
               ? new ImageError("images.unreachable", (error as Error).message)
               : error;
           });
-    if (!outcome.isFinal)
+    if (name && !outcome.isFinal)
       yield* this.#registry.sources({ ...name, reference: digest }, manifest ? "blobs" : "manifests");
   }
 

@@ -81,7 +81,9 @@ export class ImageCommands {
       const subject = `${names[0]} (${shortDigest(digest)})`;
       if (source !== "pushed") continue;
       if (copies.length === 0)
-        problems.push(`no reachable host stores ${subject}; start the hosts that are down, or push it again`);
+        problems.push(
+          `no reachable host stores ${subject}, so a deploy or rollback needs a backup of it; start the hosts that are down, or push it again`,
+        );
       else if (copies.length < Math.min(2, hostCount)) problems.push(`only ${copies[0]} stores ${subject}`);
     }
     return { images: images.sort((a, b) => a.names[0]!.localeCompare(b.names[0]!)), problems };

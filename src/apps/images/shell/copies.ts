@@ -1,33 +1,23 @@
-/** Keeps the copies of images on the servers, and puts pushed images into backups and back. */
-import { createReadStream } from "node:fs";
-import { link, mkdir, readdir, rm } from "node:fs/promises";
+/** Keeps the copies of images on the servers, and puts pushed images into backups. */
+import { link, mkdir, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { AgentError } from "../../../base/errors.ts";
-import { isDigest } from "../../spec/image.ts";
+import { familiarName } from "../../spec/image.ts";
 import { fromDisk, hasCode } from "../core/errors.ts";
 import { isCopiedToServers, isShort, type KnownImage, knownImages } from "../core/records.ts";
 import { type ImageCache, originOf } from "./cache.ts";
-import { chunkBytes, spaceOf } from "./content-store.ts";
+import { spaceOf } from "./content-store.ts";
 import type { ImageHost } from "./ports.ts";
 import type { Pushes } from "./pushes.ts";
 import { clusterArchitectures } from "./resolver.ts";
-
-export interface ImageBackup {
-  /** Of all its images. */
-  readonly bytes: number;
-  /** Writes its files as `images/HEX`. */
-  restore(directory: string): Promise<void>;
-}
-
-export type FindBackup = (digest: string) => Promise<ImageBackup | undefined>;
+import type { Restores } from "./restores.ts";
 
 interface CopiesModules {
   readonly cache: ImageCache;
   readonly pushes: Pushes;
-  readonly findBackup: FindBackup;
+  readonly restores: Restores;
 }
 
-const restoreRetryMs = 60_000;
 /** A pushed image exists nowhere else, so damage must be found while another host still has a good copy. */
 const verifyMs = 24 * 3_600_000;
 
@@ -38,12 +28,20 @@ export class Copies {
   #problems = new Map<string, string>();
   /** By digest. */
   readonly #verifyAt = new Map<string, number>();
-  /** By digest, so that an image without a backup does not delay the others. */
-  readonly #restoreAt = new Map<string, number>();
 
   constructor(host: ImageHost, modules: CopiesModules) {
     this.#host = host;
     this.#modules = modules;
+  }
+
+  /** For `agent status`: the pushed images of running versions that the last repair could not copy. */
+  problems(): string[] {
+    if (this.#problems.size === 0) return [];
+    return [...knownImages(this.#host.records.catalog)].flatMap(([digest, { pin, names, running }]) =>
+      this.#problems.has(digest) && pin.source === "pushed" && running.length > 0
+        ? `the pushed image ${familiarName(names[0]!)} lacks a copy: ${this.#problems.get(digest)}`
+        : [],
+    );
   }
 
   /** Fetches what this server lacks. False if something is still missing. */
@@ -52,8 +50,7 @@ export class Copies {
     const isDiskShort = await spaceOf(store.directory).then(isShort, () => false);
     const problems = new Map<string, string>();
     const known = knownImages(records.catalog);
-    for (const times of [this.#verifyAt, this.#restoreAt])
-      for (const digest of times.keys()) if (!known.has(digest)) times.delete(digest);
+    for (const digest of this.#verifyAt.keys()) if (!known.has(digest)) this.#verifyAt.delete(digest);
     for (const [digest, image] of known) {
       try {
         if (isCopiedToServers(image, isDiskShort)) await this.#repair(image);
@@ -116,7 +113,7 @@ export class Copies {
   }
 
   async #repair({ pin, names, services, running }: KnownImage): Promise<void> {
-    const { cache, pushes } = this.#modules;
+    const { cache, pushes, restores } = this.#modules;
     const { records, machineId, clock } = this.#host;
     const hosts = await this.#host.hosts();
     if (pin.source === "registry") {
@@ -140,7 +137,7 @@ export class Copies {
     ).then(
       () => false,
       async (error: unknown) => {
-        if (hasCode(error, "images.missing") && running.length > 0 && (await this.#restore(pin.digest)))
+        if (hasCode(error, "images.missing") && running.length > 0 && (await restores.restore(pin.digest)))
           return true;
         throw error;
       },
@@ -148,38 +145,5 @@ export class Copies {
     // The other servers would find a restored image only at their next attempt.
     if (isRestored || !hosts.some(({ id, isServer, isLive }) => isServer && isLive && id !== machineId))
       await pushes.copyElsewhere(pin.digest, hosts);
-  }
-
-  /** Only the leader reads the backup. The other servers then copy from it. */
-  async #restore(digest: string): Promise<boolean> {
-    const { store, clock, logger } = this.#host;
-    if (clock.now() < (this.#restoreAt.get(digest) ?? 0) || !(await this.#host.leader())?.self) return false;
-    const directory = await store.temporaryPath();
-    let isRestored = false;
-    try {
-      const backup = await this.#modules.findBackup(digest);
-      if (!backup) return false;
-      await store.assertSpace(backup.bytes);
-      await mkdir(directory);
-      await backup.restore(directory);
-      for (const name of await readdir(join(directory, "images"))) {
-        const [part, path] = [`sha256:${name}`, join(directory, "images", name)];
-        // A damaged file may belong to another image of this backup.
-        if (isDigest(part) && (await store.sizeOf(part)) === null)
-          await store
-            .add(part, createReadStream(path, { highWaterMark: chunkBytes }))
-            .catch((error) => hasCode(error, "images.corrupt") || Promise.reject(error));
-        await rm(path, { recursive: true });
-      }
-      if (!(await store.hasImage({ digest, source: "pushed" }))) return false;
-      logger.info({ digest }, "restored an image from a backup");
-      isRestored = true;
-      return true;
-    } catch (error) {
-      throw fromDisk(store.host, error);
-    } finally {
-      if (!isRestored) this.#restoreAt.set(digest, clock.now() + restoreRetryMs);
-      await rm(directory, { recursive: true, force: true });
-    }
   }
 }

@@ -8,13 +8,14 @@ import { HostOperations } from "../host/operations.ts";
 import { Puller } from "../host/puller.ts";
 import { ImageCache } from "./cache.ts";
 import { ImageCommands } from "./commands.ts";
-import { Copies, type FindBackup } from "./copies.ts";
+import { Copies } from "./copies.ts";
 import { Distribution } from "./distribution.ts";
 import { type InternalSecrets, Logins } from "./logins.ts";
 import type { ImageHost } from "./ports.ts";
 import { Pushes } from "./pushes.ts";
 import { RegistryClient } from "./registry-client.ts";
 import { Resolver } from "./resolver.ts";
+import { type FindBackup, Restores } from "./restores.ts";
 import { Updates } from "./updates.ts";
 
 export interface ServerModules {
@@ -86,14 +87,15 @@ function openServer(host: ImageHost, { secrets, services, findBackup }: ServerMo
     settings: host.settings,
     loginFor: (endpoint) => logins.find(endpoint),
   });
-  const cache = new ImageCache(host, registry);
+  const restores = new Restores(host, findBackup);
+  const cache = new ImageCache(host, registry, restores);
   const resolver = new Resolver(host, { cache, registry });
   const pushes = new Pushes(host, { cache, resolver });
   return {
     ...{ cache, resolver },
     commands: new ImageCommands(host, { logins, registry }),
     distribution: new Distribution(host.store, pushes),
-    copies: new Copies(host, { cache, pushes, findBackup }),
+    copies: new Copies(host, { cache, pushes, restores }),
     updates: new Updates(host, { resolver, cache, services }),
   };
 }

@@ -4,8 +4,9 @@ import { test } from "tap";
 import { ImageError } from "../../../../src/apps/images/core/errors.ts";
 import { ImageCache } from "../../../../src/apps/images/shell/cache.ts";
 import { ImageCommands } from "../../../../src/apps/images/shell/commands.ts";
-import { digestOf } from "../../../../src/apps/images/shell/content-store.ts";
+import { digestOf, readDocument } from "../../../../src/apps/images/shell/content-store.ts";
 import { Copies } from "../../../../src/apps/images/shell/copies.ts";
+import { Restores } from "../../../../src/apps/images/shell/restores.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { HandClock } from "../../../support/hand-clock.ts";
 import { indexOf, openStore, sampleImage } from "./mock-registry.ts";
@@ -34,25 +35,45 @@ function recordsOf(...digests: string[]) {
   return { catalog, sync: async () => {} };
 }
 
+/** It stores nothing, and only the second image has a backup. */
+function leaderWithBackup(t, bytes = 1) {
+  const host = {
+    ...{ store: openStore(t), records: recordsOf(first.digest, second.digest), clock: new HandClock() },
+    ...{ logger: silent, hosts: async () => [], leader: async () => ({ self: true }) },
+  };
+  const restore = async (directory) => {
+    mkdirSync(`${directory}/images`);
+    for (const file of filesOf(second))
+      writeFileSync(`${directory}/images/${digestOf(file).split(":")[1]}`, file);
+  };
+  const restores = new Restores(host, async (digest) =>
+    digest === second.digest ? { bytes, restore } : undefined,
+  );
+  return { host, restores };
+}
+
+test("a pull waits for the restore of its image", async (t) => {
+  const { host, restores } = leaderWithBackup(t);
+  const cache = new ImageCache(host, null, restores);
+  const pull = ({ digest, layer }) =>
+    cache.part({ service: digest, version: 1, digest: digestOf(layer) }, { machine: null, isRelayed: true });
+  await t.rejects(pull(first), /no reachable host has it/);
+  t.ok((await readDocument((await pull(second)).read(0))).equals(second.layer));
+});
+
 test("an image is restored although another has no backup, but only if it fits on the disk", async (t) => {
   for (const [bytes, isRestored] of [
     [1, true],
     [2 ** 60, false],
   ]) {
-    const host = {
-      ...{ store: openStore(t), records: recordsOf(first.digest, second.digest), clock: new HandClock() },
-      ...{ logger: silent, hosts: async () => [], leader: async () => ({ self: true }) },
-    };
-    const restore = async (directory) => {
-      mkdirSync(`${directory}/images`);
-      for (const file of filesOf(second))
-        writeFileSync(`${directory}/images/${digestOf(file).split(":")[1]}`, file);
-    };
-    await new Copies(host, {
-      cache: new ImageCache(host, null),
+    const { host, restores } = leaderWithBackup(t, bytes);
+    const copies = new Copies(host, {
+      cache: new ImageCache(host, null, restores),
       pushes: { copyElsewhere: async () => {} },
-      findBackup: async (digest) => (digest === second.digest ? { bytes, restore } : undefined),
-    }).repair();
+      restores,
+    });
+    await copies.repair();
+    t.equal(copies.problems().length, isRestored ? 1 : 2);
     t.equal((await host.store.survey(second.digest)).isComplete, isRestored);
   }
 });
