@@ -4,6 +4,7 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import { balancerRoutes } from "../apps/balancer/routes.ts";
 import { BalancerOfAgent } from "../apps/balancer/shell/open.ts";
 import { DnsOfAgent } from "../apps/dns/shell/open.ts";
+import { IsolationOfAgent } from "../apps/isolation/shell/open.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import type { LogStreams } from "../apps/logs/shell/streams.ts";
 import type { PinnedImages } from "../apps/replicas/host/replica-host.ts";
@@ -97,13 +98,22 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   const pinnedImages = async (): Promise<PinnedImages> => (await images.images()).puller;
   const lookUpImage = server ? (image: string, pull?: PullPolicy) => images.lookUp(image, pull) : undefined;
   const services = openServices(config, { ...shell, server, secrets, volumeHosts: hosts, lookUpImage });
+  const isolation = new IsolationOfAgent({ clock, logger: logger.child({ module: "isolation" }) });
   const checks = { passed: 0, failed: 0 };
   workloadMetrics(metrics.registry, { cluster: () => services.cluster, checks, dns, clock });
   const units = await openUnits(
     config,
     { machineId, memberId: server ? hex(server.identity.memberId) : "" },
     {
-      ...{ ...shell, fetchSecrets, dns, checks, images: pinnedImages, left: modules.left },
+      ...{
+        ...shell,
+        fetchSecrets,
+        dns,
+        admission: isolation,
+        checks,
+        images: pinnedImages,
+        left: modules.left,
+      },
       findHost: security && server ? await openHostIdentities(config, shell) : undefined,
       startController: (context) => services.startController(context),
     },
@@ -114,6 +124,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     { directory, units: units.module, clock, logger: logger.child({ module: "balancer" }) },
   );
   scope.defer(() => balancer.close());
+  scope.defer(() => isolation.close());
   scope.defer(() => dns.close());
   const events = new EventFeed(units.module.view, clock);
   const streams = lazyLogStreams(
@@ -170,6 +181,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       serveRoutes(logRoutes, { streams }),
     ],
     useOverlay(attacher, network) {
+      if (attacher) isolation.useOverlay({ attacher, directory, network });
       units.useOverlay(attacher);
       balancer.useOverlay(attacher);
       dns.useOverlay({ attacher, directory, network, units: units.module, balancer });

@@ -5,7 +5,7 @@ import { LogFilesReader } from "../apps/logs/shell/log-files.ts";
 import type { OpenLogReader } from "../apps/logs/shell/ports.ts";
 import { LogStreams, type LogStreamsModules } from "../apps/logs/shell/streams.ts";
 import { embeddedOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
-import { recordKeys } from "../apps/services/core/records.ts";
+import { serviceNames } from "../apps/services/core/catalog.ts";
 import { AgentError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
@@ -38,7 +38,7 @@ export async function openLogStreams(config: LogsConfig, modules: LogsModules): 
     openReader: await readerOf(config, { loadedUnits, clock }),
     hosts: () => hostsOf(config, modules),
     hasUnit: (name) => view.reached(1).then(() => view.registry.units.has(name)),
-    hasService: (name) => view.reached(1).then(() => view.registry.records.has(recordKeys.state(name))),
+    services: () => view.reached(1).then(() => serviceNames(view.registry)),
   });
 }
 

@@ -16,7 +16,7 @@ import {
   usesSystemd,
 } from "../apps/replicas/host/open-driver.ts";
 import { ReplicaDriver } from "../apps/replicas/host/replica-driver.ts";
-import type { CheckCounts, ClusterDns, PinnedImages } from "../apps/replicas/host/replica-host.ts";
+import type { Admission, CheckCounts, ClusterDns, PinnedImages } from "../apps/replicas/host/replica-host.ts";
 import {
   goalOf,
   isState,
@@ -91,6 +91,7 @@ export async function openUnits(
     /** Fetches the secrets of a replica on this host, by name. */
     fetchSecrets?: (unit: string) => Promise<ReadonlyMap<string, Uint8Array>>;
     images?: () => Promise<PinnedImages>;
+    admission?: Admission;
     dns?: ClusterDns;
     checks?: CheckCounts;
     kv: KvClient;
@@ -108,7 +109,7 @@ export async function openUnits(
 ): Promise<UnitsOfAgent> {
   const { scope, clock } = modules;
   const logger = modules.logger.child({ module: "units" });
-  const { fetchSecrets, images, dns, checks } = modules;
+  const { fetchSecrets, images, dns, admission, checks } = modules;
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
   const replicas = replicaOptions(config.dataDir, (await usesSystemd(config)) ? "systemd" : "embedded");
   const local = new LocalReplicas();
@@ -127,6 +128,7 @@ export async function openUnits(
     overlay: overlay.promise,
     ...(fetchSecrets && { fetchSecrets }),
     ...(images && { images }),
+    ...(admission && { admission }),
     ...(dns && { dns }),
     ...(checks && { checks }),
   };

@@ -18,6 +18,7 @@ import { machine } from "./machine/index.ts";
 import { member } from "./member/index.ts";
 import { net } from "./net/index.ts";
 import { parse } from "./parse.ts";
+import { project } from "./project/index.ts";
 import { gateway, grpcProxy } from "./proxy/index.ts";
 import { run } from "./run/index.ts";
 import { secret } from "./secret/index.ts";
@@ -47,6 +48,7 @@ const commands: readonly Command[] = [
   snapshot,
   backup,
   logs,
+  project,
   secret,
   image,
   registry,

@@ -10,7 +10,7 @@ import type { Terminal } from "./terminal.ts";
 export type Handler = (given: Arguments, terminal: Terminal) => Promise<number>;
 
 /** With `noVariable`, it is not read from the environment. */
-export type Option = Options & { readonly noVariable?: boolean };
+export type Option = Options & { readonly noVariable?: boolean; readonly isRepeatable?: boolean };
 
 interface CommandCommon {
   readonly name: string;

@@ -10,7 +10,7 @@ import { fromEnvironment, variableOf } from "./environment.ts";
 import { type CliError, usageError } from "./errors.ts";
 import { helpPage } from "./help-page.ts";
 import { meant } from "./nearest.ts";
-import { withRepeatsJoined } from "./repeats.ts";
+import { allValues, withRepeatsJoined } from "./repeats.ts";
 import { withPlainSwitches } from "./switches.ts";
 
 /** What a command line asks for. */
@@ -88,6 +88,12 @@ export async function parse(
   }
   if (isAgent && "options" in chosen.command) refuseSingleDash(words, chosen.command.options, chosen.path);
   if (problem) throw problem;
+  for (const [flag, { isRepeatable, alias = [] }] of "options" in chosen.command
+    ? Object.entries(chosen.command.options)
+    : []) {
+    const values = isRepeatable ? allValues(words, [flag, alias].flat()) : [];
+    if (values.length > 0) chosen.values[flag] = values;
+  }
   return choose(root.name, chosen);
 }
 

@@ -6,6 +6,15 @@ const repeatable: ReadonlySet<string> = new Set(
   Object.entries(flagTable).flatMap(([name, [, , details]]) => (details?.repeatable ? [name] : [])),
 );
 
+/** Every value of an option with `isRepeatable`, as `--file a`, `--file=a` or `-f a`. */
+export function allValues(words: readonly string[], names: readonly string[]): string[] {
+  const flags = words.slice(0, words.includes("--") ? words.indexOf("--") : undefined);
+  return flags.flatMap((word, at) => {
+    const [, long, short, inline] = /^(?:--([^=]+)|-[a-z]*([a-z]))(?:=(.*))?$/s.exec(word) ?? [];
+    return names.includes(long ?? short ?? "") ? (inline ?? flags[at + 1] ?? []) : [];
+  });
+}
+
 /** The line with `--iface a --iface b` as `--iface=a b`, where the first one stood. */
 export function withRepeatsJoined(words: readonly string[]): string[] {
   const joined: string[] = [];

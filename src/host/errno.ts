@@ -12,6 +12,7 @@ export const errno = {
   ENODEV: 19,
   EINVAL: 22,
   EOPNOTSUPP: 95,
+  EAFNOSUPPORT: 97,
   EADDRNOTAVAIL: 99,
   ENETUNREACH: 101,
   ENOBUFS: 105,
@@ -21,7 +22,6 @@ export const errno = {
 const names = new Map<number, string>([
   ...Object.entries(errno).map(([name, value]): [number, string] => [value, name]),
   [16, "EBUSY"],
-  [97, "EAFNOSUPPORT"],
 ]);
 
 /** `EEXIST`, or `errno 71` for one without a name here. */

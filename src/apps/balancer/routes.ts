@@ -1,6 +1,6 @@
 /** The route of `agent net explain SERVICE:PORT`. */
 import { viewers } from "../../api/core/access.ts";
-import { flag, list, text, view } from "../../api/openapi/schema.ts";
+import { flag, list, optional, text, view } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import type { NetworkSource } from "../../network/api/network.ts";
 import { step } from "../../network/api/schemas.ts";
@@ -22,7 +22,10 @@ export const balancerRoutes = {
       roles: viewers,
       onWorker: "local",
       permission: { read: ["units", "network"] },
-      query: { destination: text("web:8080", "SERVICE[:PORT], VIRTUAL-IP[:PORT] or HOST:PORT") },
+      query: {
+        destination: text("web:8080", "SERVICE[:PORT], VIRTUAL-IP[:PORT] or HOST:PORT"),
+        from: optional(text("web", "The service that connects. Default: this host")),
+      },
       parsedByHandler: true,
       response: view<ServiceExplanation>("ServicePath", {
         destination: text("web:8080"),
@@ -33,7 +36,7 @@ export const balancerRoutes = {
       }),
       errors: { 400: "The destination is not a service", 409: "This host has no subnet" },
       handle: ({ query }, { balancer, network }) =>
-        balancer.explain(String(query.destination ?? ""), network),
+        balancer.explain(String(query.destination ?? ""), network, String(query.from ?? "")),
     }),
   ],
 } satisfies RouteGroup<Modules>;

@@ -1,5 +1,7 @@
 /** The keys of [X-Deploy]. docs/reference/service-files.md lists each of them. */
-import type { HealthProbe, PublishedPort, SecretUse } from "../spec/spec.ts";
+import type { HealthProbe, SecretUse } from "../spec/spec.ts";
+import type { SpecWriter } from "./draft.ts";
+import { readPorts } from "./ports.ts";
 import {
   adds,
   boolean,
@@ -9,7 +11,6 @@ import {
   duration,
   expected,
   type KeyReader,
-  publishedPort,
   secretTarget,
   sets,
   verbatim,
@@ -46,7 +47,7 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
     if (!boolean(text)) spec.set("backup", "off");
   },
   BackupCommand: sets("backupCommand", words),
-  Publish: adds("publish", published),
+  Publish: published,
   Secret: adds("secrets", secret),
 };
 
@@ -73,11 +74,10 @@ function probe(text: string): HealthProbe {
   return expected("http PORT PATH, tcp PORT, exec COMMAND or notify", text);
 }
 
-function published(text: string): PublishedPort {
+function published(text: string, spec: SpecWriter): void {
   const [, mapping, local] = /^(\S+)(\s+local)?$/.exec(text) ?? [];
   if (mapping === undefined) expected("[HOSTPORT:]PORT[/udp] [local], one port per line", text);
-  const port = publishedPort(mapping.replace(/^(\d+)(?=\/|$)/, "$1:$1"));
-  return local ? { ...port, localOnly: true } : port;
+  readPorts(mapping.replace(/^(\d+)(?=\/|$)/, "$1:$1"), spec, local !== undefined);
 }
 
 function secret(text: string): SecretUse {

@@ -1,7 +1,8 @@
 /** A spec under construction. It records where each field was written, so that validation errors can name the file and line. */
+import type { ArchiveEntry } from "../spec/application.ts";
 import type { PullPolicy } from "../spec/image.ts";
-import type { ServiceSpec } from "../spec/spec.ts";
-import { type Origin, type Position, reject } from "./problems.ts";
+import type { ServiceSpec, VolumeSpec } from "../spec/spec.ts";
+import { type Origin, type Position, type Problems, reject } from "./problems.ts";
 
 type Within<Key extends keyof ServiceSpec, Part = Required<NonNullable<ServiceSpec[Key]>>> = {
   [Name in keyof Part & string as `${Key}.${Name}`]: Part[Name];
@@ -39,11 +40,37 @@ export interface ImageSource {
   readonly alwaysBuilds?: boolean;
 }
 
+/** A mount of a relative path. */
+export interface LocalMount {
+  readonly path: string;
+  readonly volume: VolumeSpec;
+  readonly origin: Origin;
+}
+
+/** Compose and Quadlet allow more characters than DNS and our units do. */
+export function serviceNameOf(name: string): string {
+  return name
+    .toLowerCase()
+    .replaceAll(".", "-")
+    .replace(/^[_-]+|[_-]+$/g, "");
+}
+
 export interface SpecWriter {
+  readonly draft: Draft;
+  readonly origin: Origin;
+  warn(text: string): void;
   setSource(source: ImageSource): void;
   set<Path extends SpecPath>(field: Path, value: SpecFields[Path]): void;
   /** Appends to a list. */
   add<Path extends SpecPath>(field: Path, value: ItemAt<Path>): void;
+  /** Appends to a list, unless it has the value. */
+  addOnce<Path extends SpecPath>(field: Path, value: ItemAt<Path>): void;
+  /** Puts the value in place of the first item that `matches`, or appends it. */
+  replace<Path extends SpecPath>(
+    field: Path,
+    value: ItemAt<Path>,
+    matches: (item: ItemAt<Path>) => boolean,
+  ): void;
   /** Sets an environment variable of the container, replacing an earlier value. */
   setVariable(name: string, value: string): void;
 }
@@ -51,13 +78,53 @@ export interface SpecWriter {
 export class Draft {
   readonly name: string;
   readonly position: Position;
+  readonly format: "unit" | "quadlet" | "compose";
+  readonly problems: Problems;
   source: ImageSource = {};
+  /** The rest is what relations.ts and local-files.ts turn into fields, once all services are read. */
+  readonly localMounts: LocalMount[] = [];
+  readonly anonymousVolumes: Omit<LocalMount, "path">[] = [];
+  readonly volumesFrom: { name: string; readOnly: boolean; origin: Origin }[] = [];
+  readonly storedFiles: { target: string; entries: readonly ArchiveEntry[]; origin: Origin }[] = [];
+  readonly fixedAddresses: { address: string; origin: Origin }[] = [];
+  networkOf: { name: string; origin: Origin } | undefined;
+  defaultUser: string | undefined;
+  /** Services with the same scope share the volumes of the same name. */
+  volumeScope = "";
+  /** These become part of the deploy's `application`. */
+  readonly expectedData: { target: string; path: string }[] = [];
+  readonly secretValues = new Map<string, string>();
+  readonly sharedNetworks: string[] = [];
   readonly #values = new Map<string, unknown>();
   readonly #origins = new Map<string, Origin>();
 
-  constructor(name: string, position: Position) {
-    this.name = name;
+  constructor(name: string, position: Position, format: Draft["format"], problems: Problems) {
+    this.name = format === "unit" ? name : serviceNameOf(name);
     this.position = position;
+    this.format = format;
+    this.problems = problems;
+    if (this.name !== name.toLowerCase() && format !== "unit")
+      this.at({ ...position, key: "name" }).add("aliases", name.toLowerCase());
+  }
+
+  shareNetwork(name: string): void {
+    this.sharedNetworks.push(name);
+    this.problems.note(`the network ${name} is shared with every project that names it`);
+  }
+
+  /** Whether a setting or a stored file has this IP address. */
+  mentions(address: string): boolean {
+    const files = this.storedFiles.flatMap(({ entries }) =>
+      entries.map(({ data }) => Buffer.from(data, "base64").toString()),
+    );
+    const pattern = new RegExp(`(?<![\\d.])${address.replace(/\W/g, "\\$&")}(?!\\d)`);
+    return [JSON.stringify(this.toJson()), ...files].some((text) => pattern.test(text));
+  }
+
+  /** Removes a field with all that it contains. */
+  unset(field: SpecPath): void {
+    for (const map of [this.#values, this.#origins])
+      for (const known of map.keys()) if (`${known}.`.startsWith(`${field}.`)) map.delete(known);
   }
 
   /** Writes fields on behalf of one key of a file. */
@@ -68,7 +135,17 @@ export class Draft {
       this.#values.set(field, items);
       this.#origins.set(`${field}.${index}`, origin);
     };
+    const replace: SpecWriter["replace"] = (field, value, matches) => {
+      const index = this.list<typeof value>(field).findIndex(matches);
+      put(field, value, index < 0 ? undefined : index);
+    };
     return {
+      draft: this,
+      origin,
+      warn: (text) => this.problems.warn(origin, text),
+      replace,
+      addOnce: (field, value) =>
+        replace(field, value, (item) => JSON.stringify(item) === JSON.stringify(value)),
       setSource: (source) => {
         this.source = { ...this.source, ...source };
       },
@@ -80,11 +157,8 @@ export class Draft {
         this.#origins.set(field, origin);
       },
       add: (field, value) => put(field, value),
-      setVariable: (name, value) => {
-        const field = "container.environment";
-        const index = this.list<{ name: string }>(field).findIndex((each) => each.name === name);
-        put(field, { name, value }, index < 0 ? undefined : index);
-      },
+      setVariable: (name, value) =>
+        replace("container.environment", { name, value }, (each) => each.name === name),
     };
   }
 

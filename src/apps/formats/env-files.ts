@@ -20,7 +20,7 @@ export function readPodmanEnvFile(file: string): Map<string, string> | null {
 const comment = "(?:#.*)?";
 const quotedValue = String.raw`[ \t]*(?:"((?:[^"\\]|\\[\s\S])*)"|'((?:[^'\\]|\\[\s\S])*)')[ \t]*${comment}`;
 const bareValue = String.raw`(?![ \t]*["'])(.*)`;
-const assignment = String.raw`(?:export[ \t]+)?([\w.-]+)[ \t]*(?:[=:](?:${quotedValue}|${bareValue}))?`;
+const assignment = String.raw`(?:export[ \t]+)?([\w.\[\]-]+)[ \t]*(?:[=:](?:${quotedValue}|${bareValue}))?`;
 /** One line, or several if a quoted value spans them. */
 const entry = String.raw`[ \t]*(?:${assignment}|${comment})(?:\n|$)`;
 const escapes: Readonly<Record<string, string>> = {
@@ -32,11 +32,15 @@ const escapes: Readonly<Record<string, string>> = {
   "\\": "\\",
 };
 
-/** Compose's .env and env_file: quotes, comments, `export`, and interpolation outside single quotes. */
-export function readComposeEnvFile(file: string, outer: Variables): Map<string, string> | null {
+/** Compose's .env and env_file: quotes, comments, `export`, and interpolation outside single quotes. Adds to `found`, and returns it. */
+export function readComposeEnvFile(
+  file: string,
+  outer: Variables,
+  found: Map<string, string>,
+  notes: Problems,
+): Map<string, string> | null {
   const text = readTextFile(file);
   if (text === null) return null;
-  const found = new Map<string, string>();
   const variables: Variables = (name) => outer(name) ?? found.get(name);
   const problems = new Problems();
   const next = new RegExp(entry, "y");
@@ -53,7 +57,7 @@ export function readComposeEnvFile(file: string, outer: Variables): Map<string, 
         const value =
           template === undefined
             ? (singleQuoted?.replaceAll("\\'", "'") ?? outer(name))
-            : interpolate(template, variables);
+            : interpolate(template, variables, (unset) => notes.unset(unset));
         if (value !== undefined) found.set(name, value);
       });
     }

@@ -6,8 +6,13 @@ export type Variables = (name: string) => string | undefined;
 
 const depthMax = 16;
 
-/** Unlike Compose, which substitutes an empty string, this rejects a variable that is not set. */
-export function interpolate(text: string, variables: Variables, depth = 0): string {
+/** A variable that is not set is empty, and is passed to `unset`. */
+export function interpolate(
+  text: string,
+  variables: Variables,
+  unset: (name: string) => void,
+  depth = 0,
+): string {
   if (depth > depthMax) reject(`variables are nested more than ${depthMax} deep`);
   const reference = /\$(?:\$|\{|[A-Za-z_]\w*)/g;
   let result = "";
@@ -16,10 +21,10 @@ export function interpolate(text: string, variables: Variables, depth = 0): stri
     result += text.slice(done, found.index);
     done = reference.lastIndex;
     if (found[0] === "$$") result += "$";
-    else if (found[0] !== "${") result += expand(found[0].slice(1), variables, depth);
+    else if (found[0] !== "${") result += expand(found[0].slice(1), variables, unset, depth);
     else {
       const end = closingBrace(text, done);
-      result += expand(text.slice(done, end), variables, depth);
+      result += expand(text.slice(done, end), variables, unset, depth);
       done = reference.lastIndex = end + 1;
     }
     if (result.length > serviceLimits.specBytes)
@@ -36,15 +41,21 @@ function closingBrace(text: string, from: number): number {
   reject("a variable has no closing brace; write $$ for a dollar sign");
 }
 
-function expand(expression: string, variables: Variables, depth: number): string {
+function expand(
+  expression: string,
+  variables: Variables,
+  unset: (name: string) => void,
+  depth: number,
+): string {
   const [, name, colon, operator, word = ""] = /^([A-Za-z_]\w*)(?:(:?)([-?+])(.*))?$/s.exec(expression) ?? [];
   if (name === undefined)
     reject(`\${${expression.slice(0, 80)}} is not a variable; write $$ for a dollar sign`);
   const value = colon ? variables(name) || undefined : variables(name);
-  const operand = (): string => interpolate(word, variables, depth + 1);
+  const operand = (): string => interpolate(word, variables, unset, depth + 1);
   if (operator === "+") return value === undefined ? "" : operand();
   if (value !== undefined) return value;
   if (operator === "-") return operand();
   if (operator === "?") reject(`the variable ${name} is required${word && `: ${operand()}`}`);
-  reject(`the variable ${name} is not set; set it, or write \${${name}:-DEFAULT}, or $$ for a dollar sign`);
+  unset(name);
+  return "";
 }

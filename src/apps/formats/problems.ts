@@ -40,6 +40,38 @@ const problemsMax = 100;
 
 export class Problems {
   readonly #found = new Map<string, Position>();
+  readonly #notes = new Set<string>();
+  readonly #ignored = new Set<string>();
+  readonly #unset = new Set<string>();
+  /** The key that asks for an encrypted network. It is a problem unless the cluster's overlay is encrypted. */
+  needsEncryption: Origin | undefined;
+
+  /** What does not stop the deploy, each starting with `note:` or `warning:`. */
+  get notes(): string[] {
+    const summary = (label: string, names: Set<string>): string[] =>
+      names.size > 0 ? [`${label}: ${[...names].join(", ")}`] : [];
+    return [
+      ...summary("warning: these variables are not set, and count as empty", this.#unset),
+      ...this.#notes,
+      ...summary("note: these keys have no effect here", this.#ignored),
+    ];
+  }
+
+  note(text: string): void {
+    this.#notes.add(`note: ${text}`);
+  }
+
+  warn(origin: Origin, text: string): void {
+    this.#notes.add(`warning: ${located(origin, `${origin.key.replace(/=$/, "")}: ${text}`)}`);
+  }
+
+  ignore(key: string): void {
+    this.#ignored.add(key);
+  }
+
+  unset(variable: string): void {
+    this.#unset.add(variable);
+  }
 
   add(position: Position, problem: string): void {
     this.#found.set(located(position, problem), position);
@@ -62,7 +94,9 @@ export class Problems {
     const sorted = [...this.#found].sort(
       ([, a], [, b]) => a.file.localeCompare(b.file) || (a.line ?? 0) - (b.line ?? 0),
     );
-    if (sorted.length > 0) throw new ServiceFileError(sorted.map(([problem]) => problem));
+    // An empty variable is often the cause.
+    const hint = this.notes.slice(0, Math.min(1, this.#unset.size));
+    if (sorted.length > 0) throw new ServiceFileError([...sorted.map(([problem]) => problem), ...hint]);
   }
 }
 

@@ -1,92 +1,126 @@
 /** From the files of a deploy to validated specs. */
-import { basename, extname } from "node:path";
+import { hash } from "node:crypto";
+import { hostname } from "node:os";
+import { basename, dirname, extname, resolve } from "node:path";
+import type { Application } from "../spec/application.ts";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
-import { defaultRollout, type ServiceSpec } from "../spec/spec.ts";
+import { isProjectName, localName } from "../spec/names.ts";
+import type { ServiceSpec } from "../spec/spec.ts";
 import { checkedSpecs } from "../spec/validate.ts";
+import type { ComposeOptions, ComposeServices } from "./compose/compose.ts";
 import type { Draft, ImageSource } from "./draft.ts";
-import { fileError, located, Problems, ServiceFileError } from "./problems.ts";
-import { readTextFile } from "./text-files.ts";
-import { readUnitService } from "./unit.ts";
-
-export interface ReadOptions {
-  /** For the variables in Compose files. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  readonly envFile?: string | undefined;
-}
+import { packStoredFiles, resolveLocalMounts } from "./local-files.ts";
+import { fileError, located, type Origin, Problems, ServiceFileError } from "./problems.ts";
+import { relate } from "./relations.ts";
+import { readUnitFiles } from "./unit.ts";
 
 export interface ServiceFiles {
+  /** With their names from the files. The leader adds the project. */
   readonly specs: readonly ServiceSpec[];
+  readonly application: Application;
   /** By service. */
   readonly sources: ReadonlyMap<string, ImageSource>;
+  readonly notes: readonly string[];
+  readonly needsEncryption: Origin | undefined;
   /** Adds the file and line to an error about a field of a spec. */
   locate(message: string, at: SpecLocation | undefined): string;
 }
 
-const unitExtensions = [".service", ".container"];
-const composeExtensions = [".yaml", ".yml", ".json"];
-
 /** Throws ServiceFileError, which lists the problems of all files. */
 export async function readServiceFiles(
   files: readonly string[],
-  options: ReadOptions,
+  options: ComposeOptions,
 ): Promise<ServiceFiles> {
   const problems = new Problems();
-  const drafts: Draft[] = [];
-  const unitNames = files.filter((file) => unitExtensions.includes(extensionOf(file))).map(nameOf);
-  for (const file of files) {
-    const text = readTextFile(file);
-    const extension = extensionOf(file);
-    if (text === null) throw fileError({ file, line: null }, "no such file");
-    if (unitExtensions.includes(extension)) {
-      const name = nameOf(file);
-      const siblings = unitNames.filter((other) => other !== name);
-      drafts.push(
-        readUnitService({ file, name, text, siblings, isQuadlet: extension === ".container" }, problems),
-      );
-    } else if (composeExtensions.includes(extension)) {
-      const { readComposeServices } = await import("./compose/compose.ts");
-      drafts.push(...readComposeServices({ file, text, ...options }, problems));
-    } else
-      throw fileError(
-        { file, line: null },
-        "unknown format; use NAME.service, NAME.container or a Compose file NAME.yaml",
-      );
-  }
+  const { unit = [], compose = [] } = Object.groupBy(files, (file) => kindOf(file, options));
+  const models =
+    compose.length > 0
+      ? (await import("./compose/compose.ts")).readComposeFiles(compose, options, problems)
+      : [];
+  const drafts = [...readUnitFiles(unit, problems), ...models.flatMap((model) => model.drafts)];
+  const first = resolve(compose[0] ?? files[0]!);
+  resolveLocalMounts(drafts, dirname(first));
   problems.throwIfAny();
-  for (const draft of drafts) complete(draft, problems);
+  if (drafts.length === 0)
+    throw fileError(
+      { file: files[0]!, line: null },
+      "it defines no service; deploy the .container files that use it",
+    );
+  relate(drafts);
+  const contents = packStoredFiles(drafts);
   problems.throwIfAny();
+  const project = options.project ?? projectNameOf(models, problems);
+  const application: Application = {
+    ...(project && { project }),
+    ...{ explicit: options.project !== undefined, compose: models.length > 0 },
+    source: hash("sha256", `${hostname()} ${models.length > 0 ? first : dirname(first)}`).slice(0, 16),
+    directory: basename(dirname(first)).replace(/\p{Cc}/gu, ""),
+    services: [...new Set([...drafts.map(({ name }) => name), ...models.flatMap(({ defined }) => defined)])],
+    sharedNetworks: [...new Set(drafts.flatMap(({ sharedNetworks }) => sharedNetworks))],
+    expectedData: drafts.flatMap(({ name, expectedData }) =>
+      expectedData.map((each) => ({ service: name, ...each })),
+    ),
+    secrets: [...new Map(drafts.flatMap(({ secretValues }) => [...secretValues]))].map(([name, value]) => ({
+      name,
+      value,
+    })),
+    contents,
+  };
   const locate: ServiceFiles["locate"] = (message, at) => withPosition(drafts, message, at);
+  const { notes, needsEncryption } = problems;
   try {
     const sources = new Map(drafts.map(({ name, source }) => [name, source]));
-    return { specs: checkedSpecs(drafts.map((draft) => draft.toJson())), sources, locate };
+    return {
+      specs: checkedSpecs(drafts.map((draft) => draft.toJson())),
+      application,
+      sources,
+      notes,
+      needsEncryption,
+      locate,
+    };
   } catch (error) {
-    if (error instanceof ServiceError) throw new ServiceFileError([locate(error.message, error.detail.at)]);
+    if (error instanceof ServiceError)
+      throw new ServiceFileError([
+        locate(error.message, error.detail.at),
+        ...notes.filter((note) => note.startsWith("warning")),
+      ]);
     throw error;
   }
 }
 
-/** Sets the fields that depend on several keys. */
-function complete(draft: Draft, problems: Problems): void {
-  const timing = draft.get("health.probe") === undefined && draft.originOf("health");
-  const usesImageCheck =
-    draft.get("container.image") && !draft.get("imageHealth.disabled") && draft.get("mode") !== "job";
-  if (timing && usesImageCheck) draft.move("health", "imageHealth");
-  else if (timing) problems.add(timing, `${timing.key} needs a health check; add one, or remove this key`);
-  if (draft.get("schedule") && draft.get("rollout.deadlineMs") === defaultRollout.deadlineMs)
-    draft.at(draft.originOf("rollout.deadlineMs")!).set("rollout.limitsRuns", true);
+/** A `resource` is read when a container refers to it. */
+function kindOf(file: string, { merges }: ComposeOptions): "unit" | "compose" | "resource" {
+  const extension = extname(file).toLowerCase();
+  if (/^\.(service|container|pod)$/.test(extension)) return "unit";
+  if (/^\.(network|volume|image)$/.test(extension)) return "resource";
+  if (merges || /^\.(ya?ml|json)$/.test(extension)) return "compose";
+  throw fileError(
+    { file, line: null },
+    "unknown format; use NAME.service, NAME.container, NAME.pod or a Compose file NAME.yaml",
+  );
 }
 
-function extensionOf(file: string): string {
-  return extname(file).toLowerCase();
-}
-
-function nameOf(file: string): string {
-  return basename(file, extname(file));
+/** Earlier releases accepted any `name`, so one that is not valid is adjusted. */
+function projectNameOf(models: readonly ComposeServices[], problems: Problems): string | undefined {
+  const [written, other] = new Set(models.map(({ name }) => name));
+  if (other !== undefined)
+    problems.note(
+      "the files have different names, so they go to the default project; deploy each alone to get its own",
+    );
+  if (written === undefined || other !== undefined) return undefined;
+  const plain = written
+    .toLowerCase()
+    .replace(/[^a-z0-9_-]/g, "")
+    .slice(0, 63)
+    .replace(/^[_-]+|[_-]+$/g, "");
+  const name = isProjectName(plain) ? plain : `app-${plain || hash("sha256", written).slice(0, 8)}`;
+  if (name !== written) problems.note(`the project is called ${name}`);
+  return name;
 }
 
 /** Also replaces the field's path with the key that the file uses. */
 function withPosition(drafts: readonly Draft[], message: string, at: SpecLocation | undefined): string {
-  const draft = drafts.findLast(({ name }) => name === at?.service);
+  const draft = drafts.findLast(({ name }) => name === at?.service || name === localName(at?.service ?? ""));
   if (!at || !draft) return message;
   // An error about `unit` as a whole, such as a missing ExecStart=, has no line.
   const origin = at.field === "unit" ? undefined : draft.originOf(at.field);

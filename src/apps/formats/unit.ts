@@ -1,62 +1,148 @@
 /** Unit files with [X-Deploy], and Quadlet files, which add [Container]. */
+
+import { existsSync } from "node:fs";
+import { basename, dirname, extname, join } from "node:path";
 import { fleetOptions, splitValue } from "../../units/core/requirements.ts";
 import { isCommentLine, type LocatedOption, readUnitText } from "../../units/core/unit-text.ts";
 import { deployKeys } from "./deploy-keys.ts";
-import { Draft } from "./draft.ts";
+import { Draft, type SpecWriter, serviceNameOf } from "./draft.ts";
 import { entryOf, fileError, type Problems, reject, suggestion } from "./problems.ts";
-import { containerKeyAdvice, containerKeys, readContainerSection } from "./quadlet.ts";
+import { containerKeys, podKeys, readContainerSection, readPodSection } from "./quadlet/container.ts";
+import { type FileOption, type Neighbour, neighboursOf, withDropIns, withPods } from "./quadlet/files.ts";
+import { startPod } from "./relations.ts";
 import { systemdDirectives } from "./systemd-directives.ts";
+import { pathFrom, readTextFile } from "./text-files.ts";
 import { expected } from "./values.ts";
-
-export interface UnitSource {
-  readonly file: string;
-  readonly name: string;
-  readonly text: string;
-  readonly isQuadlet: boolean;
-  /** The other services of the deploy that are defined by unit or Quadlet files. */
-  readonly siblings: readonly string[];
-}
 
 const keysBySection: Readonly<Record<string, readonly string[]>> = {
   "X-Deploy": Object.keys(deployKeys),
   "X-Fleet": [...fleetOptions],
   ...systemdDirectives,
   Container: containerKeys,
+  Pod: podKeys,
 };
 
 const quoted = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 
-export function readUnitService(source: UnitSource, problems: Problems): Draft {
-  const { file, name, isQuadlet, siblings } = source;
-  const draft = new Draft(name, { file, line: null });
-  const options = optionsOf(source, problems).filter((option) => isKnown(option, source, problems));
-  for (const option of options) {
-    if (option.section === "Container") continue;
-    const origin = { file, line: option.line, key: `${option.name}=` };
-    const spec = draft.at(origin);
-    problems.attempt(origin, () => {
-      const { section, name, value } = option;
-      if (section === "X-Deploy" && name.startsWith("AutoUpdate") && !isQuadlet)
-        reject("only a container has an image to update; remove it");
-      if (section === "X-Deploy") return deployKeys[name]!(value, spec);
-      checkValue(option);
-      if (section !== "Unit" || !/^(After|Requires|Wants)$/.test(name))
-        return spec.add("unit", { section, name, value });
-      // No host has a unit named after a service, so a dependency on one becomes an order of rollouts.
-      const others = value.split(/\s+/).filter((unit) => {
-        const sibling = siblings.find((each) => unit === `${each}.service` || unit === `${each}.container`);
-        if (sibling && !draft.list("dependsOn").includes(sibling)) spec.add("dependsOn", sibling);
-        return !sibling;
-      });
-      if (others.length > 0) spec.add("unit", { section, name, value: others.join(" ") });
-    });
+const dependency = /^(After|Requires|Wants)$/;
+const binding = /^(Requires|Requisite|BindsTo|PartOf)$/;
+
+/** The unit that systemd would have for the file, without `.service`. */
+function unitOf(file: string): string {
+  return basename(file, extname(file)) + (extname(file) === ".pod" ? "-pod" : "");
+}
+
+export function readUnitFiles(given: readonly string[], problems: Problems): Draft[] {
+  const directories = new Map<string, Neighbour[]>();
+  const neighbours = (directory: string): Neighbour[] =>
+    directories.get(directory) ?? directories.set(directory, neighboursOf(directory)).get(directory)!;
+  const files = withPods(given, neighbours);
+  const orders: Order[] = [];
+  const drafts = files.map((file) => readUnitFile(file, files, orders, problems));
+  for (const draft of drafts.filter(({ format }) => format === "quadlet"))
+    relateToNeighbours(draft, neighbours(dirname(draft.position.file)), files);
+  const waitsFor = (name: string, other: string, seen = new Set<string>()): boolean =>
+    name === other ||
+    (!seen.has(name) &&
+      drafts.some(
+        (draft) =>
+          draft.name === name &&
+          [...draft.list<string>("dependsOn"), draft.networkOf?.name ?? ""].some((next) =>
+            waitsFor(next, other, seen.add(name)),
+          ),
+      ));
+  // Units may require each other. Only After= says which comes first.
+  const isContradicted = ({ spec, other }: Order): boolean =>
+    orders.some((each) => each.isAfter && each.spec.draft.name === other && each.other === spec.draft.name) ||
+    waitsFor(other, spec.draft.name);
+  for (const order of orders)
+    if (order.isAfter || !isContradicted(order)) order.spec.addOnce("dependsOn", order.other);
+  return drafts;
+}
+
+interface Order {
+  readonly spec: SpecWriter;
+  readonly other: string;
+  readonly isAfter: boolean;
+}
+
+function relateToNeighbours(draft: Draft, neighbours: readonly Neighbour[], files: readonly string[]): void {
+  const own = neighbours.find(({ file }) => file === join(draft.position.file));
+  const volumesOf = (each: Neighbour | undefined): string[] =>
+    each?.values("Volume").flatMap((text) => /^(\w[^:]*):(?!.*from=)/.exec(text)?.[1] ?? []) ?? [];
+  for (const other of neighbours.filter(({ file }) => !files.some((each) => join(each) === file))) {
+    if (other.values("Network").some((name) => own?.references.includes(name))) startPod(draft);
+    const volume = volumesOf(other).find((name) => volumesOf(own).includes(name));
+    if (volume)
+      draft.problems.note(
+        `${basename(other.file)} also names the volume ${volume}; services share a volume only if they are first deployed together`,
+      );
   }
-  const container = options.filter(({ section }) => section === "Container");
-  if (isQuadlet) readContainerSection(container, draft, problems);
+}
+
+function readUnitFile(file: string, files: readonly string[], orders: Order[], problems: Problems): Draft {
+  const own = { ".container": "Container", ".pod": "Pod" }[extname(file).toLowerCase()];
+  const draft = new Draft(unitOf(file), { file, line: null }, own ? "quadlet" : "unit", problems);
+  const options = (own ? withDropIns(file) : [file])
+    .flatMap((each) => optionsOf(each, problems))
+    .filter((option) => isKnown(option, own, problems));
+  const isOverridden = (option: FileOption): boolean =>
+    option.section === "X-Deploy" &&
+    !/^(Volume|Publish|Secret)$/.test(option.name) &&
+    options.findLast(({ section, name }) => section === option.section && name === option.name)!.file !==
+      option.file;
+  const section = options.filter((option) => option.section === own);
+  // In a replica's unit, %N would include its number, and so name another path than in [Container].
+  const name = section.some(({ value }) => /(?<!%)%[Np]/.test(value)) ? unitOf(file) : undefined;
+  for (const option of options.filter((each) => each.section !== own && !isOverridden(each))) {
+    const spec = draft.at({ file: option.file, line: option.line, key: `${option.name}=` });
+    const value = option.value.replace(/%./g, (found) => (name && /[Np]/.test(found) ? name : found));
+    problems.attempt(spec.origin, () => readOption({ ...option, value }, spec, files, orders));
+  }
+  if (own) (own === "Pod" ? readPodSection : readContainerSection)(section, draft);
   return draft;
 }
 
-function optionsOf({ file, text }: UnitSource, problems: Problems): readonly LocatedOption[] {
+function readOption(option: FileOption, spec: SpecWriter, files: readonly string[], orders: Order[]): void {
+  const { section, name, value } = option;
+  const { format, position } = spec.draft;
+  if (section === "X-Deploy" && name.startsWith("AutoUpdate") && format !== "quadlet")
+    reject("only a container has an image to update; remove it");
+  checkValue(option);
+  if (section === "Service" && `${name}=${value}` === "Type=oneshot" && format === "quadlet")
+    spec.set("mode", "job");
+  if (section === "X-Deploy") deployKeys[name]!(value, spec);
+  else if (section !== "Unit" || !(dependency.test(name) || binding.test(name)))
+    spec.add("unit", { section, name, value });
+  else {
+    // No host has a unit named after a service, so a dependency on one becomes an order of rollouts.
+    const others = value.split(/\s+/).filter((unit) => {
+      const sibling = files.find(
+        (each) =>
+          each !== position.file &&
+          [`${unitOf(each)}.service`, `${unitOf(each)}.container`, basename(each)].includes(unit),
+      );
+      if (sibling && dependency.test(name))
+        orders.push({ spec, other: serviceNameOf(unitOf(sibling)), isAfter: name === "After" });
+      const source = unit
+        .replace(/-(pod|network|volume|image)\.service$/, ".$1")
+        .replace(/\.service$/, ".container");
+      const isBeside =
+        format === "quadlet" &&
+        binding.test(name) &&
+        /\.(container|pod|network|volume|image)$/.test(source) &&
+        existsSync(pathFrom(position.file, source));
+      if (isBeside && !sibling && source.endsWith(".container"))
+        spec.warn(`${source} is not part of this deploy, and is not waited for`);
+      return !sibling && !isBeside;
+    });
+    if (others.length > 0) spec.add("unit", { section, name, value: others.join(" ") });
+  }
+}
+
+function optionsOf(file: string, problems: Problems): FileOption[] {
+  const text = readTextFile(file);
+  if (text === null) throw fileError({ file, line: null }, "no such file");
   const unit = readUnitText(text);
   for (const [index, content] of text.split("\n").entries()) {
     if (isCommentLine(content)) continue;
@@ -69,21 +155,30 @@ function optionsOf({ file, text }: UnitSource, problems: Problems): readonly Loc
   }
   if (!unit) throw fileError({ file, line: null }, "a section header is not of the form [Name]");
   for (const { line, problem } of unit.complaints) problems.add({ file, line }, problem);
-  return unit.options.filter(({ name, value, line }) => {
-    const hasComment = name !== "Description" && /\s#(\s|$)/.test(value.replace(quoted, '""'));
-    if (hasComment)
-      problems.add({ file, line }, `the comment would be part of ${name}=; move it to a line of its own`);
-    return !hasComment;
-  });
+  return unit.options
+    .map((option) => ({ ...option, file }))
+    .filter(({ name, value, line }) => {
+      const hasComment = name !== "Description" && /\s#(\s|$)/.test(value.replace(quoted, '""'));
+      if (hasComment)
+        problems.add({ file, line }, `the comment would be part of ${name}=; move it to a line of its own`);
+      return !hasComment;
+    });
 }
 
-function isKnown(option: LocatedOption, { file, isQuadlet }: UnitSource, problems: Problems): boolean {
-  const { section, name, line, sectionLine } = option;
+function isKnown(option: FileOption, own: string | undefined, problems: Problems): boolean {
+  const { file, section, name, line, sectionLine } = option;
+  if (
+    own &&
+    (section === "Quadlet" || (section === "Install" && /^(Alias|RequiredBy|UpheldBy)$/.test(name)))
+  ) {
+    problems.ignore(`${name}=`);
+    return false;
+  }
   const keys = entryOf(keysBySection, section);
-  const isForeign = section === "Container" && !isQuadlet;
+  const isForeign = (section === "Container" || section === "Pod") && section !== own;
   if (keys === undefined || isForeign) {
     const advice = isForeign
-      ? " in a .service file; name the file NAME.container"
+      ? ` in a ${extname(file)} file; name the file NAME.${section.toLowerCase()}`
       : suggestion(section, Object.keys(keysBySection));
     // Sections of other tools are passed on, as systemd allows.
     if (section.startsWith("X-") && advice === "") return true;
@@ -96,9 +191,7 @@ function isKnown(option: LocatedOption, { file, isQuadlet }: UnitSource, problem
   return false;
 }
 
-function keyAdvice({ section, name }: LocatedOption, keys: readonly string[]): string {
-  const advice = section === "Container" && entryOf(containerKeyAdvice, name);
-  if (advice) return `; ${advice}`;
+function keyAdvice({ name }: LocatedOption, keys: readonly string[]): string {
   const home = Object.keys(keysBySection).find((other) => keysBySection[other]?.includes(name));
   return home ? `; it belongs in [${home}]` : suggestion(name, keys);
 }

@@ -2,7 +2,7 @@
 import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import { parseBoolean } from "../../supervisor/core/directives/values.ts";
 import { splitWords } from "../../supervisor/core/directives/words.ts";
-import type { PublishedPort, VolumeSpec } from "../spec/spec.ts";
+import type { VolumeSpec } from "../spec/spec.ts";
 import type { ItemAt, SpecFields, SpecPath, SpecWriter } from "./draft.ts";
 import { reject } from "./problems.ts";
 
@@ -63,17 +63,17 @@ export function words(text: string): string[] {
   return splitWords(text, "c") ?? reject("a quote is not closed");
 }
 
-/** `HOSTPORT:PORT[/PROTOCOL]`, as podman and Compose write it. */
-export function publishedPort(text: string): PublishedPort {
-  const mapping = text.replace(/^0\.0\.0\.0:/, "");
-  const [, hostPort, port, protocol = "tcp"] = /^(\d+):(\d+)(?:\/(tcp|udp))?$/.exec(mapping) ?? [];
-  if (hostPort !== undefined)
-    return { hostPort: Number(hostPort), port: Number(port), protocol: protocol === "udp" ? "udp" : "tcp" };
-  if (/^\d+(\/\w+)?$/.test(mapping)) reject(`"${text}" has no host port; write HOSTPORT:PORT`);
-  if (/\d-\d/.test(mapping)) reject(`the port range "${text}" is not supported; list each port`);
-  if (/:.*:/.test(mapping)) reject(`the host address in "${text}" is not supported; write HOSTPORT:PORT`);
-  return expected("HOSTPORT:PORT or HOSTPORT:PORT/udp", text);
+/** In Compose and Quadlet, a limit reserves nothing, and 0 means no limit. */
+function limit(field: "cpuMillis" | "memoryBytes", parse: (text: string) => number): KeyReader {
+  return (text, spec) => {
+    if (parse(text) === 0) return;
+    spec.set(field, parse(text));
+    spec.set("limitsOnly", true);
+  };
 }
+
+export const cpuLimit: KeyReader = limit("cpuMillis", cpuMillis);
+export const memoryLimit: KeyReader = limit("memoryBytes", bytes);
 
 /** `SOURCE:TARGET[:OPTIONS]`, where the options are `ro`, `rw`, `z`, `Z` and `from=SERVICE`. */
 export function volume(text: string): VolumeSpec {
@@ -103,7 +103,7 @@ export function relabeling(source: string, flags: readonly string[]): Pick<Volum
     : {};
 }
 
-export function volumeSource(source: string): string {
+function volumeSource(source: string): string {
   if (source.startsWith("/") || !/^[.~]|\//.test(source)) return source;
   reject(
     `the relative path "${source}" is not supported, because a replica can run on any host; use a named volume or an absolute path`,

@@ -17,8 +17,8 @@ export function identityOf({ spec, secretVersions }: SpecWithSecrets): string {
 /** Reading a spec again gives it this release's key order and defaults. */
 function normalized(stored: ServiceSpec): ServiceSpec {
   try {
-    const read = readSpec(stored, stored.name);
-    // Whether a missing directory is created makes no difference to a replica that runs.
+    const { limitsOnly: _limitsOnly, mayComplete: _mayComplete, ...read } = readSpec(stored, stored.name);
+    // These two, and whether a missing directory is created, make no difference to a replica that runs.
     const spec = { ...read, volumes: read.volumes.map(({ create: _create, ...volume }) => volume) };
     // Earlier releases store and compare an explicit DrainFor=5s, so readSpec has to keep it.
     const { drainForMs, ...rollout } = spec.rollout;
@@ -39,6 +39,11 @@ export function diffOf(before: ServiceSpec | undefined, after: ServiceSpec): str
   return [
     ...(before ? without(oldLines, nextLines) : []).map((line) => `- ${line}`),
     ...without(nextLines, oldLines).map((line) => `+ ${line}`),
+    ...(next.files ?? [])
+      .filter(({ target, content }) =>
+        old.files?.some((file) => file.target === target && file.content !== content),
+      )
+      .map(({ target }) => `+ file: ${target} has changed`),
     ...reordered.map(([list]) => `+ ${list}: the order has changed`),
   ];
 }
@@ -65,7 +70,16 @@ function isReordered(old: readonly string[], next: readonly string[]): boolean {
 }
 
 function linesOf(spec: ServiceSpec): string[] {
-  const { unit: _unit, container, publish: _publish, volumes: _volumes, secrets: _secrets, ...rest } = spec;
+  const {
+    unit: _unit,
+    container,
+    publish: _publish,
+    volumes: _volumes,
+    secrets: _secrets,
+    files: _files,
+    networks: _networks,
+    ...rest
+  } = spec;
   const { environment: _environment, ...settings } = container ?? {};
   const { "container.environment": environment = [], unit = [], ...lists } = listsOf(spec);
   return [
@@ -78,7 +92,15 @@ function linesOf(spec: ServiceSpec): string[] {
 }
 
 /** One line per entry. Fields without a notation of their own follow by name, so a new field cannot be missed. */
-function listsOf({ unit, container, publish, volumes, secrets }: ServiceSpec): Record<string, string[]> {
+function listsOf({
+  unit,
+  container,
+  publish,
+  volumes,
+  secrets,
+  files = [],
+  networks = [],
+}: ServiceSpec): Record<string, string[]> {
   const line = (text: string, rest: object): string => [text, ...fieldLines("", rest)].join(", ");
   return {
     "container.environment": (container?.environment ?? []).map(({ name, value, ...rest }) =>
@@ -91,6 +113,8 @@ function listsOf({ unit, container, publish, volumes, secrets }: ServiceSpec): R
     volumes: volumes.map(({ source, target, readOnly, ...rest }) =>
       line(`volume: ${source}:${target}${readOnly ? ":ro" : ""}`, rest),
     ),
+    files: files.map(({ target }) => `file: ${target}`),
+    networks: networks.map(({ name, ...rest }) => line(`network: ${name}`, rest)),
     secrets: secrets.map(({ name, target, ...rest }) =>
       line(`secret: ${name}${target === name ? "" : ` as ${target}`}`, rest),
     ),

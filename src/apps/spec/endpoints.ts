@@ -24,6 +24,11 @@ export interface Endpoints {
   readonly port: number;
   /** Every port that hosts publish for the service, also while no replica is healthy. */
   readonly published: readonly Omit<PublishedPort, "port">[];
+  /** Those that are published on one address. Earlier releases would publish them on all, and so must not find them above. */
+  readonly bound?: readonly Omit<PublishedPort, "port">[];
+  /** While no replica is healthy, the virtual IP leads to these addresses, so that services can find each other as they start. */
+  readonly starting?: readonly string[];
+  readonly resolvesToReplicas?: true;
   /** The replicas that may receive new connections. */
   readonly replicas: readonly Endpoint[];
   /** Replicas that were healthy when their host fell silent. Only that host still uses them, for its published ports. */
@@ -32,7 +37,16 @@ export interface Endpoints {
 
 /** A record that was edited by hand is ignored. */
 export function isEndpoints(value: unknown): value is Endpoints {
-  const { name, address, port, published, replicas, silent = [] } = (value ?? {}) as Partial<Endpoints>;
+  const {
+    name,
+    address,
+    port,
+    published,
+    replicas,
+    silent = [],
+    bound = [],
+    starting = [],
+  } = (value ?? {}) as Partial<Endpoints>;
   const isPort = (number: unknown): boolean =>
     Number.isInteger(number) && Number(number) >= 0 && Number(number) < 65_536;
   const isPublished = (each: Omit<PublishedPort, "port"> | null): boolean =>
@@ -48,6 +62,10 @@ export function isEndpoints(value: unknown): value is Endpoints {
   return (
     Array.isArray(published) &&
     published.every(isPublished) &&
+    Array.isArray(bound) &&
+    bound.every((each) => isPublished(each) && isAddress(each.address)) &&
+    Array.isArray(starting) &&
+    starting.every(isAddress) &&
     [replicas, silent].every((list) => Array.isArray(list) && list.every(isEndpoint))
   );
 }
@@ -55,4 +73,8 @@ export function isEndpoints(value: unknown): value is Endpoints {
 /** Every replica that some host may send new connections to. */
 export function listedIn(endpoints: Endpoints | undefined): Endpoint[] {
   return [...(endpoints?.replicas ?? []), ...(endpoints?.silent ?? [])];
+}
+
+export function portsIn({ published, bound = [] }: Endpoints): Endpoints["published"] {
+  return [...published, ...bound];
 }

@@ -47,9 +47,14 @@ export function sharesVolume({ volumes }: ServiceSpec): boolean {
 
 /** Why the service cannot have that many replicas; null if it can. */
 export function sharingProblem(spec: ServiceSpec, replicas: ServiceSpec["replicas"]): string | null {
+  if (spec.pod && replicas !== 0 && replicas !== 1)
+    return "a service that shares a network namespace has one replica";
   if (!sharesVolume(spec)) return null;
   if (replicas === "all") return "Replicas=all cannot be used with a shared volume, which is on one host";
   const own = spec.volumes.find((mount) => isNamedVolume(mount) && !mount.owner);
   if (replicas <= 1 || !own) return null;
   return `its shared volume keeps all replicas on one host, where only one can use the volume ${own.source}; run one replica`;
 }
+
+/** The services of a pod share an empty volume, which keeps them on one host and moves them together. It is not mounted. */
+export const podMountPoint = "/.argosy-pod";

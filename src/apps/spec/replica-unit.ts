@@ -4,13 +4,27 @@
  */
 import { missingSetting, replicaNeedsOf, replicaSection } from "../../units/core/replica.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
-import type { ServiceSpec } from "./spec.ts";
+import { filesSecret } from "./names.ts";
+import type { SecretUse, ServiceSpec } from "./spec.ts";
 
 /** What a host needs to run a replica, beside the unit's systemd options. */
 export interface ReplicaSettings
   extends Pick<
     ServiceSpec,
-    "mode" | "container" | "health" | "cpuMillis" | "memoryBytes" | "volumes" | "publish" | "imageHealth"
+    | "mode"
+    | "container"
+    | "health"
+    | "cpuMillis"
+    | "memoryBytes"
+    | "volumes"
+    | "publish"
+    | "imageHealth"
+    | "project"
+    | "networks"
+    | "aliases"
+    | "pod"
+    | "files"
+    | "mayComplete"
   > {
   readonly service: string;
   readonly network: "overlay" | "host";
@@ -21,7 +35,19 @@ export interface ReplicaSettings
   readonly runtime?: 2;
   /** A job that succeeds as soon as the image is on the host. */
   readonly pullOnly?: true;
-  readonly secrets: readonly { readonly name: string; readonly target: string; readonly version: number }[];
+  readonly secrets: readonly (SecretUse & { readonly version: number })[];
+}
+
+/** The secrets and stored files that a replica's host may read. `key` tells them apart. */
+export function secretsOf({
+  service,
+  secrets,
+  files = [],
+}: ReplicaSettings): { key: string; name: string; version: number }[] {
+  return [
+    ...secrets.map(({ name, version }) => ({ key: name, name, version })),
+    ...files.map(({ target, content }) => ({ key: target, name: filesSecret(service), version: content })),
+  ];
 }
 
 /** Code points per line. A line of a unit file has under 2048 bytes. */

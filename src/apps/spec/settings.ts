@@ -22,10 +22,21 @@ const format1Settings: ReadonlySet<string> = new Set(
 );
 
 /** A host that ignores one of these behaves as its release always has, so they need no support. */
-const hints: readonly string[] = ["volumes.create", "imageHealth.disabled", "rollout.limitsRuns"];
+const hints: readonly string[] = [
+  "volumes.create",
+  "imageHealth.disabled",
+  "rollout.limitsRuns",
+  "limitsOnly",
+  "mayComplete",
+];
 
 /** The spec that an earlier release reads from the same file. */
-export function withoutHints({ imageHealth, ...spec }: ServiceSpec): ServiceSpec {
+export function withoutHints({
+  imageHealth,
+  limitsOnly: _limitsOnly,
+  mayComplete: _mayComplete,
+  ...spec
+}: ServiceSpec): ServiceSpec {
   const { limitsRuns: _limitsRuns, ...rollout } = spec.rollout;
   const volumes = spec.volumes.map(({ create: _create, ...volume }) => volume);
   return { ...spec, rollout, volumes, ...(imageHealth && !imageHealth.disabled && { imageHealth }) };

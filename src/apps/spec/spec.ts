@@ -2,6 +2,17 @@
  * The one model of a service. Unit, Quadlet and Compose files are translated to it, and the store holds it as JSON with the keys in the
  * order of this file. A new field must be `optional()`: older releases cannot run a spec that has it (settings.ts).
  */
+
+import {
+  absolutePath,
+  container,
+  entriesMax,
+  hostName,
+  hourMs,
+  variableName,
+  words,
+  wordsMax,
+} from "./container.ts";
 import {
   choice,
   duration,
@@ -17,25 +28,23 @@ import {
   type ValueOf,
   variants,
 } from "./field.ts";
+import { labelPattern } from "./names.ts";
 
 export const serviceLimits = {
   replicas: 1000,
-  servicesPerDeploy: 32,
+  servicesPerDeploy: 100,
   /** Of one spec as JSON. */
-  specBytes: 32 * 1024,
+  specBytes: 64 * 1024,
   versions: 10,
   jobRuns: 20,
 } as const;
 
 export const defaultDrainForMs = 5000;
-export const defaultAutoUpdateMs = 3_600_000;
+export const networksMax = 32;
+export const portsMax = 512;
 
-const hourMs = 3_600_000;
-const entriesMax = 64;
-const wordsMax = 256;
-
-const serviceName = text(
-  /^(?!argosy-)[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?$/,
+export const serviceName = text(
+  new RegExp(`^(?!argosy-)${labelPattern}(?:\\.${labelPattern})?$`),
   'at most 63 lowercase letters, digits, "-" and "_", with a letter or digit at both ends and without the prefix argosy-',
   "web",
 );
@@ -45,54 +54,19 @@ const fileName = text(
   "data",
 );
 /** As long as the names that `agent secret create` accepts. */
-const secretName = text(
+export const secretName = text(
   /^\w[\w.-]{0,127}$/,
   'at most 128 letters, digits, ".", "-" and "_", not starting with "." or "-"',
   "db-password",
 );
-const absolutePath = text(
-  /^(?!.*\/\.\.(?:\/|$))\/[^\p{Cc}\u2028\u2029:,]{0,1023}$/u,
-  'an absolute path without "..", ":", "," or control characters',
-  "/srv",
-);
+export const networkName = text(/^\w[\w.-]{0,191}$/, 'letters, digits, ".", "-" and "_"', "backend");
 const oneLine = text(
   /^(?!.*\\\s*$)[\t -~\u00a0-\u2027\u202a-\u{10ffff}]*$/u,
   "one line without control characters that does not end in a backslash",
   "/usr/bin/sleep 1000",
 );
 const identifier = text(/^[A-Za-z][\w.-]{0,127}$/, 'letters, digits, ".", "-" and "_"', "Service");
-const anyText = text(/^[^\0]*$/, "a string without zero bytes", "nginx");
-const words = list(anyText, wordsMax);
 const port = integer(1, 65_535).example(8080);
-
-const variable = object({
-  name: text(/^[A-Za-z_][\w.-]{0,255}$/, "the name of an environment variable", "MODE"),
-  value: anyText.example("production"),
-});
-
-const container = object(
-  {
-    image: text(
-      /^[A-Za-z0-9][\w.:/@-]{0,511}$/,
-      "an image reference such as docker.io/library/nginx:1.27",
-      "docker.io/library/nginx:1.27",
-    ),
-    entrypoint: words.nullable().describe("Null keeps the image's"),
-    command: words.nullable().describe("Null keeps the image's"),
-    environment: list(variable, wordsMax),
-    user: text(/^\w[\w.-]{0,63}(?::\w[\w.-]{0,63})?$/, "USER or USER:GROUP", "nginx").nullable(),
-    workingDirectory: absolutePath.nullable(),
-    readOnly: flag.default(false),
-    stopGraceMs: duration(0, hourMs).default(10_000).describe("Time between SIGTERM and SIGKILL"),
-    init: flag.optional().describe("Runs an init process that forwards signals and reaps zombies"),
-    autoUpdate: choice("registry").optional().describe("Rolls out the image that the tag has moved to"),
-    autoUpdateIntervalMs: duration(5000, 30 * 24 * hourMs)
-      .example(defaultAutoUpdateMs)
-      .optional()
-      .describe(`Time between the checks of \`autoUpdate\`. Default: ${defaultAutoUpdateMs}`),
-  },
-  "Container",
-);
 
 const probe = variants({
   http: { port, path: text(/^\/[!-~]{0,1023}$/, "a URL path such as /healthz", "/healthz").default("/") },
@@ -172,6 +146,10 @@ const volume = object({
   relabel: choice("shared", "private")
     .optional()
     .describe("Relabels a host path for SELinux, as `:z` and `:Z` do"),
+  options: list(
+    choice("U", "nocopy", "noexec", "nosuid", "nodev", "shared", "rshared", "slave", "rslave"),
+    9,
+  ).optional(),
 });
 
 const publishedPort = object({
@@ -181,6 +159,10 @@ const publishedPort = object({
   localOnly: flag
     .optional()
     .describe("Publish only on hosts with a healthy replica, and use only their own replicas"),
+  address: text(/^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/, "an IPv4 address", "127.0.0.1")
+    .optional()
+    .describe("Publish only on this address"),
+  assigned: flag.optional().describe("The cluster chooses `hostPort` when it deploys an `application`"),
 });
 
 const secretUse = object({
@@ -188,6 +170,22 @@ const secretUse = object({
   target: secretName
     .default(({ name }) => name)
     .describe("The credential's name, or the file name under /run/secrets"),
+  path: absolutePath.optional().describe("Mounts the file at this path too"),
+  variable: variableName.optional().describe("Sets this environment variable too"),
+  uid: integer(0, 2 ** 31).optional(),
+  gid: integer(0, 2 ** 31).optional(),
+  fileMode: integer(0, 0o777).optional(),
+});
+
+const network = object({
+  name: networkName,
+  aliases: list(hostName, entriesMax).optional(),
+  internal: flag.optional().describe("A replica with only such networks cannot connect to anything else"),
+});
+
+const storedFile = object({
+  target: absolutePath.example("/etc/nginx/nginx.conf"),
+  content: integer(1, Number.MAX_SAFE_INTEGER).describe("The number of the stored archive"),
 });
 
 const replicaCount = integer(
@@ -223,7 +221,7 @@ const service = object(
       .nullable()
       .describe("A machine metadata key over whose values the replicas are spread"),
     volumes: list(volume, entriesMax),
-    publish: list(publishedPort, entriesMax),
+    publish: list(publishedPort, portsMax),
     secrets: list(secretUse, entriesMax),
     dependsOn: list(serviceName.example("db"), serviceLimits.servicesPerDeploy).describe(
       "Services of the same deploy that must be rolled out and healthy first",
@@ -244,6 +242,35 @@ const service = object(
     imageHealth: imageHealth
       .optional()
       .describe("Disables or adjusts the image's HEALTHCHECK, which is used if `health` is null"),
+    project: text(new RegExp(`^${labelPattern}$`), "a project name", "shop")
+      .optional()
+      .describe("The part of `name` after the dot"),
+    networks: list(network, networksMax)
+      .optional()
+      .describe("Isolates the replicas from all that share none of these"),
+    aliases: list(hostName, entriesMax).optional().describe("Further DNS names"),
+    pod: serviceName
+      .optional()
+      .describe("Replicas on one host with the same pod and networks share a network namespace"),
+    files: list(storedFile, entriesMax)
+      .optional()
+      .describe("Files and directories that are stored with the version"),
+    constraints: list(
+      text(/^(host|role|arch|machine)!?=[\w.-]{1,100}$/, "a constraint such as role=server", "role=server"),
+      entriesMax,
+    ).optional(),
+    replicasPerHost: integer(1, serviceLimits.replicas)
+      .optional()
+      .describe("The most replicas of one version on a host"),
+    resolvesToReplicas: flag
+      .optional()
+      .describe("The DNS name has the replicas' addresses instead of the virtual IP"),
+    limitsOnly: flag.optional().describe("`cpuMillis` and `memoryBytes` reserve nothing"),
+    reservedCpuMillis: integer(1, 1_024_000, "up to 1024 CPUs").optional(),
+    reservedMemoryBytes: integer(1, 2 ** 44, "up to 16T").optional(),
+    mayComplete: flag
+      .optional()
+      .describe("A replica that exits with status 0 at its first start has done its work"),
   },
   "ServiceSpec",
 );
@@ -256,6 +283,7 @@ export type HealthProbe = ValueOf<typeof probe>;
 export type RolloutPolicy = ValueOf<typeof rollout>;
 export type VolumeSpec = ValueOf<typeof volume>;
 export type PublishedPort = ValueOf<typeof publishedPort>;
+export type NetworkSpec = ValueOf<typeof network>;
 export type SecretUse = ValueOf<typeof secretUse>;
 
 /** A spec as the store holds it and the API returns it. */

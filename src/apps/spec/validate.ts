@@ -1,9 +1,12 @@
 /** Validates the services of a deploy: each field (spec.ts), then each service, then the deploy as a whole. */
+
+import { addressBytes } from "../../network/core/address.ts";
 import { parseCalendar } from "../../supervisor/core/directives/calendar.ts";
 import { fleetOptions, requirementsOf, requirementsProblem } from "../../units/core/requirements.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
 import { invalid, ServiceError } from "./errors.ts";
 import { sharingProblem } from "./mounts.ts";
+import { defaultProject, isProjectName } from "./names.ts";
 import { isNamedVolume, readSpec, type ServiceSpec, serviceLimits } from "./spec.ts";
 
 /** The field, as a path such as `volumes.0`, and what is wrong with it. */
@@ -23,7 +26,7 @@ export function checkedSpecs(json: unknown): ServiceSpec[] {
     return readSpec(item, name);
   });
   for (const spec of specs) {
-    for (const problems of [unitProblems, jobProblems, settingProblems, deployProblems])
+    for (const problems of [unitProblems, jobProblems, settingProblems, projectProblems, deployProblems])
       for (const [field, message] of problems(spec, specs)) throw invalid(spec.name, field, message);
   }
   return specs;
@@ -125,6 +128,28 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
   yield* repeats("container.environment", variables, "variable");
 }
 
+function* projectProblems(spec: ServiceSpec): Generator<Problem> {
+  const { name, project, networks, container, files = [] } = spec;
+  if (name.split(".")[1] !== project || (project && (project === defaultProject || !isProjectName(project))))
+    yield ["name", "name must be without a dot, or end in a dot and the name of its project"];
+  if (spec.network === "host" && (networks || spec.pod || spec.publish.some(({ address }) => address)))
+    yield ["network", "networks, pods and ports with an address cannot be used on the host's network"];
+  if (spec.pod && spec.replicas !== 0 && spec.replicas !== 1)
+    yield ["replicas", "a service that shares a network namespace has one replica"];
+  const needsContainer =
+    files.length > 0 ||
+    spec.volumes.some(({ options }) => options) ||
+    spec.secrets.some((use) => Object.keys(use).length > 2);
+  if (!container && needsContainer) yield ["", "files, and options of volumes and secrets, need a container"];
+  for (const [index, server] of container?.dnsServers?.entries() ?? [])
+    if (!addressBytes(server)) yield [`container.dnsServers.${index}`, `${server} is not an IP address`];
+  for (const [index, { target }] of files.entries())
+    if (spec.volumes.some((mount) => mount.target === target))
+      yield [`files.${index}`, `mount point ${target} is listed twice`];
+  yield* repeats("files", files.map(targetOf), "mount point");
+  yield* repeats("networks", networks?.map((each) => each.name) ?? [], "network");
+}
+
 /** What keeps an old and a new replica from running at the same time. */
 function overlapObstacle({ name, unit, network, publish, volumes }: ServiceSpec): string | null {
   if (network === "host" && publish.length > 0) return "a published port on the host's network";
@@ -168,8 +193,10 @@ function* repeats(field: string, values: readonly string[], noun: string): Gener
     if (values.indexOf(value) < index) yield [`${field}.${index}`, `${noun} ${value} is listed twice`];
 }
 
-function hostPorts({ publish }: ServiceSpec): string[] {
-  return publish.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
+function hostPorts({ name, publish }: ServiceSpec): string[] {
+  return publish.map(
+    ({ hostPort, protocol, assigned }) => `${hostPort}/${protocol}${assigned ? ` of ${name}` : ""}`,
+  );
 }
 
 function targetOf({ target }: { readonly target: string }): string {

@@ -1,17 +1,22 @@
 /** `agent deploy`: translates the files here, so that errors can name their lines, and sends the specs. */
 
-import { statSync } from "node:fs";
-import { ServiceFileError } from "../../apps/formats/problems.ts";
+import { existsSync, statSync } from "node:fs";
+import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest, DeployResponse, ServiceChange } from "../../apps/services/core/views.ts";
+import { needsProjects } from "../../apps/spec/application.ts";
+import { exactName } from "../../apps/spec/names.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import type { Handler } from "../command.ts";
+import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, usageError } from "../errors.ts";
-import { show } from "../output.ts";
+import { CliError, failure, usageError } from "../errors.ts";
+import { forSteps, show } from "../output.ts";
+import { removeServices } from "../service/change.ts";
 import { changeText, followChanges } from "../service/follow.ts";
+import { checkProjectName } from "../service/names.ts";
+import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
 
 /** The leader looks up the images before it responds. */
@@ -26,14 +31,41 @@ export const handleDeploy: Handler = async (given, terminal) => {
     );
   try {
     const { environment } = terminal;
-    const files = await readServiceFiles(given.list("file"), { environment, envFile });
+    const project = given.maybe("project");
+    if (project !== undefined) checkProjectName(project);
+    const merges = given.list("compose-file").length > 0 || given.list("file").length === 0;
+    const files = await readServiceFiles(filesOf(given, terminal), {
+      environment,
+      envFile,
+      project,
+      merges,
+      profiles: given.list("profile"),
+    });
+    for (const note of files.notes) terminal.complain(`agent: ${note}`);
     const client = await connect(given, terminal);
-    const body = await withImages(files, client, given, terminal);
+    if (files.needsEncryption) await assertEncrypted(files.needsEncryption, client);
+    const application = {
+      ...files.application,
+      prune: given.flag("prune"),
+      replace: given.flag("replace"),
+      startEmpty: given.flag("start-empty"),
+    };
+    const body = { ...(await withImages(files, client, given, terminal)), application };
     const response = await submit(body, client).catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
       throw new CliError(files.locate(error.message, error.detail.at), error.detail);
     });
-    if (!body.dryRun) return await followChanges(response.changes, client, given, terminal);
+    const { changes, orphans = [], notes = [] } = response;
+    for (const note of notes) terminal.complain(`agent: note: ${note}`);
+    if (orphans.length > 0 && (body.dryRun || !application.prune))
+      terminal.complain(
+        `agent: note: the files no longer define ${orphans.join(", ")}, which --prune removes`,
+      );
+    if (!body.dryRun) {
+      const code = await followChanges(changes, client, given, terminal);
+      if (code !== 0 || !application.prune) return code;
+      return (await removeServices(orphans.map(exactName), client, given, forSteps(given, terminal))).code;
+    }
     return show(
       given,
       terminal,
@@ -47,15 +79,56 @@ export const handleDeploy: Handler = async (given, terminal) => {
   }
 };
 
-/** A leader of an earlier release rejects the fields that are only hints, so it gets the specs without them. */
-async function submit(body: DeployRequest, client: ApiClient): Promise<DeployResponse> {
+/** Without arguments, the files that Compose would read. */
+function filesOf(given: Arguments, terminal: Terminal): string[] {
+  const named = [...given.list("file"), ...given.list("compose-file")];
+  const overrideOf = (file: string): string[] =>
+    ["yaml", "yml"]
+      .map((type) => file.replace(/(?<=compose)\.ya?ml$/, `.override.${type}`))
+      .filter((each) => each !== file && existsSync(each))
+      .slice(0, 1);
+  for (const override of named.length === 1 ? overrideOf(named[0]!) : [])
+    terminal.complain(`agent: note: ${override} is not used; to merge it, name it too`);
+  if (named.length > 0) return named;
+  if (terminal.environment.COMPOSE_FILE) return terminal.environment.COMPOSE_FILE.split(":");
+  const found = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"].find((file) =>
+    existsSync(file),
+  );
+  if (!found)
+    throw usageError(
+      "agent deploy: missing argument <file>, and there is no compose.yaml here; see agent deploy --help",
+    );
+  return [found, ...overrideOf(found)];
+}
+
+async function assertEncrypted(origin: Origin, client: ApiClient): Promise<void> {
+  const leases = await client.call("GET /argosy/v1/network/leases");
+  if (leases.length === 0 || leases.some(({ backend }) => backend !== "wireguard"))
+    throw fileError(
+      origin,
+      `${origin.key}: this cluster's overlay is not encrypted; switch it to the wireguard backend, or remove the option`,
+    );
+}
+
+/** An earlier release rejects `application` and the fields that are only hints, so it gets the request without them. */
+async function submit(body: DeployRequest, client: ApiClient, hasHints = true): Promise<DeployResponse> {
   try {
     return await client.call("POST /argosy/v1/deploys", { body, timeoutMs });
   } catch (error) {
-    const at = error instanceof CliError && error.detail.code === "cli.refused" ? error.detail.at : undefined;
-    if (!/(\.create|\.limitsRuns|^imageHealth)$/.test(at?.field ?? "")) throw error;
-    const services = body.services.map(withoutHints);
-    return client.call("POST /argosy/v1/deploys", { body: { ...body, services }, timeoutMs });
+    if (!(error instanceof CliError && error.detail.code === "cli.refused")) throw error;
+    const { application, ...plain } = body;
+    // Those releases have no error code for this.
+    if (application && error.message.includes('unknown field "application"')) {
+      if (needsProjects(application))
+        throw failure("the server runs a release without projects and stored files; upgrade all servers");
+      return submit(plain, client, hasHints);
+    }
+    if (
+      !hasHints ||
+      !/(\.create|\.limitsRuns|^(imageHealth|limitsOnly|mayComplete))$/.test(error.detail.at?.field ?? "")
+    )
+      throw error;
+    return submit({ ...body, services: body.services.map(withoutHints) }, client, false);
   }
 }
 

@@ -1,13 +1,44 @@
 /** `agent deploy`. */
 import type { Action } from "../command.ts";
 import { engineOption } from "../image/index.ts";
+import { projectOption } from "../project/index.ts";
 import { rolloutOptions } from "../service/index.ts";
 
 export const deploy: Action = {
   name: "deploy",
-  positionals: "<file..>",
+  positionals: "[file..]",
   summary: "Deploy services from unit, Quadlet or Compose files, and wait until they are healthy",
   options: {
+    ...projectOption("Deploy as this project, which is isolated from others"),
+    "compose-file": {
+      type: "string",
+      alias: "f",
+      isRepeatable: true,
+      noVariable: true,
+      describe: "Compose file; repeat it to merge overrides",
+      defaultDescription: "compose.yaml and compose.override.yaml",
+    },
+    profile: {
+      type: "string",
+      isRepeatable: true,
+      noVariable: true,
+      describe: "Compose profile to enable; can be repeated",
+    },
+    prune: {
+      type: "boolean",
+      noVariable: true,
+      describe: "Remove the services that the files no longer define",
+    },
+    replace: {
+      type: "boolean",
+      noVariable: true,
+      describe: "Take over services of the same name from another application",
+    },
+    "start-empty": {
+      type: "boolean",
+      noVariable: true,
+      describe: "Create volumes whose data has not been imported",
+    },
     "dry-run": { type: "boolean", describe: "Show the changes and the placement without deploying" },
     build: {
       type: "boolean",
@@ -29,6 +60,7 @@ export const deploy: Action = {
     ["deploy web.service", "Deploy a program; a failed rollout is rolled back"],
     ["deploy web.container db.container", "Deploy two containers, which succeed or roll back together"],
     ["deploy --build compose.yaml", "Build here, send the new layers to the cluster, and roll out"],
+    ["deploy -p staging -f compose.yaml -f staging.yaml", "Deploy a separate copy, with overrides"],
     ["deploy compose.yaml --dry-run", "Show what would change"],
   ],
   load: async () => (await import("./handler.ts")).handleDeploy,

@@ -1,8 +1,10 @@
 /** `agent events`: long-polls for the events after a cursor. */
 
 import type { ServiceEvent } from "../../apps/services/core/views.ts";
+import { localName, projectOf } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
-import type { Handler } from "../command.ts";
+import type { ApiClient } from "../client.ts";
+import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { timeText, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
@@ -13,7 +15,7 @@ const waitMs = 5000;
 
 export const handleEvents: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const service = given.maybe("service");
+  const { service, project } = await subjectOf(given, client);
   const filter = { service: service && serviceName(service) };
   const lineOf = (event: ServiceEvent): string =>
     wantsJson(given)
@@ -23,10 +25,31 @@ export const handleEvents: Handler = async (given, terminal) => {
   if (service !== undefined && page.events.length === 0 && !given.flag("follow"))
     await client.call("GET /argosy/v1/services/:name", ofService(service));
   for (;;) {
-    terminal.out(page.events.map(lineOf).join(""));
+    terminal.out(
+      page.events
+        .filter((event) => project === undefined || projectOf(event.service) === project)
+        .map(lineOf)
+        .join(""),
+    );
     if (!given.flag("follow")) return 0;
     await terminal.flushed();
     const query = { ...filter, after: page.cursor, wait: waitMs };
     page = await throughOutage(() => client.call("GET /argosy/v1/events", { query }));
   }
 };
+
+/** The argument is a project if no service has that name. */
+async function subjectOf(
+  given: Arguments,
+  client: ApiClient,
+): Promise<{ service?: string | undefined; project?: string | undefined }> {
+  const [service, project] = [given.maybe("service"), given.maybe("project")];
+  if (service === undefined) return { project };
+  if (project !== undefined) return { service: `${localName(service)}.${project}` };
+  // Events can be read without a leader, but this list cannot.
+  const { services } = await client.call("GET /argosy/v1/services").catch(() => ({ services: [] }));
+  const isProject =
+    services.some((each) => each.project === service) &&
+    !services.some(({ name }) => localName(name) === service);
+  return isProject ? { project: service } : { service };
+}

@@ -1,6 +1,7 @@
 /** `agent events`. */
 import type { Action } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { projectOption } from "../project/index.ts";
 
 export const events: Action = {
   name: "events",
@@ -8,6 +9,7 @@ export const events: Action = {
   summary: "Show what the service controller did, and why",
   options: {
     follow: { type: "boolean", alias: "f", describe: "Keep printing events as they happen" },
+    ...projectOption("Show all services of this project, or the named one of them"),
     ...outputOption,
     ...connectionOptions,
   },

@@ -9,7 +9,7 @@ import { failure, usageError } from "../errors.ts";
 import { printableLogText, readLogs } from "./read.ts";
 
 export const handleLogs: Handler = async (given, terminal) => {
-  const name = given.text("name");
+  const name = targetOf(given);
   // A URL would drop these segments and name another route.
   if (/^\.{0,2}$/.test(name)) throw usageError(`"${name}" is not the name of a service or unit`);
   const query = queryOf(given, Date.now());
@@ -30,6 +30,16 @@ export const handleLogs: Handler = async (given, terminal) => {
     terminal.complain(`agent: warning: only the last ${count} lines are shown`);
   return 0;
 };
+
+function targetOf(given: Arguments): string {
+  const [name, project] = [given.maybe("name"), given.maybe("project")];
+  if (project !== undefined)
+    return name === undefined
+      ? `project:${project}`
+      : name.replace(/^[\w-]+(?=@|$)/, (service) => `${service}.${project}`);
+  if (name === undefined) throw usageError("agent logs: missing argument <name>; see agent logs --help");
+  return name;
+}
 
 function formatLine({ time, unit, host, text }: LogLine & { host: string }): string {
   const source = printable(`${unit.replace(/\.service$/, "")} ${host}`);

@@ -1,11 +1,12 @@
 /** `agent logs`. */
 import type { Action } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { projectOption } from "../project/index.ts";
 
 export const logs: Action = {
   name: "logs",
-  summary: "Show the logs of a service, a replica or a unit from all hosts",
-  positionals: "<name>",
+  summary: "Show the logs of a project, a service, a replica or a unit from all hosts",
+  positionals: "[name]",
   options: {
     follow: { alias: "f", type: "boolean", describe: "Keep printing new lines" },
     lines: {
@@ -20,6 +21,7 @@ export const logs: Action = {
         "Show only lines after a time such as 2026-03-01T12:00:00Z, or from the last duration such as 10m",
     },
     system: { type: "boolean", describe: "Also show what systemd and podman log about starts and stops" },
+    ...projectOption("Show all services of this project, or the named one of them"),
     ...outputOption,
     ...connectionOptions,
   },

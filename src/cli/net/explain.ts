@@ -14,8 +14,11 @@ export const handleExplain: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const destination = given.text("destination");
   const isAddress = addressBytes(destination) !== null && !isWithin(destination, virtualRange);
-  const route = isAddress ? "GET /argosy/v1/network/explain" : "GET /argosy/v1/network/explain-service";
-  const explanation = await client.call(route, { query: { destination } });
+  const from = given.maybe("from");
+  const explanation =
+    isAddress && !from
+      ? await client.call("GET /argosy/v1/network/explain", { query: { destination } })
+      : await client.call("GET /argosy/v1/network/explain-service", { query: { destination, from } });
   show(explanation, screen, given, terminal);
   return explanation.arrives ? 0 : 1;
 };

@@ -114,10 +114,18 @@ export const net: Group = {
       name: "explain",
       positionals: "<destination>",
       summary: "Show the path from this host to an address or a service, and any missing routes or rules",
-      options: askingOptions,
+      options: {
+        from: {
+          type: "string",
+          noVariable: true,
+          describe: "Service that connects, whose networks are checked too",
+        },
+        ...askingOptions,
+      },
       examples: [
         ["net explain 10.5.34.7", "Explain the path to a container on another host"],
         ["net explain web:8080", "Follow a request from a service's name to its replicas"],
+        ["net explain db --from web.shop", "Check whether one service may connect to another"],
         ["net explain localhost:80", "Follow a request to a published port"],
         ["net explain 1.1.1.1", "Explain the path to an address outside the overlay"],
       ],

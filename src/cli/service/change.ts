@@ -2,11 +2,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import type { Handler } from "../command.ts";
+import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { failure, usageError } from "../errors.ts";
+import { CliError, failure, usageError } from "../errors.ts";
 import { show, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
+import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
 import { followChanges } from "./follow.ts";
 import { ofService, serviceName } from "./names.ts";
@@ -46,21 +47,39 @@ export const handleRollback: Handler = async (given, terminal) => {
 
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
+  const names = [...new Set(given.list("service").map(serviceName))];
+  const { code, removed } = await removeServices(names, client, given, terminal);
+  show(given, terminal, { removed }, () => "");
+  return code;
+};
+
+export async function removeServices(
+  names: readonly string[],
+  client: ApiClient,
+  given: Arguments,
+  terminal: Terminal,
+): Promise<{ code: number; removed: string[] }> {
   const removed: string[] = [];
   terminal.progress?.("Removing the replicas");
-  const code = await each([...new Set(given.list("service").map(serviceName))], terminal, async (name) => {
-    await client.call("DELETE /argosy/v1/services/:name", ofService(name));
+  const code = await each(names, terminal, async (typed) => {
+    const { name } = await client.call("DELETE /argosy/v1/services/:name", ofService(typed));
     if (!given.flag("detach")) await untilGone(name, client);
     removed.push(name);
     return wantsJson(given) ? undefined : `${name}: ${given.flag("detach") ? "removing" : "removed"}`;
   });
-  show(given, terminal, { removed: removed.sort() }, () => "");
-  return code;
-};
+  return { code, removed: removed.sort() };
+}
 
 async function untilGone(name: string, client: ApiClient): Promise<void> {
   for (const end = performance.now() + removalMs; performance.now() < end; await sleep(100)) {
-    if (!(await throughOutage(() => client.find("GET /argosy/v1/services/:name", ofService(name))))) return;
+    // Once it is gone, a bare name may mean the service of a project, or be ambiguous.
+    const found = await throughOutage(() =>
+      client.find("GET /argosy/v1/services/:name", ofService(name)),
+    ).catch((error: unknown) => {
+      if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status === 400))
+        throw error;
+    });
+    if (found?.name !== name) return;
   }
   throw failure(`${name} is still being removed; see agent service status ${name}`);
 }

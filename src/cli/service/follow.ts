@@ -14,7 +14,7 @@ import type { Terminal } from "../terminal.ts";
 import { ofService } from "./names.ts";
 import { aftermath, verdictOf } from "./verdict.ts";
 
-const pollMs = { first: 100, max: 500 } as const;
+const pollMs = { first: 100, max: 500, perService: 30 } as const;
 /** A new replica is not placed or healthy at first, which is worth a line only after this time. */
 const quietMs = 3000;
 const pullLineMs = 3000;
@@ -58,7 +58,9 @@ export async function followChanges(
     health.set(status.name, `${status.name}: ${status.pulls?.[0] ?? healthText(status)}`);
     terminal.progress?.([...health.values()].join("; "));
   };
-  const results = await Promise.all(changes.map((change) => follow(change, client, print, onStatus)));
+  const results = await Promise.all(
+    changes.map((change) => follow(change, client, print, onStatus, changes.length)),
+  );
   show(given, terminal, { changes, results }, () => "");
   for (const { name, failure } of results) {
     if (!failure) continue;
@@ -74,6 +76,7 @@ async function follow(
   client: ApiClient,
   print: (text: string) => void,
   onStatus: (status: ServiceStatus) => void,
+  followed: number,
 ): Promise<Result> {
   const { name } = change;
   let start = performance.now();
@@ -129,7 +132,9 @@ async function follow(
             unhealthy?.unit ?? null,
           );
       }
-      await sleep(Math.min(pollMs.max, Math.max(pollMs.first, elapsedMs / 100)));
+      await sleep(
+        Math.max(pollMs.first, followed * pollMs.perService, Math.min(pollMs.max, elapsedMs / 100)),
+      );
     }
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
@@ -150,7 +155,9 @@ export async function deadlineOf(
 }
 
 function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {
-  return mode === "job" ? status : `${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
+  return mode === "job" || status === "completed"
+    ? status
+    : `${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
 }
 
 function drainingText({ replicas }: ServiceStatus): string {

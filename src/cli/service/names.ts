@@ -1,4 +1,5 @@
 /** Service names on the command line. */
+import { isProjectName } from "../../apps/spec/names.ts";
 import { usageError } from "../errors.ts";
 
 /** Accepts the name of the service's file too. */
@@ -12,4 +13,12 @@ export function ofService(word: string): { params: { name: string } } {
   // A URL would drop these segments and name another route.
   if (/^\.{0,2}$/.test(name)) throw usageError(`"${word}" is not a service name`);
   return { params: { name } };
+}
+
+/** Throws `cli.usage`. */
+export function checkProjectName(name: string): void {
+  if (!isProjectName(name))
+    throw usageError(
+      `"${name}" cannot be a project; use up to 63 lowercase letters, digits, "-" and "_", and neither "machines" nor a unit type such as "service"`,
+    );
 }

@@ -8,14 +8,15 @@ import { Commands } from "../../host/command/commands.ts";
 import { isWithin } from "../core/address.ts";
 import { natTransaction } from "../core/cni/nat.ts";
 import type { Ruleset } from "../core/firewall/rules.ts";
-import { serviceTable } from "../core/firewall/service-table.ts";
+import { isolationTable, serviceTable } from "../core/firewall/service-table.ts";
 import type { KernelPort } from "../core/kernel-port.ts";
 import type { Change, Territory } from "../core/kernel-state.ts";
 import { removeNatHooks } from "../host/firewall/nat-hooks.ts";
+import { removeIsolationRules } from "../host/isolation-routing.ts";
 import { openLibc } from "../host/netlink/libc.ts";
 import { Nft } from "../host/nft/nft.ts";
 import { probeNetwork } from "../host/probe.ts";
-import { hasServiceTable, removeServiceRoute } from "../host/service-routing.ts";
+import { hasTable, removeServiceRoute } from "../host/service-routing.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
 import { replicaAddressDirectory } from "./cni/attacher.ts";
 import { natDirectory } from "./cni/open.ts";
@@ -52,8 +53,9 @@ export async function removeOverlay(
     await removeNatHooks(commands);
     const libc = await openLibc();
     removeServiceRoute(libc, virtualRange);
-    if (hasServiceTable(libc))
-      await new Nft({ commands }).apply("remove the service rules", [{ delete: { table: serviceTable } }]);
+    removeIsolationRules(libc);
+    for (const table of [serviceTable, isolationTable].filter((each) => hasTable(libc, each)))
+      await new Nft({ commands }).apply("remove the service rules", [{ delete: { table } }]);
   } finally {
     await kernel.close();
   }

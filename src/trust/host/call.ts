@@ -5,7 +5,8 @@ import { readText, send, TransportError } from "../../host/agent-client.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
 import { httpStatusOf, TrustError, type TrustErrorCode } from "../core/errors.ts";
 
-const responseBytesMax = 1 << 20;
+/** The largest response is a stored file of 1 MiB, in base64. */
+const responseBytesMax = 2 << 20;
 
 export interface Call {
   readonly method: "GET" | "POST" | "DELETE";

@@ -9,6 +9,8 @@ export interface ReplicaNeeds {
   readonly cpuMillis: number;
   readonly memoryBytes: number;
   readonly spread: string | null;
+  /** The most replicas of this version on one host. */
+  readonly perHost?: number;
   /** Entries of `HostOffer.features`. */
   readonly features: readonly string[];
   /** Features that hosts are assumed to have, unless they list them in `HostOffer.missing`. */
@@ -39,6 +41,11 @@ export interface MissingFeature {
   readonly reason: string;
 }
 
+/** `KEY!=VALUE` asks for the absence of the feature `KEY=VALUE`. */
+export function offers({ features }: HostOffer, feature: string): boolean {
+  return features.includes(feature.replace("!=", "=")) !== feature.includes("!=");
+}
+
 const settingPrefix = "setting:";
 
 /** The feature that stands for a setting of a service, such as `setting:container.user`. */
@@ -66,6 +73,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     cpuMillis: count("CPU"),
     memoryBytes: count("Memory"),
     spread: all("Spread")[0] ?? null,
+    ...(count("PerHost") > 0 && { perHost: count("PerHost") }),
     features: all("Needs"),
     exclusive: all("Exclusive"),
     uses: all("Uses"),
@@ -82,6 +90,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ["CPU", needs.cpuMillis],
     ["Memory", needs.memoryBytes],
     ["Spread", needs.spread],
+    ["PerHost", needs.perHost ?? null],
     ...needs.features.map((feature) => ["Needs", feature] as const),
     ...needs.exclusive.map((resource) => ["Exclusive", resource] as const),
     ...needs.uses.map((feature) => ["Uses", feature] as const),

@@ -4,11 +4,13 @@
  *
  * A value beyond its limit is truncated or dropped, never rejected: a host whose reports fail would lose its units.
  */
+
 import ipaddr from "ipaddr.js";
 import { printable } from "../../base/printable.ts";
 import type { KnownMachine } from "./machine-table.ts";
 import type { Registry } from "./registry.ts";
 import type { HostOffer } from "./replica.ts";
+import { settingFeature } from "./replica.ts";
 import {
   type BalancerReport,
   type MachineDescription,
@@ -134,11 +136,16 @@ function validMachine(given: MachineDescription, { registry, host }: ReportConte
     clientUrl: host.clientUrl,
     ...(!host.isServer && { memberId: "" }),
   };
+  const identity = [
+    `host=${(recorded ?? reported).name.toLowerCase()}`,
+    `role=${(host?.isServer ?? memberId) ? "server" : "worker"}`,
+    `machine=${id}`,
+  ];
   return {
     ...{ id, ...reported, ...recorded, draining },
     metadata: validMetadata(given.metadata),
     ...(version !== undefined && { version: word(version) }),
-    ...(offer && { offer: validOffer(offer, host) }),
+    ...(offer && { offer: validOffer(offer, host, identity) }),
     ...(balancer && { balancer: validBalancer(balancer, registry) }),
   };
 }
@@ -156,16 +163,20 @@ function validMetadata(metadata: MachineDescription["metadata"]): MachineDescrip
   return Object.fromEntries(kept);
 }
 
+/** `identity` is for placement constraints, and replaces what the host claims. */
 function validOffer(
   { cpuMillis, memoryBytes, features, missing }: HostOffer,
   host: HostIdentity | null,
+  identity: readonly string[],
 ): HostOffer {
   return {
     cpuMillis: Math.min(cpuMillis, reportLimits.cpuMillis),
     memoryBytes: Math.min(memoryBytes, reportLimits.memoryBytes),
     features: features
+      .filter((feature) => !/^(host|role|machine)=/.test(feature))
       .filter((feature) => feature !== "overlay" || host?.subnets.length !== 0)
       .slice(0, reportLimits.features)
+      .concat(features.includes(settingFeature("constraints")) ? identity : [])
       .map(word),
     ...(missing && {
       missing: missing

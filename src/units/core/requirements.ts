@@ -96,20 +96,33 @@ export function machineFits(
   const { machineId, metadata } = requirements;
   if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) return false;
   for (const [key, values] of metadata) {
-    if (!Object.hasOwn(machine.metadata, key) || !values.has(machine.metadata[key]!)) return false;
+    if (!hasMetadata(machine.metadata, key, values, requirements)) return false;
   }
   return true;
 }
 
+/** A replica can exclude values with `KEY!=VALUE`. fleet has no such operator. */
+function hasMetadata(
+  metadata: Readonly<Record<string, string>>,
+  key: string,
+  values: ReadonlySet<string>,
+  { replica }: Pick<Requirements, "replica">,
+): boolean {
+  const isNegated = replica !== null && key.endsWith("!");
+  const name = isNegated ? key.slice(0, -1) : key;
+  return (Object.hasOwn(metadata, name) && values.has(metadata[name]!)) !== isNegated;
+}
+
 /** What a machine that does not fit lacks, in words. */
 export function unmet(
-  { machineId, metadata }: Requirements,
+  { machineId, metadata, replica }: Requirements,
   machine: { readonly id: string; readonly metadata: Readonly<Record<string, string>> | null },
 ): string {
   if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8))
     return `does not match MachineID=${machineId}`;
-  const present = new Map(Object.entries(machine.metadata ?? {}));
-  const lacking = [...metadata].filter(([key, values]) => !values.has(present.get(key) ?? ""));
+  const lacking = [...metadata].filter(
+    ([key, values]) => !hasMetadata(machine.metadata ?? {}, key, values, { replica }),
+  );
   const wishes = lacking.map(([key, values]) => [...values].map((value) => `${key}=${value}`).join(" or "));
   return `missing metadata ${wishes.join(", ")}`;
 }

@@ -1,10 +1,10 @@
 /** What replicas reserve on each machine, and how evenly a service is spread. Part of the engine's placement model. */
-import { type HostOffer, missingSetting, type ReplicaNeeds } from "./replica.ts";
+import { type HostOffer, missingSetting, offers, type ReplicaNeeds } from "./replica.ts";
 
 export interface Reserved {
   cpuMillis: number;
   memoryBytes: number;
-  /** Holders of each exclusive resource. */
+  /** Holders of each exclusive resource, and replicas of each version with `perHost`. */
   readonly exclusive: Map<string, number>;
 }
 
@@ -46,9 +46,13 @@ export function offerObstacle(needs: ReplicaNeeds, offer: HostOffer | null | und
   if (!offer) return "runs a release without services; upgrade it";
   const reported = featureObstacle(needs, offer);
   if (reported !== undefined) return reported;
-  const missing = needs.features.find((feature) => !offer.features.includes(feature));
+  const missing = needs.features.find((feature) => !offers(offer, feature));
   if (missing !== undefined)
-    return missingFeature[missing] ?? settingObstacle(needs, offer) ?? `does not offer ${missing}`;
+    return (
+      missingFeature[missing] ??
+      settingObstacle(needs, offer) ??
+      `does not ${/^(host|role|machine)|!=/.test(missing) ? "match" : "offer"} ${missing}`
+    );
   return shortage(needs, offer.cpuMillis, offer.memoryBytes);
 }
 
@@ -56,6 +60,8 @@ export function offerObstacle(needs: ReplicaNeeds, offer: HostOffer | null | und
 export function roomObstacle(needs: ReplicaNeeds, { offer, reserved }: Host): string | undefined {
   const lacking = offerObstacle(needs, offer);
   if (lacking !== undefined) return lacking;
+  if (needs.perHost && (reserved.exclusive.get(groupOf(needs)) ?? 0) >= needs.perHost)
+    return `has reached max_replicas_per_node, ${needs.perHost}`;
   const taken = needs.exclusive.find((resource) => reserved.exclusive.has(resource));
   if (taken !== undefined) return `${taken} is in use by another replica`;
   return shortage(needs, offer!.cpuMillis - reserved.cpuMillis, offer!.memoryBytes - reserved.memoryBytes);
@@ -78,6 +84,7 @@ export class Reservations {
     host.reserved.cpuMillis += by * needs.cpuMillis;
     host.reserved.memoryBytes += by * needs.memoryBytes;
     for (const resource of needs.exclusive) count(host.reserved.exclusive, resource, by);
+    if (needs.perHost) count(host.reserved.exclusive, groupOf(needs), by);
     const group = this.#groups.get(groupOf(needs)) ?? new Map<Host, number>();
     count(group, host, by);
     if (group.size > 0) this.#groups.set(groupOf(needs), group);

@@ -30,7 +30,11 @@ function elementsOf(frontend: Frontend | undefined): Map<string, Element> {
   const put = (set: string, key: string, value: string): void => {
     elements.set(`${set} ${key}`, { set, key, value });
   };
-  const { kind, key, targets } = frontend;
+  const { kind, key, targets, address } = frontend;
+  if (address) {
+    put(`${kind}_bound`, key, "");
+    put(`${kind}_bound_to`, `${address} . ${key}`, "");
+  }
   if (kind !== "virtual") put(`${kind}_${targets.length > 0 ? "served" : "refused"}`, key, "");
   for (const [index, target] of targets.entries()) {
     const value = ` : ${target.replace(":", " . ")}`;

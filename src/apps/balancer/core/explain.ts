@@ -4,7 +4,9 @@ import { addressBytes, isWithin } from "../../../network/core/address.ts";
 import type { Explanation } from "../../../network/core/explain.ts";
 import type { Step } from "../../../network/core/way.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
-import { type Endpoints, serviceDomain, virtualRange } from "../../spec/endpoints.ts";
+import { type Endpoints, portsIn, serviceDomain, virtualRange } from "../../spec/endpoints.ts";
+import type { Membership } from "../../spec/membership.ts";
+import { defaultProject, fullName, resolveName } from "../../spec/names.ts";
 import { slotText } from "./elements.ts";
 import { type BalancerHost, type Frontend, frontendsOf, idOf, ipv4Of } from "./frontends.ts";
 
@@ -25,6 +27,10 @@ export interface Destination {
 }
 
 export interface HostFacts {
+  /** The destination's. */
+  readonly membership?: Membership | undefined;
+  /** The service that connects. Without it, the host does. */
+  readonly client?: { readonly name: string; readonly membership: Membership | undefined } | undefined;
   readonly host: BalancerHost;
   readonly report: BalancerReport;
   /** The JSON listing of the balancer's table, or null if there is none. */
@@ -38,6 +44,8 @@ export function findDestination(
   text: string,
   services: ReadonlyMap<string, Endpoints>,
   hostNames: readonly string[],
+  project: string = defaultProject,
+  ownerOf: (address: string) => string | undefined = () => undefined,
 ): Destination | string {
   const [, host = "", port, protocol] = /^([\w.-]{1,253})(?::(\d{1,5})(?:\/(tcp|udp))?)?$/.exec(text) ?? [];
   if (host === "" || Number(port) === 0 || Number(port) > 65_535)
@@ -45,9 +53,12 @@ export function findDestination(
   const name = host.toLowerCase().replace(/\.$/, "");
   const isInDomain = name.endsWith(`.${serviceDomain}`);
   const all = [...services.values()];
+  const bare = isInDomain ? name.slice(0, -serviceDomain.length - 1) : name;
   const service =
-    services.get(isInDomain ? name.slice(0, -serviceDomain.length - 1) : name) ??
-    all.find(({ address }) => address === name);
+    services.get(fullName(bare, project)) ??
+    services.get(resolveName(bare, new Set(services.keys()))) ??
+    all.find(({ address }) => address === name) ??
+    services.get(ownerOf(name) ?? "");
   if (service) return { text, service, published: null };
   if (addressBytes(name) && isWithin(name, virtualRange))
     return `no service has the virtual IP ${name}, so connections to it are refused; see agent service list`;
@@ -57,9 +68,7 @@ export function findDestination(
     return `"${host}" is not a valid IP address or the name of a service; see agent service list`;
   for (const wanted of protocol ? [protocol] : ["tcp", "udp"])
     for (const each of all) {
-      const published = each.published.find(
-        (one) => one.hostPort === Number(port) && one.protocol === wanted,
-      );
+      const published = portsIn(each).find((one) => one.hostPort === Number(port) && one.protocol === wanted);
       if (published) return { text, service: each, published };
     }
   return `no service publishes port ${port}${protocol ? `/${protocol}` : ""}; add Publish= to the service`;
@@ -100,6 +109,21 @@ export function explainService(
       : `${name}.${serviceDomain} has the virtual IP ${address}`,
     true,
   );
+  const [rule, advice] = isolationStep(name, published !== null, facts) ?? [];
+  if (rule && !check(rule, advice === undefined, advice)) return result();
+  if (published?.address) {
+    const isThere =
+      text.replace(/^localhost/, "127.0.0.1").startsWith(`${published.address}:`) &&
+      !(facts.client && published.address === "127.0.0.1");
+    if (
+      !check(
+        `destination address ${published.address}`,
+        isThere,
+        `This port is published only on ${published.address}.`,
+      )
+    )
+      return result();
+  }
   const refusal = `Connections are refused until a replica is healthy; run agent service status ${name}`;
   if (!check(`healthy replicas: ${replicas.length}`, replicas.length > 0, refusal)) return result();
   if (!check("balancer on this host", !facts.report.problem, facts.report.problem)) return result();
@@ -129,6 +153,42 @@ export function explainService(
     check(`overlay path to ${replicaAddress}${path.arrives ? ` ${where}` : ""}`, path.arrives, advice);
   }
   return result();
+}
+
+/** Null if isolation does not concern the connection. With advice if it blocks it. */
+function isolationStep(
+  name: string,
+  isPublished: boolean,
+  { membership, client, host }: HostFacts,
+): [step: string, advice?: string] | null {
+  const [theirs, ours] = [membership, client?.membership].map(
+    (each) => each?.networks.map((network) => network.name) ?? [],
+  ) as [string[], string[]];
+  const blocked = (rule: string): string =>
+    `Blocked by the rule "${rule}" of the nftables table argosy-isolation:`;
+  if (isPublished || theirs.length === 0)
+    return client?.membership?.replicas.some(({ isInternal }) => isInternal)
+      ? [
+          `a way out for ${client.name}`,
+          `${blocked("internal network")} all its networks (${ours.join(", ")}) are internal. Add it to one that is not.`,
+        ]
+      : null;
+  const accepts = `${blocked("no common network")} ${name} is on ${theirs.join(", ")}`;
+  if (!client)
+    return membership!.replicas.every(({ addresses: [address = ""] }) => isWithin(address, host.subnet))
+      ? [`${name} is isolated, and a host reaches its own replicas; pass --from SERVICE for another client`]
+      : [
+          `access from this host to ${name}`,
+          `${accepts}, and a host reaches only its own replicas. Publish a port, or pass --from SERVICE for another client.`,
+        ];
+  const common = ours.filter((network) => theirs.includes(network));
+  const step = `a common network of ${client.name} and ${name}`;
+  return common.length > 0
+    ? [`${step}: ${common.join(", ")}`]
+    : [
+        step,
+        `${accepts}, and ${client.name} is on ${ours.join(", ") || "none"}. Put both on one network, or publish a port.`,
+      ];
 }
 
 type Concatenation = { concat: (string | number)[] };

@@ -1,6 +1,6 @@
 /** The addresses and ports that one host balances, and the replicas that it sends their connections to. */
 import { addressBytes, addressText, isWithin } from "../../../network/core/address.ts";
-import { type Endpoint, type Endpoints, listedIn, virtualRange } from "../../spec/endpoints.ts";
+import { type Endpoint, type Endpoints, listedIn, portsIn, virtualRange } from "../../spec/endpoints.ts";
 
 export interface BalancerHost {
   /** The IPv4 overlay network, such as 10.5.0.0/16. */
@@ -18,6 +18,8 @@ export interface Frontend {
   readonly kind: FrontendKind;
   /** The virtual IP, or the port number. */
   readonly key: string;
+  /** The only address that the port is published on. */
+  readonly address?: string;
   /** Where new connections go: `address` for a virtual IP, `address:port` for a published port. */
   readonly targets: readonly string[];
   /** Where existing flows may continue to go. This includes the remote replicas while local ones are preferred. */
@@ -50,10 +52,15 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
     .filter(({ address }) => isWithin(address, host.subnet));
   const frontends: Frontend[] = [];
   const key = ipv4Of({ addresses: [service.address] });
-  const addresses = replicas.map(({ address }) => address).sort();
+  const addresses = [
+    ...replicas.map(({ address }) => address),
+    ...(service.starting ?? []).flatMap((each) => ipv4Of({ addresses: [each] }) ?? []),
+  ].sort();
   if (key && isWithin(key, virtualRange))
     frontends.push({ kind: "virtual", key, targets: addresses, healthy: addresses });
-  for (const { hostPort, protocol, localOnly } of service.published) {
+  for (const { hostPort, protocol, localOnly, address: bound } of portsIn(service)) {
+    const address = bound && ipv4Of({ addresses: [bound] });
+    if (bound && !address) continue;
     const targetsOf = ({ address, ports }: (typeof replicas)[number]): string[] =>
       ports
         .filter((each) => each.hostPort === hostPort && each.protocol === protocol)
@@ -62,7 +69,7 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
     if (localOnly && local.length === 0) continue;
     const healthy = [...new Set([...replicas.flatMap(targetsOf), ...local])];
     const targets = (local.length > 0 ? local : healthy).toSorted();
-    frontends.push({ kind: protocol, key: String(hostPort), targets, healthy });
+    frontends.push({ kind: protocol, key: String(hostPort), targets, healthy, ...(address && { address }) });
   }
   return frontends;
 }

@@ -6,13 +6,14 @@ import type { BalancerHost } from "./frontends.ts";
 export const table = `${serviceTable.family} ${serviceTable.name}`;
 
 /** Adding the table first lets the deletion succeed if there is none. */
-export const removeTable = `add table ${table}\ndelete table ${table}\n`;
+const removeTable = `add table ${table}\ndelete table ${table}\n`;
 
 const protocols = ["tcp", "udp"] as const;
 
 /** Replaces the table with one that has no frontends. */
 export function emptyTable({ network, subnet, gateway }: BalancerHost): string {
   const each = (rule: (protocol: string) => string): string => protocols.map(rule).join("\n");
+  const otherAddress = each((p) => `${p} dport @${p}_bound ip daddr . ${p} dport != @${p}_bound_to return`);
   const loopback = "ct status snat ct original ip daddr 127.0.0.1 ct original ip saddr 127.0.0.1";
   const translatedLoopback = `${loopback} ct reply ip saddr ${network}`;
   const gatewayHex = `0x${Buffer.from(gateway.split(".").map(Number)).toString("hex")}`;
@@ -20,11 +21,13 @@ export function emptyTable({ network, subnet, gateway }: BalancerHost): string {
 map virtual_targets { type ipv4_addr . classid : ipv4_addr; }
 ${each((p) => `map ${p}_targets { type inet_service . classid : ipv4_addr . inet_service; }`)}
 ${each((p) => `set ${p}_served { type inet_service; }\nset ${p}_refused { type inet_service; }`)}
+${each((p) => `set ${p}_bound { type inet_service; }\nset ${p}_bound_to { type ipv4_addr . inet_service; }`)}
 chain virtual_pick { }
 ${each((p) => `chain ${p}_pick { }`)}
 
 chain published {
   ip daddr ${gateway} th dport 53 return
+  ${otherAddress}
   ${each((p) => `${p} dport @${p}_served goto ${p}_pick`)}
 }
 # Priority -90 lets the port mappings of Docker and CNI containers go first.
@@ -70,6 +73,7 @@ chain input {
   ct state != new return
   ip daddr ${gateway} th dport 53 return
   ip daddr 127.0.0.0/8 ip daddr != 127.0.0.1 return
+  ${otherAddress}
   ${each((p) => `${p} dport @${p}_refused ct status & dnat == 0 goto refuse`)}
 }
 # The kernel does not route packets from 127.0.0.1, so they carry the gateway's address while they are routed.
@@ -77,6 +81,7 @@ chain loopback {
   type filter hook output priority -150;
   ip daddr != 127.0.0.1 return
   ct direction original ${translatedLoopback} ip saddr set ${gateway}
+  ${otherAddress}
   ${each((p) => `ip saddr 127.0.0.1 ct status & confirmed == 0 ${p} dport @${p}_served ip saddr set ${gateway}`)}
 }
 chain output {

@@ -5,7 +5,9 @@ import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { networkText } from "../../../network/core/cni/delegate.ts";
+import { serviceTable } from "../../../network/core/firewall/service-table.ts";
 import type { Libc } from "../../../network/host/netlink/libc.ts";
+import { KernelTable } from "../../../network/host/nft/kernel-table.ts";
 import { ensureServiceRoute, removeServiceRoute } from "../../../network/host/service-routing.ts";
 import { Appointment } from "../../../network/shell/appointment.ts";
 import type { OverlayAddresses } from "../../../network/shell/cni/attacher.ts";
@@ -16,7 +18,6 @@ import { TableUpdates } from "../core/elements.ts";
 import { type BalancerHost, type FrontendChange, Frontends } from "../core/frontends.ts";
 import { emptyTable } from "../core/table.ts";
 import { FlowCleaner } from "./flow-cleaner.ts";
-import { KernelTable } from "./kernel-table.ts";
 import { listeningPorts } from "./listeners.ts";
 
 /** Interval for checking the bridge, the route and the host's listening ports, and for retrying after a failure. */
@@ -62,7 +63,10 @@ export class Balancer {
     };
     this.#check = new Appointment({ act: check }, modules);
     this.#outboundCleanup = new Appointment({ act: () => this.#cleaner.cleanOutbound() }, modules);
-    this.table = new KernelTable({ libc: modules.libc, damaged: () => this.#repair() });
+    this.table = new KernelTable(
+      { table: serviceTable, subject: "service" },
+      { libc: modules.libc, damaged: () => this.#repair() },
+    );
     modules.directory.onChange((changes) => {
       for (const { before, after } of changes) {
         const name = (after ?? before)?.name;

@@ -7,6 +7,8 @@ import { serviceTable } from "../../../network/core/firewall/service-table.ts";
 import { Nft } from "../../../network/host/nft/nft.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
 import type { Directory } from "../../services/shell/directory.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { projectOf, resolveName } from "../../spec/names.ts";
 import { explainService, findDestination, type ServiceExplanation } from "../core/explain.ts";
 import { type BalancerHost, ipv4Of } from "../core/frontends.ts";
 
@@ -16,6 +18,7 @@ const pathsMax = 32;
 export interface ExplainSources {
   readonly directory: Directory;
   readonly network: Pick<NetworkSource, "explain" | "report">;
+  readonly from: string | undefined;
   readonly hostNames: readonly string[];
   readonly host: BalancerHost | undefined;
   readonly report: BalancerReport | undefined;
@@ -28,7 +31,21 @@ export async function explainDestination(text: string, sources: ExplainSources):
     throw new AgentApiError("this host has not read the services yet; see agent status", {
       code: "agent-api.busy",
     });
-  const destination = findDestination(text, directory.services, sources.hostNames);
+  const members = directory.members.services;
+  const names = new Set([...directory.services.keys(), ...members.keys()]);
+  const from = sources.from && asRequestError(() => resolveName(sources.from!, names));
+  const destination =
+    from && !names.has(from)
+      ? `service ${JSON.stringify(from)} not found; see agent service list`
+      : asRequestError(() =>
+          findDestination(
+            text,
+            directory.services,
+            sources.hostNames,
+            projectOf(from ?? ""),
+            (address) => directory.members.accessOf(address)?.service.name,
+          ),
+        );
   if (typeof destination === "string")
     throw new AgentApiError(destination, { code: "agent-api.invalid-request" });
   if (!host || !report) throw noSubnet(report?.problem ?? network.report().problem);
@@ -38,5 +55,23 @@ export async function explainDestination(text: string, sources: ExplainSources):
     if (each) paths.set(each, await network.explain(each));
   const nft = new Nft({ commands: new Commands() });
   const listing = report.problem ? null : await nft.listTable(serviceTable.family, serviceTable.name);
-  return explainService(destination, { host, report, listing, paths });
+  const client = from ? { name: from, membership: members.get(from) } : undefined;
+  return explainService(destination, {
+    host,
+    report,
+    listing,
+    paths,
+    client,
+    membership: members.get(destination.service.name),
+  });
+}
+
+function asRequestError<Result>(resolve: () => Result): Result {
+  try {
+    return resolve();
+  } catch (error) {
+    throw error instanceof ServiceError
+      ? new AgentApiError(error.message, { code: "agent-api.invalid-request" })
+      : error;
+  }
 }

@@ -58,12 +58,12 @@ export class BalancerOfAgent {
   }
 
   /** Rejects with AgentError. */
-  async explain(destination: string, network: NetworkSource): Promise<ServiceExplanation> {
+  async explain(destination: string, network: NetworkSource, from?: string): Promise<ServiceExplanation> {
     const { directory, units } = this.#modules;
     const { explainDestination } = await import("./explain.ts");
     // Without a leader, hosts can still be given by address.
     const hostNames = (await units.machines().catch(() => [])).map(({ name }) => name);
-    const sources = { directory, network, hostNames, host: this.#balancer?.host, report: this.#report };
+    const sources = { directory, network, from, hostNames, host: this.#balancer?.host, report: this.#report };
     return explainDestination(destination, sources);
   }
 

@@ -2,6 +2,7 @@
 import { foldHostName } from "../../../base/host-name.ts";
 import { familyOf } from "../../../network/core/address.ts";
 import { type Endpoint, type Endpoints, serviceDomain } from "../../spec/endpoints.ts";
+import { localName } from "../../spec/names.ts";
 import {
   addressRecord,
   canonicalAddress,
@@ -12,6 +13,7 @@ import {
   shortTtl,
   stableTtl,
 } from "./records.ts";
+import { type ClientScope, openScope, remoteScope, Scopes } from "./scopes.ts";
 
 export interface MachineAddress {
   readonly name: string;
@@ -25,6 +27,7 @@ export class ClusterZone {
   isLoaded = false;
   /** False if this host does not translate virtual IPs. Service names then resolve to replicas. */
   usesVirtualIps = true;
+  readonly scopes = new Scopes();
   readonly #services = new Map<string, Endpoints>();
   /** By address. Two services may briefly claim one address, when a replica's address is reused. */
   readonly #reverse = new Map<string, Set<string>>();
@@ -65,23 +68,66 @@ export class ClusterZone {
   }
 
   /** `name` must be in the zone. */
-  lookup(name: string): Lookup {
+  lookup(name: string, scope: ClientScope = openScope): Lookup {
     const relative = relativeName(name, serviceDomain)!;
     if (relative === "") return { records: [] };
     if (!this.isLoaded) return "unknown";
-    const service = this.#services.get(relative);
-    if (service && this.usesVirtualIps)
-      return { records: addressRecords(name, [service.address], stableTtl) };
-    if (service) return { records: replicaAddresses(name, service.replicas) };
-    const [, number, parent = ""] = /^(?:([^.]+)\.)?replicas\.(.+)$/.exec(relative) ?? [];
-    const owner = this.#services.get(parent);
+    const services = this.#find(relative, scope);
+    if (services.length > 0) return this.#serviceLookup(name, services);
+    const [, number, parent = ""] = /^(?:([^.]+)\.)?(?:replicas|tasks)\.(.+)$/.exec(relative) ?? [];
+    const [owner] = this.#find(parent, scope);
     if (owner) return replicasLookup(name, owner, number);
     const host = relativeName(name, machinesDomain);
-    return host === null ? "missing" : this.#machineLookup(name, host);
+    if (host !== null) return this.#machineLookup(name, host);
+    // The client's own server decides. NXDOMAIN would send it on to the next search domain, and so to another project's service.
+    return scope === remoteScope && relative.includes(".") && this.scopes.hasName(localName(relative))
+      ? "unknown"
+      : "missing";
   }
 
-  nameOfAddress(address: string): string | undefined {
-    return this.#reverse.get(address)?.values().next().value;
+  /** For a name with dots outside the zone: an alias, or Swarm's `tasks.SERVICE`. */
+  aliasLookup(name: string, scope: ClientScope): Lookup {
+    const isTasks = /^tasks\.[^.]+$/.test(name) && scope !== openScope && scope !== remoteScope;
+    const services = this.#named(isTasks ? name.slice("tasks.".length) : name, scope);
+    if (!services[0]) return "missing";
+    return isTasks ? replicasLookup(name, services[0], undefined) : this.#serviceLookup(name, services);
+  }
+
+  nameOfAddress(address: string, scope: ClientScope = openScope): string | undefined {
+    const serviceOf = (name: string): string =>
+      relativeName(name, serviceDomain)!.replace(/^[^.]+\.replicas\./, "");
+    return [...(this.#reverse.get(address) ?? [])].find((name) =>
+      this.scopes.mayReach(serviceOf(name), scope),
+    );
+  }
+
+  #find(relative: string, scope: ClientScope): Endpoints[] {
+    const service = this.#services.get(relative.replace(/\.default$/, ""));
+    if (service && relative.includes(".")) return this.scopes.mayReach(service.name, scope) ? [service] : [];
+    // A replica's first search domain ends in its project.
+    const suffix = `.${scope.project}`;
+    return this.#named(relative.endsWith(suffix) ? relative.slice(0, -suffix.length) : relative, scope);
+  }
+
+  #named(name: string, scope: ClientScope): Endpoints[] {
+    return this.scopes
+      .find(name, scope, (each) => this.#services.has(each))
+      .flatMap((each) => this.#services.get(each) ?? []);
+  }
+
+  #serviceLookup(name: string, services: readonly Endpoints[]): Lookup {
+    const records =
+      this.usesVirtualIps && !services[0]!.resolvesToReplicas
+        ? addressRecords(
+            name,
+            services.map(({ address }) => address),
+            stableTtl,
+          )
+        : services.flatMap(({ replicas, starting = [] }) => [
+            ...replicaAddresses(name, replicas),
+            ...addressRecords(name, starting, shortTtl),
+          ]);
+    return { records };
   }
 
   machineOfAddress(address: string): string | undefined {
@@ -106,7 +152,11 @@ function replicasLookup(name: string, service: Endpoints, number: string | undef
     return { name, type: "SRV", ttl: shortTtl, data };
   });
   return {
-    records: [...replicaAddresses(name, replicas), ...locations],
+    records: [
+      ...replicaAddresses(name, replicas),
+      ...addressRecords(name, service.starting ?? [], shortTtl),
+      ...locations,
+    ],
     additionals: replicas.flatMap((replica) => replicaAddresses(replicaName(service, replica), [replica])),
   };
 }

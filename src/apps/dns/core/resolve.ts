@@ -10,6 +10,7 @@ import {
   shortTtl,
   soaRecord,
 } from "./records.ts";
+import { type ClientScope, openScope } from "./scopes.ts";
 import type { SkydnsZone } from "./skydns.ts";
 import { allowsPointer } from "./skydns-policy.ts";
 
@@ -18,6 +19,8 @@ export interface Zones {
   readonly skydns: SkydnsZone;
   /** The overlay's prefixes. */
   readonly networks: readonly string[];
+  /** The client's. */
+  readonly scope?: ClientScope;
 }
 
 /** RFC 1035, section 4.1.1, and RFC 6891 for `badVersion`. */
@@ -45,7 +48,10 @@ const aliasesMax = 8;
 /** Returns null for a name that has to be forwarded. `name` is in lower case. */
 export function resolve(zones: Zones, name: string, type: string, depth = 0): Resolution | null {
   const zone = zoneOf(zones, name);
-  if (!zone) return isShortName(name, type) ? resolveShortName(zones, name, type) : null;
+  if (!zone)
+    return isShortName(name, type) || type === "A" || type === "AAAA"
+      ? resolveShortName(zones, name, type)
+      : null;
   const [apex, found] = zone;
   if (found === "unknown" || depth > aliasesMax) return { rcode: rcodes.serverFailure };
   const negative = { authorities: [soaRecord(apex)] };
@@ -77,9 +83,18 @@ export function isShortName(name: string, type: string): boolean {
 }
 
 /** Clients ask for the bare name of a service if they have no search list, or if the full name has no record of the type. */
-function resolveShortName({ cluster }: Zones, name: string, type: string): Resolution | null {
+function resolveShortName(
+  { cluster, scope = openScope }: Zones,
+  name: string,
+  type: string,
+): Resolution | null {
   const fullName = `${name}.${serviceDomain}`;
-  const found = fullName === machinesDomain ? "missing" : cluster.lookup(fullName);
+  const found =
+    fullName === machinesDomain
+      ? "missing"
+      : name.includes(".")
+        ? cluster.aliasLookup(name, scope)
+        : cluster.lookup(fullName, scope);
   if (typeof found !== "object") return null;
   const answers = found.records
     .filter((record) => record.type === type)
@@ -107,14 +122,14 @@ function recordSet(records: readonly DnsRecord[]): DnsRecord[] {
 }
 
 /** The cluster's own names come first, so that SkyDNS keys cannot override them. */
-function zoneOf({ cluster, skydns, networks }: Zones, name: string): [apex: string, Lookup] | null {
-  if (relativeName(name, serviceDomain) !== null) return [serviceDomain, cluster.lookup(name)];
+function zoneOf({ cluster, skydns, networks, scope }: Zones, name: string): [apex: string, Lookup] | null {
+  if (relativeName(name, serviceDomain) !== null) return [serviceDomain, cluster.lookup(name, scope)];
   const address = addressOfReverseName(name);
   if (address === null)
     return relativeName(name, skydns.domain) === null ? null : [skydns.domain, skydns.lookup(name)];
   const apex = name.slice(name.indexOf(".") + 1);
   const isOurs = [virtualRange, ...networks].some((network) => isWithin(address, network));
-  const data = isOurs ? cluster.nameOfAddress(address) : cluster.machineOfAddress(address);
+  const data = isOurs ? cluster.nameOfAddress(address, scope) : cluster.machineOfAddress(address);
   const own: DnsRecord | undefined = data ? { name, type: "PTR", ttl: shortTtl, data } : undefined;
   const { policy } = skydns;
   const pointer =

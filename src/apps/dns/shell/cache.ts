@@ -1,7 +1,8 @@
 /** Caches forwarded responses, and lets equal queries share one exchange with the host's resolvers. */
+
 import type { Clock } from "../../../base/ports.ts";
 import { cacheKeyOf, lifetimeOf, responseFor, withoutOptions } from "./cache-wire.ts";
-import type { Forwarder } from "./forwarder.ts";
+import type { Forwarder, Upstream } from "./forwarder.ts";
 import type { Query } from "./wire.ts";
 
 export const cacheLimits = { bytes: 4 * 2 ** 20, waitingPerClient: 1024, waiting: 8192 } as const;
@@ -42,9 +43,9 @@ export class ForwardCache {
   }
 
   /** As `Forwarder.forward`. */
-  async forward(query: Query, client: string): Promise<Buffer | null> {
+  async forward(query: Query, client: string, own: readonly Upstream[] = []): Promise<Buffer | null> {
     const plain = withoutOptions(query);
-    if (!plain) return this.#modules.forwarder.forward(query, client);
+    if (!plain || own.length > 0) return this.#modules.forwarder.forward(query, client, own);
     const key = cacheKeyOf(plain);
     const now = this.#modules.clock.now();
     const entry = this.#take(key);

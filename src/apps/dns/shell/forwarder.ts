@@ -43,8 +43,8 @@ export class Forwarder {
     this.#loopLog = new LimitedLog({ message, counter: "loops" }, modules);
   }
 
-  /** Resolves to the response, with the query's ID, or to null if there is none in time or a limit is reached. */
-  async forward(query: Query, client: string): Promise<Buffer | null> {
+  /** Resolves to the response, with the query's ID, or to null if there is none in time or a limit is reached. `own` replace the host's resolvers. */
+  async forward(query: Query, client: string, own: readonly Upstream[] = []): Promise<Buffer | null> {
     const now = this.#clock.now();
     const looping = this.#probes.get(query.name);
     if (looping) {
@@ -60,14 +60,17 @@ export class Forwarder {
     const isFailing = (upstream: Upstream): number => Number((this.#failedUntil.get(upstream) ?? 0) > now);
     const usable = this.upstreams.filter((upstream) => (this.#loopsUntil.get(upstream) ?? 0) <= now);
     this.#outstanding.set(client, count + 1);
-    const response = await this.ask(
-      query,
-      usable.sort((one, other) => isFailing(one) - isFailing(other)),
-      (failed) => {
-        this.#failedUntil.set(failed, this.#clock.now() + penaltyMs);
-        this.#probe();
-      },
-    );
+    const response =
+      own.length > 0
+        ? await this.ask(query, own)
+        : await this.ask(
+            query,
+            usable.sort((one, other) => isFailing(one) - isFailing(other)),
+            (failed) => {
+              this.#failedUntil.set(failed, this.#clock.now() + penaltyMs);
+              this.#probe();
+            },
+          );
     const left = this.#outstanding.get(client)! - 1;
     if (left > 0) this.#outstanding.set(client, left);
     else this.#outstanding.delete(client);

@@ -64,7 +64,7 @@ function listenUdp({ address, port, isAllowed }: ListenerOptions, responder: Res
       const [start, length, client] = [i * slotBytes, batch.lengthOf(i), clientOf(i)];
       if (client === null || length < headerBytes) continue;
       const response =
-        responder.cached(batch.data.toString("latin1", start + 2, start + length)) ??
+        responder.cached(batch.data.toString("latin1", start + 2, start + length), client) ??
         responder.respond(Buffer.from(batch.data.subarray(start, start + length)), client, false);
       if (response instanceof Promise) {
         const peer = Buffer.from(batch.peerOf(i));

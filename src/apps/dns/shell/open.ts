@@ -148,7 +148,9 @@ export class DnsOfAgent implements ClusterDns {
 
   #place(): DnsPlace | null {
     const overlay = readOverlayAddresses(this.#options.subnetFile);
-    return overlay?.gateways[0] ? { gateway: overlay.gateways[0], networks: overlay.networks } : null;
+    return overlay?.gateways[0]
+      ? { gateway: overlay.gateways[0], subnet: overlay.subnets[0], networks: overlay.networks }
+      : null;
   }
 }
 

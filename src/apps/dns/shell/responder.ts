@@ -32,7 +32,8 @@ export type QueryCounts = Record<"local" | "forwarded" | "failed" | "dropped", n
 export class Responder {
   readonly queries: QueryCounts = { local: 0, forwarded: 0, failed: 0, dropped: 0 };
   readonly #modules: ResponderModules;
-  readonly #cache = new Map<string, Cached>();
+  /** By scope, then by query. */
+  readonly #cache = new Map<string, Map<string, Cached>>();
   readonly #usage = new Map<string, { queries: number; costMs: number }>();
   #cacheBytes = 0;
   #windowEnd = 0;
@@ -49,8 +50,8 @@ export class Responder {
   }
 
   /** `key` is a UDP query without its ID, in latin1. The caller replaces the ID in its copy of the response. */
-  cached(key: string): Buffer | undefined {
-    const entry = this.#cache.get(key);
+  cached(key: string, client: string): Buffer | undefined {
+    const entry = this.#cache.get(this.#modules.zones.cluster.scopes.of(client).key)?.get(key);
     if (!entry) return undefined;
     this.queries.local++;
     entry.next = (entry.next + 1) % entry.responses.length;
@@ -84,8 +85,12 @@ export class Responder {
       if (error !== rcodes.ok) return encodeResponse(query, { rcode: error });
       return refreshMachines().then(() => encodeResponse(query, resolve(zones, name, type)!));
     }
-    const resolution = resolve(zones, name, type);
-    if (!resolution) return this.#forward(query, client);
+    const scope = zones.cluster.scopes.of(client);
+    const resolution = resolve({ ...zones, scope }, name, type);
+    // Queries would be a way out of an internal network.
+    if (scope.isInternal && (!resolution || resolution.external))
+      return encodeResponse(query, { rcode: rcodes.nameError });
+    if (!resolution) return this.#forward(query, client, scope.dnsServers);
     if (resolution.external) return this.#completeAlias(query, resolution, client);
     this.queries.local++;
     const { answers = [] } = resolution;
@@ -99,19 +104,27 @@ export class Responder {
         answers: [...answers.slice(first), ...answers.slice(0, first)],
       });
     });
-    if (!query.isTcp) this.#remember(query.bytes.toString("latin1", 2), responses);
+    if (!query.isTcp) this.#remember(scope.key, query.bytes.toString("latin1", 2), responses);
     return responses[0]!;
   }
 
-  #remember(key: string, responses: readonly Buffer[]): void {
+  #remember(scope: string, key: string, responses: readonly Buffer[]): void {
     if (this.#cacheBytes > cacheBytesMax) this.clearCache();
     this.#cacheBytes += key.length + responses.length * (responses[0]!.length + cacheEntryOverhead);
+    if (!this.#cache.has(scope)) this.#cache.set(scope, new Map());
     // Copies, because a small Buffer would keep its whole pool alive.
-    this.#cache.set(key, { responses: responses.map((each) => Buffer.alloc(each.length, each)), next: 0 });
+    this.#cache
+      .get(scope)!
+      .set(key, { responses: responses.map((each) => Buffer.alloc(each.length, each)), next: 0 });
   }
 
-  async #forward(query: Query, client: string): Promise<Buffer> {
-    const response = await this.#modules.forwarder.forward(query, client);
+  async #forward(query: Query, client: string, servers: readonly string[]): Promise<Buffer> {
+    // To a container, a loopback address is the container itself.
+    const own = servers.map((address) => ({
+      address: /^(127\.|::1$)/.test(address) ? client : address,
+      port: 53,
+    }));
+    const response = await this.#modules.forwarder.forward(query, client, own);
     this.queries[response ? "forwarded" : "failed"]++;
     if (!response) return encodeResponse(query, { rcode: rcodes.serverFailure });
     const fits = response.length <= query.responseBytesMax;

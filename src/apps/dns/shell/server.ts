@@ -25,6 +25,7 @@ export interface DnsOptions {
 
 export interface DnsPlace {
   readonly gateway: string;
+  readonly subnet?: string | undefined;
   /** The overlay's prefixes. */
   readonly networks: readonly string[];
 }
@@ -163,6 +164,7 @@ export class DnsServer {
     const { gateway: address, networks } = place;
     const { port } = this.#options;
     const { logger } = this.#modules;
+    this.#feed.cluster.scopes.subnet = place.subnet;
     this.#networks.splice(0, Number.POSITIVE_INFINITY, ...networks);
     this.#responder.clearCache();
     try {

@@ -13,12 +13,13 @@ import type { KeyValue, KvClient } from "../../../store/kv.ts";
 import { Records } from "../../replicas/host/records.ts";
 import type { Directory } from "../../services/shell/directory.ts";
 import { type Endpoints, isEndpoints } from "../../spec/endpoints.ts";
+import { isMembership, type Membership } from "../../spec/membership.ts";
 import { ClusterZone, type MachineAddress } from "../core/cluster-zone.ts";
 import { type SkydnsKey, SkydnsZone } from "../core/skydns.ts";
 import { allowedDomainsKey, domainsOf } from "../core/skydns-policy.ts";
 
 export interface ZoneSources {
-  readonly directory: Pick<Directory, "services" | "revision" | "onChange">;
+  readonly directory: Pick<Directory, "services" | "revision" | "onChange" | "members" | "onMembersChange">;
   readonly kv: KvClient;
   readonly machines: () => Promise<readonly MachineAddress[]>;
   /** The host's search domains. Present if SkyDNS keys are restricted by a SkydnsPolicy. */
@@ -34,6 +35,7 @@ interface SavedZones {
   readonly machines: readonly MachineAddress[] | null;
   /** Absent in the files of older releases. */
   readonly allowedDomains?: readonly string[];
+  readonly members?: readonly Membership[];
 }
 
 const saveDelayMs = 1000;
@@ -84,6 +86,10 @@ export class ZoneFeed {
       for (const { before, after } of changes) this.cluster.setService((after ?? before)?.name ?? "", after);
       this.#changed();
     });
+    directory.onMembersChange((services) => {
+      for (const name of services) this.cluster.scopes.set(name, directory.members.services.get(name));
+      this.#changed();
+    });
     if (directory.revision > 0) this.#loadDirectory();
   }
 
@@ -116,6 +122,7 @@ export class ZoneFeed {
     const saved = await this.#files.read(savedName);
     for (const service of saved?.services?.filter(isEndpoints) ?? [])
       this.cluster.setService(service.name, service);
+    for (const each of saved?.members?.filter(isMembership) ?? []) this.cluster.scopes.set(each.name, each);
     this.cluster.isLoaded = Boolean(saved?.services);
     this.#allowedDomains = saved?.allowedDomains ?? [];
     for (const key of saved?.skydns ?? []) this.skydns.set(key);
@@ -127,6 +134,9 @@ export class ZoneFeed {
     for (const { name } of this.cluster.services) this.cluster.setService(name, undefined);
     for (const service of this.#sources.directory.services.values())
       this.cluster.setService(service.name, service);
+    const { scopes } = this.cluster;
+    for (const { name } of scopes.memberships) scopes.set(name, undefined);
+    for (const [name, membership] of this.#sources.directory.members.services) scopes.set(name, membership);
     this.#hasDirectory = this.cluster.isLoaded = true;
     this.#changed();
   }
@@ -223,6 +233,7 @@ export class ZoneFeed {
       this.#files.write(savedName, {
         services: cluster.isLoaded ? cluster.services : null,
         skydns: skydns.isLoaded ? skydns.keys : null,
+        members: cluster.scopes.memberships,
         machines: cluster.machines,
         allowedDomains: this.#allowedDomains,
       });

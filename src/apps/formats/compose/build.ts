@@ -3,7 +3,6 @@ import { resolve } from "node:path";
 import { qualifiedImage } from "../../spec/spec.ts";
 import type { Draft } from "../draft.ts";
 import { reject } from "../problems.ts";
-import { pathFrom } from "../text-files.ts";
 import { boolean, choice, type KeyReader } from "../values.ts";
 import type { ComposeValue } from "./value.ts";
 
@@ -21,14 +20,13 @@ const keys = [
 
 /** As in Compose, an image without a name is called PROJECT-SERVICE. */
 export function readBuild(build: ComposeValue, draft: Draft, project: string): void {
-  const fields = build.kind === "text" ? { context: build } : build.fields(...keys);
-  const { context, dockerfile, args, target, labels, network, platforms, no_cache, pull } = fields as Partial<
-    Record<(typeof keys)[number], ComposeValue>
-  >;
+  const { context, dockerfile, args, target, labels, network, platforms, no_cache, pull } = build.shortFor(
+    ...keys,
+  );
   const path = context?.text() ?? ".";
   if (/^(\w+:\/\/|git@)/.test(path))
     reject("a remote context is not supported; clone it, and name the directory");
-  const directory = resolve(pathFrom(build.origin.file, path));
+  const directory = resolve(context?.path() ?? build.node.source.directory);
   const [platform, other] = platforms?.items().map((item) => item.text()) ?? [];
   if (other) reject("only one platform can be built; push an index with podman manifest push instead");
   const spec = draft.at(build.origin);
@@ -38,7 +36,7 @@ export function readBuild(build: ComposeValue, draft: Draft, project: string): v
       dockerfile: dockerfile && resolve(directory, dockerfile.text()),
       noCache: boolean(no_cache?.text() ?? "false"),
       pull: boolean(pull?.text() ?? "false"),
-      args: pairsOf(args, build.context.variables),
+      args: pairsOf(args, build.variables),
       labels: pairsOf(labels, () => ""),
     },
   });
@@ -68,6 +66,8 @@ function pairsOf(
 }
 
 export const readPullPolicy: KeyReader = (text, spec) => {
+  // Compose pulls these again when a deploy finds the image older than that.
+  if (/^(daily|weekly|every_.+)$/.test(text)) return spec.setSource({ pull: "always" });
   const policy = choice("always", "missing", "if_not_present", "never", "build")(text);
   if (policy === "always" || policy === "never") spec.setSource({ pull: policy });
   else if (policy === "build") spec.setSource({ alwaysBuilds: true });

@@ -1,106 +1,138 @@
 /** A Compose file (compose-spec.io): its top level, and the rules that span services. */
-import { statSync } from "node:fs";
 import { basename, resolve } from "node:path";
-import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
-import { Draft } from "../draft.ts";
-import { readComposeEnvFile } from "../env-files.ts";
-import type { Variables } from "../interpolate.ts";
+import { readAlias } from "../container-options.ts";
+import { Draft, serviceNameOf } from "../draft.ts";
 import { fileError, type Problems, reject } from "../problems.ts";
-import { pathFrom } from "../text-files.ts";
 import { boolean, choice } from "../values.ts";
+import { type ComposeModel, type LoadOptions, loadCompose, serviceNamesOf } from "./load.ts";
+import { joinNetwork } from "./networks.ts";
 import { type Project, readService } from "./service.ts";
 import { ComposeValue } from "./value.ts";
-import { parseYaml } from "./yaml.ts";
 
-export interface ComposeSource {
-  readonly file: string;
-  readonly text: string;
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Replaces the .env beside the file. */
-  readonly envFile?: string | undefined;
+export interface ComposeOptions extends LoadOptions {
+  readonly profiles?: readonly string[] | undefined;
+  /** The files were given with -f. */
+  readonly merges?: boolean | undefined;
 }
 
-export function readComposeServices(source: ComposeSource, problems: Problems): Draft[] {
-  const { file, text } = source;
-  const tree = parseYaml(file, text);
-  if (!(tree.value instanceof Map) || !tree.value.has("services"))
-    throw fileError({ file, line: tree.line }, "a Compose file needs the top-level key services");
+export interface ComposeServices {
+  readonly name: string | undefined;
+  readonly drafts: readonly Draft[];
+  /** Also those of inactive profiles. */
+  readonly defined: readonly string[];
+}
+
+/** Without -f, files that have no service in common stand alone, each with its own directory and .env. */
+export function readComposeFiles(
+  files: readonly string[],
+  options: ComposeOptions,
+  problems: Problems,
+): ComposeServices[] {
+  const apart = options.merges ? [] : files.map((file) => loadCompose([file], options, problems));
+  const names = apart.flatMap(({ tree }) => serviceNamesOf(tree));
+  const models =
+    options.merges || new Set(names).size < names.length ? [loadCompose(files, options, problems)] : apart;
+  return models.map((model) => readModel(model, options, problems));
+}
+
+function readModel(
+  { tree, name, variables }: ComposeModel,
+  options: ComposeOptions,
+  problems: Problems,
+): ComposeServices {
+  const root = new ComposeValue(tree, problems);
+  problems.throwIfAny();
+  if (!root.entries().has("services"))
+    throw fileError(root.origin, "a Compose file needs the top-level key services");
+  // The specification defines `version` as informative.
+  const top = root.fields("version", "name", "services", "volumes", "networks", "secrets", "configs");
+  const all = top.services?.entries() ?? new Map<string, ComposeValue>();
+  const profiles = options.profiles?.length
+    ? options.profiles
+    : (variables("COMPOSE_PROFILES") ?? "").split(/\s*,\s*/);
+  const services = new Map([...all].filter(([, service]) => isActive(service, profiles)));
+  if (services.size === 0)
+    problems.add(
+      top.services?.origin ?? root.origin,
+      all.size > 0 ? "no service is in an active profile; pass --profile" : "services: no service is defined",
+    );
   const project: Project = {
-    name: basename(resolve(file, "..")),
-    volumes: new Set(),
-    secrets: new Map(),
-    awaitedJobs: [],
+    name: options.project ?? name ?? basename(resolve(tree.source.directory)),
+    awaited: new Set(),
+    find: (kind, key) => top[kind]?.entries().get(key),
+    declared: (kind, key) =>
+      project.find(kind, key) ?? reject(`${key} is not declared under the top-level key ${kind}`),
   };
-  const drafts: Draft[] = [];
-  new ComposeValue(tree, "", { file, problems, variables: variablesOf(source) }).readKeys({
-    // The specification defines `version` as informative. Services are not grouped into projects.
-    version: (value) => value.text(),
-    name: (value) => {
-      project.name = value.text();
-    },
-    volumes: (volumes) => {
-      for (const [name, volume] of volumes.entries()) {
-        project.volumes.add(name);
-        volume.attempt(() => volume.readKeys({ driver: (driver) => choice("local")(driver.text()) }));
-      }
-    },
-    secrets: (secrets) => {
-      for (const [name, secret] of secrets.entries()) {
-        project.secrets.set(name, name);
-        secret.attempt(() => project.secrets.set(name, clusterSecret(name, secret)));
-      }
-    },
-    services: (services) => {
-      if (services.entries().size === 0) reject("no service is defined");
-      for (const [name, service] of services.entries()) {
-        const draft = new Draft(name, service.origin);
-        service.attempt(() => readService(service, draft, project));
-        drafts.push(draft);
-      }
-    },
-  });
-  for (const { name, origin } of project.awaitedJobs) {
-    if (drafts.some((draft) => draft.name === name && draft.get("mode") !== "job"))
-      problems.add(origin, `${origin.key}: ${name} never completes; give it deploy.mode: replicated-job`);
-  }
-  shareVolumes(drafts);
-  return drafts;
-}
-
-/** The environment takes precedence over the file. */
-function variablesOf({ file, environment, envFile }: ComposeSource): Variables {
-  const outer: Variables = (name) => (Object.hasOwn(environment, name) ? environment[name] : undefined);
-  const path = envFile ?? pathFrom(file, ".env");
-  // Python projects often have a directory of this name.
-  const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
-  const fromFile = isDirectory ? null : readComposeEnvFile(path, outer);
-  if (!fromFile && envFile !== undefined) throw fileError({ file: envFile, line: null }, "no such file");
-  return (name) => outer(name) ?? fromFile?.get(name);
-}
-
-function clusterSecret(key: string, secret: ComposeValue): string {
-  const { name, external, file, environment } = secret.fields("name", "external", "file", "environment");
-  const stored = name?.text() ?? key;
-  const create = `agent secret create ${stored}`;
-  const remedy = (command: string): string => `run "${command}" and write external: true`;
-  if (file)
-    reject(`file is not supported; ${remedy(`${create} < ${pathFrom(file.origin.file, file.text())}`)}`);
-  if (environment)
-    reject(`environment is not supported; ${remedy(`printf %s "$${environment.text()}" | ${create}`)}`);
-  if (!external || !boolean(external.text())) reject(`only cluster secrets are supported; ${remedy(create)}`);
-  return stored;
-}
-
-/** The owner of a volume that several services mount is the first that writes to it. The leader keeps an existing volume's owner. */
-function shareVolumes(drafts: readonly Draft[]): void {
-  const uses = drafts.flatMap((draft) =>
-    draft.list<VolumeSpec>("volumes").map((mount, index) => ({ draft, mount, index })),
+  const drafts = new Map(
+    [...services].map(([key, { origin }]) => [key, new Draft(key, origin, "compose", problems)]),
   );
-  const named = uses.filter(({ mount }) => isNamedVolume(mount) && mount.owner === undefined);
-  for (const users of Map.groupBy(named, ({ mount }) => mount.source).values()) {
-    if (new Set(users.map(({ draft }) => draft)).size < 2) continue;
-    const owner = (users.find(({ mount }) => !mount.readOnly) ?? users[0]!).draft.name;
-    for (const { draft, mount, index } of users)
-      draft.list<VolumeSpec>("volumes")[index] = { ...mount, owner };
+  for (const [key, service] of services)
+    for (const relation of ["depends_on", "links"] as const)
+      service
+        .entries()
+        .get(relation)
+        ?.attempt((value) =>
+          relations[relation](value, drafts.get(key)!, { drafts, all, awaited: project.awaited }),
+        );
+  const isolates = [root, ...services.values()].some(
+    (each) => (each.entries().get("networks")?.kind ?? "empty") !== "empty",
+  );
+  for (const [key, service] of services) {
+    const draft = drafts.get(key)!;
+    draft.volumeScope = tree.source.file;
+    service.attempt(() => {
+      readService(service, draft, project);
+      if (isolates && !draft.get("networks") && !draft.networkOf && draft.get("network") !== "host")
+        joinNetwork("default", [], draft.at(service.origin), project);
+    });
   }
+  return { name, drafts: [...drafts.values()], defined: [...all.keys()].map(serviceNameOf) };
 }
+
+function isActive(service: ComposeValue, active: readonly string[]): boolean {
+  const profiles: string[] = [];
+  service
+    .entries()
+    .get("profiles")
+    ?.attempt((list) => profiles.push(...list.items().map((item) => item.text())));
+  return profiles.length === 0 || ["*", ...profiles].some((profile) => active.includes(profile));
+}
+
+interface Others {
+  readonly drafts: ReadonlyMap<string, Draft>;
+  readonly all: ReadonlyMap<string, unknown>;
+  readonly awaited: Set<string>;
+}
+
+const conditionOf = choice("service_started", "service_healthy", "service_completed_successfully");
+
+const relations = {
+  /** A rollout waits until its dependencies are healthy or have completed, which satisfies every condition. */
+  depends_on(value: ComposeValue, draft: Draft, { drafts, all, awaited }: Others): void {
+    for (const [name, dependency] of value.namedEntries())
+      dependency.attempt(() => {
+        const { condition, required } = dependency.fields("condition", "required");
+        if (!drafts.has(name) && !boolean(required?.text() ?? "true")) return;
+        if (!drafts.has(name) && all.has(name))
+          reject(`${name} is in an inactive profile; pass --profile, or write required: false`);
+        draft.at(dependency.origin).addOnce("dependsOn", serviceNameOf(name));
+        if (conditionOf(condition?.text() ?? "service_started") === "service_completed_successfully")
+          awaited.add(serviceNameOf(name));
+      });
+  },
+  links(value: ComposeValue, draft: Draft, { drafts }: Others): void {
+    value.eachItem((link) => {
+      const [name = "", alias = name] = link.text().split(":");
+      const target = drafts.get(name) ?? reject(`${name} is not a service of this deploy`);
+      const other = [...drafts.values()].find(
+        (each) => each !== target && (each.name === alias || each.list("aliases").includes(alias)),
+      );
+      if (other)
+        reject(
+          `an alias holds for the whole project, where ${alias} already means ${other.name}; choose another`,
+        );
+      draft.at(link.origin).addOnce("dependsOn", target.name);
+      readAlias(alias, target.at(link.origin));
+    });
+  },
+};

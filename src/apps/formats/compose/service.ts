@@ -1,239 +1,267 @@
 /** One service of a Compose file. */
-import {
-  isNamedVolume,
-  type PublishedPort,
-  qualifiedImage,
-  type SecretUse,
-  type VolumeSpec,
-} from "../../spec/spec.ts";
-import { containerOptions } from "../container-options.ts";
+import { qualifiedImage } from "../../spec/spec.ts";
+import { containerOptions, readDevice, readLabel, readUlimit } from "../container-options.ts";
 import { deployKeys } from "../deploy-keys.ts";
-import type { Draft, ItemAt, SpecPath } from "../draft.ts";
-import { readComposeEnvFile } from "../env-files.ts";
-import { type Origin, reject } from "../problems.ts";
-import { pathFrom } from "../text-files.ts";
+import type { Draft, SpecWriter } from "../draft.ts";
+import { readComposeEnvFile, readPodmanEnvFile } from "../env-files.ts";
+import { reject } from "../problems.ts";
 import {
   boolean,
+  bytes,
   choice,
+  cpuLimit,
+  duration,
   expected,
   type KeyReader,
-  publishedPort,
-  relabeling,
-  secretTarget,
+  memoryLimit,
   sets,
   verbatim,
-  volume,
-  volumeSource,
   wholeNumber,
 } from "../values.ts";
 import { readBuild, readPullPolicy } from "./build.ts";
-import { readDeploy, scalarReader } from "./deploy.ts";
+import { listReader, readDeploy, readRestart, scalarReader } from "./deploy.ts";
+import { readNetworkMode, readNetworks, readPort } from "./networks.ts";
+import { readConfigs, readSecrets, readVolumes } from "./storage.ts";
 import type { ComposeValue, ValueReader } from "./value.ts";
 
-/** What the top level of the file declares. */
+type Kind = "volumes" | "networks" | "secrets" | "configs";
+
+/** What the rest of the file declares. */
 export interface Project {
   /** Only for the names of built images. */
-  name: string;
-  readonly volumes: Set<string>;
-  /** The name in the cluster of each secret. */
-  readonly secrets: Map<string, string>;
+  readonly name: string;
   /** Services that another one expects to run to completion. */
-  readonly awaitedJobs: { readonly name: string; readonly origin: Origin }[];
+  readonly awaited: Set<string>;
+  find(kind: Kind, key: string): ComposeValue | undefined;
+  /** Rejects a key that the top level lacks. */
+  declared(kind: Kind, key: string): ComposeValue;
 }
+
+const hourMs = 3_600_000;
 
 export function readService(service: ComposeValue, draft: Draft, project: Project): void {
   const scalar = (read: KeyReader): ValueReader => scalarReader(draft, read);
-  const oneOrMore =
-    (read: KeyReader): ValueReader =>
+  const list = (read: KeyReader): ValueReader => listReader(draft, read);
+  const items =
+    (read: (item: ComposeValue, spec: SpecWriter) => void): ValueReader =>
     (value) =>
-      value.kind === "list" ? value.eachItem(scalar(read)) : scalar(read)(value);
-  const list =
-    <Path extends SpecPath>(field: Path, read: (item: ComposeValue) => ItemAt<Path>): ValueReader =>
-    (value) =>
-      value.eachItem((item) => draft.at(item.origin).add(field, read(item)));
-  const commandLine =
-    (field: "container.entrypoint" | "container.command"): ValueReader =>
-    (value) => {
-      if (value.kind !== "empty") draft.at(value.origin).set(field, wordsOf(value));
-    };
+      value.eachItem((item) => read(item, draft.at(item.origin)));
+  const keys = service.entries();
+  const readElsewhere = (): void => {};
   service.readKeys({
+    ...{
+      profiles: readElsewhere,
+      depends_on: readElsewhere,
+      links: readElsewhere,
+      restart: readElsewhere,
+      env_file: readElsewhere,
+      environment: readElsewhere,
+      cpu_period: readElsewhere,
+    },
     image: scalar(sets("container.image", qualifiedImage)),
     build: (value) => readBuild(value, draft, project.name),
     pull_policy: scalar(readPullPolicy),
-    entrypoint: commandLine("container.entrypoint"),
-    command: commandLine("container.command"),
-    env_file: (files) =>
-      files.kind === "text" ? readEnvFile(files, draft) : files.eachItem((file) => readEnvFile(file, draft)),
-    environment: (value) => readEnvironment(value, draft),
+    entrypoint: (value) => draft.at(value.origin).set("container.entrypoint", wordsOf(value)),
+    command: (value) => draft.at(value.origin).set("container.command", wordsOf(value)),
     user: scalar(sets("container.user", verbatim)),
+    label_file: (files) => {
+      for (const [name, value] of readEnvFiles(files, new Map()))
+        readLabel(`${name}=${value}`, draft.at(files.origin));
+    },
     ...Object.fromEntries(
-      containerOptions.map(({ compose, read, isList }) => [compose, isList ? oneOrMore(read) : scalar(read)]),
+      containerOptions.flatMap(({ compose, read, isList }) =>
+        compose ? [[compose, isList ? list(read) : scalar(read)]] : [],
+      ),
     ),
-    network_mode: scalar(sets("network", choice("host"))),
-    ports: list("publish", portOf),
-    // Every port of a replica is reachable on the overlay.
-    expose: (ports) => ports.eachItem((port) => port.text()),
-    volumes: list("volumes", (item) => volumeOf(item, project)),
-    secrets: list("secrets", (item) => secretOf(item, project)),
+    devices: items((item, spec) => readDevice(deviceOf(item), spec)),
+    ulimits: (limits) => {
+      for (const [name, limit] of limits.entries())
+        limit.attempt(() => readUlimit(`${name}=${ulimitOf(limit)}`, draft.at(limit.origin)));
+    },
+    runtime: scalar(
+      (name) =>
+        /^(runc|crun)$/.test(name) ||
+        reject(
+          `podman's own runtime is used, not ${name}; for a GPU, list a CDI name such as nvidia.com/gpu=all under devices`,
+        ),
+    ),
+    network_mode: scalar(readNetworkMode),
+    networks: (value) => readNetworks(value, draft, project),
+    external_links: list(
+      (link) =>
+        new Set(link.split(":")).size === 1 ||
+        reject("an alias for another project's service is not supported; add it to that service's networks"),
+    ),
+    ports: items(readPort),
+    // Every port of a replica is reachable on its networks.
+    expose: items((port) => port.text()),
+    volumes: (value) => readVolumes(value, draft, project),
+    volumes_from: list((text, { origin }) =>
+      draft.volumesFrom.push({
+        name: text.replace(/^(service|container):|:r[ow]$/g, ""),
+        readOnly: text.endsWith(":ro"),
+        origin,
+      }),
+    ),
+    secrets: (value) => readSecrets(value, draft, project),
+    configs: (value) => readConfigs(value, draft, project),
     healthcheck: (value) => readHealthcheck(value, draft),
-    depends_on: (value) => readDependencies(value, draft, project),
-    cpus: scalar(deployKeys.CPU!),
-    mem_limit: scalar(deployKeys.Memory!),
+    cpus: scalar(cpuLimit),
+    cpu_quota: scalar((quota, spec) =>
+      cpuLimit(`${wholeNumber(quota) / wholeNumber(keys.get("cpu_period")?.text() ?? "100000")}`, spec),
+    ),
+    mem_limit: scalar(memoryLimit),
     scale: scalar(sets("replicas", wholeNumber)),
     deploy: (value) => readDeploy(value, draft),
-    "x-argosy": (value) => {
-      const readers = Object.entries(deployKeys).map(([key, read]) => [key, oneOrMore(read)]);
-      value.readKeys(Object.fromEntries(readers));
-    },
-    // Last, because its meaning depends on the mode.
-    restart: (value) => readRestart(value, draft),
+    memswap_limit: scalar(readSwapLimit),
+    "x-argosy": (value) =>
+      value.readKeys(Object.fromEntries(Object.entries(deployKeys).map(([key, read]) => [key, list(read)]))),
   });
-  if (!service.entries().has("image") && !service.entries().has("build")) reject("image is missing");
+  readEnvironment(keys.get("environment"), keys.get("env_file"), draft);
+  const isAwaited = project.awaited.has(draft.name) && draft.get("mode") !== "job";
+  if (isAwaited) makeJob(draft.at(service.origin));
+  readRestart(service, draft, isAwaited);
+  if (!keys.has("build") && !draft.get("container.image")) reject("image is missing");
+}
+
+/** Compose gives a migration as long as it takes, and stopping one halfway does harm. */
+function makeJob(spec: SpecWriter): void {
+  spec.set("mode", "job");
+  if (!spec.draft.get("rollout.deadlineMs")) spec.set("rollout.deadlineMs", 24 * hourMs);
+  if (spec.draft.get("publish")) spec.warn("it runs to completion, so its ports are not published");
+  for (const field of ["health", "publish"] as const) spec.draft.unset(field);
+}
+
+const readSwapLimit: KeyReader = (text, spec) => {
+  const swap = text === "-1" ? Number.POSITIVE_INFINITY : bytes(text) - Number(spec.draft.get("memoryBytes"));
+  if (swap > 0)
+    spec.add("unit", { section: "Service", name: "MemorySwapMax", value: `${swap}`.toLowerCase() });
+};
+
+function deviceOf(item: ComposeValue): string {
+  const { source, target, permissions } = item.shortFor("source", "target", "permissions");
+  return [source ?? reject("source is missing"), target, permissions]
+    .flatMap((part) => part?.text() ?? [])
+    .join(":");
+}
+
+function ulimitOf(limit: ComposeValue): string {
+  const { soft, hard = soft } = limit.shortFor("soft", "hard");
+  return `${soft?.text() ?? reject("soft is missing")}:${hard!.text()}`;
 }
 
 /** A list, or a string that is split like a shell's words. No shell runs it. */
 function wordsOf(value: ComposeValue): string[] {
   if (value.kind !== "text") return value.items().map((item) => item.text());
-  const text = value.text();
-  const part = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)/gs;
-  if (text.replace(part, "").trim() !== "") reject("a quote is not closed");
-  const words = text.match(new RegExp(`(?:${part.source})+`, "gs")) ?? [];
+  const whole = value.text();
+  const part = /'([^']*)'|"((?:[^"\\]|\\.)*)"|(\\.|[^\s'"\\;&|<>])/gs;
+  const text = new RegExp(`^(?:${part.source}|\\s)*`, "s").exec(whole)![0];
+  const rest = whole.slice(text.length);
+  if (/^['"\\]/.test(rest)) reject("a quote is not closed");
+  if (rest)
+    value.problems.warn(
+      value.origin,
+      `as in Compose, the command ends at "${rest[0]}"; put it in quotes, or use sh -c`,
+    );
+  const words =
+    (rest.startsWith(">") ? text.replace(/\s\d+$/, "") : text).match(
+      new RegExp(`(?:${part.source})+`, "gs"),
+    ) ?? [];
+  const unescaped = (escaped: string): string =>
+    escaped.replace(/\\(.)/gs, (_, char) => (char === "n" ? "\n" : char === "t" ? "\t" : char));
   return words.map((word) =>
-    word.replace(
-      part,
-      (_, single, double, escaped, plain) =>
-        single ?? double?.replace(/\\(["\\$`])/g, "$1") ?? escaped ?? plain,
-    ),
+    word.replace(part, (_, single, double, plain) => single ?? unescaped(double ?? plain)),
   );
 }
 
-function readEnvFile(item: ComposeValue, draft: Draft): void {
-  const { path, required } =
-    item.kind === "mapping" ? item.fields("path", "required") : { path: item, required: undefined };
-  const file = pathFrom(item.origin.file, path?.text() ?? reject("path is missing"));
-  const variables = readComposeEnvFile(file, item.context.variables);
-  if (!variables && boolean(required?.text() ?? "true")) reject(`${file} does not exist`);
-  for (const [name, value] of variables ?? []) draft.at(item.origin).setVariable(name, value);
+/** A file can use the variables of earlier ones, and those of the service's `environment`. */
+function readEnvFiles(
+  files: ComposeValue,
+  own: ReadonlyMap<string, { value: string | undefined }>,
+): Map<string, string> {
+  const found = new Map<string, string>();
+  for (const item of files.oneOrMore())
+    item.attempt(() => {
+      const { path, required, format } = item.shortFor("path", "required", "format");
+      const file = path?.path() ?? reject("path is missing");
+      const variables =
+        format && choice("raw")(format.text())
+          ? readPodmanEnvFile(file)
+          : readComposeEnvFile(
+              file,
+              (name) => item.variables(name) ?? own.get(name)?.value,
+              found,
+              item.problems,
+            );
+      if (!variables && boolean(required?.text() ?? "true")) reject(`${file} does not exist`);
+      for (const [name, value] of variables ?? []) found.set(name, value);
+    });
+  return found;
 }
 
-function readEnvironment(environment: ComposeValue, draft: Draft): void {
-  // A name without a value takes it from the deploying environment, and stays unset if there is none.
-  const set = ({ origin }: ComposeValue, name: string, given: string | undefined): void => {
-    const value = given ?? environment.context.variables(name);
-    if (value !== undefined) draft.at(origin).setVariable(name, value);
-  };
-  if (environment.kind === "mapping") {
-    for (const [name, value] of environment.entries())
-      value.attempt(() => set(value, name, value.kind === "empty" ? undefined : value.text()));
-    return;
-  }
-  environment.eachItem((item) => {
-    const [name = "", value] = item.text().split(/=(.*)/s);
-    if (/\s/.test(name)) expected("NAME=VALUE without spaces in the name", name);
-    set(item, name, value);
+/** A name without a value takes it from the deploying environment. If there is none, it is unset, whatever the files say. */
+function readEnvironment(
+  environment: ComposeValue | undefined,
+  files: ComposeValue | undefined,
+  draft: Draft,
+): void {
+  const own = new Map<string, { value: string | undefined; item: ComposeValue }>();
+  environment?.attempt(() =>
+    environment.eachPair((name, value, item) => {
+      if (/^\s|\s$|: /.test(name)) expected("NAME=VALUE without spaces in the name", name);
+      if (/\{\{\s*\.(Node|Task|Service)\./.test(value ?? ""))
+        item.problems.warn(item.origin, "Swarm's templates are expanded only in hostname");
+      if (name !== "") own.set(name, { value: value ?? item.variables(name), item });
+    }),
+  );
+  files?.attempt(() => {
+    for (const [name, value] of readEnvFiles(files, own))
+      if (!own.has(name) || own.get(name)!.value !== undefined)
+        draft.at(files.origin).setVariable(name, value);
+      else
+        files.problems.warn(
+          own.get(name)!.item.origin,
+          `as in Compose, ${name} without a value unsets that of env_file`,
+        );
   });
-}
-
-function portOf(item: ComposeValue): PublishedPort {
-  if (item.kind !== "mapping") return publishedPort(item.text());
-  const { target, published, protocol, mode } = item.fields("target", "published", "protocol", "mode");
-  if (!target || !published) reject("a port needs target and published");
-  const isLocal = choice("ingress", "host")(mode?.text() ?? "ingress") === "host";
-  const port = publishedPort(`${published.text()}:${target.text()}/${protocol?.text() ?? "tcp"}`);
-  return isLocal ? { ...port, localOnly: true } : port;
-}
-
-function volumeOf(item: ComposeValue, project: Project): VolumeSpec {
-  const mount = item.kind === "mapping" ? longVolume(item) : volume(item.text());
-  if (isNamedVolume(mount) && !project.volumes.has(mount.source))
-    reject(`${mount.source} is not declared under the top-level key volumes`);
-  return item.kind === "mapping" || isNamedVolume(mount) ? mount : { ...mount, create: true };
-}
-
-function longVolume(item: ComposeValue): VolumeSpec {
-  const { type, source, target, read_only, bind } = item.fields(
-    "type",
-    "source",
-    "target",
-    "read_only",
-    "bind",
-  );
-  const kind = type?.text() ?? "volume";
-  if (kind !== "volume" && kind !== "bind")
-    reject(`type: ${kind} is not supported; only volume and bind are`);
-  if (!source || !target) reject("a volume needs source and target");
-  const path = source.text();
-  const { create_host_path, selinux } = bind?.fields("create_host_path", "selinux") ?? {};
-  return {
-    source: volumeSource(kind === "bind" && !/^[/.~]/.test(path) ? `./${path}` : path),
-    target: target.text(),
-    readOnly: boolean(read_only?.text() ?? "false"),
-    ...(boolean(create_host_path?.text() ?? "false") && { create: true }),
-    ...(selinux && relabeling(path, [choice("z", "Z")(selinux.text())])),
-  };
-}
-
-function secretOf(item: ComposeValue, project: Project): SecretUse {
-  const { source, target } =
-    item.kind === "mapping" ? item.fields("source", "target") : { source: item, target: undefined };
-  const key = source?.text() ?? reject("source is missing");
-  const name = project.secrets.get(key) ?? reject(`${key} is not declared under the top-level key secrets`);
-  return { name, target: secretTarget(target?.text() ?? key) };
+  for (const [name, { value, item }] of own)
+    if (value !== undefined) draft.at(item.origin).setVariable(name, value);
 }
 
 function readHealthcheck(healthcheck: ComposeValue, draft: Draft): void {
-  const entries = healthcheck.entries();
-  const test = entries.get("test");
+  const { test, disable, interval, timeout, retries, start_period } = healthcheck.fields(
+    "test",
+    "disable",
+    "interval",
+    "timeout",
+    "retries",
+    "start_period",
+  );
   const words = test?.kind === "text" ? ["CMD-SHELL", test.text()] : test?.items().map((item) => item.text());
   const [form, ...rest] = words ?? [];
-  const isOff = form === "NONE" || boolean(entries.get("disable")?.text() ?? "false");
-  if (isOff) draft.at(healthcheck.origin).set("imageHealth.disabled", true);
-  const whenOn =
-    (read: ValueReader): ValueReader =>
-    (value) =>
-      isOff ? undefined : read(value);
-  healthcheck.readKeys({
-    disable: () => {},
-    test: whenOn(({ origin }) => {
-      const isShell = choice("CMD", "CMD-SHELL", "NONE")(form ?? "") === "CMD-SHELL";
-      const command = isShell ? ["/bin/sh", "-c", rest.join(" ")] : rest;
-      draft.at(origin).set("health.probe", { type: "exec", command });
-    }),
-    interval: whenOn(scalarReader(draft, deployKeys.HealthInterval!)),
-    timeout: whenOn(scalarReader(draft, deployKeys.HealthTimeout!)),
-    retries: whenOn(scalarReader(draft, deployKeys.HealthRetries!)),
-    start_period: whenOn(scalarReader(draft, deployKeys.HealthStartPeriod!)),
-  });
-}
-
-/** A rollout waits until its dependencies are healthy or have completed, which satisfies every condition. */
-function readDependencies(dependencies: ComposeValue, draft: Draft, project: Project): void {
-  if (dependencies.kind !== "mapping") {
-    dependencies.eachItem((item) => draft.at(item.origin).add("dependsOn", item.text()));
+  if (form === "NONE" || boolean(disable?.text() ?? "false")) {
+    draft.at(healthcheck.origin).set("imageHealth.disabled", true);
     return;
   }
-  const conditionOf = choice("service_started", "service_healthy", "service_completed_successfully");
-  for (const [name, dependency] of dependencies.entries()) {
-    draft.at(dependency.origin).add("dependsOn", name);
-    dependency.readKeys({
-      condition: (condition) => {
-        if (conditionOf(condition.text()) === "service_completed_successfully")
-          project.awaitedJobs.push({ name, origin: condition.origin });
-      },
+  if (form !== undefined)
+    test!.attempt(({ origin }) => {
+      const isShell = choice("CMD", "CMD-SHELL", "NONE")(form) === "CMD-SHELL";
+      draft
+        .at(origin)
+        .set("health.probe", { type: "exec", command: isShell ? ["/bin/sh", "-c", rest.join(" ")] : rest });
     });
-  }
-}
-
-function readRestart(restart: ComposeValue, draft: Draft): void {
-  const spec = draft.at(restart.origin);
-  const policy = restart.text();
-  const retries = /^on-failure:(\d+)$/.exec(policy)?.[1];
-  if (draft.get("mode") === "job") {
-    if (retries !== undefined) spec.set("retries", Number(retries));
-    else if (policy !== "no") expected('"no" or on-failure:RETRIES for a job', policy);
-  } else if (retries !== undefined)
-    reject("a retry limit is only supported with deploy.mode: replicated-job");
-  else if (policy === "no" || policy === "on-failure")
-    spec.add("unit", { section: "Service", name: "Restart", value: policy });
-  else choice("no", "always", "on-failure", "unless-stopped")(policy);
+  // To Docker, 0 means the default.
+  const bounded = (
+    field: "intervalMs" | "timeoutMs" | "retries",
+    parse: (text: string) => number,
+    max: number,
+  ): ValueReader =>
+    scalarReader(draft, (text, spec) => {
+      if (parse(text) > max) spec.warn(`the limit of ${field === "retries" ? max : "1h"} is used`);
+      if (parse(text) > 0) spec.set(`health.${field}`, Math.min(parse(text), max));
+    });
+  interval?.attempt(bounded("intervalMs", duration, hourMs));
+  timeout?.attempt(bounded("timeoutMs", duration, hourMs));
+  retries?.attempt(bounded("retries", wholeNumber, 100));
+  start_period?.attempt(scalarReader(draft, deployKeys.HealthStartPeriod!));
 }

@@ -1,67 +1,116 @@
 /** A value of a Compose file. Reading it interpolates variables, and reports errors with its line and key. */
+import { isAbsolute, join } from "node:path";
 import { interpolate, type Variables } from "../interpolate.ts";
-import { entryOf, type Origin, type Problems, reject, suggestion } from "../problems.ts";
+import { type Origin, type Problems, reject, suggestion } from "../problems.ts";
+import { keysWithoutEffect, refusedKeys } from "./keys.ts";
 import type { YamlNode } from "./yaml.ts";
-
-export interface ComposeContext {
-  readonly file: string;
-  readonly variables: Variables;
-  readonly problems: Problems;
-}
 
 export type ValueReader = (value: ComposeValue) => void;
 
-const adviceByKey: Readonly<Record<string, string>> = {
-  container_name: "remove it, because each replica gets its own name",
-  networks: "remove it, because all services share one network and reach each other by name",
-  links: "remove it and use the other service's name, which has no aliases",
-  configs: "use secrets, or a volume with an absolute path",
-  reservations: "use limits, which also reserve",
-  restart_policy: "use restart",
-  delay: "use monitor, the time that a replica must stay healthy",
-};
+/** The mappings whose keys are the user's names. */
+const named = /^(services|networks|volumes|secrets|configs|services\.\*\.(networks|depends_on))$/;
 
 export class ComposeValue {
+  readonly node: YamlNode;
   readonly origin: Origin;
-  readonly context: ComposeContext;
-  readonly #value: YamlNode["value"];
+  readonly problems: Problems;
+  /** The key with `*` for each name. */
+  readonly #pattern: string;
 
   /** `key` is the path from the top of the file, such as `services.web.ports`. */
-  constructor({ line, value }: YamlNode, key: string, context: ComposeContext) {
-    this.origin = { file: context.file, line, key };
-    this.context = context;
-    this.#value = value;
+  constructor(node: YamlNode, problems: Problems, key = "", pattern = "") {
+    this.node = node;
+    this.origin = { file: node.source.file, line: node.line, key };
+    this.problems = problems;
+    this.#pattern = pattern;
+  }
+
+  get variables(): Variables {
+    return this.node.source.variables;
   }
 
   get kind(): "empty" | "text" | "list" | "mapping" {
-    if (this.#value === null) return "empty";
-    if (typeof this.#value === "string") return "text";
-    return this.#value instanceof Map ? "mapping" : "list";
+    const { value } = this.node;
+    if (value === null) return "empty";
+    if (typeof value === "string") return "text";
+    return value instanceof Map ? "mapping" : "list";
   }
 
   text(): string {
-    if (typeof this.#value !== "string") this.#expected("a single value");
-    return interpolate(this.#value, this.context.variables);
+    if (typeof this.node.value !== "string") this.#expected("a single value");
+    return this.#interpolate(this.node.value);
+  }
+
+  /** A local path. */
+  path(): string {
+    const path = this.withHome(this.text());
+    return isAbsolute(path) ? path : join(this.node.source.directory, path);
+  }
+
+  withHome(path: string): string {
+    return path.replace(
+      /^~(?=\/|$)/,
+      () => this.variables("HOME") ?? reject("~ needs the variable HOME; write the absolute path"),
+    );
   }
 
   items(): ComposeValue[] {
-    const items = this.#value ?? [];
+    const items = this.node.value ?? [];
     if (!Array.isArray(items)) this.#expected("a list");
-    return items.map((item) => new ComposeValue(item, this.origin.key, this.context));
+    return items.map((item) => new ComposeValue(item, this.problems, this.origin.key, this.#pattern));
+  }
+
+  oneOrMore(): ComposeValue[] {
+    return this.kind === "text" ? [this] : this.items();
   }
 
   entries(): Map<string, ComposeValue> {
-    const entries = this.#value ?? new Map<string, YamlNode>();
+    const entries = this.node.value ?? new Map<string, YamlNode>();
     if (!(entries instanceof Map)) this.#expected("a mapping");
-    const prefix = this.origin.key && `${this.origin.key}.`;
+    const below = (path: string, key: string): string => (path ? `${path}.${key}` : key);
     return new Map(
-      [...entries].map(([key, node]) => [key, new ComposeValue(node, prefix + key, this.context)]),
+      [...entries].map(([written, node]) => {
+        const key = node.isListItem ? this.#interpolate(written) : written;
+        return [
+          key,
+          new ComposeValue(
+            node,
+            this.problems,
+            below(this.origin.key, key),
+            below(this.#pattern, named.test(this.#pattern) ? "*" : key),
+          ),
+        ];
+      }),
     );
+  }
+
+  /** A mapping, or a list of its keys. */
+  namedEntries(): Map<string, ComposeValue> {
+    if (this.kind !== "list") return this.entries();
+    return new Map(
+      this.items().map((item) => [
+        item.text(),
+        new ComposeValue({ ...item.node, value: null }, this.problems, this.origin.key),
+      ]),
+    );
+  }
+
+  /** Reads a mapping, or a list of NAME=VALUE. */
+  eachPair(read: (name: string, value: string | undefined, item: ComposeValue) => void): void {
+    if (this.kind !== "mapping")
+      for (const item of this.oneOrMore())
+        item.attempt(() => {
+          const [name = "", value] = item.text().split(/=(.*)/s);
+          read(name, value, item);
+        });
+    else
+      for (const [name, item] of this.entries())
+        item.attempt(() => read(name, item.kind === "empty" ? undefined : item.#typedText(), item));
   }
 
   /** Records what `read` rejects, and goes on. */
   attempt(read: ValueReader): void {
-    this.context.problems.attempt(this.origin, () => read(this));
+    this.problems.attempt(this.origin, () => read(this));
   }
 
   eachItem(read: ValueReader): void {
@@ -74,18 +123,54 @@ export class ComposeValue {
     for (const [key, read] of Object.entries(readers)) entries[key]?.attempt(read);
   }
 
-  /** The entries of a mapping. Reports every other key, except extensions (`x-`). */
+  /** The entries of a mapping that are not null. Reports every other key, except extensions (`x-`). */
   fields<Key extends string>(...known: Key[]): Partial<Record<Key, ComposeValue>> {
     const fields: Partial<Record<Key, ComposeValue>> = {};
     for (const [key, value] of this.entries()) {
-      if (known.includes(key as Key)) fields[key as Key] = value;
+      if (known.includes(key as Key)) {
+        if (value.kind !== "empty") fields[key as Key] = value;
+      } else if (keysWithoutEffect.includes(value.#pattern)) value.ignore();
       else if (!key.startsWith("x-")) {
-        const advice = entryOf(adviceByKey, key);
-        const problem = `${value.origin.key} is not supported${advice ? `; ${advice}` : suggestion(key, known)}`;
-        this.context.problems.add(value.origin, problem);
+        const advice = refusedKeys.get(value.#pattern);
+        if (advice && value.node.value === "false") continue;
+        this.problems.add(
+          value.origin,
+          `${value.origin.key} is not supported${advice ? `: ${advice}` : suggestion(key, known)}`,
+        );
       }
     }
     return fields;
+  }
+
+  /** As `fields`, where a single value is short for the first key. */
+  shortFor<Key extends string>(...known: Key[]): Partial<Record<Key, ComposeValue>> {
+    return this.kind === "text"
+      ? ({ [known[0]!]: this } as unknown as Record<Key, ComposeValue>)
+      : this.fields(...known);
+  }
+
+  ignore(): void {
+    this.problems.ignore(this.#pattern.replace(/^services\.\*\.|\*\./g, ""));
+  }
+
+  /** Compose prints the number or truth value that YAML has made of a word without quotes. */
+  #typedText(): string {
+    const text = this.text();
+    if (!this.node.isPlain || text !== this.node.value) return text;
+    if (/^(True|TRUE|False|FALSE)$/.test(text)) return text.toLowerCase();
+    const digits = /^[-+]?\d/.test(text) ? text.replaceAll("_", "") : text;
+    const number = Number(digits.replace(/^0([0-7]+)$/, "0o$1"));
+    if (!(Math.abs(number) <= Number.MAX_SAFE_INTEGER) || /e/.test(`${number}`) || `${number}` === text)
+      return text;
+    this.problems.warn(
+      this.origin,
+      "as in Compose, the value is read as a number and printed differently; put it in quotes to keep it",
+    );
+    return `${number}`;
+  }
+
+  #interpolate(text: string): string {
+    return interpolate(text, this.variables, (name) => this.problems.unset(name));
   }
 
   #expected(description: string): never {

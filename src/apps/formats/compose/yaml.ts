@@ -1,8 +1,23 @@
 /** A YAML file as a tree with line numbers, aliases resolved and merge keys applied. Scalars stay text: `1.10` is not 1.1, nor `no` false. */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type ParsedNode, parseAllDocuments } from "yaml";
+import type { Variables } from "../interpolate.ts";
 import { fileError } from "../problems.ts";
 
+/** A file, with the directory that its relative paths start at. */
+export interface Source {
+  readonly file: string;
+  readonly directory: string;
+  readonly variables: Variables;
+}
+
 export interface YamlNode {
+  readonly source: Source;
+  /** `!reset` and `!override` control a merge. */
+  readonly tag?: string | undefined;
+  /** A scalar without quotes or a tag. */
+  readonly isPlain?: boolean;
+  /** A merge has made this entry from an item of a list, so its key may have variables. */
+  readonly isListItem?: boolean;
   /** Of a mapping's value, the line of its key. */
   readonly line: number;
   readonly value: string | null | readonly YamlNode[] | Map<string, YamlNode>;
@@ -12,7 +27,8 @@ export interface YamlNode {
 const nodesMax = 100_000;
 const depthMax = 64;
 
-export function parseYaml(file: string, text: string): YamlNode {
+export function parseYaml(source: Source, text: string): YamlNode {
+  const { file } = source;
   const fail = (line: number | null, problem: string): never => {
     throw fileError({ file, line }, problem);
   };
@@ -24,7 +40,8 @@ export function parseYaml(file: string, text: string): YamlNode {
   // The library's check for duplicate keys takes quadratic time.
   const documents = parseAllDocuments(text, { lineCounter, prettyErrors: false, uniqueKeys: false });
   for (const { errors, warnings } of documents)
-    for (const { pos, message } of [...errors, ...warnings]) fail(lineAt(pos[0]), `invalid YAML: ${message}`);
+    for (const { pos, message } of [...errors, ...warnings])
+      if (!/^!(reset|override)$/.test(text.slice(...pos))) fail(lineAt(pos[0]), `invalid YAML: ${message}`);
   const [first, second] = documents.filter(({ contents }) => contents && !isNull(contents));
   if (second) fail(lineAt(second.range[0]), "a Compose file must be one YAML document; remove the ---");
 
@@ -38,7 +55,13 @@ export function parseYaml(file: string, text: string): YamlNode {
     if (count > nodesMax)
       fail(line, `the file has more than ${nodesMax} values once its aliases are expanded`);
     if (node?.anchor) anchors.set(node.anchor, { value, size: count - before });
-    return { line, value };
+    return {
+      source,
+      line,
+      value,
+      tag: node?.tag,
+      isPlain: isScalar(node) && node.type === "PLAIN" && !node.tag,
+    };
   };
 
   const contentOf = (node: ParsedNode | null, line: number, depth: number): YamlNode["value"] => {

@@ -1,11 +1,17 @@
 /** The units whose logs a name stands for. */
 import { unitNameProblem } from "../../../units/core/unit-name.ts";
+import { isProjectName, projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 
-export type LogTarget = { readonly service: string } | { readonly unit: string };
+export type LogTarget =
+  | { readonly service: string }
+  | { readonly project: string }
+  | { readonly unit: string };
 
 /** What the name can mean, most likely first. Empty if it is not a valid name. */
 export function candidatesOf(name: string): LogTarget[] {
+  const project = /^project:(.*)$/.exec(name)?.[1];
+  if (project !== undefined && isProjectName(project)) return [{ project }];
   const hasType = /\.(service|socket|timer|path|mount|automount|target)$/.test(name);
   const unit = hasType ? name : `${name}.service`;
   if (unitNameProblem(unit) !== undefined) return [];
@@ -15,5 +21,6 @@ export function candidatesOf(name: string): LogTarget[] {
 }
 
 export function covers(target: LogTarget, unit: string): boolean {
+  if ("project" in target) return projectOf(serviceOfName(unit) ?? "") === target.project;
   return "unit" in target ? target.unit === unit : serviceOfName(unit) === target.service;
 }

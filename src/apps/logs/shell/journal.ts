@@ -90,7 +90,7 @@ export class JournalReader implements LogReader {
     const target = this.#target;
     const flags = [
       ...["--quiet", "--all", "--reverse", "--output=json", `--output-fields=${journalFields.join()}`],
-      `--unit=${"unit" in target ? target.unit : `${target.service}@[0-9]*.service`}`,
+      `--unit=${"unit" in target ? target.unit : `${"project" in target ? `*.${target.project}` : target.service}@[0-9]*.service`}`,
       `--lines=${count}`,
       ...(this.#since > 0 ? [`--since=@${(this.#since / 1000).toFixed(6)}`] : []),
     ];

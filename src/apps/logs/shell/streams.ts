@@ -4,6 +4,7 @@ import { PassThrough, type Readable } from "node:stream";
 import { repeat } from "../../../base/repeat.ts";
 import type { PassHolder } from "../../../units/shell/ports.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { logLimits, parseLogQuery } from "../core/records.ts";
 import { candidatesOf, type LogTarget } from "../core/target.ts";
@@ -14,7 +15,7 @@ import { RemoteLogs } from "./remote-logs.ts";
 
 export interface LogStreamsModules extends HostLogsModules, Pick<MergeModules, "hosts"> {
   readonly hasUnit: (name: string) => Promise<boolean>;
-  readonly hasService: (name: string) => Promise<boolean>;
+  readonly services: () => Promise<ReadonlySet<string>>;
   readonly pass: PassHolder;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
@@ -37,7 +38,8 @@ export class LogStreams {
     this.#remote = new RemoteLogs(modules);
   }
 
-  async ofCluster(name: string, given: Query): Promise<Readable> {
+  async ofCluster(typed: string, given: Query): Promise<Readable> {
+    const name = await this.#fullName(typed);
     const request = { query: parseLogQuery(given), target: await this.#resolve(name) };
     const streamOf: MergeModules["streamOf"] = (host, query, signal, emit) =>
       host.machineId === this.#machineId
@@ -59,13 +61,30 @@ export class LogStreams {
     return this.#serve("host", (emit, signal) => streamHostLogs({ ...request, signal }, emit, this.#modules));
   }
 
+  /** Adds the project to the bare name of a service or replica. A project's own name stands for all its services. */
+  async #fullName(name: string): Promise<string> {
+    const [, service, replica = ""] = /^([\w-]+(?:\.default)?)(@\d+)?$/.exec(name) ?? [];
+    if (service === undefined || (await this.#modules.hasUnit(`${name}.service`))) return name;
+    const services = await this.#modules.services();
+    const full = resolveName(service, services);
+    return !services.has(full) && hasProject(name, services) ? `project:${name}` : full + replica;
+  }
+
   /** Each host checks the name itself, so that no caller can read the logs of units outside the cluster. */
   async #resolve(name: string): Promise<LogTarget> {
-    const { hasUnit, hasService } = this.#modules;
+    const { hasUnit } = this.#modules;
+    const services = await this.#modules.services();
     for (const target of candidatesOf(name)) {
+      if ("project" in target) {
+        if (hasProject(target.project, services)) return target;
+        throw new ServiceError(
+          "services.not-found",
+          `${target.project} is not a named project; see agent project list`,
+        );
+      }
       if ("unit" in target && (await hasUnit(target.unit))) return target;
       const service = "unit" in target ? serviceOfName(target.unit) : target.service;
-      if (service !== null && (await hasService(service))) return target;
+      if (service !== null && services.has(service)) return target;
     }
     throw new ServiceError(
       "services.not-found",
@@ -116,4 +135,8 @@ export class LogStreams {
     });
     return body;
   }
+}
+
+function hasProject(project: string, services: ReadonlySet<string>): boolean {
+  return [...services].some((service) => service.endsWith(`.${project}`));
 }

@@ -2,6 +2,9 @@
 
 export interface HostsFacts {
   readonly hostName: string;
+  readonly ownNames?: readonly string[];
+  /** Each as NAME=ADDRESS. */
+  readonly extraHosts?: readonly string[] | undefined;
   readonly addresses: readonly string[];
   /** The host's address on the overlay. */
   readonly gateway: string | undefined;
@@ -23,19 +26,35 @@ const standardEntries = [
  * Docker's entries, then those that podman adds. Of the host's entries, a loopback address would lead to the container itself, and the
  * name of a service would hide that service.
  */
-export function hostsFile({ hostName, addresses, gateway, hostText, isService }: HostsFacts): string {
+export function hostsFile({
+  hostName,
+  addresses,
+  gateway,
+  hostText,
+  isService,
+  ownNames = [],
+  extraHosts = [],
+}: HostsFacts): string {
+  const extra = extraHosts.map((entry) => entry.split("=") as [string, string]);
+  const isFree = (name: string): boolean => !extra.some(([taken]) => taken === name);
+  const own = [...new Set([hostName, ...[hostName.split(".")[0]!, ...ownNames].filter(isFree)])];
   const inherited = hostText.split("\n").flatMap((line) => {
     const [address = "", ...names] = line.replace(/#.*/s, "").trim().split(/\s+/);
-    const kept = names.filter((name) => name !== hostName && !isService(name.toLowerCase()));
+    const kept = names.filter(
+      (name) => !own.includes(name) && isFree(name) && !isService(name.toLowerCase()),
+    );
     return kept.length === 0 || /^(127\.|::1$|f[ef]0\d:)/i.test(address)
       ? []
       : `${address}\t${kept.join(" ")}`;
   });
   return [
     ...standardEntries,
-    ...addresses.map((address) => `${address}\t${hostName}`),
+    ...extra.map(([name, address]) => `${address === "host-gateway" ? gateway : address}\t${name}`),
+    ...addresses.map((address) => `${address}\t${own.join(" ")}`),
     ...inherited,
-    ...(gateway ? [`${gateway}\thost.containers.internal host.docker.internal`] : []),
+    ...(gateway
+      ? [`${gateway}\t${["host.containers.internal", "host.docker.internal"].filter(isFree).join(" ")}`]
+      : []),
     "",
   ].join("\n");
 }

@@ -16,6 +16,8 @@ export interface MonitorOptions extends Workload {
   readonly healthyForMs: number;
   /** False if the unit has its own Restart=, which then decides whether an ended process is started again. */
   readonly restartsEnded: boolean;
+  /** Whether an exit with status 0 would now complete a replica that is not a job. */
+  readonly mayComplete?: () => boolean;
 }
 
 export type MonitorAction = "launch" | "check" | "stop";
@@ -263,6 +265,16 @@ export class ReplicaMonitor {
     const isRunning = unit.active === "active" || unit.active === "reloading";
     const hasEnded = unit.active === "failed" || (unit.active === "inactive" && this.#hasBegun);
     const isDown = hasEnded || unit.sub === "auto-restart" || unit.active === "deactivating";
+    const hasExited = hasEnded || unit.sub === "auto-restart" || hasRestarted;
+    if (
+      hasExited &&
+      !unit.result &&
+      (unit.exitStatus === 0 || (unit.active === "inactive" && !unit.exitStatus)) &&
+      this.#options.mayComplete?.()
+    ) {
+      this.finish({ health: "succeeded", exitStatus: 0 });
+      return;
+    }
     if (!this.#isDown && (isDown || hasRestarted || (!isRunning && this.#runningSince !== null))) {
       this.#fail(exitCause(unit, this.#options), now);
       this.#endRun();

@@ -1,4 +1,5 @@
 /** The podman commands in the unit of a container. */
+import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type ContainerSpec, isNamedVolume } from "../../spec/spec.ts";
 import { argument } from "./quoting.ts";
@@ -6,6 +7,8 @@ import {
   containerHostName,
   containerNameOf,
   type Line,
+  mountedVolumes,
+  mountPoints,
   type RenderHost,
   type ReplicaUnit,
   serviceOption,
@@ -22,12 +25,45 @@ const saveMemoryEvents =
 /** Renames the file $0 to $1. If $0 is missing, so is $1 afterwards. */
 const movePid = 'mv -f "$0" "$1" 2>/dev/null || rm -f "$0" "$1"';
 
+/** Gives a command the pipe $0 as an input that never ends. */
+const withOpenInput = 'rm -f "$0"; mkfifo -m 600 "$0" && exec "$@" <>"$0"';
+
+/** The fields that are a flag of `podman run`, which is repeated for a list. */
+const plainFlags = {
+  capDrop: "cap-drop",
+  capAdd: "cap-add",
+  privileged: "privileged",
+  securityOptions: "security-opt",
+  devices: "device",
+  deviceRules: "device-cgroup-rule",
+  tmpfs: "tmpfs",
+  ulimits: "ulimit",
+  sysctls: "sysctl",
+  stopSignal: "stop-signal",
+  userNamespace: "userns",
+  uidMaps: "uidmap",
+  gidMaps: "gidmap",
+  groups: "group-add",
+  labels: "label",
+  annotations: "annotation",
+  oomScore: "oom-score-adj",
+  timeZone: "tz",
+  tty: "tty",
+  stdinOpen: "interactive",
+} as const satisfies Partial<Record<keyof ContainerSpec, string>>;
+
 /** podman stays in the foreground, so the container's output and exit status are the unit's. */
 export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): Line[] {
   const name = containerNameOf(unit.name);
   const graceSeconds = Math.ceil(container.stopGraceMs / 1000);
   const lines: Line[] = [
-    ["ExecStart", podman(runArguments(unit, container, host))],
+    ...(container.remoteVolumes ?? []).flatMap(remoteVolumeLines),
+    [
+      "ExecStart",
+      (container.stdinOpen
+        ? `sh -c ${argument(withOpenInput)} ${argument(`${unit.files.directory}/stdin`)} `
+        : "") + podman(runArguments(unit, container, host)),
+    ],
     ["ExecStop", `-${podman(["stop", "--ignore", `--time=${graceSeconds}`, name], true)}`],
     ["ExecStopPost", `-sh -c ${argument(saveMemoryEvents)} ${argument(unit.files.memoryEvents)}`],
     ["ExecStopPost", `-${podman(["rm", "--force", "--ignore", name], true)}`],
@@ -37,6 +73,11 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
     ],
     ["TimeoutStopSec", `${graceSeconds + 10}`],
   ];
+  const { pidsLimit, cpuShares, cpuSet } = container;
+  // The unit's cgroup also holds the threads of podman and conmon.
+  if (pidsLimit && !hasOwnCgroup(host)) lines.push(["TasksMax", `${pidsLimit + 32}`]);
+  if (cpuShares) lines.push(["CPUWeight", `${Math.min(10_000, Math.ceil(cpuShares / 10.24))}`]);
+  if (cpuSet) lines.push(["AllowedCPUs", cpuSet]);
   if (host.driver === "systemd") lines.push(["Delegate", "yes"]);
   if (unit.settings.health?.probe.type === "notify") lines.push(["NotifyAccess", "all"]);
   else lines.push(["Type", "simple"]);
@@ -45,7 +86,7 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
 
 function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): string[] {
   const { name, settings, files } = unit;
-  const { entrypoint, user, workingDirectory } = container;
+  const { entrypoint, user, workingDirectory, hostNamespaces = [] } = container;
   const isOverlay = settings.network === "overlay";
   const words = [
     "run",
@@ -59,18 +100,33 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     `--cgroups=${hasOwnCgroup(host) ? "split" : "disabled"}`,
     ...(limitsContainer(settings, host) ? limitArguments(unit) : []),
     // podman allows 2,048 threads. Docker leaves the limit to systemd's TasksMax=.
-    hasOwnCgroup(host) && "--pids-limit=0",
+    hasOwnCgroup(host) && `--pids-limit=${container.pidsLimit ?? 0}`,
     // The agent runs the image's check itself.
     "--no-healthcheck",
     // podman would treat a command such as /sbin/init as systemd, and pass on the host's proxy variables with their passwords.
     ...(settings.runtime ? ["--systemd=false", "--http-proxy=false"] : []),
     // These two are Docker's values. podman's own would overwrite the setting of the namespace.
-    isOverlay && "--sysctl=net.ipv4.ping_group_range=0 2147483647",
-    !settings.volumes.some(({ target }) => /^\/dev(\/shm)?\/?$/.test(target)) && `--shm-size=${64 * 2 ** 20}`,
+    isOverlay &&
+      !container.userNamespace &&
+      !container.uidMaps &&
+      "--sysctl=net.ipv4.ping_group_range=0 2147483647",
+    !hostNamespaces.includes("ipc") &&
+      !mountPoints(settings).some(({ target }) => /^\/dev(\/shm)?\/?$/.test(target)) &&
+      `--shm-size=${container.shmBytes ?? 64 * 2 ** 20}`,
     `--sdnotify=${settings.health?.probe.type === "notify" ? "container" : "ignore"}`,
     `--pidfile=${files.containerPid}`,
     `--network=${isOverlay ? `ns:${files.namespace}` : "host"}`,
-    isOverlay && `--hostname=${containerHostName(unit, host.instance)}`,
+    (isOverlay || container.hostName !== undefined) &&
+      !hostNamespaces.includes("uts") &&
+      `--hostname=${containerHostName(unit, host.instance, host.node)}`,
+    ...(isOverlay ? [] : (container.extraHosts ?? [])).map(
+      (entry) => `--add-host=${entry.replace("=host-gateway", "=127.0.0.1").replace("=", ":")}`,
+    ),
+    ...hostNamespaces.map((kind) => `--${kind}=host`),
+    ...Object.entries(plainFlags).flatMap(([field, flag]) =>
+      [container[field as keyof typeof plainFlags] ?? []].flat().map((value) => `--${flag}=${value}`),
+    ),
+    settings.secrets.some(({ variable }) => variable) && `--env-file=${files.secretVariables}`,
     ...mountArguments(unit, container, host),
     ...(container.init ? ["--init", host.initPath !== null && `--init-path=${host.initPath}`] : []),
     ...container.environment.map(({ name, value }) => `--env=${name}=${value}`),
@@ -94,21 +150,52 @@ function mountArguments(
   const mount = (source: string, target: string, options: string): string =>
     `--volume=${source}:${target}:${options}`;
   const etcFile = (source: string, target: string): string[] =>
-    settings.volumes.some((volume) => volume.target === target)
+    mountPoints(settings).some((volume) => volume.target === target)
       ? []
       : [mount(source, target, container.readOnly ? "ro,z" : "rw,z")];
   return [
-    ...(isOverlay || host.hasDns ? etcFile(files.containerResolver, "/etc/resolv.conf") : []),
+    ...(isOverlay || host.hasDns || container.dnsServers
+      ? etcFile(files.containerResolver, "/etc/resolv.conf")
+      : []),
     ...(isOverlay ? etcFile(files.hosts, "/etc/hosts") : []),
     ...(settings.secrets.length > 0 ? [mount(files.secrets, "/run/secrets", "ro,z")] : []),
-    ...settings.volumes.map((volume) => {
+    ...settings.secrets.flatMap(({ target, path }) =>
+      path ? mount(`${files.secrets}/${target}`, path, "ro,z") : [],
+    ),
+    ...(settings.files ?? []).map(({ target }, index) => mount(`${files.stored}/${index}`, target, "ro,z")),
+    ...(container.remoteVolumes ?? []).map((volume) =>
+      mount(remoteVolumeName(volume), volume.target, volume.readOnly ? "ro" : "rw"),
+    ),
+    ...mountedVolumes(settings).map((volume) => {
       // Relabeling for SELinux can lock the host's programs out, so a host path has to ask for it.
       const relabel = isNamedVolume(volume) ? "shared" : (volume.relabel ?? "none");
       const options = (volume.readOnly ? "ro" : "rw") + { shared: ",z", private: ",Z", none: "" }[relabel];
-      return mount(volumePathOf(settings.service, volume), volume.target, options);
+      return mount(
+        volumePathOf(settings.service, volume),
+        volume.target,
+        [options, ...(volume.options ?? []).filter((option) => option !== "nocopy")].join(),
+      );
     }),
     ...(host.imageVolumes ?? []).map(({ source, target }) => mount(source, target, "rw,z")),
   ];
+}
+
+type RemoteVolume = NonNullable<ContainerSpec["remoteVolumes"]>[number];
+
+function remoteVolumeName({ type, device, options }: RemoteVolume): string {
+  return `argosy-${type}-${hashOfUnitText(`${device}\n${options}`).slice(0, 20)}`;
+}
+
+/** podman mounts the share while a container uses it. It would create an empty local volume in place of a missing one. */
+function remoteVolumeLines(volume: RemoteVolume): Line[] {
+  const { type, device, options } = volume;
+  const [name, flags] = [
+    remoteVolumeName(volume),
+    [`--opt=type=${type}`, `--opt=device=${device}`, `--opt=o=${options || "rw"}`],
+  ];
+  const ensure =
+    'podman volume exists "$0" || podman volume create "$@" "$0" >/dev/null || podman volume exists "$0"';
+  return [["ExecStartPre", `sh -c ${[ensure, name, ...flags].map(argument).join(" ")}`]];
 }
 
 /** `isQuiet` keeps the container name that podman prints out of the unit's log. */

@@ -7,6 +7,7 @@ import { containerLines, limitsContainer } from "./podman-command.ts";
 import { quoted, quotedPath, withoutSpecifiers } from "./quoting.ts";
 import {
   type Line,
+  mountedVolumes,
   type RenderHost,
   type ReplicaUnit,
   type RunFiles,
@@ -75,7 +76,7 @@ function limitLines({ cpuMillis, memoryBytes, container }: ReplicaSettings): Lin
 }
 
 function programLines({ settings, files }: ReplicaUnit, host: RenderHost): Line[] {
-  const lines: Line[] = settings.volumes.map((volume) => [
+  const lines: Line[] = mountedVolumes(settings).map((volume) => [
     volume.readOnly ? "BindReadOnlyPaths" : "BindPaths",
     `${quotedPath(volumePathOf(settings.service, volume))}:${quotedPath(volume.target)}`,
   ]);

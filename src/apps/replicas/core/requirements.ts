@@ -46,6 +46,9 @@ export function missingFeatures(host: HostFacts): MissingFeature[] {
     podman: tooOld("podman", "replicas") ?? full(host.fullStorage),
     isolation: tooOld("systemd", "a program with secrets or on the overlay"),
     ports: host.hasNft ? tooOld("nft", "published ports") : "published ports need nft; install nftables",
+    networks: host.hasNft
+      ? tooOld("nft", "isolated networks")
+      : "isolated networks need nft; install nftables",
     init: !host.hasInit && "no init program for containers is installed; install catatonit",
     "memory-limit": unenforced("memory", "Memory="),
     "cpu-limit": unenforced("cpu", "CPU="),

@@ -1,5 +1,6 @@
 /** Reads the host's resolv.conf, and writes that of a replica. */
 import { serviceDomain } from "../../spec/endpoints.ts";
+import type { ContainerSpec } from "../../spec/spec.ts";
 
 const loopbackServer = /^[ \t]*nameserver[ \t]+(?:127\.\S+|::1|0\.0\.0\.0)(?!\S).*$/gm;
 
@@ -31,8 +32,15 @@ export function timeoutsOf(hostText: string): { readonly forward: number; readon
 }
 
 /** Names the cluster's DNS servers, and keeps the host's search domains and its other options. */
-export function clusterResolver(servers: readonly string[], hostText: string): string {
-  const search = ["search", ...new Set([serviceDomain, ...searchDomainsOf(hostText)])].join(" ");
+export function clusterResolver(servers: readonly string[], hostText: string, project?: string): string {
+  const search = [
+    "search",
+    ...new Set([
+      ...(project ? [`${project}.${serviceDomain}`] : []),
+      serviceDomain,
+      ...searchDomainsOf(hostText),
+    ]),
+  ].join(" ");
   // Short attempts let clients fail over quickly, and many of them outlast an agent's restart. glibc and Go use the last
   // `timeout`, which is per attempt and server. musl uses the first, which is its total.
   const { attempt } = timeoutsOf(hostText);
@@ -48,6 +56,20 @@ export function clusterResolver(servers: readonly string[], hostText: string): s
     search,
     `${[retryOptions, ...options].join(" ")}\n`,
   ].join("\n");
+}
+
+/** The host's file with a container's own settings in place of the host's. */
+export function withOwnSettings(
+  hostText: string,
+  container: Pick<ContainerSpec, "dnsServers" | "dnsSearch" | "dnsOptions"> | null,
+): string {
+  const { dnsServers, dnsSearch, dnsOptions } = container ?? {};
+  return [
+    dnsServers ? hostText.replace(/^[ \t]*nameserver.*$/gm, "") : hostText,
+    ...(dnsServers ?? []).map((server) => `\nnameserver ${server}\n`),
+    dnsSearch ? `\nsearch ${dnsSearch.join(" ")}\n` : "",
+    dnsOptions ? `\noptions ${dnsOptions.join(" ")}\n` : "",
+  ].join("");
 }
 
 /** The arguments of each line that starts with one of the keywords. */

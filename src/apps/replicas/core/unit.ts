@@ -1,5 +1,8 @@
 /** A replica as its host sees it: its unit, files and names. */
 import { hashOfUnitText, type UnitOption } from "../../../units/core/unit-file.ts";
+import { hasMembership } from "../../spec/membership.ts";
+import { podMountPoint } from "../../spec/mounts.ts";
+import { localName } from "../../spec/names.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type HealthCheck, isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, volumesDirectory } from "../../spec/volumes.ts";
@@ -14,6 +17,10 @@ export interface RunFiles {
   readonly resolverDirectory: string;
   readonly resolver: string;
   readonly secrets: string;
+  /** The secrets that are environment variables. */
+  readonly secretVariables: string;
+  /** Holds each of `settings.files` under its index. */
+  readonly stored: string;
   /** Holds the two files that a container can write: its hosts file and its copy of `resolver`. */
   readonly etcDirectory: string;
   readonly hosts: string;
@@ -48,7 +55,13 @@ export interface LaunchFacts {
   readonly imageCheck?: HealthCheck | null;
 }
 
+export interface NodeNames {
+  readonly name: string;
+  readonly id: string;
+}
+
 export interface RenderHost extends LaunchFacts {
+  readonly node?: NodeNames;
   readonly driver: "systemd" | "embedded";
   /** The host has a DNS server, which replicas with Network=host use too. */
   readonly hasDns: boolean;
@@ -64,15 +77,22 @@ export interface RenderHost extends LaunchFacts {
 
 export type Line = readonly [name: string, value: string];
 
-export function runFilesOf(runDirectory: string, unit: string): RunFiles {
-  const directory = `${runDirectory}/${unit}`;
+/** The same for replicas that share a network namespace. An address has one set of networks, so other networks make another pod. */
+export function podIdOf({ pod, networks = [] }: ReplicaSettings): string | undefined {
+  return pod && `pod-${hashOfUnitText(`${pod} ${networks.map(({ name }) => name).sort()}`)}`;
+}
+
+export function runFilesOf(runDirectory: string, unit: string, pod?: string): RunFiles {
+  const [directory, network] = [`${runDirectory}/${unit}`, `${runDirectory}/${pod ?? unit}`];
   return {
     directory,
-    namespace: `${directory}/netns`,
-    address: `${directory}/address`,
+    namespace: `${network}/netns`,
+    address: `${network}/address`,
     resolverDirectory: `${directory}/resolver`,
     resolver: `${directory}/resolver/resolv.conf`,
     secrets: `${directory}/secrets`,
+    secretVariables: `${directory}/secrets.env`,
+    stored: `${directory}/stored/files`,
     containerPid: `${directory}/container.pid`,
     endedPid: `${directory}/ended.pid`,
     etcDirectory: `${directory}/etc`,
@@ -95,7 +115,7 @@ export function volumePathOf(service: string, volume: VolumeSpec): string {
 export function hostNameOf(service: string, instance = 1): string {
   const suffix = instance > 1 ? `-${instance}` : "";
   return (
-    service
+    localName(service)
       .replaceAll("_", "-")
       .slice(0, 63 - suffix.length)
       .replace(/-+$/, "") + suffix
@@ -103,10 +123,53 @@ export function hostNameOf(service: string, instance = 1): string {
 }
 
 /** Without a volume it is 12 hexadecimal digits, as in Docker, and so cannot hide the name of a service. */
-export function containerHostName({ name, settings }: ReplicaUnit, instance: number | undefined): string {
+export function containerHostName(
+  { name, settings }: ReplicaUnit,
+  instance: number | undefined,
+  node?: NodeNames,
+): string {
+  const template = settings.container?.hostName;
+  if (template)
+    return template
+      .replaceAll("{{.Node.Hostname}}", node?.name ?? "")
+      .replaceAll("{{.Node.ID}}", node?.id ?? "")
+      .slice(0, 64);
   return settings.volumes.some(isNamedVolume)
     ? hostNameOf(settings.service, instance)
     : hashOfUnitText(name).slice(0, 12);
+}
+
+/** The names that a container resolves to its own address, so that it can check and bind them before it is healthy. */
+export function ownNames(settings: ReplicaSettings): string[] {
+  const { service, aliases = [], networks = [], health } = settings;
+  const name = localName(service);
+  const isChecked =
+    health?.probe.type === "exec" &&
+    health.probe.command
+      .join(" ")
+      .split(/[^\w-]/)
+      .includes(name);
+  return isChecked || hasMembership(settings)
+    ? [name, ...aliases, ...networks.flatMap((network) => network.aliases ?? [])]
+    : [];
+}
+
+export function mountedVolumes({ volumes }: ReplicaSettings): VolumeSpec[] {
+  return volumes.filter(({ target }) => target !== podMountPoint);
+}
+
+/** Every mount of a container but those of the image's VOLUME paths. */
+export function mountPoints({
+  volumes,
+  files = [],
+  container,
+}: ReplicaSettings): Pick<VolumeSpec, "target" | "readOnly">[] {
+  return [
+    ...volumes,
+    ...(container?.remoteVolumes ?? []),
+    ...files.map(({ target }) => ({ target, readOnly: true })),
+    ...(container?.tmpfs ?? []).map((mount) => ({ target: mount.split(":")[0]!, readOnly: false })),
+  ];
 }
 
 /** The last value of a key in [Service]. */

@@ -94,7 +94,10 @@ export function asPrefix(path: string): string {
  * The paths that an image declares with VOLUME and that need a directory of their own. Unlike in Docker, a writable mount also covers the
  * paths below it: a volume on /var/lib/postgresql then holds the database, and is not shadowed by one that goes with the replica.
  */
-export function uncoveredPaths(declared: readonly string[], mounts: readonly VolumeSpec[]): string[] {
+export function uncoveredPaths(
+  declared: readonly string[],
+  mounts: readonly Pick<VolumeSpec, "target" | "readOnly">[],
+): string[] {
   const isCovered = (path: string): boolean =>
     mounts.some(({ target, readOnly }) =>
       readOnly ? path === asPrefix(target) : path.startsWith(asPrefix(target)),

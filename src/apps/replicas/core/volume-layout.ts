@@ -53,7 +53,7 @@ export function parseSide(entry: string): (Side & { readonly name: string }) | n
 
 /** As in a service's spec. Such a name is one path component, and never that of a hidden file. */
 export function isDirectoryName(name: unknown): name is string {
-  return typeof name === "string" && /^\w[\w.-]{0,62}$/.test(name);
+  return typeof name === "string" && /^\w[\w.-]{0,126}$/.test(name);
 }
 
 export function hasSide({ sides }: OnDisk, kind: SideKind, generation: number): boolean {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Commands } from "../../../host/command/commands.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { imageCheckOf } from "../core/image-check.ts";
-import type { LaunchFacts, ReplicaUnit } from "../core/unit.ts";
+import { type LaunchFacts, mountPoints, type ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
@@ -63,7 +63,12 @@ export async function fetchImage(
   const stored = await storedConfig(found).catch(() => null);
   return {
     image: exact,
-    imageVolumes: uncoveredPaths(paths, settings.volumes).map((path) => imageVolumeOf(name, path, host)),
+    imageVolumes: [
+      ...new Set([
+        ...uncoveredPaths(paths, mountPoints(settings)),
+        ...(settings.container.scratchPaths ?? []),
+      ]),
+    ].map((path) => imageVolumeOf(name, path, host)),
     imageCheck: imageCheckOf(found.Healthcheck ?? stored?.Healthcheck, settings, stored?.Shell),
   };
 }
@@ -93,7 +98,7 @@ async function missingWorkingDirectory(
 ): Promise<string[]> {
   const path = settings.container?.workingDirectory;
   const mounts = [
-    ...settings.volumes.map(({ target }) => target),
+    ...mountPoints(settings).map(({ target }) => target),
     ...Object.keys(Config?.Volumes ?? {}),
     "/dev",
     "/proc",

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { ServiceError } from "../../spec/errors.ts";
+import { podMountPoint } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, type Volume, type VolumeName, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { ImageVolume, ReplicaUnit } from "../core/unit.ts";
@@ -70,7 +71,8 @@ export async function prepareMounts(
       await giveToProgram(unit, directory, { isNew: !hasActive, isOwn: name.owner === service });
     const partial = directories.sidePath(name, { kind: "partial", generation });
     const complete = directories.sidePath(name, { kind: "image", generation });
-    await fill(name, { target: mount.target, directory, partial, complete });
+    if (mount.target !== podMountPoint && !mount.options?.includes("nocopy"))
+      await fill(name, { target: mount.target, directory, partial, complete });
   }
   for (const { source: directory, target } of imageVolumes) {
     const name = { owner: unit.name, name: target };

@@ -1,11 +1,14 @@
 /** A replica's network namespace: a bind mount in its run directory, attached to the overlay like any container. */
 import { existsSync } from "node:fs";
-import { chmod, mkdir, readFile, statfs, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
+import { hostname } from "node:os";
+import { dirname, join } from "node:path";
 import { isWithin } from "../../../network/core/address.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { fullName, projectOf } from "../../spec/names.ts";
 import { hostsFile } from "../core/hosts-file.ts";
-import { clusterResolver, reachableResolver } from "../core/resolver.ts";
-import { containerHostName, containerNameOf, type ReplicaUnit } from "../core/unit.ts";
+import { clusterResolver, reachableResolver, withOwnSettings } from "../core/resolver.ts";
+import { containerHostName, containerNameOf, ownNames, podIdOf, type ReplicaUnit } from "../core/unit.ts";
 import { mustRun } from "./programs.ts";
 import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -31,8 +34,30 @@ const resolverFiles = [
  * Returns the namespace's addresses, IPv4 first. A restart keeps them, because other hosts cannot learn new ones without a quorum. An
  * existing namespace is reused, so this also repairs the link of a running replica.
  */
-export async function attach(unit: ReplicaUnit, host: ReplicaHost): Promise<readonly string[]> {
-  const { name, files } = unit;
+export function attach(unit: ReplicaUnit, host: ReplicaHost): Promise<readonly string[]> {
+  const pod = podIdOf(unit.settings);
+  if (!pod) return attachAs(containerNameOf(unit.name), unit, host);
+  return inPod(pod, host, async (users) => {
+    await writeFile(join(users, unit.name), "");
+    return attachAs(pod, unit, host);
+  });
+}
+
+/** Runs one change of a pod at a time. `users` is a directory with a file for each replica in the pod's namespace. */
+function inPod<Result>(
+  pod: string,
+  { podSteps, runDirectory }: ReplicaHost,
+  work: (users: string) => Promise<Result>,
+): Promise<Result> {
+  const users = join(runDirectory, pod, "users");
+  const run = (): Promise<Result> => mkdir(users, { recursive: true, mode: 0o711 }).then(() => work(users));
+  const step = (podSteps.get(pod) ?? Promise.resolve()).then(run, run);
+  podSteps.set(pod, step);
+  return step.finally(() => podSteps.get(pod) === step && podSteps.delete(pod));
+}
+
+async function attachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promise<readonly string[]> {
+  const { files, settings } = unit;
   const overlay = await host.overlay;
   if (!overlay?.hasSubnet())
     throw new ServiceError("services.unavailable", "this host has no overlay subnet; see `agent net status`");
@@ -43,9 +68,28 @@ export async function attach(unit: ReplicaUnit, host: ReplicaHost): Promise<read
     const known = await readAddresses(unit);
     if (await isRouted(unit, known, overlay.addresses()?.subnets ?? [], host)) return known;
   }
-  const addresses = await overlay.attach(containerNameOf(name), files.namespace);
+  const addresses = await overlay.attach(id, files.namespace, settings.networks !== undefined);
   await writeFile(files.address, addresses.join(" "));
   return addresses;
+}
+
+/** nginx and HAProxy configurations name Docker's DNS server. The namespace's other loopback ports must stay closed to neighbours. */
+export async function redirectDockerResolver({ files }: ReplicaUnit, host: ReplicaHost): Promise<void> {
+  const gateway = (await host.overlay)?.addresses()?.gateways[0];
+  const rules = `add table ip argosy-dns; delete table ip argosy-dns; table ip argosy-dns {
+chain guard { type filter hook prerouting priority -300; iif != lo ip daddr 127.0.0.0/8 drop; iif != lo ip saddr 127.0.0.0/8 drop; }
+chain output { type nat hook output priority -100; ip daddr 127.0.0.11 meta l4proto { tcp, udp } th dport 53 dnat to ${gateway}; }
+chain postrouting { type nat hook postrouting priority 100; ip saddr 127.0.0.0/8 ip daddr ${gateway} masquerade; }
+}`;
+  const script = 'echo "$1" | "$0" -f - && echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet';
+  await mustRun(host.commands, "nsenter", [
+    `--net=${files.namespace}`,
+    "sh",
+    "-c",
+    script,
+    host.commands.find("nft") ?? "nft",
+    rules,
+  ]);
 }
 
 export async function hasLink(unit: ReplicaUnit, host: ReplicaHost): Promise<boolean> {
@@ -90,10 +134,15 @@ export async function writeEtcFiles(
       ? ""
       : hostsFile({
           addresses,
-          hostName: containerHostName(unit, instance),
+          hostName: containerHostName(unit, instance, { name: hostname(), id: host.cluster.machine }),
+          ownNames: ownNames(settings),
+          extraHosts: settings.container.extraHosts,
           gateway: (await host.overlay)?.addresses()?.gateways[0],
           hostText: await readText("/etc/hosts"),
-          isService: (name) => host.cluster.registry.records.has(`state/${name}`),
+          isService: (name) =>
+            [name, fullName(name, projectOf(settings.service))].some((each) =>
+              host.cluster.registry.records.has(`state/${each}`),
+            ),
         });
   await prepareEtcDirectory(unit, Buffer.byteLength(hosts), host);
   // Either file may have used up the space.
@@ -105,11 +154,16 @@ export async function writeEtcFiles(
 /** Without the DNS server, the replica gets the host's resolvers. */
 export async function writeResolver({ files, settings }: ReplicaUnit, host: ReplicaHost): Promise<void> {
   const isOverlay = settings.network === "overlay";
-  const servers = (await host.dns?.nameservers()) ?? [];
+  const { container, project } = settings;
+  // The server recognizes a replica by its address, which one on the host's network does not have.
+  const servers = !isOverlay && container?.dnsServers ? [] : ((await host.dns?.nameservers()) ?? []);
   if (servers.length === 0 && !isOverlay && !settings.container) return;
   const texts = await Promise.all(resolverFiles.map(readText));
   const fallback = isOverlay ? reachableResolver(texts) : texts[0]!;
-  const text = servers.length > 0 ? clusterResolver(servers, texts[0]!) : fallback;
+  const text =
+    servers.length > 0
+      ? clusterResolver(servers, withOwnSettings(texts[0]!, container), project)
+      : withOwnSettings(fallback, container);
   await mkdir(files.resolverDirectory, { recursive: true, mode: 0o711 });
   await chmod(files.resolverDirectory, 0o755);
   for (const path of [files.resolver, `${files.resolverDirectory}/stub-resolv.conf`])
@@ -117,9 +171,20 @@ export async function writeResolver({ files, settings }: ReplicaUnit, host: Repl
 }
 
 /** Also releases an address from before a reboot, whose namespace is gone. */
-export async function detach(unit: ReplicaUnit, host: ReplicaHost): Promise<void> {
-  const { name, files } = unit;
-  await (await host.overlay)?.detach(containerNameOf(name), files.namespace);
+export function detach(unit: ReplicaUnit, host: ReplicaHost): Promise<void> {
+  const pod = podIdOf(unit.settings);
+  if (!pod) return detachAs(containerNameOf(unit.name), unit, host);
+  return inPod(pod, host, async (users) => {
+    await rm(join(users, unit.name), { force: true });
+    if ((await readdir(users)).length > 0) return;
+    await detachAs(pod, unit, host);
+    await rm(dirname(users), { recursive: true });
+  });
+}
+
+async function detachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promise<void> {
+  const { files } = unit;
+  await (await host.overlay)?.detach(id, files.namespace);
   if (await hasNamespace(unit)) await mustRun(host.commands, "umount", ["-l", files.namespace]);
 }
 

@@ -1,7 +1,9 @@
 /** Runs the host's programs for replicas. */
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import type { CommandResult, Commands } from "../../../host/command/commands.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
+import { unlessMissing } from "./records.ts";
 
 /** podman gets the agent's proxy and registry settings, but not the rest of its environment. */
 const podmanVariables = /^(?:(?:https?|no)_proxy|REGISTRY_AUTH_FILE|HOME)$/i;
@@ -48,4 +50,9 @@ export async function runToEnd(
 function lastLine(text: string): string {
   const trimmed = text.trim();
   return trimmed.slice(trimmed.lastIndexOf("\n") + 1).replace(/^Error: /, "");
+}
+
+export async function isMountPoint(path: string): Promise<boolean> {
+  const found = await unlessMissing(stat(path));
+  return !!found && found.dev !== (await stat(dirname(path))).dev;
 }

@@ -10,6 +10,8 @@ export interface ReplicaRecord extends LaunchFacts {
   /** The unit as the registry has it. */
   readonly text: string;
   readonly earlierRestarts: number;
+  /** With `mayComplete`: it has run for HealthyFor=, so a later exit does not show that it is a one-shot. */
+  readonly wasStable?: boolean;
   /** Jobs only: the order that this unit was started for. A job record of another order belongs to a former unit of this name. */
   readonly jobOrder?: number;
 }

@@ -9,7 +9,7 @@ import { replicaSection } from "../../../units/core/replica.ts";
 import { parseUnitFile } from "../../../units/core/unit-file.ts";
 import { runnableOptions, serviceOfName, settingsOf } from "../../spec/replica-unit.ts";
 import { settingFeatures } from "../../spec/settings.ts";
-import { runFilesOf } from "../core/unit.ts";
+import { podIdOf, runFilesOf } from "../core/unit.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
 import { ImageVolumeCollector } from "./image-volumes.ts";
 import { watchLinks } from "./link-watch.ts";
@@ -48,6 +48,7 @@ export class ReplicaDriver implements UnitDriver {
       commands: new Commands(),
       records: new Records(join(options.dataDir, "replicas"), { isDurable: false }),
       jobs: new Records(join(options.dataDir, "replicas", "jobs"), { isDurable: true }),
+      podSteps: new Map(),
       pulls: new Map(),
       stateChanged: (unit, state) => this.#listener?.({ type: "state", unit, state }),
     };
@@ -135,7 +136,7 @@ export class ReplicaDriver implements UnitDriver {
     const settings = settingsOf(options);
     if (!settings) return null;
     const { Replica } = await import("./replica.ts");
-    const files = runFilesOf(this.#host.runDirectory, name);
+    const files = runFilesOf(this.#host.runDirectory, name, podIdOf(settings));
     const replica = new Replica({ name, options, settings, files }, this.#host);
     this.#replicas.set(name, replica);
     if (settings.network === "overlay") this.#stopWatchingLinks ??= this.#watchLinks();

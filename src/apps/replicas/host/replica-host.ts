@@ -24,6 +24,11 @@ export interface ClusterDns {
   nameservers(): Promise<readonly string[]>;
 }
 
+export interface Admission {
+  /** Resolves when the cluster knows the replica's address, and this host filters its packets. Rejects with ServiceError. */
+  admit(replica: { service: string; unit: string; address: string; isIsolated: boolean }): Promise<void>;
+}
+
 /** Why a launch or a health check failed. */
 export interface Failure {
   /** Reported to the leader, stored, and shown to viewers. It must not contain text from another program. */
@@ -57,6 +62,7 @@ export interface ReplicaHostModules {
   readonly local?: LocalReplicas;
   /** Without it, the cluster counts as empty. Call `local.changed` when it changes. */
   readonly cluster?: ClusterView;
+  readonly admission?: Admission;
   readonly dns?: ClusterDns;
   readonly images?: () => Promise<PinnedImages>;
   readonly clock: Clock;
@@ -76,5 +82,7 @@ export interface ReplicaHost extends ReplicaHostOptions, ReplicaHostModules {
   readonly jobs: Records<JobRecord>;
   /** Image pulls under way, each resolving to its failure or null. */
   readonly pulls: Map<string, Promise<Failure | null>>;
+  /** The latest change to the namespace of each pod. */
+  readonly podSteps: Map<string, Promise<unknown>>;
   readonly stateChanged: (unit: string, state: SystemdState) => void;
 }

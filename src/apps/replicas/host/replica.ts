@@ -5,6 +5,7 @@ import type { Timer } from "../../../base/ports.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type SystemdState, sameState, unknownState } from "../../../units/core/state.ts";
+import { hasMembership } from "../../spec/membership.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
 import type { RunState } from "../core/causes.ts";
 import { interrupted } from "../core/job-result.ts";
@@ -66,6 +67,8 @@ export class Replica implements LocalReplica {
       health,
       healthyForMs,
       restartsEnded,
+      mayComplete: () =>
+        unit.settings.mayComplete === true && !(restartsEnded && this.#resources.record.wasStable),
       isContainer: container !== null,
       memoryBytes,
     });
@@ -135,7 +138,7 @@ export class Replica implements LocalReplica {
   /** Resolves before the launch, whose problems appear in the state. */
   async start(order: number): Promise<void> {
     if (!this.#monitor.isStopped && order === this.#order) return;
-    if (this.#unit.settings.mode === "job")
+    if (this.#unit.settings.mode === "job" || this.#unit.settings.mayComplete)
       await this.#setUp(async () => {
         await this.#resources.save({ jobOrder: order });
         this.#job = await this.#readJob(order);
@@ -264,7 +267,9 @@ export class Replica implements LocalReplica {
     if (this.#pull?.run !== run) this.#pull?.abort.abort();
     this.#timer =
       !isSuspended && Number.isFinite(wakeAt) ? clock.at(Instant(wakeAt), () => this.#advance()) : null;
-    if (result && !this.#job?.result) this.#finishJob({ order: this.#order, result });
+    const { wasStable } = this.#resources.record;
+    // A server that exits cleanly as its host shuts down must start again at boot, so its result is not saved.
+    if (result && !this.#job?.result && !wasStable) this.#finishJob({ order: this.#order, result });
     this.#report();
     if (this.#unit.settings.volumes.length > 0) this.#host.local.changed();
     const isCurrent = (): boolean => !this.#closed && this.#monitor.run === run;
@@ -279,6 +284,8 @@ export class Replica implements LocalReplica {
     const { name: unit } = this.#unit;
     if (state.health === "unhealthy" && this.#reported.health !== "unhealthy")
       this.#host.logger.warn({ unit, problem: state.problem }, "replica is unhealthy");
+    if (state.health === "stable" && this.#reported.health !== "stable" && this.#unit.settings.mayComplete)
+      this.#step(() => this.#resources.save({ wasStable: true })).catch((error) => this.#warn(error));
     this.#reported = state;
     this.#host.stateChanged(unit, state);
   }
@@ -375,6 +382,16 @@ export class Replica implements LocalReplica {
     if (problem !== null) return { problem };
     this.#monitor.useCheck(this.#health);
     await this.#resources.connect();
+    const [address] = this.#resources.addresses;
+    if (address && hasMembership(settings)) {
+      this.#report();
+      await this.#host.admission?.admit({
+        service: settings.service,
+        unit: name,
+        address,
+        isIsolated: settings.networks !== undefined,
+      });
+    }
     if (!isCurrent()) return null;
     if (settings.mode === "job") {
       await jobs.write(name, { order: this.#order, result: null });

@@ -1,4 +1,5 @@
 /** What a replica holds on its host: its record, its unit in the service manager, its mounts and its addresses. */
+import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { isHostPath } from "../../spec/volumes.ts";
@@ -7,7 +8,15 @@ import type { ReplicaUnit } from "../core/unit.ts";
 import { cgroupControllers, findInit } from "./host-facts.ts";
 import type { ImageFacts } from "./image-facts.ts";
 import { type Mounts, prepareMounts } from "./mounts.ts";
-import { attach, detach, readAddresses, resolverServices, writeEtcFiles, writeResolver } from "./network.ts";
+import {
+  attach,
+  detach,
+  readAddresses,
+  redirectDockerResolver,
+  resolverServices,
+  writeEtcFiles,
+  writeResolver,
+} from "./network.ts";
 import { podmanDisablesCgroups } from "./programs.ts";
 import type { ReplicaRecord } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -68,6 +77,8 @@ export class ReplicaResources {
   /** Attaches the namespace, and writes the files that depend on its addresses. */
   async connect(): Promise<void> {
     if (this.#unit.settings.network === "overlay") this.#addresses = await attach(this.#unit, this.#host);
+    if (this.#addresses.length > 0 && this.#unit.settings.container?.dockerResolver)
+      await redirectDockerResolver(this.#unit, this.#host);
     await writeResolver(this.#unit, this.#host);
     await writeEtcFiles(this.#unit, this.#record.instance, this.#host);
   }
@@ -91,6 +102,7 @@ export class ReplicaResources {
     const { imageVolumes = [], instance = 1, image = null } = this.#record;
     return renderUnit(this.#unit, {
       ...{ imageVolumes, instance, image },
+      node: { name: hostname(), id: this.#host.cluster.machine },
       driver: this.#host.driver,
       hasDns: this.#host.dns?.isExpected ?? false,
       resolverServices: resolverServices(),

@@ -1,46 +1,50 @@
 /** A replica's run directory and secrets. */
 import { existsSync, readFileSync } from "node:fs";
-import { chmod, chown, mkdir, rename, rm, stat, statfs, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import type { SecretUse } from "../../spec/spec.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { type Owner, processSettingsOf } from "./process-settings.ts";
-import { mustRun } from "./programs.ts";
-import { unlessMissing } from "./records.ts";
+import { isMountPoint, mustRun } from "./programs.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 /** TMPFS_MAGIC and RAMFS_MAGIC. */
 const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
 const etcSpareBytes = 2 ** 20;
 
-/** The values by target. Throws while they are unavailable. A restart keeps its files instead, and so needs no quorum. */
+/** The secrets by name, and the stored files by mount point. Throws while they are unavailable. A restart keeps its files instead, and so needs no quorum. */
 export async function fetchSecrets(
   { name, settings, files }: ReplicaUnit,
   host: ReplicaHost,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
-  if (settings.secrets.length === 0 || existsSync(files.secrets)) return new Map();
+  if (
+    (settings.secrets.length === 0 || existsSync(files.secrets)) &&
+    (!settings.files || existsSync(files.stored))
+  )
+    return new Map();
   if (!host.fetchSecrets)
     throw new ServiceError("services.unavailable", "secrets require a cluster created by `agent init`");
   const values = await host.fetchSecrets(name).catch((cause: unknown) => {
     throw new ServiceError("services.unavailable", `failed to fetch secrets: ${messageOf(cause)}`);
   });
-  return new Map(
-    settings.secrets.map((secret) => {
-      const value = values.get(secret.name);
-      if (!value) throw new ServiceError("services.not-found", `secret ${secret.name} not found`);
-      return [secret.target, value];
-    }),
-  );
+  const missing = settings.secrets.find((secret) => !values.has(secret.name));
+  if (missing) throw new ServiceError("services.not-found", `secret ${missing.name} not found`);
+  return values;
 }
 
 /** Returns a problem that the operator has to fix, or null. */
 export async function prepareFiles(
   unit: ReplicaUnit,
-  secrets: ReadonlyMap<string, Uint8Array>,
-  { runDirectory, driver }: ReplicaHost,
+  values: ReadonlyMap<string, Uint8Array>,
+  host: ReplicaHost,
 ): Promise<string | null> {
+  const { runDirectory, driver } = host;
   const { settings, files } = unit;
+  const secrets = new Map(
+    settings.secrets.filter(({ name }) => values.has(name)).map((use) => [use, values.get(use.name)!]),
+  );
   const { container, volumes } = settings;
   if (settings.secrets.length > secrets.size && !existsSync(files.secrets))
     throw new ServiceError("services.unavailable", "fetching the secrets again");
@@ -55,11 +59,19 @@ export async function prepareFiles(
   if (secrets.size > 0) {
     if (!memoryFileSystems.includes((await statfs(files.directory)).type))
       return `secrets are only written to memory; mount a tmpfs on ${dirname(runDirectory)}`;
+    const variables = [...secrets].flatMap(([{ variable }, value]) =>
+      variable ? `${variable}=${Buffer.from(value).toString().replace(/\n$/, "")}` : [],
+    );
+    if (variables.some((line) => /[\n\0]/.test(line)))
+      return "a secret with several lines cannot be a variable; mount it as a file";
+    if (variables.length > 0)
+      await writeFile(files.secretVariables, `${variables.join("\n")}\n`, { mode: 0o600 });
     const partial = `${files.secrets}.new`;
     for (const path of [partial, files.secrets]) await rm(path, { recursive: true, force: true });
     await writeSecrets(partial, secrets, reader);
     await rename(partial, files.secrets);
   }
+  if (settings.files) await (await import("./stored-files.ts")).unpackFiles(unit, values, host);
   return null;
 }
 
@@ -86,33 +98,30 @@ export async function prepareEtcDirectory(
   const { etcDirectory } = unit.files;
   await mkdir(etcDirectory, { recursive: true, mode: 0o700 });
   const isInMemory = memoryFileSystems.includes((await statfs(etcDirectory)).type);
-  if (!isInMemory || process.geteuid?.() !== 0 || (await hasEtcMount(unit))) return;
+  if (!isInMemory || process.geteuid?.() !== 0 || (await isMountPoint(etcDirectory))) return;
   const options = `size=${neededBytes + etcSpareBytes},nr_inodes=16,mode=700,nosuid,nodev,noexec`;
   await mustRun(commands, "mount", ["-t", "tmpfs", "-o", options, "tmpfs", etcDirectory]);
 }
 
-async function hasEtcMount({ files }: ReplicaUnit): Promise<boolean> {
-  const etc = await unlessMissing(stat(files.etcDirectory));
-  return !!etc && etc.dev !== (await stat(files.directory)).dev;
-}
-
 export async function removeRunFiles(unit: ReplicaUnit, { commands }: ReplicaHost): Promise<void> {
-  if (await hasEtcMount(unit)) await mustRun(commands, "umount", ["-l", unit.files.etcDirectory]);
+  for (const path of [unit.files.etcDirectory, dirname(unit.files.stored)])
+    if (await isMountPoint(path)) await mustRun(commands, "umount", ["-l", path]);
   await rm(unit.files.directory, { recursive: true, force: true });
 }
 
 /** Without a `reader`, any user of a container can read the files; on the host, the parent directory protects them. */
 async function writeSecrets(
   directory: string,
-  secrets: ReadonlyMap<string, Uint8Array>,
+  secrets: ReadonlyMap<SecretUse, Uint8Array>,
   reader: Owner | null,
 ): Promise<void> {
   const publish = (path: string, mode: number): Promise<void> =>
     reader ? chown(path, reader.uid, reader.gid) : chmod(path, mode);
   await mkdir(directory, { mode: 0o700 });
-  for (const [target, value] of secrets) {
+  for (const [{ target, uid = 0, gid = 0, fileMode = 0o444 }, value] of secrets) {
     await writeFile(join(directory, target), value, { mode: 0o400, flag: "wx" });
-    await publish(join(directory, target), 0o444);
+    await publish(join(directory, target), fileMode);
+    if (uid || gid) await chown(join(directory, target), uid, gid);
   }
   await publish(directory, 0o755);
 }

@@ -2,7 +2,8 @@
 import type { KvClient } from "../../../store/kv.ts";
 import { UnitStore } from "../../../units/shell/unit-store.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { settingsOf } from "../../spec/replica-unit.ts";
+import { filesSecret } from "../../spec/names.ts";
+import { secretsOf, settingsOf } from "../../spec/replica-unit.ts";
 import type { Secrets } from "./store.ts";
 
 export interface SecretRequest {
@@ -20,17 +21,17 @@ export async function deliverSecret(
   const stored = await new UnitStore({ kv }).read(unit);
   if (machineId === null || stored?.seen.target !== machineId)
     throw new ServiceError("services.not-found", `${unit} is not assigned to the calling host`);
-  if (
-    !settingsOf(stored.content.options)?.secrets.some((use) => use.name === name && use.version === version)
-  )
+  const settings = settingsOf(stored.content.options);
+  if (!settings || !secretsOf(settings).some((use) => use.name === name && use.version === version))
     throw new ServiceError(
       "services.not-found",
       `${unit} does not use version ${version} of the secret ${name}`,
     );
-  return secrets.read(name, version);
+  const files = filesSecret(settings.service);
+  return name === files ? secrets.readInternal(files, version) : secrets.read(name, version);
 }
 
-/** The values of a replica's secrets, by the name of the secret. */
+/** The values of a replica's secrets by name, and its stored files by mount point. */
 export async function collectSecrets(
   unit: string,
   kv: KvClient,
@@ -39,8 +40,9 @@ export async function collectSecrets(
   const stored = await new UnitStore({ kv }).read(unit);
   if (stored === null) throw new ServiceError("services.not-found", `${unit} no longer exists`);
   const values = new Map<string, Uint8Array>();
-  for (const { name, version } of settingsOf(stored.content.options)?.secrets ?? [])
-    if (!values.has(name)) values.set(name, await fetch({ unit, name, version }));
+  const settings = settingsOf(stored.content.options);
+  for (const { key, name, version } of settings ? secretsOf(settings) : [])
+    if (!values.has(key)) values.set(key, await fetch({ unit, name, version }));
   return values;
 }
 

@@ -42,7 +42,7 @@ interface Before {
 export function secretsUnsupported(): ServiceError {
   return new ServiceError(
     "services.invalid",
-    "secrets need a cluster created by agent init, because they are encrypted with its cluster key",
+    "secrets need a cluster created by agent init, because they are encrypted with its cluster key; so do mounted files with a relative path",
   );
 }
 
@@ -78,6 +78,22 @@ export class Secrets {
 
   async has(name: string, version: number): Promise<boolean> {
     return (await this.#kv.range({ key: valueKey(name, version), count_only: true })).count > 0;
+  }
+
+  async holds(name: string, version: number, value: Uint8Array): Promise<boolean> {
+    return (await this.has(name, version)) && Buffer.compare(await this.#read(name, version), value) === 0;
+  }
+
+  async nextVersion(): Promise<number> {
+    this.#requireKey();
+    const [counter] = (await this.#kv.range({ key: counterKey })).kvs;
+    return (counter ? Number(utf8.decode(counter.value)) : 0) + 1;
+  }
+
+  async set(name: string, value: Uint8Array): Promise<SecretView> {
+    return (await this.currentVersions([name])).has(name)
+      ? this.update(name, value)
+      : this.create(name, value);
   }
 
   async read(name: string, version: number): Promise<Uint8Array> {

@@ -15,6 +15,13 @@ import {
   where,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import {
+  type Application,
+  applicationSchema,
+  fileLimits,
+  needsProjects,
+  readApplication,
+} from "../../spec/application.ts";
 import { serviceLimits } from "../../spec/spec.ts";
 import type { EventFeed } from "../shell/event-feed.ts";
 import type { LeaderAccess, OperationName } from "../shell/leader-access.ts";
@@ -30,7 +37,7 @@ interface Modules {
 const route = routesWith<Modules>();
 const { closed, name, version } = schemas;
 
-const bodyLimit = 2 * serviceLimits.servicesPerDeploy * serviceLimits.specBytes;
+const bodyLimit = 2 * fileLimits.deployBytes;
 const missing = { 404: "Not found" };
 const conflict = { ...missing, 409: "The current state does not allow the change" };
 const reading = { roles: viewers, permission: readsUnits };
@@ -70,6 +77,7 @@ export const serviceRoutes = {
           services: checkedByHandler(
             where(list(schemas.specInput), { minItems: 1, maxItems: serviceLimits.servicesPerDeploy }),
           ),
+          application: checkedByHandler(optional<Application>({ json: applicationSchema })),
           dryRun: where(optional(flag(false, "Only report what would change")), {
             "x-error": '"dryRun" must be true or false',
           }),
@@ -82,8 +90,12 @@ export const serviceRoutes = {
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),
       errors: { 409: conflict[409] },
-      handle: ({ body }, { leader }) =>
-        leader.call("deploy", body.services, body.dryRun === true, body.pull ?? {}),
+      handle({ body: { services, dryRun = false, pull = {}, application } }, { leader }) {
+        if (application === undefined) return leader.call("deploy", services, dryRun, pull);
+        // A leader of an earlier release ignores the last argument of `deploy`, and rejects the other command.
+        const operation = needsProjects(readApplication(application)) ? "deployApplication" : "deploy";
+        return leader.call(operation, services, dryRun, pull, application);
+      },
     }),
     route("GET /argosy/v1/services", {
       summary: "List services",

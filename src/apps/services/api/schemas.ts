@@ -41,6 +41,8 @@ export const specInput: Schema<ServiceSpec> = { json: requestSpecSchema };
 
 const summary: PropertiesOf<views.ServiceSummary> = {
   name,
+  project: optional(text("shop", "Absent in the default project")),
+  networks: optional(list(text("shop_default"), "Absent unless the service is isolated")),
   mode,
   version: nullable(integer(2, "Null after a failed first deploy")),
   image: nullable(image),
@@ -126,7 +128,11 @@ export const changes = list(
     placement: list(object({ host: nullable(host), problem }), "Dry runs only"),
   }),
 );
-export const changed = view<views.DeployResponse>("DeployResponse", { changes });
+export const changed = view<views.DeployResponse>("DeployResponse", {
+  changes,
+  orphans: optional(list(name, "The services of the application that its files no longer define")),
+  notes: optional(list(text("port 80/tcp of web is published as 30412"))),
+});
 
 export const serviceSummary = view<views.ServiceSummary>("ServiceSummary", summary);
 export const machineReplica = view<views.MachineReplica>("MachineReplica", { ...replica, service: name });

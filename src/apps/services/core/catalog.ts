@@ -2,6 +2,8 @@
 import { MultiMap } from "../../../units/core/multi-map.ts";
 import type { Registry, RegistryDelta, StoredRecord, Unit } from "../../../units/core/registry.ts";
 import { type Endpoints, isEndpoints } from "../../spec/endpoints.ts";
+import { isMembership, type Membership } from "../../spec/membership.ts";
+import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isOwnerRecord, type OwnerRecord, type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
@@ -23,6 +25,7 @@ export class Catalog {
   readonly #parsed = new WeakMap<StoredRecord, unknown>();
   readonly #names = new Set<string>();
   readonly #owners = new Set<string>();
+  readonly #projects = new MultiMap<string>();
   readonly #replicas = new MultiMap<string>();
   readonly #released = new MultiMap<string>();
 
@@ -52,6 +55,7 @@ export class Catalog {
       touched.add(name);
       if (this.registry.records.has(key)) this.#names.add(name);
       else this.#names.delete(name);
+      this.#projects[this.#names.has(name) ? "add" : "delete"](projectOf(name), name);
     }
     for (const unit of units) {
       const service = serviceOfName(unit);
@@ -66,6 +70,14 @@ export class Catalog {
 
   get names(): ReadonlySet<string> {
     return this.#names;
+  }
+
+  inProject(project: string): string[] {
+    return [...this.#projects.get(project)].sort();
+  }
+
+  membership(service: string): Membership | undefined {
+    return this.#read<Membership>(recordKeys.membership(service), isMembership);
   }
 
   /** In name order. */
@@ -162,6 +174,13 @@ export class Catalog {
     if (!this.#parsed.has(record)) this.#parsed.set(record, [parseRecord(record)].find(isValid));
     return this.#parsed.get(record) as Value | undefined;
   }
+}
+
+/** For an agent that keeps no Catalog. */
+export function serviceNames({ records }: Registry): Set<string> {
+  return new Set(
+    [...records.keys()].flatMap((key) => (key.startsWith(statePrefix) ? key.slice(statePrefix.length) : [])),
+  );
 }
 
 /** Undefined if the value is not JSON. */

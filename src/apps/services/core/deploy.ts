@@ -19,7 +19,15 @@ import {
 import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { noMoves } from "./moves.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText } from "./observe.ts";
-import { formatOf, goalOf, type Rollout, type ServiceState, type Target, type Version } from "./records.ts";
+import {
+  formatOf,
+  goalOf,
+  type Provenance,
+  type Rollout,
+  type ServiceState,
+  type Target,
+  type Version,
+} from "./records.ts";
 import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import {
@@ -50,6 +58,9 @@ export interface DeployFacts {
   /** Makes a new version even if nothing differs. */
   readonly force?: boolean;
   readonly dryRun?: boolean;
+  readonly provenance?: Provenance;
+  /** Services that the client removes after this deploy. */
+  readonly pruned?: readonly string[];
 }
 
 export interface Outcome {
@@ -77,6 +88,7 @@ export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, 
     changed.map(({ version }) => version),
     facts.agentPorts,
     cluster.catalog,
+    facts.pruned,
   );
   if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const draft of changed) {
@@ -111,8 +123,22 @@ export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, 
         ],
       };
     }),
-    edits: facts.dryRun ? [] : changed.map((draft) => editOf(draft, names, facts.cause, cluster)),
+    edits: facts.dryRun ? [] : drafts.flatMap((draft) => editsOf(draft, names, facts, cluster)),
   };
+}
+
+/** An unchanged service still records the files that deploy it. */
+function editsOf(
+  draft: Draft,
+  names: readonly string[],
+  { cause, provenance }: DeployFacts,
+  cluster: Cluster,
+): Edit[] {
+  const isChanged = draft.action !== "none";
+  const edit = isChanged ? editOf(draft, names, cause, cluster) : { state: draft.before! };
+  if (provenance && JSON.stringify(provenance) !== JSON.stringify(edit.state.provenance))
+    return [{ ...edit, state: { ...edit.state, provenance } }];
+  return isChanged ? [edit] : [];
 }
 
 function draftOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draft {
@@ -148,7 +174,14 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
       "network",
       `${name} needs an overlay network, and this cluster has none; set Network=host`,
     );
-  const keepsNetwork = running && running.spec.network === spec.network;
+  const needsOverlay = spec.networks || spec.pod || spec.publish.some(({ address }) => address);
+  if (needsOverlay && !facts.hasOverlay)
+    throw invalid(
+      spec,
+      "networks",
+      `${name} cannot be isolated, because this cluster has no overlay network; set one up with agent net config`,
+    );
+  const keepsNetwork = !needsOverlay && running && running.spec.network === spec.network;
   const unpinned: Version = {
     version: (before?.versions.at(-1) ?? 0) + 1,
     createdAt: wallMs,

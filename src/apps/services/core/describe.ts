@@ -1,7 +1,7 @@
 /** The answers to list, status, history and explain. */
 import { sizeText } from "../../../base/size-text.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
-import type { Endpoints } from "../../spec/endpoints.ts";
+import { type Endpoints, portsIn } from "../../spec/endpoints.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
@@ -49,16 +49,23 @@ export function summaryOf(
       : Number(goal?.replicas) || 0;
   const wanted = spec?.mode === "job" ? replicas.length : count;
   const healthy = replicas.filter(({ health }) => health === "healthy" || health === "stable").length;
+  const hasCompleted = healthy > 0 && replicas.every(({ report }) => report?.health === "succeeded");
   const exited = replicas.findLast(({ report }) => report?.exitStatus !== undefined);
   return {
     name,
+    ...(spec?.project && { project: spec.project }),
+    ...(spec?.networks && { networks: spec.networks.map((network) => network.name) }),
     mode: spec?.mode ?? "service",
     version: goal?.version ?? null,
     image: spec?.container?.image ?? null,
     ...(version?.image && { imageDigest: version.image.digest }),
     status:
       phaseStatus(state) ??
-      (version?.spec.mode === "job" ? jobStatus(state, version) : healthStatus(healthy, wanted)),
+      (version?.spec.mode === "job"
+        ? jobStatus(state, version)
+        : hasCompleted
+          ? "completed"
+          : healthStatus(healthy, wanted)),
     wanted,
     healthy,
     updated: replicas.filter((each) => each.version === goal?.version && each.health === "stable").length,
@@ -104,8 +111,8 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
     replicas: replicas.map((replica) => viewOf(replica, state, cluster)),
     address: endpoints?.address ?? null,
     ports: (spec?.publish ?? []).map(
-      ({ hostPort, port, protocol, localOnly }) =>
-        `${hostPort}:${port}/${protocol}${localOnly ? " local" : ""}`,
+      ({ hostPort, port, protocol, localOnly, address }) =>
+        `${address ? `${address}:` : ""}${hostPort}:${port}/${protocol}${localOnly ? " local" : ""}`,
     ),
     warnings: [
       ...(spec ? unknownSettingsOf(spec) : []).map(
@@ -177,8 +184,8 @@ function imageVolumeWarnings(replicas: readonly Replica[]): string[] {
   ];
 }
 
-function warningsOf({ published }: Endpoints, { table }: Cluster): string[] {
-  const ports = published.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
+function warningsOf(endpoints: Endpoints, { table }: Cluster): string[] {
+  const ports = portsIn(endpoints).map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
   const warnings = [...table.machines.values()].flatMap(({ report: { machine } }) => {
     const { busyPorts = [], problem } = machine.balancer ?? {};
     const busy = busyPorts.filter((port) => ports.includes(port));

@@ -13,7 +13,7 @@ const networkPorts = ["53/udp", "53/tcp", "8472/udp", "8285/udp", "51820/udp", "
 
 export function invalid(
   { name }: ServiceSpec,
-  field: keyof ServiceSpec | "container.image",
+  field: keyof ServiceSpec | "container.image" | `volumes.${number}`,
   message: string,
 ): ServiceError {
   return new ServiceError("services.invalid", message, { service: name, field });
@@ -131,9 +131,10 @@ export function assertPortsFree(
   versions: readonly Version[],
   agentPorts: readonly number[],
   catalog: Catalog,
+  leaving: readonly string[] = [],
 ): void {
   const reserved = [...agentPorts.map((port) => `${port}/tcp`), ...networkPorts];
-  const deployed = new Set(versions.map(({ spec }) => spec.name));
+  const deployed = new Set([...versions.map(({ spec }) => spec.name), ...leaving]);
   for (const version of versions) {
     const { spec } = version;
     const own = [...publishedPortsOf(spec), ...hostPortsOf(version)].find((port) => reserved.includes(port));
@@ -143,7 +144,9 @@ export function assertPortsFree(
         spec.publish.length > 0 ? "publish" : "health",
         `${spec.name} cannot use port ${own}: it is reserved for the agent; choose another port`,
       );
-    const wanted = publishedPortsOf(spec);
+    const state = catalog.state(spec.name);
+    const kept = state ? catalog.specsInUse(state).flatMap(publishedPortsOf) : [];
+    const wanted = publishedPortsOf(spec).filter((port) => !kept.includes(port));
     for (const other of wanted.length > 0 ? catalog.states() : []) {
       const held = deployed.has(other.name)
         ? []

@@ -53,6 +53,8 @@ export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
     condition === "live"
       ? ((report?.launched || report?.cannotStart) && report.health) || "starting"
       : "unknown";
+  const hasCompleted =
+    reported === "succeeded" && !requirements.replica!.once && !requirements.replica!.pullOnly;
   return {
     name,
     unit,
@@ -63,7 +65,7 @@ export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
     draining: known?.report.machine.draining === true,
     pin: requirements.machineId,
     report,
-    health: isWithdrawn ? "draining" : machine === null ? "pending" : reported,
+    health: isWithdrawn ? "draining" : machine === null ? "pending" : hasCompleted ? "stable" : reported,
   };
 }
 

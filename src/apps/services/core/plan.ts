@@ -1,5 +1,6 @@
 /** The next changes to one service, collected by the rules in rollout.ts, converge.ts and job.ts. One transaction writes them. */
 import { type Endpoints, listedIn } from "../../spec/endpoints.ts";
+import type { Membership } from "../../spec/membership.ts";
 import { replicaName } from "../../spec/replica-unit.ts";
 import { type Cluster, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
@@ -34,6 +35,7 @@ export class Plan {
   isFinal = false;
   /** Null if they stay as they are. */
   endpoints: Endpoints | null = null;
+  membership: Membership | null = null;
   /** Plan again after this time, even if nothing changes. */
   wakeInMs: number = Number.POSITIVE_INFINITY;
 
@@ -54,7 +56,9 @@ export class Plan {
 
   get isEmpty(): boolean {
     const changes = this.actions.length + this.volumes.changed.size;
-    return this.state === this.#before && changes === 0 && !this.isFinal && !this.endpoints;
+    return (
+      this.state === this.#before && changes === 0 && !this.isFinal && !this.endpoints && !this.membership
+    );
   }
 
   get isFull(): boolean {

@@ -1,6 +1,7 @@
 /** What the store holds of a service. See docs/internals/format-services.md. */
 import { recordsPrefix } from "../../../units/core/registry.ts";
 import type { ImagePin } from "../../spec/image.ts";
+import { membershipPrefix } from "../../spec/membership.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { volumeKeyPrefix } from "../../spec/volumes.ts";
@@ -15,6 +16,7 @@ export const recordKeys = {
   state: (service: string): string => `state/${service}`,
   version: (service: string, version: number): string => `versions/${service}/${version}`,
   endpoints: (service: string): string => `endpoints/${service}`,
+  membership: (service: string): string => membershipPrefix + service,
   /** Holds the name of the service that has this virtual IP. */
   address: (address: string): string => `addresses/${address}`,
   removed: (service: string): string => `removed/${service}`,
@@ -58,6 +60,18 @@ export interface Rollout extends Omit<RolloutView, "version"> {
   readonly peers: readonly string[];
 }
 
+/** The files that last deployed a service. The fields are those of `Application`. */
+export interface Provenance {
+  /** The same for the services of one Compose application. */
+  readonly id?: string;
+  readonly name?: string;
+  readonly source: string;
+  readonly directory: string;
+  readonly services: readonly string[];
+  /** The project has been deployed with -p. */
+  readonly isolates?: boolean;
+}
+
 export interface ServiceState {
   readonly format: (typeof recordFormats)[number];
   readonly name: string;
@@ -96,10 +110,11 @@ export interface ServiceState {
   /** The rollout whose image the hosts have fetched. */
   readonly pulledFor: string | null;
   readonly removing: boolean;
+  readonly provenance?: Provenance | undefined;
 }
 
 /** What outlives a removed service: a new one of that name finds the volumes, and reuses no replica's name. */
-export type Remains = Pick<ServiceState, "nextSerial" | "homes">;
+export type Remains = Pick<ServiceState, "nextSerial" | "homes" | "provenance">;
 
 export type EventRecord = readonly ServiceEvent[];
 
@@ -154,6 +169,7 @@ export function isState(value: unknown, name: string): boolean {
     state.evicted,
     state.withdrawn,
     state.runs,
+    state.provenance ? state.provenance.services : [],
     state.avoidEarlier ?? [],
     ...Object.values(state.recorded ?? {}),
   ];

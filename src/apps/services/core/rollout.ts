@@ -12,6 +12,7 @@ import { unknownSettingsOf } from "../../spec/settings.ts";
 import { converge, type Progress } from "./converge.ts";
 import { awaitedOutages } from "./dependencies.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
+import { updateMembership } from "./members.ts";
 import { isCrashing } from "./moves.ts";
 import { type Cluster, hostName, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import { Plan } from "./plan.ts";
@@ -33,6 +34,7 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
   stopWithdrawn(plan);
   recordProblems(plan);
   updateEndpoints(plan);
+  updateMembership(plan);
   plan.state = redactedState(plan.state);
   return plan;
 }

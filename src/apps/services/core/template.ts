@@ -1,12 +1,17 @@
 /** From a version of a service to the units of its replicas, and what the version implies for a rollout. */
 import { globMatches } from "../../../units/core/glob.ts";
 import type { Unit } from "../../../units/core/registry.ts";
-import { type ReplicaNeeds, replicaNeedsOptions, settingFeature } from "../../../units/core/replica.ts";
+import {
+  type ReplicaNeeds,
+  replicaNeedsOptions,
+  replicaSection,
+  settingFeature,
+} from "../../../units/core/replica.ts";
 import { type Requirements, requirementsOf } from "../../../units/core/requirements.ts";
 import type { LostMode } from "../../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
-import { keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { keepsData, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
@@ -48,6 +53,7 @@ export function trialUnit(version: Version, index: number, position: Position = 
 function replicaOptions(version: Version, { machine, avoid, pullOnly }: Position): UnitOption[] {
   const { spec, network, secretVersions } = version;
   const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
+  const { project, networks, aliases, pod, files, mayComplete } = spec;
   const secrets = spec.secrets.map((use) => ({ ...use, version: secretVersions[use.name] ?? 0 }));
   const fleet = (name: string, value: string): UnitOption => ({ section: "X-Fleet", name, value });
   return [
@@ -63,6 +69,12 @@ function replicaOptions(version: Version, { machine, avoid, pullOnly }: Position
       healthyForMs: spec.rollout.healthyForMs,
       ...(version.runtime && { runtime: version.runtime, deadlineMs: spec.rollout.deadlineMs }),
       ...(spec.imageHealth && { imageHealth: spec.imageHealth }),
+      ...(project && { project }),
+      ...(networks && { networks }),
+      ...(aliases && { aliases }),
+      ...(pod && { pod }),
+      ...(files && { files }),
+      ...(mayComplete && { mayComplete }),
       ...(pullOnly && { mode: "job", pullOnly }),
     }),
   ];
@@ -73,13 +85,19 @@ export function needsOf(version: Version): ReplicaNeeds {
   return {
     service: spec.name,
     version: version.version,
-    cpuMillis: spec.cpuMillis ?? 0,
-    memoryBytes: spec.memoryBytes ?? 0,
+    cpuMillis: spec.reservedCpuMillis ?? (spec.limitsOnly ? 0 : (spec.cpuMillis ?? 0)),
+    memoryBytes: spec.reservedMemoryBytes ?? (spec.limitsOnly ? 0 : (spec.memoryBytes ?? 0)),
     spread: spec.spread,
+    ...(spec.replicasPerHost && { perHost: spec.replicasPerHost }),
     features: [
-      ...(spec.container ? ["podman"] : spec.volumes.length > 0 ? ["systemd"] : []),
+      ...(spec.container
+        ? ["podman"]
+        : spec.volumes.some(({ target }) => target !== podMountPoint)
+          ? ["systemd"]
+          : []),
       ...(network === "overlay" ? ["overlay"] : []),
       ...newerSettingsOf(spec).map(settingFeature),
+      ...(spec.constraints ?? []),
       // A host of an earlier release would look for the name in a registry.
       ...(image?.source === "pushed" ? [imagesFeature] : []),
       ...(image?.onlyOn ? [architectureFeature(image.onlyOn)] : []),
@@ -99,6 +117,7 @@ function usesOf({ spec, network }: Version): string[] {
   return [
     ...(spec.container?.init ? ["init"] : []),
     ...(network === "overlay" && spec.publish.length > 0 ? ["ports"] : []),
+    ...(spec.networks ? ["networks"] : []),
     ...(!spec.container && (network === "overlay" || spec.secrets.length > 0) ? ["isolation"] : []),
   ];
 }
@@ -124,7 +143,10 @@ export function isTiedOncePlaced(spec: ServiceSpec): boolean {
 
 /** The user's [X-Fleet] constraints. */
 export function constraintsOf({ name, unit }: ServiceSpec): Requirements {
-  return requirementsOf(replicaName(name, 1), unit);
+  return requirementsOf(replicaName(name, 1), [
+    ...unit,
+    { section: replicaSection, name: "Service", value: name },
+  ]);
 }
 
 /** True if a replica and its replacement may not run at the same time, even on different hosts. */

@@ -7,6 +7,7 @@ import ipaddr from "ipaddr.js";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
 import { type Endpoint, type Endpoints, listedIn, virtualRange } from "../../spec/endpoints.ts";
+import { hasMembership } from "../../spec/membership.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -58,18 +59,31 @@ export function updateEndpoints(plan: Plan): void {
   for (const { port: _, ...each } of versions.reverse().flatMap(portsOf))
     published.set(`${each.hostPort}/${each.protocol}`, each);
   const probe = goal?.spec.health?.probe;
+  const ports = [...published.values()].sort(
+    (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
+  );
+  const bound = ports.filter(({ address }) => address);
+  const starting = members.length === 0 && goal && hasMembership(goal.spec) ? startingAddresses(plan) : [];
   const after: Endpoints = {
     name,
     address: before?.address ?? freeAddress(name, plan.cluster),
     port: probe && "port" in probe ? probe.port : (goal?.spec.publish[0]?.port ?? 0),
-    published: [...published.values()].sort(
-      (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
-    ),
+    published: ports.filter(({ address }) => !address),
+    ...(goal?.spec.resolvesToReplicas && { resolvesToReplicas: true }),
+    ...(bound.length > 0 && { bound }),
+    ...(starting.length > 0 && { starting }),
     // If only silent hosts are left, their replicas may still work, and there is nothing better to send traffic to.
     replicas: (serving.length > 0 ? serving : silent).map(([, endpoint]) => endpoint),
     ...(serving.length > 0 && silent.length > 0 && { silent: silent.map(([, endpoint]) => endpoint) }),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.endpoints = after;
+}
+
+function startingAddresses(plan: Plan): string[] {
+  const starting = plan.replicas.filter(
+    (replica) => replica.health === "starting" && !plan.isLeaving(replica),
+  );
+  return starting.flatMap((replica) => endpointOf(replica, plan)?.addresses ?? []);
 }
 
 function membersOf(
@@ -98,7 +112,7 @@ function membersOf(
 
 function endpointOf({ name, machine, report, version: number }: Replica, plan: Plan): Endpoint | undefined {
   const version = plan.version(number);
-  if (!version || !report || machine === null) return undefined;
+  if (!version || !report || report.health === "succeeded" || machine === null) return undefined;
   const hostAddress = plan.cluster.table.machines.get(machine)?.report.machine.primaryIp;
   const addresses = (version.network === "host" ? [hostAddress] : [report.address, report.address6]).filter(
     isRoutable,
@@ -106,7 +120,7 @@ function endpointOf({ name, machine, report, version: number }: Replica, plan: P
   return addresses.length > 0 ? { unit: name, machine, addresses, ports: portsOf(version) } : undefined;
 }
 
-function isRoutable(address: string | undefined): address is string {
+export function isRoutable(address: string | undefined): address is string {
   if (address === undefined || !/^[\da-f.:]{2,45}$/.test(address)) return false;
   const isValid = ipaddr.IPv4.isValidFourPartDecimal(address) || ipaddr.IPv6.isValid(address);
   return isValid && !unroutable.includes(ipaddr.parse(address).range());

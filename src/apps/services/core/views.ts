@@ -1,5 +1,6 @@
 /** The JSON bodies of the service routes under /argosy/v1. Times are milliseconds since 1970. */
 import type { ReplicaHealth } from "../../../units/core/state.ts";
+import type { Application } from "../../spec/application.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 
@@ -28,6 +29,10 @@ export interface RolloutView {
 /** GET /services returns `{ services: ServiceSummary[] }`. */
 export interface ServiceSummary {
   readonly name: string;
+  /** Absent in the default project. */
+  readonly project?: string | undefined;
+  /** Absent unless the service is isolated. */
+  readonly networks?: readonly string[] | undefined;
   readonly mode: ServiceSpec["mode"];
   /** The version that should run. Null after a failed first deploy. */
   readonly version: number | null;
@@ -123,6 +128,7 @@ export interface ServiceExplanation {
 /** POST /deploys. */
 export interface DeployRequest {
   readonly services: readonly ServiceSpec[];
+  readonly application?: Application;
   readonly dryRun?: boolean;
   /** By service. */
   readonly pull?: Readonly<Record<string, PullPolicy>>;
@@ -146,6 +152,9 @@ export interface ServiceChange {
  */
 export interface DeployResponse {
   readonly changes: readonly ServiceChange[];
+  /** The services of the `application` that its files no longer define. */
+  readonly orphans?: readonly string[];
+  readonly notes?: readonly string[];
 }
 
 /** POST /rebalance (`{ services? }`). */

@@ -1,4 +1,6 @@
 /** What a deploy does about existing data: which hosts its services use, why it is refused, and what it warns of. */
+
+import { offers } from "../../../units/core/replica.ts";
 import { machineFits } from "../../../units/core/requirements.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { dataMountsOf, failsOver, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
@@ -24,7 +26,8 @@ type Homes = Pick<ServiceState, "homes" | "abandoned">;
 function fits(spec: ServiceSpec, id: string, { table, catalog }: Cluster): boolean | null {
   const machine = table.machines.get(id)?.report.machine;
   return machine
-    ? machineFits(constraintsOf(spec), { id, metadata: catalog.registry.metadataOf(machine) })
+    ? (spec.constraints ?? []).every((each) => !machine.offer || offers(machine.offer, each)) &&
+        machineFits(constraintsOf(spec), { id, metadata: catalog.registry.metadataOf(machine) })
     : null;
 }
 

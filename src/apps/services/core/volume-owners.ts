@@ -6,6 +6,7 @@
  * - `from=SERVICE` names an owner that does not name itself, and gets the volume which that service has.
  * - A mount without an owner is the service's own, unless it is what remains of a shared volume.
  */
+import { externalOwner } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
@@ -70,11 +71,13 @@ function presentMount(service: string, source: string, catalog: Catalog): Volume
 /** The owner of the volume that a service has or last had under this name. A volume that it only borrowed from a running service does not count. */
 function earlierOwner(service: string, source: string, catalog: Catalog): string | undefined {
   const present = presentMount(service, source, catalog);
-  const recorded = catalog.allVolumes().filter(({ name }) => name === source);
   if (present?.owner && present.owner !== service) {
     const theirs = presentMount(present.owner, source, catalog);
     if (!theirs || theirs.owner) return present.owner;
   } else if (present) return service;
+  const recorded = catalog
+    .allVolumes()
+    .filter(({ name, owner }) => name === source && (owner !== externalOwner || owner === service));
   if (recorded.some(({ owner }) => owner === service)) return service;
   return recorded.find(({ owner, services }) => services.includes(service) && !catalog.state(owner))?.owner;
 }

@@ -15,7 +15,7 @@ import type { VolumeRecords } from "./volume-records.ts";
 export interface Edit {
   readonly state: ServiceState;
   readonly version?: Version;
-  readonly event: string;
+  readonly event?: string;
 }
 
 export class Write {
@@ -31,7 +31,7 @@ export class Write {
   }
 
   edit({ state, version, event }: Edit): this {
-    this.#putState(state.name, state, [event]);
+    this.#putState(state.name, state, event ? [event] : []);
     if (version)
       this.#success.push(
         put(storeKey(recordKeys.version(state.name, version.version)), JSON.stringify(version)),
@@ -45,10 +45,13 @@ export class Write {
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
     if (isFinal) {
       const homes = state.stable ? state.homes : (this.#catalog.remains(state.name)?.homes ?? []);
-      const remains: Remains = { nextSerial: state.nextSerial, homes };
+      const remains: Remains = { nextSerial: state.nextSerial, homes, provenance: state.provenance };
       this.#success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
     }
     this.#putEndpoints(plan);
+    const membersKey = storeKey(recordKeys.membership(state.name));
+    if (plan.membership) this.#success.push(put(membersKey, JSON.stringify(plan.membership)));
+    else if (isFinal && this.#catalog.membership(state.name)) this.#success.push(remove(membersKey));
     this.volumes(plan.volumes);
     const hashes = new Map<string, string>();
     const users = new Set(replicas);
@@ -101,7 +104,7 @@ export class Write {
       this.events.length > 0
         ? [put(storeKey(recordKeys.events(eventSlot)), JSON.stringify(this.events))]
         : [];
-    return { compare: [claimed(claim), ...this.#compare], success: [...this.#success, ...events] };
+    return { compare: [claimed(claim), ...this.#compare], success: nested([...this.#success, ...events]) };
   }
 
   /** The key of a virtual IP is created only if it is absent, so two services cannot take the same one. */
@@ -127,6 +130,13 @@ export class Write {
         this.#success.push(remove(storeKey(recordKeys.version(service, version))));
     for (const message of events) this.event(service, message);
   }
+}
+
+/** The store allows 128 operations on one level, and a nested transaction may have those that its parent leaves. */
+function nested(operations: Init<RequestOp>[]): Init<RequestOp>[] {
+  if (operations.length <= 128) return operations;
+  const groups = Map.groupBy(operations, (_, index) => Math.floor(index / 16));
+  return [...groups.values()].map((success) => ({ request_txn: { success } }));
 }
 
 function isStillPlaced({ name, machine }: Replica): Init<Compare> {

@@ -1,6 +1,7 @@
-/** The endpoints of all services as this host last saw them. It does not change while the store is unreachable. */
+/** The endpoints and members of all services as this host last saw them. It does not change while the store is unreachable. */
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { type Endpoints, isEndpoints } from "../../spec/endpoints.ts";
+import { isMembership, MemberIndex, membershipPrefix } from "../../spec/membership.ts";
 import { parseRecord } from "../core/catalog.ts";
 import { recordKeys } from "../core/records.ts";
 
@@ -10,9 +11,13 @@ export interface DirectoryChange {
   readonly after: Endpoints | undefined;
 }
 
+type MembersListener = (services: readonly string[], addresses: readonly string[]) => void;
+
 const prefix = recordKeys.endpoints("");
 
 export class Directory {
+  readonly members = new MemberIndex();
+  readonly #memberListeners: MembersListener[] = [];
   readonly #services = new Map<string, Endpoints>();
   readonly #listeners: ((changes: readonly DirectoryChange[]) => void)[] = [];
   readonly #view: RegistryView;
@@ -38,10 +43,21 @@ export class Directory {
     this.#listeners.push(listener);
   }
 
+  /** As `onChange`, with the services and addresses whose membership has changed. */
+  onMembersChange(listener: MembersListener): void {
+    this.#memberListeners.push(listener);
+  }
+
   #update(keys: Iterable<string>): void {
     const { records, revision } = this.#view.registry;
     const changes: DirectoryChange[] = [];
+    const [services, addresses]: [string[], string[]] = [[], []];
     for (const key of keys) {
+      if (key.startsWith(membershipPrefix)) {
+        const [name, record] = [key.slice(membershipPrefix.length), records.get(key)];
+        services.push(name);
+        addresses.push(...this.members.set(name, [record && parseRecord(record)].find(isMembership)));
+      }
       if (!key.startsWith(prefix)) continue;
       const [name, record] = [key.slice(prefix.length), records.get(key)];
       const after = [record && parseRecord(record)].find(isEndpoints);
@@ -49,8 +65,13 @@ export class Directory {
       if (after) this.#services.set(name, after);
       else this.#services.delete(name);
     }
-    if (revision === 0 || (changes.length === 0 && this.#revision > 0)) return;
-    this.#revision = revision;
-    for (const listener of this.#listeners) listener(changes);
+    if (revision === 0) return;
+    const isFirst = this.#revision === 0;
+    if (isFirst || changes.length > 0) {
+      this.#revision = revision;
+      for (const listener of this.#listeners) listener(changes);
+    }
+    if (isFirst || services.length > 0)
+      for (const listener of this.#memberListeners) listener(services, addresses);
   }
 }

@@ -3,6 +3,8 @@ import { Instant } from "../../../base/ids.ts";
 import type { Clock } from "../../../base/ports.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { resolveName } from "../../spec/names.ts";
+import { serviceNames } from "../core/catalog.ts";
 import { eventsAfter } from "../core/events.ts";
 import type { EventPage } from "../core/views.ts";
 
@@ -22,7 +24,8 @@ export class EventFeed {
 
   async page(query: { after: number; waitMs: number; service: string | undefined }): Promise<EventPage> {
     await this.#view.reached(1);
-    const page = eventsAfter(this.#view.registry, query.after, query.service);
+    const service = query.service && resolveName(query.service, serviceNames(this.#view.registry));
+    const page = eventsAfter(this.#view.registry, query.after, service);
     if (page.events.length > 0 || query.waitMs === 0) return page;
     if (this.#waiters.size >= waitersMax)
       throw new ServiceError(
@@ -35,7 +38,7 @@ export class EventFeed {
     await promise;
     this.#waiters.delete(resolve);
     timer.cancel();
-    return eventsAfter(this.#view.registry, page.cursor, query.service);
+    return eventsAfter(this.#view.registry, page.cursor, service);
   }
 
   /** Ends every wait. */

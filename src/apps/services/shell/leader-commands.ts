@@ -106,6 +106,13 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
       if (error instanceof NotWrittenError) return { elsewhere: true, problem: error.message };
       if (error instanceof ServiceError) return { error: { ...error.detail, message: error.message } };
       if (!(error instanceof AgentError)) throw error;
+      if (error.code === "kv.request-too-large")
+        return {
+          error: {
+            code: "services.invalid",
+            message: "the change exceeds the servers' --max-request-bytes; deploy fewer services at once",
+          },
+        };
       const message =
         error.code === "kv.no-space"
           ? "the store is full and rejects writes; run agent status for recovery steps"
@@ -120,7 +127,7 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
       return (await this.#modules.http.request(url, {
         method: "POST",
         body: call,
-        timeoutMs: callTimeoutMs[call.operation === "deploy" ? "deploy" : "other"],
+        timeoutMs: callTimeoutMs[call.operation.startsWith("deploy") ? "deploy" : "other"],
       })) as ForwardedResult;
     } catch (error) {
       const isOld = error instanceof PeerHttpError && error.detail.status === 404;

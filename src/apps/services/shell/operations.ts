@@ -3,9 +3,11 @@ import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
+import { readApplication } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
+import { fullName, resolveName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import {
@@ -24,6 +26,7 @@ import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../co
 import { assertPortsFree, assertSettingsSupported } from "../core/guards.ts";
 import type { ImageLookup } from "../core/image-choice.ts";
 import type { Cluster } from "../core/observe.ts";
+import { planProject } from "../core/projects.ts";
 import { versionsInUse } from "../core/records.ts";
 import type {
   DeployResponse,
@@ -38,6 +41,7 @@ import { createdPathsOf, newPathsOf } from "../core/volume-guards.ts";
 import { followsRecords } from "../core/volume-hosts.ts";
 import type { Edit } from "../core/writes.ts";
 import type { Controller } from "./controller.ts";
+import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 
 export interface OperationPorts {
   readonly clock: Clock;
@@ -45,6 +49,7 @@ export interface OperationPorts {
   readonly serverNames: () => readonly string[];
   /** Absent names do not exist. Rejects in a cluster without secrets. */
   readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
+  readonly secrets: SecretStore;
   readonly hasSecret: (name: string, version: number) => Promise<boolean>;
   /** Whether an overlay network is configured, even if no host has joined it yet. */
   readonly hasOverlay: () => Promise<boolean>;
@@ -66,10 +71,13 @@ const sliceMs = 4;
 export class Operations {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
+  readonly #contents: DeployContents;
+  #queue: Promise<unknown> = Promise.resolve();
 
   constructor(controller: Controller, ports: OperationPorts) {
     this.#controller = controller;
     this.#ports = ports;
+    this.#contents = new DeployContents(ports.secrets, controller.cluster.catalog);
   }
 
   async list(): Promise<{ services: ServiceSummary[] }> {
@@ -87,17 +95,17 @@ export class Operations {
 
   async status(name: string): Promise<ServiceStatus> {
     const { cluster } = this.#controller;
-    return statusOf(stateOf(name, cluster.catalog), cluster);
+    return statusOf(stateOf(this.#resolve(name), cluster.catalog), cluster);
   }
 
   async history(name: string): Promise<{ versions: VersionView[] }> {
     const { catalog } = this.#controller.cluster;
-    return { versions: historyOf(stateOf(name, catalog), catalog) };
+    return { versions: historyOf(stateOf(this.#resolve(name), catalog), catalog) };
   }
 
   async explain(name: string): Promise<ServiceExplanation> {
     const { cluster } = this.#controller;
-    return explanationOf(stateOf(name, cluster.catalog), cluster);
+    return explanationOf(stateOf(this.#resolve(name), cluster.catalog), cluster);
   }
 
   async replicasOn(machine: string): Promise<{ replicas: MachineReplica[] }> {
@@ -108,7 +116,9 @@ export class Operations {
     services: unknown,
     dryRun: boolean,
     policies?: Readonly<Record<string, PullPolicy>>,
+    application?: unknown,
   ): Promise<DeployResponse> {
+    if (application) return this.deployApplication(services, dryRun, policies, application);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
     return this.#deploy(() => specs, {
@@ -116,6 +126,43 @@ export class Operations {
       dryRun,
       pull,
       images: await this.#lookUpImages(specs, pull),
+    });
+  }
+
+  async deployApplication(
+    services: unknown,
+    dryRun: boolean,
+    policies?: Readonly<Record<string, PullPolicy>>,
+    json?: unknown,
+  ): Promise<DeployResponse> {
+    const [given, application] = [checkedSpecs(services), readApplication(json)];
+    const pull = new Map(Object.entries(policies ?? {}));
+    const images = await this.#lookUpImages(given, pull);
+    return this.#inTurn(async () => {
+      const plan = planProject(given, application, this.#controller.cluster);
+      const { project, provenance, orphans, notes } = plan;
+      const renamed = <Value>(map: Map<string, Value>): Map<string, Value> =>
+        new Map([...map].map(([name, value]) => [fullName(name, project), value]));
+      const how = {
+        cause: "deploy",
+        pull: renamed(pull),
+        images: renamed(images),
+        provenance,
+        pruned: application.prune ? orphans : [],
+      };
+      const deploy = async (dryRun: boolean): Promise<DeployResponse> => {
+        const { specs, secretVersions } = await this.#contents.store(plan, application, dryRun);
+        const checked = checkedSpecs(specs);
+        const response = await this.#deploy(() => checked, { ...how, dryRun }, secretVersions);
+        return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
+      };
+      if (dryRun) return deploy(true);
+      // A deploy that is refused must not change a secret.
+      if (application.secrets.length + application.contents.length > 0) await deploy(true);
+      return this.#contents.pruning(
+        plan.specs.map(({ name }) => name),
+        () => deploy(false),
+      );
     });
   }
 
@@ -133,15 +180,19 @@ export class Operations {
   }
 
   restart(name: string): Promise<DeployResponse> {
-    return this.#deploy((cluster) => [deployedSpec(name, cluster)], { cause: "restart", force: true });
+    return this.#deploy((cluster) => [deployedSpec(this.#resolve(name), cluster)], {
+      cause: "restart",
+      force: true,
+    });
   }
 
   async scale(name: string, replicas: unknown): Promise<DeployResponse> {
-    const { changes } = await this.#change((cluster) => decideScale(name, replicas, cluster));
+    const { changes } = await this.#change((cluster) => decideScale(this.#resolve(name), replicas, cluster));
     return { changes };
   }
 
-  async rollback(name: string, wanted: unknown): Promise<DeployResponse> {
+  async rollback(given: string, wanted: unknown): Promise<DeployResponse> {
+    const name = this.#resolve(given);
     if (wanted === undefined || wanted === null) {
       const { changes } = await this.#change(
         ({ catalog }) => decideCancel(name, catalog) ?? { edits: [], changes: [] },
@@ -170,7 +221,8 @@ export class Operations {
   }
 
   /** Unlike `rollback`, it does nothing to a rollout that has finished or been replaced in the meantime. */
-  async abort(name: string, version: number): Promise<DeployResponse> {
+  async abort(given: string, version: number): Promise<DeployResponse> {
+    const name = this.#resolve(given);
     const { changes } = await this.#change(({ catalog }) => {
       const outcome = decideCancel(name, catalog);
       if (outcome && catalog.state(name)?.target.version === version) return outcome;
@@ -183,8 +235,13 @@ export class Operations {
   }
 
   /** Waits briefly for the records to go, so that a deploy of the same name can follow. Replicas may still be stopping. */
-  async remove(name: string): Promise<{ name: string }> {
-    await this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] }));
+  async remove(given: string): Promise<{ name: string }> {
+    const name = this.#resolve(given);
+    await this.#inTurn(() =>
+      this.#contents.pruning([name], () =>
+        this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] })),
+      ),
+    );
     for (let i = 0; i < attemptsMax && this.#controller.cluster.catalog.state(name)?.removing; i++)
       await sleep(this.#ports.clock, retryMs);
     return { name };
@@ -192,7 +249,8 @@ export class Operations {
 
   async rebalance(names: readonly string[]): Promise<RebalanceResponse> {
     const { catalog } = this.#controller.cluster;
-    const states = names.length > 0 ? names.map((name) => stateOf(name, catalog)) : catalog.states();
+    const states =
+      names.length > 0 ? names.map((name) => stateOf(this.#resolve(name), catalog)) : catalog.states();
     const moving: RebalanceResponse["moving"][number][] = [];
     for (const [index, { name }] of states.entries()) {
       if (index % 20 === 19) await sleep(this.#ports.clock, 0);
@@ -242,16 +300,28 @@ export class Operations {
     return { changes };
   }
 
+  #resolve(name: string): string {
+    return resolveName(name, this.#controller.cluster.catalog.names);
+  }
+
+  /** Two applications must not both find a name free, and one deploy must not prune the files of another. */
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
   async #deploy(
     specsOf: (cluster: Cluster) => readonly ServiceSpec[],
-    how: Pick<DeployFacts, "cause" | "force" | "dryRun" | "images" | "pull">,
+    how: Pick<DeployFacts, "cause" | "force" | "dryRun" | "images" | "pull" | "provenance" | "pruned">,
+    ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {
     const { cluster } = this.#controller;
     const machines = [...cluster.table.machines.values()];
     const hasOverlay =
       machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||
       (await this.#ports.hasOverlay());
-    const secretVersions = await this.#secretVersions(specsOf(cluster));
+    const secretVersions = new Map([...(await this.#secretVersions(specsOf(cluster))), ...ownSecrets]);
     const facts = {
       ...how,
       secretVersions,

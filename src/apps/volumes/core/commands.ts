@@ -17,6 +17,7 @@ import {
   targetFor,
   usersOf,
   usersOfAll,
+  withoutDefaultProject,
 } from "./groups.ts";
 import type { Change } from "./tasks.ts";
 import type { MoveRequest } from "./views.ts";
@@ -109,7 +110,7 @@ export function chooseImport(id: string, host: string | undefined, { cluster, re
       `${volumeId(known)} must stay with ${volumeId(group[1]!)}; first move them, or start them empty with agent volume restore ${volumeId(known)} --empty`,
     );
   }
-  const [owner = "", source = "", ...more] = id.split("/");
+  const [owner = "", source = "", ...more] = withoutDefaultProject(id).split("/");
   if (more.length > 0 || source === "")
     throw new ServiceError(
       "services.invalid",

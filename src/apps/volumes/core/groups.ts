@@ -1,4 +1,5 @@
 /** Finds volumes, the services that mount them, and a host that can take them. */
+
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { type Cluster, hostName, obstacleText } from "../../services/core/observe.ts";
@@ -7,6 +8,7 @@ import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { followsRecords } from "../../services/core/volume-hosts.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { sharesVolume } from "../../spec/mounts.ts";
+import { localName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import {
   isRunning,
@@ -24,15 +26,29 @@ export function conflict(message: string): ServiceError {
 /** `text` is an ID, or the name of a service or volume that has one match. Undefined if nothing matches. */
 export function matchingVolume(text: string, catalog: Catalog): Volume | undefined {
   const all = catalog.allVolumes();
-  const exact = all.find((volume) => volumeId(volume) === text.replace(/@1$/, ""));
-  const matches = exact
-    ? [exact]
-    : all.filter(({ name, owner, services }) => [name, owner, ...services].includes(text));
+  const exact = all.find((volume) => volumeId(volume) === withoutDefaultProject(text).replace(/@1$/, ""));
+  const matches = exact ? [exact] : candidates(text, all, catalog);
   if (matches.length <= 1) return matches[0];
   const ids = matches.map(volumeId).sort().slice(0, 10).join(", ");
   throw new ServiceError(
     "services.invalid",
     `${JSON.stringify(text)} matches several volumes; name one of ${ids}`,
+  );
+}
+
+/** `db.default/data` means `db/data`, and never the volume of a project. */
+export function withoutDefaultProject(id: string): string {
+  return id.replace(/^([\w-]+)\.default(?=[/:])/, "$1");
+}
+
+/** A name without its project counts only if the default project has no such service. */
+function candidates(text: string, all: readonly Volume[], catalog: Catalog): Volume[] {
+  const named = all.filter(({ name, owner, services }) => [name, owner, ...services].includes(text));
+  if (named.length > 0 || catalog.names.has(text.split(/[/:]/)[0]!)) return named;
+  return all.filter((volume) =>
+    [volumeId({ ...volume, owner: localName(volume.owner) }), ...volume.services.map(localName)].includes(
+      text,
+    ),
   );
 }
 

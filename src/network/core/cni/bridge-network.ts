@@ -60,6 +60,8 @@ export interface BridgeNetwork {
   readonly requested: readonly AddressText[];
   /** A second ADD replaces the interface and keeps its addresses. The CNI specification requires an error instead. */
   readonly reattaches?: true;
+  /** The container is not a port of the bridge. */
+  readonly isRouted?: boolean;
   /** MAC that the runtime asks for. */
   readonly mac: string | null;
   readonly portMappings: readonly PortMapping[];
@@ -90,7 +92,7 @@ export function parseBridgeNetwork(call: CniCall, facts: SubnetFacts): BridgeNet
     routes: [...routes, ...facts.networks.map((destination) => ({ destination, gateway: null }))],
     addressDirectory: addressDirectoryOf(call),
     requested: requestedAddresses(config, runtime, args),
-    ...(call.name === replicaNetwork && { reattaches: true }),
+    ...(call.name === replicaNetwork && { reattaches: true, isRouted: fieldOf(config, "routed") === true }),
     mac: macOf(textOf(fieldOf(runtime, "mac"), "runtimeConfig.mac", args.get("MAC") ?? null)),
     portMappings: parsePortMappings(fieldOf(runtime, "portMappings")),
     dns: fieldsOf(fieldOf(config, "dns"), "dns"),

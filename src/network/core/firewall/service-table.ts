@@ -1,2 +1,11 @@
 /** The table of the service balancer. apps/balancer fills it, and it is removed with the overlay. */
 export const serviceTable = { family: "ip", name: "argosy-services" } as const;
+
+/** The table that isolates replicas (apps/isolation/DESIGN.md). */
+export const isolationTable = { family: "inet", name: "argosy-isolation" } as const;
+
+/** The interface group of the links to isolated replicas. */
+export const isolatedGroup = 0xa590;
+
+/** Set on a packet while it is routed, as proof that the table exists. */
+export const filteredMark = 0x1000;

@@ -13,6 +13,7 @@ const IFLA = {
   OPERSTATE: 16,
   LINKINFO: 18,
   IFALIAS: 20,
+  GROUP: 27,
   NET_NS_FD: 28,
 } as const;
 const INFO = { KIND: 1, DATA: 2, SLAVE_DATA: 5 } as const;
@@ -48,6 +49,7 @@ export interface PortOptions {
 }
 
 export interface LinkChange {
+  readonly group?: number;
   readonly master?: number;
   readonly mac?: string;
   readonly alias?: string;
@@ -81,11 +83,12 @@ function encodeEnd({ name, mtu, mac }: PairEnd): Buffer[] {
 }
 
 /** Sets a link up; with a master it becomes a port of that bridge. */
-export function encodeUp(index: number, { master, mac, alias }: LinkChange): Buffer[] {
+export function encodeUp(index: number, { master, mac, alias, group }: LinkChange): Buffer[] {
   return [
     encodeLinkBody({ index, flags: IFF_UP, change: IFF_UP }),
     ...(mac === undefined ? [] : [encodeMac(mac)]),
     ...(alias === undefined ? [] : [attribute(IFLA.IFALIAS, Buffer.from(alias))]),
+    ...(group === undefined ? [] : [u32(IFLA.GROUP, group)]),
     ...(master === undefined ? [] : [u32(IFLA.MASTER, master)]),
   ];
 }

@@ -20,6 +20,7 @@ import type { ContainerLink } from "./container-link.ts";
 import { forgetFlows } from "./flows.ts";
 import { Links } from "./links.ts";
 import type { Namespace, Namespaces } from "./namespaces.ts";
+import { connectRouted, neighbourRoutes } from "./routed-link.ts";
 import { setNetSysctl } from "./sysctl.ts";
 
 /** One interface of one container. */
@@ -77,8 +78,12 @@ export class ContainerNetwork {
       try {
         const bridge = ensureBridge(this.#host, network, (subnet) => files.isInUse(subnet));
         outer = this.#pair(ifname, namespace, network, fixedName);
-        connectPort(this.#host, outer, bridge, network);
-        const routes = routesOf(network, addresses);
+        if (network.isRouted) connectRouted(this.#host, outer, addresses);
+        else connectPort(this.#host, outer, bridge, network);
+        const routes = [
+          ...(network.isRouted ? neighbourRoutes(addresses) : []),
+          ...routesOf(network, addresses),
+        ];
         const inner = this.#namespaces.within(namespace, () =>
           configureInterface(inside, ifname, addresses, routes),
         );

@@ -1,18 +1,20 @@
-/** Writes the balancer's table, and notices when another program changes it. */
+/** Writes one table, and notices when another program changes it. */
 import { Commands } from "../../../host/command/commands.ts";
-import { serviceTable } from "../../../network/core/firewall/service-table.ts";
-import type { Libc } from "../../../network/host/netlink/libc.ts";
-import { decodeAttributes, type Message, readString } from "../../../network/host/netlink/message.ts";
-import { NotificationSocket, nftablesNews } from "../../../network/host/netlink/notification-socket.ts";
-import { Nft } from "../../../network/host/nft/nft.ts";
-import { hasServiceTable } from "../../../network/host/service-routing.ts";
-import { removeTable } from "../core/table.ts";
+import type { Libc } from "../netlink/libc.ts";
+import { decodeAttributes, type Message, readString } from "../netlink/message.ts";
+import { NotificationSocket, nftablesNews } from "../netlink/notification-socket.ts";
+import { hasTable } from "../service-routing.ts";
+import { Nft } from "./nft.ts";
 
 /** NFT_MSG_NEWGEN ends the notifications of a transaction. All others have the table's name as their first attribute. */
 const endOfTransaction = 0xa0f;
 
+type TableName = Parameters<typeof hasTable>[1];
+
 export class KernelTable {
   readonly nft = new Nft({ commands: new Commands() });
+  readonly #table: TableName;
+  readonly #subject: string;
   readonly #libc: Libc;
   readonly #damaged: () => void;
   #socket: NotificationSocket | null = null;
@@ -22,32 +24,38 @@ export class KernelTable {
   /** Set until the notifications of the last `replace` have been read. */
   #replacing: Promise<void> | null = null;
 
-  constructor(modules: { libc: Libc; damaged: () => void }) {
+  /** `subject` names the rules in errors. */
+  constructor(options: { table: TableName; subject: string }, modules: { libc: Libc; damaged: () => void }) {
+    this.#table = options.table;
+    this.#subject = options.subject;
     this.#libc = modules.libc;
     this.#damaged = modules.damaged;
   }
 
   exists(): boolean {
-    return hasServiceTable(this.#libc);
+    return hasTable(this.#libc, this.#table);
   }
 
   /** `script` replaces the whole table. The socket is opened first, so that a change right after the script is noticed. */
   async replace(script: string): Promise<void> {
     this.#listen();
     this.#expected = 1;
-    this.#replacing = this.nft.applyScript("write the service rules", script);
+    this.#replacing = this.nft.applyScript(`write the ${this.#subject} rules`, script);
     await this.#replacing;
   }
 
   /** After a failure, the next call must be `replace`. */
   async update(script: string): Promise<void> {
     this.#expected++;
-    await this.nft.applyScript("update the service rules", script);
+    await this.nft.applyScript(`update the ${this.#subject} rules`, script);
   }
 
   async remove(): Promise<void> {
     this.close();
-    await this.nft.applyScript("remove the service rules", removeTable);
+    await this.nft.apply(`remove the ${this.#subject} rules`, [
+      { add: { table: this.#table } },
+      { delete: { table: this.#table } },
+    ]);
   }
 
   close(): void {
@@ -86,7 +94,7 @@ export class KernelTable {
     if (type !== endOfTransaction) {
       if (this.#isTouched) return;
       const name = decodeAttributes(body, 4).get(1);
-      this.#isTouched = name !== undefined && readString(name) === serviceTable.name;
+      this.#isTouched = name !== undefined && readString(name) === this.#table.name;
     } else if (this.#isTouched) {
       this.#isTouched = false;
       this.#replacing = null;

@@ -1,0 +1,180 @@
+/** Combines Compose files into one tree: `-f` overrides, `include` and `extends`. Each node keeps its file, directory and variables. */
+import { statSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
+import { readComposeEnvFile } from "../env-files.ts";
+import type { Variables } from "../interpolate.ts";
+import { fileError, type Problems, reject } from "../problems.ts";
+import { readTextFile } from "../text-files.ts";
+import { merged } from "./merge.ts";
+import { ComposeValue } from "./value.ts";
+import { parseYaml, type Source, type YamlNode } from "./yaml.ts";
+
+export interface LoadOptions {
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Replaces the .env beside the first file. */
+  readonly envFile?: string | undefined;
+  /** From -p. */
+  readonly project?: string | undefined;
+}
+
+export interface ComposeModel {
+  readonly tree: YamlNode;
+  readonly variables: Variables;
+  /** From COMPOSE_PROJECT_NAME or `name`. */
+  readonly name: string | undefined;
+}
+
+const filesMax = 200;
+
+export function loadCompose(
+  files: readonly string[],
+  { environment, envFile, project }: LoadOptions,
+  problems: Problems,
+): ComposeModel {
+  const directory = dirname(files[0]!);
+  let composeName: string | undefined = project;
+  const outer: Variables = (name) =>
+    (name === "COMPOSE_PROJECT_NAME" && composeName) ||
+    (Object.hasOwn(environment, name) ? environment[name] : undefined);
+  const envFiles = envFile === undefined ? undefined : [envFile];
+  const variables = withEnvFiles(outer, directory, envFiles, problems);
+  const loader = new Loader(problems);
+  const trees = files.map((file) => loader.parse({ file, directory, variables }));
+  let name = variables("COMPOSE_PROJECT_NAME") || undefined;
+  for (const tree of trees.toReversed())
+    new ComposeValue(tree, problems)
+      .entries()
+      .get("name")
+      ?.attempt((value) => {
+        name ||= value.text() || undefined;
+      });
+  composeName ??= (name ?? basename(resolve(directory)))
+    .toLowerCase()
+    .replace(/[^a-z0-9_-]/g, "")
+    .replace(/^[_-]+/, "");
+  return { tree: loader.combine(trees), variables, name };
+}
+
+/** `outer` takes precedence over the files. */
+function withEnvFiles(
+  outer: Variables,
+  directory: string,
+  files: readonly string[] | undefined,
+  problems: Problems,
+): Variables {
+  const found = new Map<string, string>();
+  for (const file of files ?? [`${directory}/.env`.replace(/^\.\//, "")]) {
+    // Python projects often have a directory named .env.
+    const isRead =
+      !statSync(file, { throwIfNoEntry: false })?.isDirectory() &&
+      readComposeEnvFile(file, outer, found, problems);
+    if (!isRead && files) throw fileError({ file, line: null }, "no such file");
+  }
+  return (name) => outer(name) ?? found.get(name);
+}
+
+class Loader {
+  readonly #problems: Problems;
+  readonly #included = new Set<string>();
+  #count = 0;
+
+  constructor(problems: Problems) {
+    this.#problems = problems;
+  }
+
+  parse(source: Source): YamlNode {
+    const position = { file: source.file, line: null };
+    if (++this.#count > filesMax)
+      throw fileError(position, `more than ${filesMax} files are included or extended`);
+    const text = readTextFile(source.file);
+    if (text === null) throw fileError(position, "no such file");
+    const tree = parseYaml(source, text);
+    if (tree.value !== null && !(tree.value instanceof Map))
+      throw fileError({ ...position, line: tree.line }, "a Compose file needs the top-level key services");
+    return tree;
+  }
+
+  combine(trees: readonly YamlNode[]): YamlNode {
+    return trees
+      .map((tree) => this.#expand(tree))
+      .reduce<YamlNode | undefined>((base, tree) => merged(base, tree, ""), undefined)!;
+  }
+
+  #expand(tree: YamlNode): YamlNode {
+    const top = new ComposeValue(tree, this.#problems).entries();
+    const own = new Map([...top].map(([key, { node }]) => [key, node]));
+    own.delete("include");
+    own.delete("services");
+    top.get("services")?.attempt((services) => {
+      const expanded = new Map<string, YamlNode>();
+      for (const [name, service] of services.entries())
+        service.attempt(() => expanded.set(name, this.#extend(service, services, [])));
+      own.set("services", { ...services.node, value: expanded });
+    });
+    let base: YamlNode | undefined;
+    top.get("include")?.attempt((list) =>
+      list.eachItem((item) => {
+        const included = this.#include(item);
+        const clash = serviceNamesOf(included).find((name) => serviceNamesOf(base).includes(name));
+        if (clash) reject(`the service ${clash} is defined by two included files; rename one`);
+        if (included) base = merged(base, included, "");
+      }),
+    );
+    return base ? merged(base, { ...tree, value: own }, "")! : { ...tree, value: own };
+  }
+
+  #include(item: ComposeValue): YamlNode | undefined {
+    const { path, env_file, project_directory } = item.shortFor("path", "env_file", "project_directory");
+    const files =
+      path
+        ?.oneOrMore()
+        .map((each) =>
+          /^(\w+:\/\/|git@)/.test(each.text())
+            ? reject("a remote file is not supported; download it")
+            : each.path(),
+        ) ?? [];
+    const directory = project_directory?.path() ?? dirname(files[0] ?? reject("path is missing"));
+    const id = files.map((file) => resolve(file)).join("\0");
+    if (this.#included.has(id)) return undefined;
+    this.#included.add(id);
+    const variables = withEnvFiles(
+      item.variables,
+      directory,
+      env_file?.oneOrMore().map((each) => each.path()),
+      this.#problems,
+    );
+    return this.combine(files.map((file) => this.parse({ file, directory, variables })));
+  }
+
+  #extend(service: ComposeValue, services: ComposeValue, chain: readonly string[]): YamlNode {
+    const reference = service.entries().get("extends");
+    if (!reference) return service.node;
+    const id = `${resolve(service.origin.file)} ${service.origin.key}`;
+    if (chain.includes(id) || chain.length > 32) reject("extends forms a cycle");
+    const fields = reference.shortFor("service", "file");
+    const [name, file] = [fields.service?.text() ?? reject("extends needs service"), fields.file?.path()];
+    const tree =
+      file === undefined
+        ? undefined
+        : this.parse({ file, directory: dirname(file), variables: service.variables });
+    const others = tree ? new ComposeValue(tree, this.#problems).entries().get("services") : services;
+    const base =
+      others?.entries().get(name) ??
+      reject(`it extends ${name}, which ${file ?? "the file"} does not define`);
+    const own = new Map(
+      [...service.entries()].flatMap(([key, { node }]) => (key === "extends" ? [] : [[key, node] as const])),
+    );
+    return (
+      merged(
+        this.#extend(base, others!, [...chain, id]),
+        { ...service.node, value: own },
+        "/services/name",
+      ) ?? service.node
+    );
+  }
+}
+
+export function serviceNamesOf(tree: YamlNode | undefined): string[] {
+  const services = tree?.value instanceof Map && tree.value.get("services")?.value;
+  return services instanceof Map ? [...services.keys()] : [];
+}

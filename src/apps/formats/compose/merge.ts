@@ -1,0 +1,49 @@
+/** The merge rules of the Compose specification (13-merge.md). Where a list has two mounts on one path, its reader takes the last. */
+import type { YamlNode } from "./yaml.ts";
+
+const replaced = /^(command|entrypoint|healthcheck\/test|ulimits\/.*)$/;
+const listOrMapping =
+  /^(environment|labels|annotations|sysctls|depends_on|networks|deploy\/labels|build\/(args|labels))$/;
+const oneOrMore = /^(dns|dns_search|dns_opt|tmpfs|env_file|label_file)$/;
+
+/** `path` is such as `/services/web/ports`. Undefined if `over` resets the value. */
+export function merged(base: YamlNode | undefined, over: YamlNode, path: string): YamlNode | undefined {
+  const key = /^\/services\/[^/]+\/(.*)/.exec(path)?.[1] ?? "";
+  if (over.tag === "!reset") return undefined;
+  const isReplaced =
+    !base ||
+    base.value === null ||
+    over.tag === "!override" ||
+    replaced.test(key) ||
+    key.startsWith("environment/");
+  if (!isReplaced && over.value === null) return base;
+  const [old, next] = isReplaced ? [null, over.value] : [longForm(base, key), longForm(over, key)];
+  if (Array.isArray(old) && Array.isArray(next))
+    return {
+      ...over,
+      value: [...old.filter((item) => !next.some(({ value }) => value === item.value)), ...next],
+    };
+  if (!(next instanceof Map)) return over;
+  const entries = new Map(old instanceof Map ? old : []);
+  for (const [name, node] of next) {
+    const value = merged(entries.get(name), node, `${path}/${name}`);
+    if (value) entries.set(name, value);
+    else entries.delete(name);
+  }
+  return { ...over, value: entries };
+}
+
+function longForm(node: YamlNode, key: string): YamlNode["value"] {
+  const { value } = node;
+  if (typeof value === "string")
+    return key === "build" ? new Map([["context", node]]) : oneOrMore.test(key) ? [node] : value;
+  if (value instanceof Map && key === "extra_hosts")
+    return [...value].map(([name, item]) => ({ ...item, value: `${name}=${item.value}` }));
+  if (!Array.isArray(value) || !listOrMapping.test(key)) return value;
+  return new Map(
+    value.map((item: YamlNode) => {
+      const [name = "", text = null] = String(item.value).split(/=(.*)/s);
+      return [name, { ...item, value: text, isPlain: false, isListItem: true }];
+    }),
+  );
+}

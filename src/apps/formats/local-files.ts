@@ -1,0 +1,205 @@
+/** Reads the files and directories that a service mounts by a relative path, and decides whether each is configuration or data. */
+import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
+import { basename, join, posix, relative } from "node:path";
+import { gzipSync } from "node:zlib";
+import { errnoOf } from "../../base/errors.ts";
+import { type ArchiveEntry, fileLimits } from "../spec/application.ts";
+import type { VolumeSpec } from "../spec/spec.ts";
+import type { Draft, LocalMount } from "./draft.ts";
+import { volumeName } from "./mounts.ts";
+import { reject } from "./problems.ts";
+
+type Use = LocalMount & { readonly draft: Draft };
+
+const limitText = `${fileLimits.storedBytes / 2 ** 20} MiB compressed, ${fileLimits.bytes / 2 ** 20} MiB uncompressed or ${fileLimits.entries} files`;
+const placeholder = /^\.(gitkeep|keep|gitignore|DS_Store)$/;
+const dataFile = /(^|\/)(PG_VERSION|ibdata1|WiredTiger|acme\.json)$|\.(db|sqlite3?|rdb|aof|mdb|wal)$/;
+const configFile =
+  /\.(conf|config|cfg|cnf|ini|ya?ml|json|toml|xml|env|sh|sql|pem|crt|key|properties|template|js|py|php|html|txt)$|\/Caddyfile$/;
+const configTarget =
+  /^\/(etc\/(?!letsencrypt|pihole|gitlab|wireguard)|docker-entrypoint)|\/(conf\.d|provisioning|dashboards)(\/|$)/;
+const dataTarget = /^\/(var\/(lib|log|opt|spool|mail)|config$|bitnami|etc\/)/;
+const dataName =
+  /(^|[/_.-])((pg|app|user)?data|db|database|storage|uploads?|downloads?|media|logs?|backups?|cache|state|letsencrypt|wp-content|export|consume)($|[/_.-])/i;
+
+/** Turns each relative mount into stored files or a named volume. The volumes' names are relative to `base`. */
+export function resolveLocalMounts(drafts: readonly Draft[], base: string): void {
+  const uses = drafts.flatMap((draft) => draft.localMounts.map((mount) => ({ ...mount, draft })));
+  const volumes = new Map<string, string>();
+  for (const [path, group] of Map.groupBy(uses, (use) => use.path)) {
+    const [{ draft, origin }] = group as [Use];
+    const shown = relative(base, path).replace(/^(?!\.\.\/)/, "./");
+    draft.problems.attempt(origin, () => {
+      const content = contentOf(path, shown, group);
+      if (typeof content !== "string") return storeFiles(content, shown, group);
+      const source = volumeName(`dir-${relative(base, path).replaceAll("..", "_").replaceAll("/", ".")}`);
+      for (const [other, name] of volumes)
+        if (name === source || `${path}/`.startsWith(`${other}/`) || other.startsWith(`${path}/`))
+          draft
+            .at(origin)
+            .warn(
+              `${shown} and ./${relative(base, other)} overlap, but their volumes do not; to share the files, mount the same directory`,
+            );
+      if ([...volumes.values()].includes(source))
+        reject(`${shown} would get the name of another volume, ${source}; rename the directory`);
+      volumes.set(path, source);
+      draft.problems.note(`${shown} becomes the named volume ${source}`);
+      for (const use of group) {
+        use.draft.at(use.origin).add("volumes", { ...use.volume, source });
+        if (content === "data") use.draft.expectedData.push({ target: use.volume.target, path });
+      }
+    });
+  }
+}
+
+function contentOf(path: string, shown: string, uses: readonly Use[]): ArchiveEntry[] | "empty" | "data" {
+  const written = uses
+    .filter(({ volume }) => !volume.readOnly)
+    .map(({ volume }) => volume.target.replace(/\/+$/, ""));
+  const found = reading(shown, () => statSync(path, { throwIfNoEntry: false }));
+  if (!found && !configFile.test(path) && !dataFile.test(path)) return "empty";
+  if (!found?.isDirectory()) {
+    if (written.length > 0 && dataFile.test(path))
+      reject(
+        `${shown} is a single file with data, which cannot be a volume; mount its directory, or use an absolute host path`,
+      );
+    if (!found) reject(`${shown} does not exist; create it, or remove the mount`);
+    return (
+      reading(shown, () => readEntries(path)) ??
+      reject(
+        `${shown} is not a regular file within the limit of ${limitText}; put it in the image, or use an absolute host path`,
+      )
+    );
+  }
+  const isData = written.some(
+    (target) =>
+      !configTarget.test(target) &&
+      (dataTarget.test(target) || dataName.test(target) || dataName.test(basename(path))),
+  );
+  try {
+    if (readdirSync(path).every((name) => placeholder.test(name)))
+      return uses.every(({ volume }) => configTarget.test(volume.target)) && written.length === 0
+        ? readEntries(path)!
+        : "empty";
+    const entries = isData ? null : readEntries(path);
+    if (!entries || (written.length > 0 && entries.some((entry) => dataFile.test(entry.path)))) return "data";
+    return packed(entries).length <= fileLimits.storedBytes ? entries : "data";
+  } catch (error) {
+    // A database's directory belongs to its own user.
+    if (errnoOf(error) === "EACCES" && written.length > 0) return "data";
+    return reject(`cannot read ${shown} (${errnoOf(error)})`);
+  }
+}
+
+function storeFiles(entries: ArchiveEntry[], shown: string, uses: readonly Use[]): void {
+  for (const { draft, origin, volume } of uses) {
+    if (!volume.readOnly)
+      draft.problems.note(
+        `${shown} is stored with the version and mounted read-only; if the program writes there, use a named volume`,
+      );
+    draft.storedFiles.push({ target: volume.target, entries, origin });
+  }
+}
+
+function reading<Result>(shown: string, read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    return reject(`cannot read ${shown} (${errnoOf(error)})`);
+  }
+}
+
+/** Null if it exceeds a limit, or has a socket, pipe or device. */
+function readEntries(root: string): ArchiveEntry[] | null {
+  const [entries, paths, real]: [ArchiveEntry[], string[], string] = [[], [""], realpathSync(root)];
+  let bytes = 0;
+  for (const path of paths) {
+    const file = join(real, path);
+    const found = lstatSync(file);
+    bytes += found.isFile() ? found.size : 0;
+    if (bytes > fileLimits.bytes || paths.length > fileLimits.entries) return null;
+    // Checkouts differ in owner and umask. Those matter only if they keep a file private.
+    const access =
+      found.mode & 0o004
+        ? { mode: found.mode & 0o100 ? 0o755 : 0o644, uid: 0, gid: 0 }
+        : { mode: found.mode & 0o777, uid: found.uid, gid: found.gid };
+    if (found.isSymbolicLink()) entries.push({ path, type: "link", ...access, data: readlinkSync(file) });
+    else if (found.isFile())
+      entries.push({ path, type: "file", ...access, data: readFileSync(file, "base64") });
+    else if (found.isDirectory()) {
+      entries.push({ path, type: "directory", ...access, data: "" });
+      for (const name of readdirSync(file).sort()) if (name !== ".git") paths.push(posix.join(path, name));
+    } else return null;
+  }
+  return entries;
+}
+
+/** For `configs` and `secrets`. */
+export function readLocalFile(path: string): ArchiveEntry[] {
+  return (
+    reading(path, () => readEntries(path)) ??
+    reject(`${path} is not a regular file within the limit of ${limitText}`)
+  );
+}
+
+function packed(entries: readonly ArchiveEntry[]): Buffer {
+  return gzipSync(JSON.stringify(entries));
+}
+
+/** Sets the `files` of each draft, and returns the archives that they refer to. */
+export function packStoredFiles(drafts: readonly Draft[]): string[] {
+  const contents: string[] = [];
+  for (const draft of drafts)
+    for (const { target, entries, origin } of draft.storedFiles)
+      draft.problems.attempt(origin, () => {
+        const archive = packed(withMountPoints(entries, target, draft));
+        if (archive.length > fileLimits.storedBytes)
+          reject(`the files for ${target} exceed the limit of ${limitText}; put them in the image`);
+        const text = archive.toString("base64");
+        if (!contents.includes(text)) contents.push(text);
+        if (contents.reduce((sum, each) => sum + 0.75 * each.length, 0) > fileLimits.deployBytes)
+          reject(
+            `the files of this deploy exceed ${fileLimits.deployBytes / 2 ** 20} MiB compressed; put some in the images`,
+          );
+        draft.at(origin).add("files", { target, content: contents.indexOf(text) + 1 });
+      });
+  return contents;
+}
+
+/** The runtime cannot create a mount point in a read-only directory. */
+function withMountPoints(entries: readonly ArchiveEntry[], root: string, draft: Draft): ArchiveEntry[] {
+  const directories = [
+    ...["volumes", "container.remoteVolumes"].flatMap((field) =>
+      draft.list<VolumeSpec>(field).map(({ target }) => target),
+    ),
+    ...["container.scratchPaths", "container.tmpfs"].flatMap((field) =>
+      draft.list<string>(field).map((path) => path.split(":")[0]!),
+    ),
+  ];
+  const mounts = [
+    ...directories.map((target) => [target, configFile.test(target) ? "file" : "directory"] as const),
+    ...draft.storedFiles.map((file) => [file.target, file.entries[0]!.type] as const),
+    ...draft
+      .list<{ path?: string }>("secrets")
+      .flatMap(({ path }) => (path ? [[path, "file"] as const] : [])),
+  ];
+  const all = [...entries];
+  for (const [target, type] of mounts) {
+    const parts = posix.relative(root, target).split("/");
+    for (let count = 1; parts[0] !== ".." && count <= parts.length; count++) {
+      const path = parts.slice(0, count).join("/");
+      const known = all.find((entry) => entry.path === path);
+      if (known?.type === "link") break;
+      if (!known)
+        all.push({
+          path,
+          type: count < parts.length ? "directory" : type,
+          mode: 0o755,
+          uid: 0,
+          gid: 0,
+          data: "",
+        });
+    }
+  }
+  return all;
+}

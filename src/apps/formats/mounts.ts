@@ -1,0 +1,147 @@
+/** The mounts of a container, whichever format names them. */
+import { hash } from "node:crypto";
+import { posix, resolve } from "node:path";
+import type { SecretUse, VolumeSpec } from "../spec/spec.ts";
+import { readTmpfs } from "./container-options.ts";
+import type { SpecWriter } from "./draft.ts";
+import { reject } from "./problems.ts";
+import { expected, relabeling, wholeNumber } from "./values.ts";
+
+export interface Mount {
+  /** Empty for an anonymous volume. */
+  readonly source: string;
+  readonly target: string;
+  readonly flags: readonly string[];
+  readonly create?: boolean;
+}
+
+/** What the declaration of a named volume says. The last three are the options of Docker's and podman's local driver. */
+export interface VolumeDefinition {
+  readonly name: string;
+  readonly isExternal?: boolean;
+  readonly type?: string | undefined;
+  readonly device?: string | undefined;
+  readonly options?: string | undefined;
+}
+
+const applied = ["U", "nocopy", "noexec", "nosuid", "nodev", "shared", "rshared", "slave", "rslave"] as const;
+const otherFlags = /^(|ro|rw|z|Z|from=.*|cached|delegated|consistent|r?private|rbind|exec|suid|dev|copy)$/;
+
+/** `[SOURCE:]TARGET[:OPTIONS]`. */
+export function parseMount(text: string): Mount {
+  const parts = text.split(":");
+  const [source = "", target = "", options = "", ...more] = parts.length === 1 ? ["", text] : parts;
+  if (more.length > 0 || (parts.length > 1 && source === "")) expected("SOURCE:PATH or SOURCE:PATH:ro", text);
+  return { source, target, flags: options.split(",") };
+}
+
+/** A relative source starts at `directory`. `definitionOf` is called for a named volume. */
+export function addMount(
+  mount: Mount,
+  spec: SpecWriter,
+  directory: string,
+  definitionOf: (name: string) => VolumeDefinition,
+): void {
+  const { source, target, flags, create } = mount;
+  const options = applied.filter((option) => flags.includes(option));
+  const unknown = flags.find((flag) => !otherFlags.test(flag) && !options.some((option) => option === flag));
+  if (unknown)
+    reject(
+      `the mount option "${unknown}" is not supported; the options are ro, rw, z, Z, ${applied.join(", ")} and from=SERVICE`,
+    );
+  const owner = flags.findLast((flag) => flag.startsWith("from="))?.slice("from=".length);
+  const readOnly = flags.includes("ro");
+  const volume: VolumeSpec = {
+    source,
+    target,
+    readOnly,
+    ...(owner !== undefined && { owner }),
+    ...relabeling(source, flags),
+    ...(options.length > 0 && { options }),
+  };
+  if (/\/(docker|podman)\.sock$/.test(source))
+    spec.warn(
+      `${source} does not show or control the cluster's services, so discovery by labels, automatic updates and container dashboards will not work`,
+    );
+  if (source === "") spec.draft.anonymousVolumes.push({ volume, origin: spec.origin });
+  else if (source.startsWith("/"))
+    spec.addOnce("volumes", {
+      ...volume,
+      source: source.includes("/..") ? resolve(source) : source,
+      ...(create && { create }),
+    });
+  else if (source.startsWith("."))
+    spec.draft.localMounts.push({ path: resolve(directory, source), volume, origin: spec.origin });
+  else addNamedVolume(volume, definitionOf(source), spec, directory);
+}
+
+function addNamedVolume(
+  volume: VolumeSpec,
+  { name, isExternal, type, device, options = "" }: VolumeDefinition,
+  spec: SpecWriter,
+  directory: string,
+): void {
+  const { target, readOnly } = volume;
+  if (isExternal) {
+    spec.add("volumes", { ...volume, source: volumeName(name), owner: "external.default" });
+    spec.draft.expectedData.push({ target, path: "DIRECTORY" });
+  } else if (!type && !device && !options) spec.add("volumes", { ...volume, source: volumeName(name) });
+  else if (type === "tmpfs") readTmpfs(`${target}:${options}`, spec);
+  else if (device && /(^|,)r?bind(,|$)/.test(options))
+    addMount(
+      {
+        source: device.replace(/^(?![/.])/, "./"),
+        target,
+        flags: readOnly || /\bro\b/.test(options) ? ["ro"] : [],
+      },
+      spec,
+      directory,
+      () => ({ name }),
+    );
+  else if (device && (type === "nfs" || type === "nfs4" || type === "cifs")) {
+    // Docker calls mount(2), but podman runs mount.nfs, which needs the server in the device.
+    const server = /(?:^|,)addr=([^,]+)/.exec(options)?.[1] ?? "";
+    spec.add("container.remoteVolumes", {
+      type,
+      device: device.startsWith(":") ? server + device : device,
+      options,
+      target,
+      readOnly,
+    });
+  } else
+    reject(
+      `the options of the volume ${name} are not supported; use the type nfs, cifs or tmpfs, or mount the device on the host and use its path`,
+    );
+}
+
+/** A valid name is kept, and any other text gets one of its own. */
+export function volumeName(text: string): string {
+  return /^\w[\w.-]{0,62}$/.test(text)
+    ? text
+    : `${text.replace(/^\W|[^\w.-]/g, "_").slice(0, 54)}-${hash("sha256", text).slice(0, 8)}`;
+}
+
+/** `mode` is octal. */
+export function secretUse(
+  name: string,
+  where: string,
+  { uid, gid, mode }: Partial<Record<"uid" | "gid" | "mode", string | undefined>>,
+): SecretUse {
+  const path = posix.resolve("/run/secrets", where);
+  const target = path.replace(/^\/run\/secrets\//, "");
+  if (target !== path && target.includes("/"))
+    reject(`a secret cannot be in a directory below /run/secrets; choose another target than ${where}`);
+  return {
+    name,
+    ...(target === path ? { target: volumeName(path), path } : { target }),
+    ...(uid && { uid: wholeNumber(uid) }),
+    ...(gid && { gid: wholeNumber(gid) }),
+    ...(mode && { fileMode: fileMode(mode) }),
+  };
+}
+
+export function fileMode(text: string): number {
+  return /^(0o?)?[0-7]{1,3}$/.test(text)
+    ? Number.parseInt(text.replace("o", ""), 8)
+    : expected("an octal mode such as 0440", text);
+}

@@ -1,0 +1,52 @@
+/** Keeps a service's membership record (spec/membership.ts) in step with its replicas. */
+import { hasMembership, type Member, type Membership } from "../../spec/membership.ts";
+import type { Replica } from "./observe.ts";
+import type { Plan } from "./plan.ts";
+import { goalOf } from "./records.ts";
+import { isRoutable } from "./traffic.ts";
+
+export function updateMembership(plan: Plan): void {
+  const { name, target } = plan.state;
+  const { catalog, table, now } = plan.cluster;
+  const before = catalog.membership(name);
+  const spec = plan.version((goalOf(plan.state) ?? target).version)?.spec;
+  if (plan.isFinal || !spec || !(before || hasMembership(spec))) return;
+  const known = new Map(before?.replicas.map((member) => [member.unit, member]));
+  const replicas = [
+    ...[...plan.replicas, ...plan.withdrawn].flatMap(
+      (replica) => memberOf(replica, known.get(replica.name), plan) ?? [],
+    ),
+    // A replica may need its database while it shuts down.
+    ...catalog.stopping(name).flatMap((unit) => known.get(unit) ?? []),
+  ];
+  const after: Membership = {
+    name,
+    networks: spec.networks?.map(({ internal: _internal, ...network }) => network) ?? [],
+    aliases: spec.aliases ?? [],
+    dnsServers: spec.container?.dnsServers ?? [],
+    // The subnet of a host that is gone may be leased to another.
+    replicas: replicas
+      .filter(({ machine }) => table.conditionOf(machine, now) !== "gone")
+      .sort((a, b) => (a.unit < b.unit ? -1 : 1)),
+  };
+  if (JSON.stringify(after) !== JSON.stringify(before)) plan.membership = after;
+}
+
+function memberOf(
+  { name, machine, report, version }: Replica,
+  known: Member | undefined,
+  plan: Plan,
+): Member | undefined {
+  if (!report) return known?.machine === machine ? known : undefined;
+  const spec = plan.version(version)?.spec;
+  const addresses = [report.address, report.address6].filter(isRoutable);
+  if (!spec || machine === null || addresses.length === 0) return undefined;
+  return {
+    unit: name,
+    machine,
+    addresses,
+    networks: spec.networks?.map((network) => network.name) ?? [],
+    isInternal: spec.networks?.every(({ internal }) => internal) ?? false,
+    ports: spec.networks ? spec.publish.map(({ port, protocol }) => `${port}/${protocol}`) : [],
+  };
+}

@@ -1,0 +1,206 @@
+/** Turns the services of a file into those of a project: their names, networks, volumes and ports. */
+import { utf8 } from "../../../base/bytes.ts";
+import { crc32c } from "../../../base/crc32c.ts";
+import type { Application } from "../../spec/application.ts";
+import {
+  defaultProject,
+  exactName,
+  externalOwner,
+  fullName,
+  localName,
+  projectOf,
+} from "../../spec/names.ts";
+import { isNamedVolume, type PublishedPort, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
+import { nameOfMount, volumeId } from "../../spec/volumes.ts";
+import type { Catalog } from "./catalog.ts";
+import { invalid } from "./guards.ts";
+import { type Cluster, replicasOf } from "./observe.ts";
+import { chooseProject, orphansOf, provenanceOf } from "./ownership.ts";
+import type { Provenance } from "./records.ts";
+import { withOwners } from "./volume-owners.ts";
+
+export interface ProjectDeploy {
+  readonly project: string;
+  readonly specs: readonly ServiceSpec[];
+  readonly provenance: Provenance;
+  readonly orphans: readonly string[];
+  readonly notes: readonly string[];
+}
+
+interface Context {
+  readonly application: Application;
+  readonly project: string;
+  readonly catalog: Catalog;
+  readonly notes: Set<string>;
+}
+
+/** Swarm's range, which lies below the kernel's ephemeral ports. */
+const assignedPorts = { first: 30_000, count: 2768 } as const;
+
+/** Throws ServiceError. */
+export function planProject(
+  given: readonly ServiceSpec[],
+  application: Application,
+  cluster: Cluster,
+): ProjectDeploy {
+  const { catalog } = cluster;
+  const project = chooseProject(given, application, cluster);
+  const context = { application, project, catalog, notes: new Set<string>() };
+  if (project !== (application.project ?? project))
+    context.notes.add(
+      `${application.project} stays in the default project, as with earlier releases; -p NAME would deploy a separate copy`,
+    );
+  // Leaving out -p once must not open a project up.
+  const isolates =
+    project !== defaultProject &&
+    (application.explicit ||
+      catalog.inProject(project).some((name) => catalog.state(name)?.provenance?.isolates));
+  const named = given.map((spec) => withoutCompletion(inProject(spec, isolates, context), cluster));
+  const specs = withPorts(
+    named.map((spec) => ({
+      ...spec,
+      volumes: spec.volumes.map((mount) => existingMount(spec, mount, named, context)),
+    })),
+    context,
+  );
+  for (const spec of withOwners(specs, catalog)) assertHasData(spec, context);
+  const provenance = { ...provenanceOf(application, project, catalog), ...(isolates && { isolates }) };
+  return {
+    project,
+    specs,
+    provenance,
+    orphans: orphansOf(application, project, catalog),
+    notes: [...context.notes],
+  };
+}
+
+function inProject(spec: ServiceSpec, isolates: boolean, { application, project }: Context): ServiceSpec {
+  const full = (name: string): string =>
+    name.includes(".") ? fullName(localName(name), projectOf(name)) : fullName(name, project);
+  const networks = spec.networks ?? (isolates && spec.network !== "host" ? [{ name: "default" }] : undefined);
+  return {
+    ...spec,
+    name: fullName(spec.name, project),
+    dependsOn: spec.dependsOn.map(full),
+    volumes: spec.volumes.map((mount) => (mount.owner ? { ...mount, owner: full(mount.owner) } : mount)),
+    ...(project !== defaultProject && { project }),
+    ...(spec.pod && { pod: full(spec.pod) }),
+    ...(networks && {
+      networks: networks.map((each) =>
+        application.sharedNetworks.includes(each.name) ? each : { ...each, name: `${project}_${each.name}` },
+      ),
+    }),
+  };
+}
+
+/** A service that keeps running is no one-shot, so a new version of it that exits has failed. */
+function withoutCompletion(spec: ServiceSpec, cluster: Cluster): ServiceSpec {
+  const { mayComplete: _mayComplete, ...rest } = spec;
+  return replicasOf(spec.name, cluster).some(({ report }) => report?.health === "stable") ? rest : spec;
+}
+
+/** A volume belongs to its first service here, but to the project in Compose, so it must outlast that service's name. */
+function existingMount(
+  spec: ServiceSpec,
+  mount: VolumeSpec,
+  specs: readonly ServiceSpec[],
+  { application, project, catalog, notes }: Context,
+): VolumeSpec {
+  if (!isNamedVolume(mount)) return mount;
+  const has = (owner: string): boolean =>
+    catalog.volumes(owner)?.volumes.some(({ name }) => name === mount.source) === true;
+  const users = specs
+    .filter(({ volumes }) =>
+      volumes.some(({ source, owner }) => source === mount.source && owner === mount.owner),
+    )
+    .map(({ name }) => name);
+  if (mount.owner && !users.includes(mount.owner)) return mount;
+  if (!application.compose && mount.owner && users.filter(has).length > 1) {
+    notes.add(
+      `${users.join(" and ")} each keep their own volume ${mount.source}; to share one, add from=SERVICE to Volume=`,
+    );
+    const { owner: _owner, ...own } = mount;
+    return own;
+  }
+  if (!application.compose || project === defaultProject || users.some(has)) return mount;
+  const earlier = catalog
+    .allVolumes()
+    .find(({ owner, name, hasData }) => name === mount.source && projectOf(owner) === project && hasData);
+  if (!earlier) return mount;
+  const orphan = earlier.services.find((name) => catalog.hasStopping(name) || catalog.state(name));
+  if (orphan && !application.services.includes(localName(orphan)) && !earlier.services.includes(spec.name))
+    throw invalid(
+      spec,
+      "volumes",
+      `${orphan} still uses the volume ${mount.source}; run agent service remove ${orphan}, and ${spec.name} will take over its data`,
+    );
+  return { ...mount, owner: earlier.owner };
+}
+
+function assertHasData(spec: ServiceSpec, { application, catalog }: Context): void {
+  const state = catalog.state(spec.name);
+  const hidden = (state && catalog.goalVersion(state))?.spec.volumes.find(
+    (mount) => isNamedVolume(mount) && spec.files?.some(({ target }) => target === mount.target),
+  );
+  if (hidden && !application.replace)
+    throw invalid(
+      spec,
+      "files",
+      `${spec.name} has the volume ${volumeId(nameOfMount(spec.name, hidden))} at ${hidden.target}, which the local files would hide; import them with agent volume import and move them away, or pass --replace`,
+    );
+  for (const { service, target, path } of application.startEmpty ? [] : application.expectedData) {
+    const mount = service === localName(spec.name) && spec.volumes.find((each) => each.target === target);
+    if (!mount) continue;
+    const name = nameOfMount(spec.name, mount);
+    const isThere = catalog
+      .volumes(name.owner)
+      ?.volumes.some((volume) => volume.name === name.name && (volume.hasData || volume.services.length > 0));
+    if (isThere) continue;
+    const cause =
+      name.owner === externalOwner
+        ? `the external volume ${name.name} does not exist`
+        : `${path} holds data, and its volume would start empty`;
+    const source = /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
+    throw invalid(
+      spec,
+      `volumes.${spec.volumes.indexOf(mount)}`,
+      `${cause}; stop its writers and run agent volume import ${volumeId({ ...name, owner: exactName(name.owner) })} ${source}, or pass --start-empty`,
+    );
+  }
+}
+
+/** A port that the file leaves open keeps the number that it got first. */
+function withPorts(specs: readonly ServiceSpec[], { catalog, notes }: Context): readonly ServiceSpec[] {
+  if (!specs.some(({ publish }) => publish.some(({ assigned }) => assigned))) return specs;
+  const deployed = catalog.states().flatMap((state) => catalog.specsInUse(state));
+  const taken = new Set(
+    [...deployed, ...specs].flatMap(({ publish }) => publish.map(({ hostPort }) => hostPort)),
+  );
+  const assign = (spec: ServiceSpec, { port, protocol }: PublishedPort): number => {
+    const earlier = deployed
+      .filter(({ name }) => name === spec.name)
+      .flatMap(({ publish }) => publish)
+      .find((each) => each.assigned && each.port === port && each.protocol === protocol);
+    if (earlier) return earlier.hostPort;
+    const start = crc32c(0, utf8.encode(spec.name));
+    for (let offset = 0; offset < assignedPorts.count; offset++) {
+      const hostPort = assignedPorts.first + ((start + offset) % assignedPorts.count);
+      if (taken.has(hostPort)) continue;
+      taken.add(hostPort);
+      notes.add(`port ${port}/${protocol} of ${spec.name} is published as ${hostPort}`);
+      return hostPort;
+    }
+    throw invalid(spec, "publish", `no free port is left for ${spec.name}; write HOSTPORT:PORT`);
+  };
+  return specs.map((spec) => ({
+    ...spec,
+    publish: spec.publish.map((each) => (each.assigned ? { ...each, hostPort: assign(spec, each) } : each)),
+  }));
+}
+
+/** The kept versions of a service, newest first. */
+export function keptSpecs(service: string, catalog: Catalog): ServiceSpec[] {
+  return (catalog.state(service)?.versions ?? [])
+    .flatMap((each) => catalog.version(service, each)?.spec ?? [])
+    .reverse();
+}

@@ -1,0 +1,131 @@
+/** Stores the files and secrets that come with a deploy. Files are versions of an internal secret, so they are encrypted too. */
+import { type Application, fileLimits } from "../../spec/application.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { defaultProject, filesSecret, fullName } from "../../spec/names.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import type { Catalog } from "../core/catalog.ts";
+import { invalid } from "../core/guards.ts";
+import { keptSpecs, type ProjectDeploy } from "../core/projects.ts";
+
+/** Methods reject with ServiceError or KvError. */
+export interface SecretStore {
+  currentVersions(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
+  /** False also if that version no longer exists. */
+  holds(name: string, version: number, value: Uint8Array): Promise<boolean>;
+  set(name: string, value: Uint8Array): Promise<{ readonly version: number }>;
+  writeInternal(name: `.${string}`, value: Uint8Array): Promise<number>;
+  /** Every stored version is below it. */
+  nextVersion(): Promise<number>;
+  prune(
+    before: { readonly name: string; readonly version: number },
+    pinned: readonly number[],
+  ): Promise<void>;
+}
+
+export interface Contents {
+  readonly specs: readonly ServiceSpec[];
+  /** The versions of the deploy's own secrets. */
+  readonly secretVersions: ReadonlyMap<string, number>;
+}
+
+/** Stands for a version that a dry run has not written. */
+const unwritten = Number.MAX_SAFE_INTEGER;
+
+export class DeployContents {
+  readonly #store: SecretStore;
+  readonly #catalog: Catalog;
+
+  constructor(store: SecretStore, catalog: Catalog) {
+    this.#store = store;
+    this.#catalog = catalog;
+  }
+
+  /** Returns the specs with the stored names and versions. What has not changed keeps its version. */
+  async store(deploy: ProjectDeploy, application: Application, dryRun: boolean): Promise<Contents> {
+    const own = (name: string): string => fullName(name, deploy.project);
+    const used = deploy.specs.flatMap(({ secrets }) => secrets.map(({ name }) => own(name)));
+    const needsNames = deploy.project !== defaultProject || application.secrets.length > 0;
+    const secretVersions = new Map(needsNames ? await this.#store.currentVersions(used) : []);
+    for (const secret of application.secrets.filter(({ name }) => used.includes(own(name)))) {
+      const [name, value] = [own(secret.name), Buffer.from(secret.value, "base64")];
+      const current = secretVersions.get(name);
+      if (current && (await this.#store.holds(name, current, value))) continue;
+      if (current && deploy.project === defaultProject && !application.replace)
+        this.#assertOwnSecret(name, [...application.services, ...deploy.orphans]);
+      secretVersions.set(name, dryRun ? unwritten : (await this.#store.set(name, value)).version);
+    }
+    const specs: ServiceSpec[] = [];
+    for (const spec of deploy.specs) {
+      const secrets = spec.secrets.map((use) =>
+        secretVersions.has(own(use.name)) ? { ...use, name: own(use.name) } : use,
+      );
+      specs.push({
+        ...spec,
+        secrets,
+        ...(spec.files && { files: await this.#storeFiles(spec, application, dryRun) }),
+      });
+    }
+    return { specs, secretVersions };
+  }
+
+  /** Runs `change`, then deletes the files of these services that were stored before it and that no kept version uses. */
+  async pruning<Result>(services: readonly string[], change: () => Promise<Result>): Promise<Result> {
+    const contentsOf = (service: string): number[] =>
+      keptSpecs(service, this.#catalog).flatMap(({ files = [] }) => files.map(({ content }) => content));
+    const withFiles = services.filter((service) => contentsOf(service).length > 0);
+    const version = withFiles.length > 0 ? await this.#store.nextVersion() : 0;
+    const revisions = withFiles.map((service) => this.#catalog.revisionOf(service));
+    const result = await change();
+    for (const [index, service] of withFiles.entries()) {
+      // Only a write proves that the catalog is as recent as `version`.
+      if (this.#catalog.revisionOf(service) === revisions[index]) continue;
+      await this.#store.prune(
+        { name: filesSecret(service), version },
+        this.#catalog.state(service)?.removing ? [] : contentsOf(service),
+      );
+    }
+    return result;
+  }
+
+  async #storeFiles(
+    spec: ServiceSpec,
+    { contents }: Application,
+    dryRun: boolean,
+  ): Promise<NonNullable<ServiceSpec["files"]>> {
+    const name = filesSecret(spec.name);
+    const kept = keptSpecs(spec.name, this.#catalog).flatMap(({ files = [] }) => files);
+    // Rejects in a cluster that cannot encrypt.
+    await this.#store.nextVersion();
+    const files = [];
+    for (const { target, content: index } of spec.files ?? []) {
+      const value = Buffer.from(contents[index - 1] ?? "", "base64");
+      if (value.length === 0 || value.length > fileLimits.storedBytes)
+        throw invalid(
+          spec,
+          "files",
+          `${spec.name}: the archive for ${target} must have 1 to ${fileLimits.storedBytes} bytes`,
+        );
+      let content: number | undefined;
+      for (const version of new Set(
+        kept.filter((file) => file.target === target).map((file) => file.content),
+      ))
+        content ??= (await this.#store.holds(name, version, value)) ? version : undefined;
+      files.push({
+        target,
+        content: content ?? (dryRun ? unwritten : await this.#store.writeInternal(name, value)),
+      });
+    }
+    return files;
+  }
+
+  #assertOwnSecret(name: string, services: readonly string[]): void {
+    const users = [...this.#catalog.names].filter((service) =>
+      keptSpecs(service, this.#catalog).some(({ secrets }) => secrets.some((use) => use.name === name)),
+    );
+    if (users.length > 0 && users.every((user) => services.includes(user))) return;
+    throw new ServiceError(
+      "services.conflict",
+      `the secret ${name} exists with another value, and may belong to another application; pass -p NAME to deploy a separate project, or --replace to overwrite it`,
+    );
+  }
+}

@@ -1,0 +1,85 @@
+/** What a deploy says about its files as a whole. The leader uses it to choose the project, and to tell applications apart. */
+import { absolutePath } from "./container.ts";
+import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
+import { isProjectName } from "./names.ts";
+import { networkName, secretName, serviceName } from "./spec.ts";
+
+export const fileLimits = {
+  /** Of one mounted file or directory: compressed, uncompressed, and in files. */
+  storedBytes: 2 ** 20,
+  bytes: 8 * 2 ** 20,
+  entries: 2000,
+  /** Of all those of one deploy, compressed. */
+  deployBytes: 8 * 2 ** 20,
+} as const;
+
+const listMax = 1000;
+const base64 = text(/^[A-Za-z0-9+/=]*$/, "base64", "czNjcmV0");
+const line = text(/^[^\p{Cc}]{0,1024}$/u, "one line", "shop");
+
+const application = object({
+  project: line
+    .refine((name, parent) => (isProjectName(name) ? name : parent.fail("has an invalid project name")))
+    .optional(),
+  explicit: flag.optional().describe("The project was named with -p, and is isolated"),
+  compose: flag.optional().describe("The services come from a Compose file"),
+  source: line.default("").describe("Identifies the machine and the place of the files"),
+  directory: line.default("").describe("The last part of the files' directory"),
+  services: list(serviceName, listMax).describe("All that the files define, also in inactive profiles"),
+  sharedNetworks: list(networkName, listMax).describe("Networks that do not get the project's prefix"),
+  expectedData: list(object({ service: serviceName, target: absolutePath, path: line }), listMax).describe(
+    "Volumes that must exist already, each with the client's directory that has its data",
+  ),
+  secrets: list(object({ name: secretName, value: base64 }), listMax).describe(
+    "Created or updated by the deploy",
+  ),
+  contents: list(base64, listMax).describe("Archives, which `files[].content` counts from 1"),
+  replace: flag.optional().describe("Updates services that may belong to another application"),
+  startEmpty: flag.optional().describe("Creates the volumes of `expectedData`"),
+  prune: flag.optional().describe("The client will remove the `orphans`, so their ports count as free"),
+});
+
+export type Application = ValueOf<typeof application>;
+
+export const applicationSchema: JsonSchema = application.definition.schema("request");
+
+/** Throws `services.invalid`. */
+export function readApplication(json: unknown): Application {
+  const input = new Input(json, "deploy", "application");
+  return application.definition.read(input, input);
+}
+
+/** False if a release without projects deploys the services correctly when it ignores `application`. */
+export function needsProjects({ explicit, prune, secrets, contents, expectedData }: Application): boolean {
+  return Boolean(explicit || prune) || secrets.length + contents.length + expectedData.length > 0;
+}
+
+/** An archive is a gzipped JSON list of these, with each directory before its contents. */
+export interface ArchiveEntry {
+  /** Relative. Empty for the mounted file or directory itself. */
+  readonly path: string;
+  readonly type: "file" | "directory" | "link";
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+  /** A file's content in base64, or a link's target. */
+  readonly data: string;
+}
+
+/** True if each entry is new and lies in a directory of the archive, so that unpacking cannot leave the root. */
+export function isArchive(value: unknown): value is ArchiveEntry[] {
+  if (!Array.isArray(value) || value.length === 0 || value.length > fileLimits.entries) return false;
+  const types = new Map<string, unknown>();
+  return value.every((entry: Partial<ArchiveEntry> | null) => {
+    const { path, type = "", mode, uid, gid, data } = entry ?? {};
+    if (typeof path !== "string" || typeof data !== "string" || types.has(path)) return false;
+    if (![mode, uid, gid].every(Number.isSafeInteger) || !["file", "directory", "link"].includes(type))
+      return false;
+    types.set(path, type);
+    if (path === "") return type !== "link";
+    const parts = path.split("/");
+    return (
+      !parts.some((part) => /^\.{0,2}$/.test(part)) && types.get(parts.slice(0, -1).join("/")) === "directory"
+    );
+  });
+}

@@ -1,0 +1,50 @@
+/** Names in projects. The service `db` of the project `shop` is `db.shop`. In the default project it is just `db`. */
+import { ServiceError } from "./errors.ts";
+
+export const defaultProject = "default";
+
+export const labelPattern = "[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?";
+
+/** `db.service` would name a unit, and `db.machines` a host. */
+const reserved = /^(machines|service|container|socket|timer|path|mount|automount|target)$/;
+
+export function isProjectName(name: string): boolean {
+  return new RegExp(`^${labelPattern}$`).test(name) && !reserved.test(name);
+}
+
+export function projectOf(service: string): string {
+  return service.split(".")[1] ?? defaultProject;
+}
+
+export function localName(service: string): string {
+  return service.split(".")[0]!;
+}
+
+export function fullName(name: string, project: string): string {
+  return project === defaultProject ? name : `${name}.${project}`;
+}
+
+/** A name that cannot be taken for the bare name of another project's service. */
+export function exactName(service: string): string {
+  return `${localName(service)}.${projectOf(service)}`;
+}
+
+/** The service that a user means, or `name` itself if there is none. Throws `services.invalid` if there are several. */
+export function resolveName(name: string, services: ReadonlySet<string>): string {
+  if (name.endsWith(`.${defaultProject}`)) return localName(name);
+  if (services.has(name) || name.includes(".")) return name;
+  const matches = [...services].filter((each) => localName(each) === name).sort();
+  if (matches.length <= 1) return matches[0] ?? name;
+  throw new ServiceError(
+    "services.invalid",
+    `several projects have a service ${name}; name one of ${matches.slice(0, 10).join(", ")}`,
+  );
+}
+
+/** The owner of the volumes that files declare as external. */
+export const externalOwner = "external";
+
+/** The internal secret whose versions are the stored files of a service. */
+export function filesSecret(service: string): `.${string}` {
+  return `.files-${service}`;
+}

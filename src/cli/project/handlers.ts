@@ -1,0 +1,134 @@
+/** `agent project list`, `status` and `remove`. A project has no record of its own: it is the services and volumes with its name. */
+import type { ServiceSummary } from "../../apps/services/core/views.ts";
+import { defaultProject, projectOf } from "../../apps/spec/names.ts";
+import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import { escaping } from "../../base/printable.ts";
+import type { ApiClient } from "../client.ts";
+import type { Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { failure } from "../errors.ts";
+import { show } from "../output.ts";
+import { removeServices } from "../service/change.ts";
+import { ofService } from "../service/names.ts";
+import { columns } from "../table.ts";
+import { confirm } from "../volume/confirm.ts";
+import { ofVolume } from "../volume/names.ts";
+import { awaitTask } from "../volume/task.ts";
+
+interface Project {
+  readonly name: string;
+  /** `healthy`, `removed` if only volumes are left, or the first service that needs attention. */
+  readonly status: string;
+  readonly services: readonly ServiceSummary[];
+  readonly volumes: readonly VolumeView[];
+}
+
+const settled = /^(healthy|succeeded|completed|scheduled|running|stopped)$/;
+
+async function readProjects(client: ApiClient): Promise<Project[]> {
+  const [all, stored] = await Promise.all([
+    client.call("GET /argosy/v1/services"),
+    client.call("GET /argosy/v1/volumes"),
+  ]);
+  const services = Map.groupBy(all.services, ({ name }) => projectOf(name));
+  const volumes = Map.groupBy(stored.volumes, ({ id }) => projectOf(id.split(/[/:]/)[0]!));
+  return [...new Set([...services.keys(), ...volumes.keys()])].sort().map((name) => {
+    const unsettled = services.get(name)?.find(({ status }) => !settled.test(status));
+    const status = unsettled
+      ? `${unsettled.name}: ${unsettled.status}`
+      : services.has(name)
+        ? "healthy"
+        : "removed";
+    return { name, status, services: services.get(name) ?? [], volumes: volumes.get(name) ?? [] };
+  });
+}
+
+async function readProject(name: string, client: ApiClient): Promise<Project> {
+  const project = (await readProjects(client)).find((each) => each.name === name);
+  if (!project) throw failure(`project ${JSON.stringify(name)} not found; run agent project list`);
+  return project;
+}
+
+export const handleList: Handler = async (given, terminal) => {
+  const projects = await readProjects(await connect(given, terminal));
+  return show(given, terminal, { projects }, () =>
+    columns(projects, {
+      PROJECT: ({ name }) => name,
+      SERVICES: ({ services }) => services.length,
+      VOLUMES: ({ volumes }) => volumes.length,
+      STATUS: ({ status }) => status,
+    }),
+  );
+};
+
+export const handleStatus: Handler = async (given, terminal) => {
+  const project = await readProject(given.text("project"), await connect(given, terminal));
+  const services = columns(project.services, {
+    SERVICE: ({ name }) => name,
+    VERSION: ({ version }) => version,
+    STATUS: ({ status }) => status,
+    HEALTHY: ({ mode, healthy, wanted }) => (mode === "job" ? null : `${healthy}/${wanted}`),
+    NETWORKS: ({ networks }) => networks?.join(",") ?? "not isolated",
+    IMAGE: ({ image }) => image,
+  });
+  const volumes = columns(project.volumes, { VOLUME: ({ id }) => id, HOST: ({ host }) => host });
+  return show(given, terminal, project, () =>
+    project.volumes.length > 0 ? `${services}\n${volumes}` : services,
+  );
+};
+
+export const handleRemove: Handler = async (given, terminal) => {
+  const client = await connect(given, terminal);
+  const { name, services, volumes } = await readProject(given.text("project"), client);
+  if (name === defaultProject)
+    throw failure("the default project may hold several applications; use agent service remove");
+  const [ids, deletes] = [volumes.map(({ id }) => id), given.flag("volumes")];
+  const secrets = deletes ? await secretsOf(name, services, client) : [];
+  const command = `agent project remove ${name} --volumes`;
+  const lost = [...ids.map((id) => `the volume ${id}`), ...secrets.map((secret) => `the secret ${secret}`)];
+  if (deletes && lost.length > 0)
+    await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);
+  const { code, removed } = await removeServices(
+    services.map((service) => service.name),
+    client,
+    given,
+    terminal,
+  );
+  if (code !== 0) return code;
+  for (const id of deletes ? ids : []) {
+    const start = await client.call("DELETE /argosy/v1/volumes/:id", {
+      ...ofVolume(id),
+      query: { confirm: id },
+    });
+    await awaitTask(start, { client, given, terminal }, { isRemoval: true });
+  }
+  for (const secret of secrets)
+    await client.call("DELETE /argosy/v1/secrets/:name", { params: { name: secret } });
+  const result = {
+    removed,
+    keptVolumes: deletes ? [] : ids,
+    removedVolumes: deletes ? ids : [],
+    removedSecrets: secrets,
+  };
+  const text = deletes
+    ? escaping`Deleted ${lost.join(", ")}.\n`
+    : escaping`Kept ${lost.join(", ")}; to delete the data, run ${command}\n`;
+  return show(given, terminal, result, () => (lost.length > 0 ? text : ""));
+};
+
+/** Only those that its services use, because a secret such as `tls.key` is not one of the project `key`. */
+async function secretsOf(
+  project: string,
+  services: readonly ServiceSummary[],
+  client: ApiClient,
+): Promise<string[]> {
+  const used = new Set<string>();
+  for (const { name } of services)
+    for (const { spec } of (await client.call("GET /argosy/v1/services/:name/history", ofService(name)))
+      .versions)
+      for (const secret of spec.secrets) if (secret.name.endsWith(`.${project}`)) used.add(secret.name);
+  if (used.size === 0) return [];
+  return (await client.call("GET /argosy/v1/secrets")).secrets.flatMap(({ name }) =>
+    used.has(name) ? name : [],
+  );
+}

@@ -1,0 +1,65 @@
+/** `agent project`. */
+import type { Action, Group } from "../command.ts";
+import { connectionOptions, outputOption } from "../common-options.ts";
+
+const options: Action["options"] = { ...outputOption, ...connectionOptions };
+
+export function projectOption(describe: string): Action["options"] {
+  return { project: { type: "string", alias: "p", noVariable: true, describe } };
+}
+
+export const project: Group = {
+  name: "project",
+  summary: "List, inspect and remove projects",
+  examples: [
+    ["project list", "List the projects and their health"],
+    ["project remove staging", "Remove the services of staging, and keep its volumes"],
+  ],
+  commands: [
+    {
+      name: "list",
+      positionals: "",
+      summary: "List the projects",
+      options,
+      examples: [
+        ["project list", "Print the projects as a table"],
+        ["project list -o json", "Print the projects as JSON"],
+      ],
+      load: async () => (await import("./handlers.ts")).handleList,
+    },
+    {
+      name: "status",
+      positionals: "<project>",
+      summary: "Show a project's services, networks and volumes",
+      options,
+      examples: [
+        ["project status shop", "Show the project shop"],
+        ["project status default", "Show the services without a project name"],
+      ],
+      load: async () => (await import("./handlers.ts")).handleStatus,
+    },
+    {
+      name: "remove",
+      positionals: "<project>",
+      summary: "Stop and delete a project's services; its volumes and secrets stay",
+      options: {
+        volumes: {
+          type: "boolean",
+          noVariable: true,
+          describe: "Permanently delete its volumes and secrets too",
+        },
+        confirm: {
+          type: "string",
+          noVariable: true,
+          describe: "Name of the project, to confirm --volumes without a prompt",
+        },
+        ...options,
+      },
+      examples: [
+        ["project remove staging", "Remove the services"],
+        ["project remove staging --volumes", "Delete its data too, after a confirmation"],
+      ],
+      load: async () => (await import("./handlers.ts")).handleRemove,
+    },
+  ],
+};
