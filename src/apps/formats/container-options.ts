@@ -91,6 +91,12 @@ const readUserNamespace: KeyReader = (text, spec) => {
   );
 };
 
+/** `+0:@0` maps root to root, and leaves the other IDs as they are. */
+const idMap =
+  (field: "container.uidMaps" | "container.gidMaps"): KeyReader =>
+  (text, spec) =>
+    /^\+(\d+):@\1(:1)?$/.test(text) || spec.add(field, text);
+
 const hostNamespace =
   (kind: "pid" | "ipc" | "uts" | "cgroupns"): KeyReader =>
   (text, spec) => {
@@ -193,8 +199,8 @@ export const containerOptions: readonly ContainerOption[] = [
     isList: true,
   },
   { quadlet: "UserNS", compose: "userns_mode", flag: "userns", read: readUserNamespace },
-  { quadlet: "UIDMap", flag: "uidmap", read: adds("container.uidMaps", verbatim), isList: true },
-  { quadlet: "GIDMap", flag: "gidmap", read: adds("container.gidMaps", verbatim), isList: true },
+  { quadlet: "UIDMap", flag: "uidmap", read: idMap("container.uidMaps"), isList: true },
+  { quadlet: "GIDMap", flag: "gidmap", read: idMap("container.gidMaps"), isList: true },
   {
     quadlet: "GroupAdd",
     compose: "group_add",

@@ -174,6 +174,12 @@ export function readContainerSection(written: readonly FileOption[], draft: Draf
   const rank = ({ name }: FileOption): number => ({ EnvironmentFile: 0, Group: 2, PodmanArgs: 3 })[name] ?? 1;
   for (const option of options.toSorted((a, b) => rank(a) - rank(b)))
     readOption(option, readers[option.name], draft);
+  if (pod && draft.networkOf && (draft.get("networks") ?? draft.get("network"))) {
+    draft
+      .at(draft.networkOf.origin)
+      .warn("as in podman, a container with Network= does not share its pod's network");
+    draft.networkOf = undefined;
+  }
   // Quadlet's name for the container.
   if (draft.get("networks") && !options.some(({ name }) => name === "ContainerName"))
     readAlias(`systemd-${draft.name}`, draft.at(draft.originOf("networks")!));

@@ -58,9 +58,12 @@ export const readNetwork: KeyReader = (text, spec) => {
     return readNetworkMode(text.replace(/^container:systemd-/, "container:"), spec);
   const ignored =
     /^(Label|Subnet|Gateway|IPRange|IPv6|IPAMDriver|InterfaceName|NetworkDeleteOnStop|ServiceName|DisableDNS|Options)$/;
-  const unit =
-    readUnit(name, "Network", spec, ["NetworkName", "Internal", "Driver", "DNS"], ignored) ??
-    reject(`${name} does not exist beside this file`);
+  const found = readUnit(name, "Network", spec, ["NetworkName", "Internal", "Driver", "DNS"], ignored);
+  if (!found)
+    spec.warn(
+      `${name} is not beside this file, so the network has the defaults; if it has Internal= or NetworkName=, copy it here`,
+    );
+  const unit = found ?? {};
   checkDriver(unit.Driver ?? "");
   const words = options.split(",").filter(Boolean);
   const { ip, ip6 } = optionsOf(words, "alias", "ip", "ip6");
