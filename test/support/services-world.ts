@@ -1,5 +1,6 @@
 /** The real controller, engine and machine reconcilers on one store in virtual time, without faults. A test sets each replica's health. */
 
+import { Secrets } from "../../src/apps/secrets/shell/store.ts";
 import { eventsAfter } from "../../src/apps/services/core/events.ts";
 import { Controller } from "../../src/apps/services/shell/controller.ts";
 import { Directory } from "../../src/apps/services/shell/directory.ts";
@@ -59,6 +60,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
   const faults = new Map();
   const descriptions = new Map();
   const secrets = new Map();
+  const store = new Secrets({ clusterKeys: async () => ["key"] }, modules);
   let addresses = 1;
   let operations: Operations;
   let controller: Controller;
@@ -83,7 +85,8 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     };
     operations = new Operations(controller, {
       ...ports,
-      hasSecret: async (name) => secrets.has(name),
+      secrets: store,
+      hasSecret: async (name, version) => secrets.has(name) || store.has(name, version),
       hasOverlay: async () => true,
       lookUpImage: async () => ({ type: "hosts", problem: null }),
       filledPaths: async (machine, paths) =>
@@ -172,7 +175,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
   for (const [id, options] of Object.entries(hosts)) await addHost(id, options);
   await pass(2000);
   return {
-    ...{ kv, view, running, faults, secrets, addHost, pass, call, disks, volumeHosts },
+    ...{ kv, view, running, faults, secrets, store, addHost, pass, call, disks, volumeHosts },
     volumes: () => volumes,
     /** Runs a volume command, and gives its task time to end. */
     async volume(operation, ...args) {

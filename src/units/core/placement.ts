@@ -298,7 +298,9 @@ export class Placement {
       return peer?.at ? [peer.at] : [];
     }
     const labels = machineId === null ? [] : [[machineId]];
-    for (const [key, values] of metadata) labels.push([...values].map((value) => `${key}=${value}`));
+    // The index cannot list the machines that lack a value.
+    for (const [key, values] of metadata)
+      if (!key.endsWith("!")) labels.push([...values].map((value) => `${key}=${value}`));
     let found: PlacedMachine[] | null = null;
     for (const alternatives of labels) {
       const sets = alternatives.map((label) => this.#labelled.get(label));

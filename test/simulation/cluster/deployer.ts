@@ -5,6 +5,7 @@
  * - A replica gets traffic only once it is healthy, and stops only when every host has stopped sending it any for DrainFor=.
  * - A deploy with a bad version is never recorded as deployed, in any of its services.
  * - No tick of a job starts twice, and a service with Lost=stop never has more than its replicas running.
+ * - Every isolated replica that gets traffic is a member of its networks, and in the end only the running ones are.
  * - Once the faults are over, every rollout ends, and exactly the deployed versions run.
  */
 
@@ -12,6 +13,7 @@ import { Catalog } from "../../../src/apps/services/core/catalog.ts";
 import type { ServiceState, Version } from "../../../src/apps/services/core/records.ts";
 import type { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
 import type { Endpoints } from "../../../src/apps/spec/endpoints.ts";
+import type { Membership } from "../../../src/apps/spec/membership.ts";
 import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/spec.ts";
 import { isHeld } from "../../../src/apps/spec/volumes.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -45,11 +47,11 @@ type Txn = Parameters<KvClient["txn"]>[0];
 const fleet = (name: string, value: string) => ({ section: "X-Fleet", name, value });
 /** `bound` is the fewest healthy replicas that a rollout may leave. */
 const services: Readonly<Record<string, { readonly bound: number; readonly spec: Partial<ServiceSpec> }>> = {
-  web: { bound: 3, spec: { replicas: 3, dependsOn: [] } },
+  web: { bound: 3, spec: { replicas: 3, dependsOn: [], networks: [{ name: "front" }] } },
   db: { bound: 2, spec: { replicas: 3, unit: [fleet("Lost", "stop")] } },
   ...dataServices,
   every: { bound: 0, spec: { replicas: "all" } },
-  cron: { bound: 0, spec: { mode: "job", schedule: "*:*:0/5", retries: 1 } },
+  cron: { bound: 0, spec: { mode: "job", schedule: "*:*:0/5", retries: 1, networks: [{ name: "back" }] } },
 };
 /** A leader believes a host's last report for three report periods, and the report may have been delayed. */
 const staleMs = 4000;
@@ -123,6 +125,7 @@ export class Deployer {
       return {
         ...defaultSpec(name),
         ...spec,
+        network: spec.networks ? "overlay" : "host",
         ...(name === "disk" && { replicas: random.pick([1, 1, 2]) }),
         ...(name === "web" && { container: this.images.container() }),
         unit: [command, ...(spec.unit ?? [])],
@@ -131,7 +134,9 @@ export class Deployer {
       };
     });
     this.counts.deploys++;
-    this.#call(`deploy ${names} ${kinds}`, (leader) => leader.call("deploy", specs, false));
+    this.#call(`deploy ${names} ${kinds}`, (leader) =>
+      leader.call("deploy", specs, false, {}, { services: names }),
+    );
   }
 
   #drain(machine: string, drains: boolean): void {
@@ -190,6 +195,19 @@ export class Deployer {
     const catalog = new Catalog(view.registry);
     if (rollout.phase === "rolled-back" && catalog.state(name)?.rollout.phase !== "rolled-back")
       this.counts.rollbacks++;
+    const membership = recordsIn<Membership>(request, "members")[0] ?? catalog.membership(name);
+    const outsider =
+      name === "web" &&
+      recordsIn<Endpoints>(request, "endpoints")[0]?.replicas.find(
+        ({ unit, addresses }) =>
+          !membership?.replicas.some(
+            (member) =>
+              member.unit === unit &&
+              `${member.addresses}` === `${addresses}` &&
+              `${member.networks}` === "default_front",
+          ),
+      );
+    if (outsider) return [`${outsider.unit} gets traffic, and is not a member of its network`];
     const command = catalog.version(name, stable?.version)?.spec.unit[0]?.value;
     if (command?.includes("doomed")) return [`${name} is deployed with ${command}`];
     const deleted = request.success!.map((op) =>
@@ -304,6 +322,9 @@ export class Deployer {
       )
         return `${name} should run ${wanted} of version ${stable?.version}, and runs ${running.map(({ unit }) => unit)}`;
       const units = `${running.map(({ unit }) => unit).sort()}`;
+      const members = catalog.membership(name)?.replicas.map(({ unit }) => unit);
+      if (name === "web" && `${members}` !== units)
+        return `web has the members ${members}, and runs as ${units}`;
       const stale = hosts.find(
         ({ balancer }) =>
           `${balancer.targets.filter((unit) => unit.startsWith(`${name}@`)).sort()}` !== units,

@@ -406,7 +406,7 @@ export class Host {
         agentPorts: [],
         serverNames: () => [],
         secretVersions: async () => new Map(),
-        hasOverlay: async () => false,
+        hasOverlay: async () => true,
         filledPaths: async () => [],
         lookUpImage: deployer.images.lookUp,
       });
@@ -427,7 +427,7 @@ export class Host {
           offer: {
             cpuMillis: 1000,
             memoryBytes: 2 ** 30,
-            features: ["systemd", "podman", "volumes", ...settingFeatures],
+            features: ["overlay", "systemd", "podman", "volumes", ...settingFeatures],
           },
         }),
         // Shorter than many partitions and stand-stills: machines are given up, and fences fire.
@@ -476,7 +476,13 @@ export class Host {
   /** Services run as in a secured cluster, where names and addresses come from the host records. */
   #identityOf(machineId: string): HostIdentity {
     const { name, index } = this.#modules.hosts.find((host) => host.name === machineId)!;
-    return { name, address: `10.0.0.${index + 1}`, clientUrl: clientUrl(index), isServer: true, subnets: [] };
+    return {
+      name,
+      address: `10.0.0.${index + 1}`,
+      clientUrl: clientUrl(index),
+      isServer: true,
+      subnets: ["10.5.0.0/16"],
+    };
   }
 
   #http(server: Server, process: SimProcess): PeerHttp {

@@ -70,7 +70,11 @@ export class ReplicaHost {
     const states = new Map<string, SystemdState>();
     let listener: ((event: DriverEvent) => void) | null = null;
     let isOpen = true;
-    const stateOf = (unit: string): SystemdState => ({ ...states.get(unit)!, ...this.#health(unit, bornAt) });
+    const stateOf = (unit: string): SystemdState => ({
+      ...states.get(unit)!,
+      ...this.#health(unit, bornAt),
+      address: `10.5.${unit.length}.${2 + (Number(/@(\d+)/.exec(unit)?.[1] ?? 0) % 250)}`,
+    });
     /** The order of each replica that waits for its volume. */
     const waiting = new Map<string, number>();
     const start = async (unit, order) => {

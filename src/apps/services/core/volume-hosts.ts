@@ -3,6 +3,7 @@
  * which its replicas use them: N replicas run on the first N, so that scaling never changes which data a replica has.
  */
 import { dataMountsOf, sharesVolume } from "../../spec/mounts.ts";
+import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import {
   isHeld,
@@ -50,7 +51,19 @@ export function volumeHostsOf(
 function linkedMounts(spec: ServiceSpec, catalog: Catalog): VolumeName[] {
   const shared = spec.volumes.filter(({ owner }) => owner).map((mount) => nameOfMount(spec.name, mount));
   const linked = [...shared, ...dataMountsOf(spec)];
-  const others = new Set(catalog.states().map((state) => catalog.specsInUse(state).flatMap(dataMountsOf)));
+  // A service of another project counts once it has mounted one of these volumes.
+  const users = linked.flatMap(({ owner }) => [
+    owner,
+    ...(catalog.volumes(owner)?.volumes.flatMap(({ services }) => services) ?? []),
+  ]);
+  const names = [...new Set([spec.name, ...users].map(projectOf))].flatMap((project) =>
+    catalog.inProject(project),
+  );
+  const others = new Set(
+    names
+      .flatMap((name) => catalog.state(name) ?? [])
+      .map((state) => catalog.specsInUse(state).flatMap(dataMountsOf)),
+  );
   for (const mount of linked)
     for (const mounts of others)
       if (mounts.some((other) => isSameName(other, mount)) && others.delete(mounts)) linked.push(...mounts);

@@ -71,13 +71,11 @@ const sliceMs = 4;
 export class Operations {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
-  readonly #contents: DeployContents;
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(controller: Controller, ports: OperationPorts) {
     this.#controller = controller;
     this.#ports = ports;
-    this.#contents = new DeployContents(ports.secrets, controller.cluster.catalog);
   }
 
   async list(): Promise<{ services: ServiceSummary[] }> {
@@ -298,6 +296,10 @@ export class Operations {
     }
     if (problems.length > 0) throw new ServiceError("services.conflict", problems.join("; "));
     return { changes };
+  }
+
+  get #contents(): DeployContents {
+    return new DeployContents(this.#ports.secrets, this.#controller.cluster.catalog);
   }
 
   #resolve(name: string): string {

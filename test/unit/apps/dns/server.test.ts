@@ -1,4 +1,5 @@
 /** The server on loopback addresses, with mock resolvers on the same port of other loopback addresses. */
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -11,6 +12,7 @@ import { forwardLimits } from "../../../../src/apps/dns/shell/forwarder.ts";
 import { tcpLimits } from "../../../../src/apps/dns/shell/listener.ts";
 import { DnsServer } from "../../../../src/apps/dns/shell/server.ts";
 import { firstFrame, framed } from "../../../../src/apps/dns/shell/wire.ts";
+import { MemberIndex } from "../../../../src/apps/spec/membership.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { systemClock as clock } from "../../../../src/host/clock.ts";
@@ -59,6 +61,8 @@ async function worldOf(t, services = [web]) {
   const directory = {
     services: new Map(services.map((each) => [each.name, each])),
     revision: 1,
+    members: new MemberIndex(),
+    onMembersChange: () => {},
     onChange: (listener) => listeners.push(listener),
   };
   const world = {

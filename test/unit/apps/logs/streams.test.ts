@@ -53,7 +53,7 @@ async function startAgent(t: Test, name: string, hosts: readonly LogHost[], log:
       loadedUnits: () => ["web@1.service"],
       hosts: async () => ({ hosts: [...hosts], problem: null }),
       hasUnit: async () => false,
-      hasService: async (service) => service === "web",
+      services: async () => new Set(["web"]),
       pass: {
         header: () => counts.token,
         async renew() {

@@ -1,0 +1,245 @@
+/** Deploys of applications on the real controller: projects, ownership, stored files and membership. */
+import { test } from "tap";
+import { isArchive } from "../../../../../src/apps/spec/application.ts";
+import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
+import { servicesWorld, spec } from "../../../../support/services-world.ts";
+
+const offer = { features: ["overlay", "systemd", "podman", "volumes", ...settingFeatures] };
+const container = (name, image, settings = {}, more = {}) => ({
+  ...spec(name),
+  unit: [],
+  container: { image, ...settings },
+  ...more,
+});
+const data = { volumes: [{ source: "data", target: "/data" }] };
+const db = (settings = {}, more = {}) =>
+  container(
+    "db",
+    "postgres:15",
+    { environment: [{ name: "POSTGRES_DB", value: "shop" }], ...settings },
+    { ...data, ...more },
+  );
+const web = (more = {}) => container("web", "localhost/shop-web", {}, more);
+const staging = { project: "staging", explicit: true };
+const elsewhere = { source: "there", directory: "copy" };
+
+async function open(t, hosts = { h1: { offer }, h2: { offer, metadata: { disk: "ssd" } } }) {
+  const world = await servicesWorld(t, hosts);
+  const send = (dryRun, specs, more) =>
+    world.call(
+      "deploy",
+      specs,
+      dryRun,
+      {},
+      { compose: true, source: "here", directory: "shop", services: specs.map(({ name }) => name), ...more },
+    );
+  const { catalog } = world.cluster();
+  return {
+    ...world,
+    specOf: (name) => catalog.goalVersion(catalog.state(name)).spec,
+    preview: (specs, more) =>
+      send(true, specs, more).then(
+        ({ changes }) => changes.map(({ name, action }) => `${action} ${name}`).join(", "),
+        ({ message }) => message,
+      ),
+    async apply(specs, more) {
+      const response = await send(false, specs, more);
+      await world.pass();
+      return response;
+    },
+  };
+}
+
+test("the default project stops another application, and accepts the same from elsewhere", async (t) => {
+  const { apply, preview, call } = await open(t);
+  await apply([db(), web()]);
+  const wiki = db({ environment: [{ name: "POSTGRES_DB", value: "wiki" }] });
+  const cases = [
+    [
+      [db({ image: "mirror.test/postgres:16" }), container("web", "localhost/copy-web")],
+      elsewhere,
+      "update db, update web",
+    ],
+    [[db(), web(), spec("worker")], elsewhere, "none db, none web, create worker"],
+    [[db({ image: "mysql" })], {}, "update db"],
+    [[db({ image: "mysql" })], elsewhere, "it runs the image postgres:15; pass -p"],
+    [[db({ command: ["other"] })], elsewhere, "it runs another command"],
+    [[db(), spec("wiki")], elsewhere, "deployed together with web"],
+    [[wiki, web()], elsewhere, "another value of POSTGRES_DB"],
+    [[wiki], { ...elsewhere, replace: true }, "update db"],
+    [[wiki], { ...elsewhere, project: "wiki" }, "create db.wiki"],
+    [[db(), web()], { project: "shop" }, "none db, none web"],
+  ];
+  for (const [specs, more, wanted] of cases) t.match(await preview(specs, more), wanted);
+  await call("remove", "db");
+  t.match(
+    await preview([db(), spec("wiki")], elsewhere),
+    "the volume of db may belong to another application",
+  );
+});
+
+test("a named file that an earlier release deployed keeps its services and volumes", async (t) => {
+  const { deploy, apply, preview, call } = await open(t);
+  await deploy(db(), web());
+  t.match(
+    await preview([db({ command: ["wiki"] })], { project: "wiki" }),
+    "may belong to another application",
+  );
+  const { changes, notes } = await apply([db(), web({ mayComplete: true, limitsOnly: true })], {
+    project: "shop",
+  });
+  t.same(
+    changes.map(({ action }) => action),
+    ["none", "none"],
+  );
+  t.match(notes, ["shop stays in the default project"]);
+  t.equal(await preview([db()], { ...elsewhere, project: "wiki" }), "create db.wiki");
+  for (const name of ["db", "web"]) await call("remove", name);
+  t.equal(await preview([db()], { ...elsewhere, project: "shop" }), "create db");
+});
+
+test("with a server of an earlier release, name: works as before and -p is refused", async (t) => {
+  const { preview } = await open(t, { h1: {}, h2: { offer } });
+  t.equal(await preview([spec("web")], { project: "shop" }), "create web");
+  t.match(await preview([spec("web")], staging), "h1 runs a release without the setting networks");
+});
+
+test("a project keeps its isolation, ports and volumes", async (t) => {
+  const { apply, preview, specOf, call, rowsOf, pass } = await open(t);
+  const open80 = web({ publish: [{ hostPort: 80, port: 80, assigned: true }] });
+  await apply([db(), open80], staging);
+  await apply([db(), open80], { project: "named" });
+  t.same(
+    [specOf("db.staging").networks, specOf("db.named").networks],
+    [[{ name: "staging_default" }], undefined],
+  );
+  t.not(specOf("web.staging").publish[0].hostPort, specOf("web.named").publish[0].hostPort);
+  t.equal(await preview([db(), open80], { project: "staging" }), "none db.staging, none web.staging");
+  t.same((await apply([db()], staging)).orphans, ["web.staging"]);
+  t.equal(
+    (await apply([db()], { ...staging, services: ["db", "web"] })).orphans,
+    undefined,
+    "an inactive profile stays",
+  );
+  const [rows] = rowsOf("db.staging");
+  const renamed = { ...db(), name: "postgres" };
+  t.match(await preview([renamed], staging), "db.staging still uses the volume data");
+  await call("remove", "db.staging");
+  await pass();
+  await apply([renamed], staging);
+  t.equal(rowsOf("postgres.staging")[0], rows);
+  t.equal(await preview([renamed], staging), "none postgres.staging");
+});
+
+test("the default project has only the application's own orphans", async (t) => {
+  const { apply } = await open(t);
+  await apply([db(), web()]);
+  await apply([spec("other")], elsewhere);
+  for (const _again of [1, 2]) t.same((await apply([db()])).orphans, ["web"]);
+});
+
+test("a volume whose data is elsewhere does not start empty unasked", async (t) => {
+  const { apply, preview } = await open(t);
+  const expects = { ...staging, expectedData: [{ service: "db", target: "/data", path: "/my data" }] };
+  t.match(
+    await preview([db()], expects),
+    "agent volume import db.staging/data '/my data', or pass --start-empty",
+  );
+  await apply([db()], { ...expects, startEmpty: true });
+  t.equal(await preview([db()], expects), "none db.staging");
+  t.match(
+    await preview([db({}, { volumes: [], files: [{ target: "/data", content: 1 }] })], staging),
+    "which the local files would hide",
+  );
+});
+
+test("files and secrets are stored once, and only by a deploy that is accepted", async (t) => {
+  const { apply, preview, store, specOf, call, pass } = await open(t);
+  const uses = { files: [{ target: "/etc/a", content: 1 }], secrets: [{ name: "key" }] };
+  const values = (file, secret = "one") => ({
+    contents: [btoa(file)],
+    secrets: [{ name: "key", value: btoa(secret) }],
+  });
+  await apply([web(uses)], values("0"));
+  const [first, written] = [specOf("web").files[0].content, await store.nextVersion()];
+  await apply([web(uses)], values("0"));
+  t.equal(await preview([web(uses)], values("0", "two")), "update web");
+  await t.rejects(
+    apply([web({ ...uses, publish: [{ hostPort: 2379, port: 1 }] })], values("1", "two")),
+    /reserved/,
+  );
+  await t.rejects(
+    apply([db({}, uses)], { ...elsewhere, ...values("1", "two") }),
+    /secret key exists with another value/,
+  );
+  t.equal(await store.nextVersion(), written);
+  for (let text = 1; text <= 10; text++) await apply([web(uses)], values(`${text}`));
+  t.equal(await store.has(".files-web", first), false, "a file goes with its last version");
+  await call("rollback", "web", 2);
+  await pass();
+  t.equal(`${await store.readInternal(".files-web", specOf("web").files[0].content)}`, "1");
+});
+
+test("members include starting and stopping replicas, and outlast the leader", async (t) => {
+  const { apply, cluster, replaceLeader, powerOff, pass, endpoints } = await open(t);
+  const units = (name) =>
+    cluster()
+      .catalog.membership(name)
+      .replicas.map(({ unit }) => unit);
+  await apply([spec("slow", "hang")], staging);
+  t.same([units("slow.staging"), endpoints("slow.staging").starting.length], [["slow.staging@1.service"], 1]);
+  for (const command of ["good unstoppable", "good"])
+    await apply([spec("web", command, { constraints: ["host=h2"] })], staging);
+  await replaceLeader();
+  t.same(units("web.staging"), ["web.staging@1.service", "web.staging@2.service"]);
+  powerOff("h2");
+  await pass(30_000);
+  t.same(units("web.staging"), []);
+});
+
+test("constraints, reservations and limits", async (t) => {
+  const { deploy, hostsOf } = await open(t);
+  const cases = {
+    a: [{ constraints: ["host!=h1"] }, "h2 h2 h2"],
+    b: [{ unit: [{ section: "X-Fleet", name: "MachineMetadata", value: "disk!=ssd" }] }, "h1 h1 h1"],
+    c: [{ replicasPerHost: 1 }, "h1 h2"],
+    d: [{ memoryBytes: 2 ** 40, limitsOnly: true, replicas: 2 }, "h1 h2"],
+    e: [{ reservedMemoryBytes: 2 ** 30 }, "h1 h2"],
+  };
+  for (const [name, [more, hosts]] of Object.entries(cases)) {
+    await deploy(spec(name, "good", { replicas: 3, ...more }));
+    t.equal(hostsOf(name), hosts, JSON.stringify(more));
+  }
+});
+
+test("100 services deploy as one", async (t) => {
+  const { apply, call } = await open(t);
+  await apply(
+    Array.from({ length: 100 }, (_, index) => spec(`s${index}`)),
+    staging,
+  );
+  t.equal((await call("list")).services.filter(({ status }) => status === "healthy").length, 100);
+});
+
+test("an archive cannot name a path outside its root", async (t) => {
+  const archive = (...entries) =>
+    [["", "directory"], ...entries].map(([path, type = "file"]) => ({
+      path,
+      type,
+      mode: 0,
+      uid: 0,
+      gid: 0,
+      data: "",
+    }));
+  t.ok(isArchive(archive(["a", "directory"], ["a/b"])));
+  for (const entries of [
+    [["../a"]],
+    [["/a"]],
+    [["a", "link"], ["a/b"]],
+    [
+      ["a", "link"],
+      ["a", "directory"],
+    ],
+  ])
+    t.notOk(isArchive(archive(...entries)), `${entries}`);
+});
