@@ -45,7 +45,7 @@ awaited() {
       echo "=== $line"; echo "=== must end with $wanted and say: $*"; echo "=== ended with $code, said: $output"
       exit 1
     fi
-    sleep 0.05
+    sleep 0.25
   done
 }
 says() { awaited 0 "$@"; }
