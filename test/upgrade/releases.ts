@@ -1,5 +1,5 @@
 /** The released executables, each built from git history with its own lock file, once per machine. */
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -20,11 +20,22 @@ put() { mkdir -p "$2"; cp "$1" "$2/agent.next"; mv "$2/agent.next" "$2/agent"; }
 if [ ! -e "$2/agent" ]; then
   source=$(mktemp -d); trap 'rm -rf "$source"' EXIT
   git -C "$0" archive "$1" | tar -x -C "$source"
-  (cd "$source" && ${removeTestTools})
+  if [ "$4" = true ] && cp -al "$0/node_modules" "$source"; then
+    touch -r "$source/node_modules/.package-lock.json" "$source/package-lock.json"
+  else
+    (cd "$source" && rm -rf node_modules && ${removeTestTools})
+  fi
   npm_config_prefer_offline=true node "$source/build/run.mjs" build
   put "$source/dist/agent" "$2"
 fi
 test -e "$3/agent" || put "$2/agent" "$3"`;
+
+/** True if this checkout locks every package of the commit to the same content, so that hard links can replace `npm ci`. */
+async function hasPackagesOf(commit: string): Promise<boolean> {
+  const ours = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
+  const theirs = JSON.parse(await must(["git", "-C", root, "show", `${commit}:package-lock.json`])).packages;
+  return Object.keys(theirs).every((path) => path in ours && ours[path].integrity === theirs[path].integrity);
+}
 
 /** `skip` is the reason to skip the tests, or false once this executable and dist/agent exist. A build that fails is an error. */
 export async function release(commit: string): Promise<{ executable: string; skip: string | false }> {
@@ -38,7 +49,19 @@ export async function release(commit: string): Promise<{ executable: string; ski
     return { executable, skip };
   }
   mkdirSync(cache, { recursive: true });
+  const canLink = await hasPackagesOf(commit);
   // Test files run in parallel, and only the first should build.
-  await must(["flock", join(cache, "lock"), "bash", "-c", buildScript, root, commit, cache, copy]);
+  await must([
+    "flock",
+    join(cache, "lock"),
+    "bash",
+    "-c",
+    buildScript,
+    root,
+    commit,
+    cache,
+    copy,
+    `${canLink}`,
+  ]);
   return { executable, skip: false };
 }
