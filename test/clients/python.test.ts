@@ -37,10 +37,13 @@ async function environment(directory: string): Promise<string> {
   const done = join(directory, "installed.txt");
   if (existsSync(done) && (await readFile(done, "utf8")) === wanted && existsSync(python)) return python;
   await rm(directory, { recursive: true, force: true });
-  await run("python3", ["-m", "venv", directory]);
+  // Installing pip costs more than the requirements. Since 22.3, the machine's pip can install into another environment.
+  const hasPip = (await run("python3", ["-m", "pip", "--help"]).catch(() => "")).includes("--python ");
+  await run("python3", ["-m", "venv", ...(hasPip ? ["--without-pip"] : []), directory]);
+  const [command, ...pip] = hasPip ? ["python3", "-m", "pip", "--python", python] : [python, "-m", "pip"];
   // Most of the installed modules are never imported.
   const flags = ["--quiet", "--disable-pip-version-check", "--no-compile"];
-  await run(python, ["-m", "pip", "install", ...flags, "-r", requirements]);
+  await run(command, [...pip, "install", ...flags, "-r", requirements]);
   await writeFile(done, wanted);
   return python;
 }
