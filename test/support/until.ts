@@ -33,7 +33,11 @@ export async function until(
   }
 }
 
-/** A probe that starts a process would otherwise keep a CPU busy, and delay the event that it waits for. */
+/**
+ * A probe that starts a process or sends a request would otherwise keep a CPU busy, and delay the event that it waits for. During a long
+ * wait, the pause grows until probes take a twentieth of the time.
+ */
 function pauseMs(waitedMs: number, probeMs: number): number {
-  return Math.max(Math.min(waitedMs / 10, 20), Math.min(2 * probeMs, 400));
+  const longestMs = Math.min(Math.max(20 * probeMs, 20), 1000);
+  return Math.max(Math.min(waitedMs / 10, longestMs), Math.min(2 * probeMs, 400));
 }
