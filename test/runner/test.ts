@@ -12,12 +12,13 @@ import { runTask } from "./task.ts";
 import { describeTimes } from "./times.ts";
 
 const usage = `
-npm test -- [GROUP | FOLDER | FILE ...] [--changed] [--base main] [--all] [--step TEXT] [--times] [--record]
+npm test -- [GROUP | FOLDER | FILE ...] [--changed] [--base main] [--all] [--long] [--step TEXT] [--times] [--record]
     Without arguments, run the type checker, the linter and all tests. A source folder or file selects the tests that
     depend on it. A selection is limited to two minutes, but a test file that is named always runs.
     --changed    Run the type checker, the linter and the tests that depend on changed files
     --base REF   Commit or branch that --changed compares the working tree with
     --all        Run the whole selection, without the time limit
+    --long       Run four times as many seeds in the simulations and the expensive property tests
     --step TEXT  In lab tests that have steps, run only the steps with TEXT in their name, and the steps that they need
     --times      List the CPU time of each group and of the slowest files
     --record     Update test/runner/durations.json with the durations of this run
@@ -37,6 +38,7 @@ await runTask(usage, async () => {
       changed: flag,
       base: { type: "string", default: "main" },
       all: flag,
+      long: flag,
       step: { type: "string" },
       times: flag,
       record: flag,
@@ -44,6 +46,7 @@ await runTask(usage, async () => {
   });
   const isFullRun = targets.length === 0 && !values.changed;
   const { files, notice } = isFullRun ? { files: testFiles, notice: "" } : select(targets, values);
+  process.env.TEST_SHORT = values.long ? "0" : "1";
   if (values.step !== undefined) process.env.TEST_STEP = values.step;
   if (process.getuid?.() !== 0)
     console.log("Not running as root: tests that require root are skipped and listed at the end.");

@@ -5,9 +5,10 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { test } from "tap";
+import { repetitions } from "../support/repetitions.ts";
 
-/** About 15 s on two fast CPUs, and a minute on slow ones. */
-const hours = process.env.ARGOSY_SIM_HOURS ?? "10";
+/** The first three hours contain every kind of fault that the first ten do. */
+const hours = process.env.ARGOSY_SIM_HOURS ?? `${repetitions(10)}`;
 
 function node(script: string, ...args: string[]): Promise<{ code: number | null; text: string }> {
   const path = fileURLToPath(new URL(script, import.meta.url));

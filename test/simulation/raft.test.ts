@@ -1,9 +1,10 @@
 /** The raft core under seeded faults. That these checks would notice a broken one is proved in test/mutation. */
 import { test } from "tap";
+import { repetitions } from "../support/repetitions.ts";
 import { run } from "./world.ts";
 
 /** Runs of the real core: 20 ms each on a fast machine, and 150 ms on a slow one. */
-const seedsToPass = 200;
+const seedsToPass = repetitions(200);
 test("safety at every step and liveness after the faults", async (t) => {
   const first = Number(process.env.ARGOSY_SEED ?? 1);
   let committed = 0;

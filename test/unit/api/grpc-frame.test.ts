@@ -7,6 +7,7 @@ import {
   type GrpcFrameError,
   grpcFrame,
 } from "../../../src/store/wire/grpc-frame.ts";
+import { repetitions } from "../../support/repetitions.ts";
 
 /** `bytes` cut at the given places. */
 function chunked(bytes: Buffer, cuts: number[]): Buffer[] {
@@ -31,7 +32,7 @@ test("messages come out as they went in, however the stream is cut", async (t) =
       t.strictSame(same(received), same(sent));
       return deframer.atBoundary;
     }),
-    { numRuns: 300 },
+    { numRuns: repetitions(300) },
   );
 });
 

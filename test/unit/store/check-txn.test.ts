@@ -6,6 +6,7 @@ import { checkTxnKeys } from "../../../src/store/check-txn.ts";
 import { contains, type Interval, intervalOf, isEmpty } from "../../../src/store/interval.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import type { Init } from "../../../src/store/wire/protobuf.ts";
+import { repetitions } from "../../support/repetitions.ts";
 
 type Operation = Init<wire.RequestOp>;
 const put = (key: string): Operation => ({ request_put: { key: Buffer.from(key) } });
@@ -108,7 +109,7 @@ test("law: the rule says what its definition says", async () => {
       const request = txnOf(success, failure);
       return isRefused(request) === isRefusedByDefinition(request);
     }),
-    { numRuns: 2000 },
+    { numRuns: repetitions(2000) },
   );
 });
 

@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import { test } from "tap";
 import * as wire from "../../../src/store/wire/messages.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { modelStep, requestOf, StoreModel, stepModel } from "../../support/store-model.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 
@@ -31,7 +32,7 @@ test("members agree at every revision, whatever they have reclaimed", async () =
         if (hash(eager.restarted(), revision) !== one) throw new Error("a restart changes it");
       }
     }),
-    { numRuns: 150 },
+    { numRuns: repetitions(150) },
   );
 });
 
@@ -55,7 +56,7 @@ test("members agree amid a compaction, and after a restart or a snapshot amid on
         }
       }
     }),
-    { numRuns: 200 },
+    { numRuns: repetitions(200) },
   );
 });
 

@@ -4,6 +4,7 @@ import { test } from "tap";
 import type { Interval } from "../../../src/store/interval.ts";
 import { KeyIndex } from "../../../src/store/mvcc/key-index.ts";
 import { LoadedChanges } from "../../../src/store/mvcc/loaded-changes.ts";
+import { repetitions } from "../../support/repetitions.ts";
 
 /** What is known of a key: main revisions of its changes; negative is a tombstone. */
 type Model = Map<string, number[]>;
@@ -55,7 +56,7 @@ test("counts, walks and parts of both agree with a list", async () => {
         if (again.bytes !== index.bytes) throw new Error("the account differs after a restart");
       },
     ),
-    { numRuns: 150 },
+    { numRuns: repetitions(150) },
   );
 });
 
@@ -189,6 +190,6 @@ test("keys deleted together are each deleted", async () => {
         }
       },
     ),
-    { numRuns: 100 },
+    { numRuns: repetitions(100) },
   );
 });

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { test } from "tap";
 import { hashStore } from "../../../src/store/hash.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { modelStep, requestOf, StoreModel, stepModel } from "../../support/store-model.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 
@@ -56,7 +57,7 @@ test("every readable revision equals the model's", async () => {
       again.pumpAll();
       if (hashStore(again.store) !== unfinished) throw new Error("hash differs after the resumed compaction");
     }),
-    { numRuns: 300 },
+    { numRuns: repetitions(300) },
   );
 });
 

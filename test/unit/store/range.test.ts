@@ -5,6 +5,7 @@ import { finish } from "../../../src/base/steps.ts";
 import { KvError, type KvErrorCode } from "../../../src/store/errors.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import type { Init } from "../../../src/store/wire/protobuf.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 
 const tiny = { recentBytesMax: 600, recentRevisionsMax: 3 };
@@ -65,7 +66,7 @@ test("encoded, in steps and in pieces: the same answer", async (t) => {
       const streamed = stream(world, asked);
       if (streamed !== null && text(streamed) !== whole) throw new Error("the pieces differ");
     }),
-    { numRuns: 300 },
+    { numRuns: repetitions(300) },
   );
   t.pass();
 });

@@ -7,6 +7,7 @@ import fc from "fast-check";
 import { test } from "tap";
 import { hashStore } from "../../../src/store/hash.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 
 const names = ["a", "b", "c"];
@@ -107,7 +108,7 @@ test("changes of one key in one revision are all history, compacted or not", asy
         if (got !== expected) throw new Error(`watched ${got}, expected ${expected}`);
       }
     }),
-    { numRuns: 400 },
+    { numRuns: repetitions(400) },
   );
 });
 

@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { type Test, test } from "tap";
 import type { WatchStream } from "../../../src/store/kv.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import {
   type ModelChange,
   type ModelStep,
@@ -251,7 +252,7 @@ test("ordered, unique, without gaps, whole", async (t) => {
         }
       }
     }),
-    { numRuns: 500 },
+    { numRuns: repetitions(500) },
   );
   t.comment(
     `heard ${events} events, ${progress} progress answers, ${canceled} watchers overtaken by compaction`,

@@ -9,6 +9,7 @@ import { finish } from "../../../src/base/steps.ts";
 import type { CommandKind, CommandRequests } from "../../../src/store/command.ts";
 import { hashStore } from "../../../src/store/hash.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 
 const options = { keysPerStep: 1, recentBytesMax: 900, recentRevisionsMax: 4 };
@@ -174,7 +175,7 @@ test("law: nobody sees an entry before its last step, or a part of it", async ()
         }
       },
     ),
-    { numRuns: 120 },
+    { numRuns: repetitions(120) },
   );
 });
 
