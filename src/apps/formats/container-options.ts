@@ -71,7 +71,9 @@ export const readDevice: KeyReader = (text, spec) => {
     reject(
       "an optional device is not supported; remove the dash, and constrain the service to hosts that have it",
     );
-  spec.addOnce("container.devices", text);
+  const targetOf = (device: string): string =>
+    device.split(":").findLast((part) => part.startsWith("/")) ?? device;
+  spec.replace("container.devices", text, (each) => targetOf(each) === targetOf(text));
 };
 
 export const readPidsLimit: KeyReader = (text, spec) => {
@@ -119,7 +121,19 @@ const pair =
     spec.replace(field, entry, (each) => each.startsWith(prefix));
   };
 
-export const readLabel: KeyReader = pair("container.labels");
+/** Quadlet's AutoUpdate= is short for a label. */
+export const readLabel: KeyReader = (text, spec) => {
+  if (spec.draft.format === "quadlet" && /^io\.containers\.autoupdate=(registry|image|local)$/.test(text))
+    spec.set("container.autoUpdate", "registry");
+  else pair("container.labels")(text, spec);
+};
+
+/** The value is the sum of memory and swap, so the memory limit must be read first. */
+export const readSwapLimit: KeyReader = (text, spec) => {
+  const swap = text === "-1" ? Number.POSITIVE_INFINITY : bytes(text) - Number(spec.draft.get("memoryBytes"));
+  if (swap > 0)
+    spec.add("unit", { section: "Service", name: "MemorySwapMax", value: `${swap}`.toLowerCase() });
+};
 
 export const readReservedMemory: KeyReader = (text, spec) => {
   if (bytes(text) > 0) spec.set("reservedMemoryBytes", bytes(text));
@@ -136,9 +150,10 @@ const readPlatform: KeyReader = (text, spec) => {
   spec.addOnce("constraints", `arch=${architecture}`);
 };
 
-function extraHost(text: string): string {
-  return (text.includes("=") ? text : text.replace(":", "=")).replace(/[[\]\s]/g, "");
-}
+export const readExtraHost: KeyReader = (text, spec) => {
+  const [names = "", address = ""] = text.replace(/[[\]\s]/g, "").split(/[:=](.*)/);
+  for (const name of names.split(";")) spec.addOnce("container.extraHosts", `${name}=${address}`);
+};
 
 export const containerOptions: readonly ContainerOption[] = [
   {
@@ -191,13 +206,7 @@ export const containerOptions: readonly ContainerOption[] = [
     flag: "stop-signal",
     read: sets("container.stopSignal", (text) => text.toUpperCase()),
   },
-  {
-    quadlet: "AddHost",
-    compose: "extra_hosts",
-    flag: "add-host",
-    read: adds("container.extraHosts", extraHost),
-    isList: true,
-  },
+  { quadlet: "AddHost", flag: "add-host", read: readExtraHost, isList: true },
   { quadlet: "UserNS", compose: "userns_mode", flag: "userns", read: readUserNamespace },
   { quadlet: "UIDMap", flag: "uidmap", read: idMap("container.uidMaps"), isList: true },
   { quadlet: "GIDMap", flag: "gidmap", read: idMap("container.gidMaps"), isList: true },

@@ -3,16 +3,17 @@ import { interpolate, type Variables } from "./interpolate.ts";
 import { fileError, Problems } from "./problems.ts";
 import { readTextFile } from "./text-files.ts";
 
-/** podman's --env-file: everything after the equals sign is the value, quotes included. */
-export function readPodmanEnvFile(file: string): Map<string, string> | null {
+/** podman's --env-file: everything after the equals sign is the value, quotes included. A name alone takes its value from `outer`. */
+export function readPodmanEnvFile(file: string, outer: Variables): Map<string, string> | null {
   const text = readTextFile(file);
   if (text === null) return null;
   const found = new Map<string, string>();
   for (const [index, line] of text.split("\n").entries()) {
     if (/^\s*(#|$)/.test(line)) continue;
-    const [, name, value = ""] = /^\s*([\w.-]+)=(.*)$/.exec(line) ?? [];
+    const [, name, written] = /^\s*([\w.-]+)(?:=(.*))?$/.exec(line) ?? [];
     if (name === undefined) throw fileError({ file, line: index + 1 }, "expected NAME=VALUE");
-    found.set(name, value);
+    const value = written ?? outer(name);
+    if (value !== undefined) found.set(name, value);
   }
   return found;
 }

@@ -57,6 +57,8 @@ function contentOf(path: string, shown: string, uses: readonly Use[]): ArchiveEn
     .filter(({ volume }) => !volume.readOnly)
     .map(({ volume }) => volume.target.replace(/\/+$/, ""));
   const found = reading(shown, () => statSync(path, { throwIfNoEntry: false }));
+  if (!found && lstatSync(path, { throwIfNoEntry: false }))
+    reject(`${shown} is a link to a missing path; restore its target, or remove the link`);
   if (!found && !configFile.test(path) && !dataFile.test(path)) return "empty";
   if (!found?.isDirectory()) {
     if (written.length > 0 && dataFile.test(path))
@@ -93,6 +95,10 @@ function contentOf(path: string, shown: string, uses: readonly Use[]): ArchiveEn
 
 function storeFiles(entries: ArchiveEntry[], shown: string, uses: readonly Use[]): void {
   for (const { draft, origin, volume } of uses) {
+    if (volume.options?.includes("noexec"))
+      reject(
+        `${shown} is stored with the version, and cannot be mounted with noexec; remove the option, or use an absolute host path`,
+      );
     if (!volume.readOnly)
       draft.problems.note(
         `${shown} is stored with the version and mounted read-only; if the program writes there, use a named volume`,

@@ -82,17 +82,21 @@ function addNamedVolume(
   directory: string,
 ): void {
   const { target, readOnly } = volume;
+  const restrictions = ["ro", "noexec", "nosuid", "nodev"].filter((flag) =>
+    [readOnly && "ro", ...(volume.options ?? []), ...options.split(",")].includes(flag),
+  );
+  const allOptions = [...new Set([...options.split(","), ...restrictions])].filter(Boolean);
   if (isExternal) {
     spec.add("volumes", { ...volume, source: volumeName(name), owner: "external.default" });
     spec.draft.expectedData.push({ target, path: "DIRECTORY" });
   } else if (!type && !device && !options) spec.add("volumes", { ...volume, source: volumeName(name) });
-  else if (type === "tmpfs") readTmpfs(`${target}:${options}`, spec);
-  else if (device && /(^|,)r?bind(,|$)/.test(options))
+  else if (type === "tmpfs") readTmpfs(`${target}:${allOptions}`, spec);
+  else if (device && isBind({ type, options }))
     addMount(
       {
         source: device.replace(/^(?![/.])/, "./"),
         target,
-        flags: readOnly || /\bro\b/.test(options) ? ["ro"] : [],
+        flags: restrictions,
       },
       spec,
       directory,
@@ -104,7 +108,7 @@ function addNamedVolume(
     spec.add("container.remoteVolumes", {
       type,
       device: device.startsWith(":") ? server + device : device,
-      options,
+      options: allOptions.filter((option) => !(readOnly && option === "ro")).join(),
       target,
       readOnly,
     });
@@ -112,6 +116,10 @@ function addNamedVolume(
     reject(
       `the options of the volume ${name} are not supported; use the type nfs, cifs or tmpfs, or mount the device on the host and use its path`,
     );
+}
+
+export function isBind({ type, options }: Pick<VolumeDefinition, "type" | "options">): boolean {
+  return /(^|,)r?bind(,|$)/.test(`${type},${options}`);
 }
 
 /** A valid name is kept, and any other text gets one of its own. */

@@ -29,7 +29,7 @@ export function relate(drafts: readonly Draft[]): void {
   }
 }
 
-function isSingle(draft: Draft): boolean {
+export function isSingle(draft: Draft): boolean {
   return Number(draft.get("replicas") ?? 1) <= 1;
 }
 

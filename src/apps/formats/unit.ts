@@ -9,7 +9,7 @@ import { Draft, type SpecWriter, serviceNameOf } from "./draft.ts";
 import { entryOf, fileError, type Problems, reject, suggestion } from "./problems.ts";
 import { containerKeys, podKeys, readContainerSection, readPodSection } from "./quadlet/container.ts";
 import { type FileOption, type Neighbour, neighboursOf, withDropIns, withPods } from "./quadlet/files.ts";
-import { startPod } from "./relations.ts";
+import { isSingle, startPod } from "./relations.ts";
 import { systemdDirectives } from "./systemd-directives.ts";
 import { pathFrom, readTextFile } from "./text-files.ts";
 import { expected } from "./values.ts";
@@ -25,7 +25,7 @@ const keysBySection: Readonly<Record<string, readonly string[]>> = {
 const quoted = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 
 const dependency = /^(After|Requires|Wants)$/;
-const binding = /^(Requires|Requisite|BindsTo|PartOf)$/;
+const binding = /^(Requires|Requisite|BindsTo)$/;
 
 /** The unit that systemd would have for the file, without `.service`. */
 function unitOf(file: string): string {
@@ -38,7 +38,11 @@ export function readUnitFiles(given: readonly string[], problems: Problems): Dra
     directories.get(directory) ?? directories.set(directory, neighboursOf(directory)).get(directory)!;
   const files = withPods(given, neighbours);
   const orders: Order[] = [];
-  const drafts = files.map((file) => readUnitFile(file, files, orders, problems));
+  const drafts: Draft[] = [];
+  for (const file of files)
+    problems.attempt({ file, line: null, key: "file" }, () =>
+      drafts.push(readUnitFile(file, files, orders, problems)),
+    );
   for (const draft of drafts.filter(({ format }) => format === "quadlet"))
     relateToNeighbours(draft, neighbours(dirname(draft.position.file)), files);
   const waitsFor = (name: string, other: string, seen = new Set<string>()): boolean =>
@@ -71,7 +75,8 @@ function relateToNeighbours(draft: Draft, neighbours: readonly Neighbour[], file
   const volumesOf = (each: Neighbour | undefined): string[] =>
     each?.values("Volume").flatMap((text) => /^(\w[^:]*):(?!.*from=)/.exec(text)?.[1] ?? []) ?? [];
   for (const other of neighbours.filter(({ file }) => !files.some((each) => join(each) === file))) {
-    if (other.values("Network").some((name) => own?.references.includes(name))) startPod(draft);
+    if (isSingle(draft) && other.values("Network").some((name) => own?.references.includes(name)))
+      startPod(draft);
     const volume = volumesOf(other).find((name) => volumesOf(own).includes(name));
     if (volume)
       draft.problems.note(
@@ -124,6 +129,8 @@ function readOption(option: FileOption, spec: SpecWriter, files: readonly string
       );
       if (sibling && dependency.test(name))
         orders.push({ spec, other: serviceNameOf(unitOf(sibling)), isAfter: name === "After" });
+      else if (sibling)
+        spec.warn(`this service does not wait for ${unit}, or stop with it; After= orders the rollouts`);
       const source = unit
         .replace(/-(pod|network|volume|image)\.service$/, ".$1")
         .replace(/\.service$/, ".container");

@@ -32,6 +32,7 @@ export function readComposeFiles(
   const names = apart.flatMap(({ tree }) => serviceNamesOf(tree));
   const models =
     options.merges || new Set(names).size < names.length ? [loadCompose(files, options, problems)] : apart;
+  problems.throwIfAny();
   return models.map((model) => readModel(model, options, problems));
 }
 
@@ -41,7 +42,6 @@ function readModel(
   problems: Problems,
 ): ComposeServices {
   const root = new ComposeValue(tree, problems);
-  problems.throwIfAny();
   if (!root.entries().has("services"))
     throw fileError(root.origin, "a Compose file needs the top-level key services");
   // The specification defines `version` as informative.

@@ -82,6 +82,7 @@ function readDelay(text: string, spec: SpecWriter): void {
 
 function readMode(text: string, spec: SpecWriter): void {
   const mode = choice("replicated", "global", "replicated-job")(text);
+  if (mode === "global" && spec.draft.get("replicas") === 1) spec.draft.unset("replicas");
   if (mode === "global") spec.set("replicas", "all");
   if (mode === "replicated-job") spec.set("mode", "job");
 }

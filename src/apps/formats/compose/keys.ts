@@ -4,9 +4,7 @@ const paths = (prefix: string, keys: string): string[] => keys.split(/\s+/).map(
 const service = (keys: string): string[] => paths("services.*.", keys);
 
 export const keysWithoutEffect: readonly string[] = [
-  ...service(
-    "attach develop logging isolation cpu_count cpu_percent mem_swappiness pull_refresh_after domainname",
-  ),
+  ...service("attach develop logging isolation cpu_count cpu_percent mem_swappiness pull_refresh_after"),
   ...service(
     "healthcheck.start_interval depends_on.*.restart ports.name ports.app_protocol volumes.consistency volumes.volume.labels",
   ),
@@ -20,7 +18,8 @@ export const keysWithoutEffect: readonly string[] = [
 const refusals: readonly (readonly [keys: readonly string[], advice: string])[] = [
   [["models", ...service("models provider")], "it needs a plugin of Docker; run the program as a service"],
   [service("use_api_socket"), "there is no Docker API; use Argosy's HTTP API"],
-  [service("credential_spec"), "it is for Windows containers"],
+  [service("credential_spec"), "it is for Windows containers; remove it"],
+  [service("domainname"), "podman cannot set it; write the full name in hostname"],
   [
     service("pre_start post_start pre_stop"),
     "hooks are not run; use the entrypoint, or a service that others depend on",
@@ -48,7 +47,7 @@ const refusals: readonly (readonly [keys: readonly string[], advice: string])[] 
       "services.*.build.",
       "dockerfile_inline entitlements ssh no_cache_filter additional_contexts shm_size extra_hosts privileged secrets ulimits",
     ),
-    "build the image yourself, and run agent image push",
+    "the deploy does not pass it to the builder; build the image yourself, and run agent image push",
   ],
   [
     ["secrets.*.driver", "secrets.*.driver_opts", "secrets.*.template_driver", "configs.*.template_driver"],

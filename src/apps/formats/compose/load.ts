@@ -147,6 +147,7 @@ class Loader {
   }
 
   #extend(service: ComposeValue, services: ComposeValue, chain: readonly string[]): YamlNode {
+    if (service.node.tag === "!reset") return service.node;
     const reference = service.entries().get("extends");
     if (!reference) return service.node;
     const id = `${resolve(service.origin.file)} ${service.origin.key}`;

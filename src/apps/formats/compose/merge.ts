@@ -15,7 +15,7 @@ export function merged(base: YamlNode | undefined, over: YamlNode, path: string)
     base.value === null ||
     over.tag === "!override" ||
     replaced.test(key) ||
-    key.startsWith("environment/");
+    /^(environment|labels|annotations|deploy\/labels|build\/(args|labels))\//.test(key);
   if (!isReplaced && over.value === null) return base;
   const [old, next] = isReplaced ? [null, over.value] : [longForm(base, key), longForm(over, key)];
   if (Array.isArray(old) && Array.isArray(next))
@@ -33,12 +33,23 @@ export function merged(base: YamlNode | undefined, over: YamlNode, path: string)
   return { ...over, value: entries };
 }
 
+/** `extra_hosts` as a list of NAME=ADDRESS. In a mapping, a name can have several addresses. */
+export function hostList(node: YamlNode): YamlNode {
+  if (!(node.value instanceof Map)) return node;
+  const value = [...node.value].flatMap(([name, entry]) =>
+    (Array.isArray(entry.value) ? entry.value : [entry]).map((item) => ({
+      ...item,
+      value: `${name}=${item.value}`,
+    })),
+  );
+  return { ...node, value };
+}
+
 function longForm(node: YamlNode, key: string): YamlNode["value"] {
   const { value } = node;
   if (typeof value === "string")
     return key === "build" ? new Map([["context", node]]) : oneOrMore.test(key) ? [node] : value;
-  if (value instanceof Map && key === "extra_hosts")
-    return [...value].map(([name, item]) => ({ ...item, value: `${name}=${item.value}` }));
+  if (key === "extra_hosts") return hostList(node).value;
   if (!Array.isArray(value) || !listOrMapping.test(key)) return value;
   return new Map(
     value.map((item: YamlNode) => {

@@ -1,8 +1,9 @@
 /** The networks and ports of a Compose service. */
+import { readAlias } from "../container-options.ts";
 import type { Draft, SpecWriter } from "../draft.ts";
 import { readPorts } from "../ports.ts";
 import { reject } from "../problems.ts";
-import { boolean, choice, type KeyReader } from "../values.ts";
+import { boolean, choice } from "../values.ts";
 import type { Project } from "./service.ts";
 import type { ComposeValue } from "./value.ts";
 
@@ -84,16 +85,16 @@ function isHarmlessOption(
 }
 
 /** `none` is a network that has no other service and no way out. */
-export const readNetworkMode: KeyReader = (text, spec) => {
+export function readNetworkMode(text: string, spec: SpecWriter, aliases: readonly string[] = []): void {
   const other = /^(?:service|container):(.+)$/.exec(text)?.[1];
   if (other) spec.draft.networkOf = { name: other, origin: spec.origin };
   else if (text === "host") spec.set("network", text);
   else if (text === "none") spec.add("networks", { name: `none-${spec.draft.name}`, internal: true });
-  else if (!/^(bridge|default|private|podman|pasta|slirp4netns)(:|$)/.test(text)) {
-    spec.addOnce("networks", { name: text });
+  else if (!/^(bridge|default|private|podman|pasta|slirp4netns)$/.test(text)) {
+    spec.addOnce("networks", { name: text, aliases });
     spec.draft.shareNetwork(text);
-  }
-};
+  } else for (const alias of aliases) readAlias(alias, spec);
+}
 
 export function readPort(item: ComposeValue, spec: SpecWriter): void {
   if (item.kind !== "mapping") {

@@ -1,13 +1,19 @@
 /** One service of a Compose file. */
 import { qualifiedImage } from "../../spec/spec.ts";
-import { containerOptions, readDevice, readLabel, readUlimit } from "../container-options.ts";
+import {
+  containerOptions,
+  readDevice,
+  readExtraHost,
+  readLabel,
+  readSwapLimit,
+  readUlimit,
+} from "../container-options.ts";
 import { deployKeys } from "../deploy-keys.ts";
 import type { Draft, SpecWriter } from "../draft.ts";
 import { readComposeEnvFile, readPodmanEnvFile } from "../env-files.ts";
 import { reject } from "../problems.ts";
 import {
   boolean,
-  bytes,
   choice,
   cpuLimit,
   duration,
@@ -20,9 +26,10 @@ import {
 } from "../values.ts";
 import { readBuild, readPullPolicy } from "./build.ts";
 import { listReader, readDeploy, readRestart, scalarReader } from "./deploy.ts";
+import { hostList } from "./merge.ts";
 import { readNetworkMode, readNetworks, readPort } from "./networks.ts";
 import { readConfigs, readSecrets, readVolumes } from "./storage.ts";
-import type { ComposeValue, ValueReader } from "./value.ts";
+import { ComposeValue, type ValueReader } from "./value.ts";
 
 type Kind = "volumes" | "networks" | "secrets" | "configs";
 
@@ -73,6 +80,8 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
         compose ? [[compose, isList ? list(read) : scalar(read)]] : [],
       ),
     ),
+    extra_hosts: (hosts) =>
+      list(readExtraHost)(new ComposeValue(hostList(hosts.node), hosts.problems, hosts.origin.key)),
     devices: items((item, spec) => readDevice(deviceOf(item), spec)),
     ulimits: (limits) => {
       for (const [name, limit] of limits.entries())
@@ -132,12 +141,6 @@ function makeJob(spec: SpecWriter): void {
   for (const field of ["health", "publish"] as const) spec.draft.unset(field);
 }
 
-const readSwapLimit: KeyReader = (text, spec) => {
-  const swap = text === "-1" ? Number.POSITIVE_INFINITY : bytes(text) - Number(spec.draft.get("memoryBytes"));
-  if (swap > 0)
-    spec.add("unit", { section: "Service", name: "MemorySwapMax", value: `${swap}`.toLowerCase() });
-};
-
 function deviceOf(item: ComposeValue): string {
   const { source, target, permissions } = item.shortFor("source", "target", "permissions");
   return [source ?? reject("source is missing"), target, permissions]
@@ -186,7 +189,7 @@ function readEnvFiles(
       const file = path?.path() ?? reject("path is missing");
       const variables =
         format && choice("raw")(format.text())
-          ? readPodmanEnvFile(file)
+          ? readPodmanEnvFile(file, item.variables)
           : readComposeEnvFile(
               file,
               (name) => item.variables(name) ?? own.get(name)?.value,

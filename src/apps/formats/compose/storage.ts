@@ -33,10 +33,14 @@ export function readVolumes(volumes: ComposeValue, draft: Draft, project: Projec
     const mount = item.kind === "mapping" ? longMount(item) : { ...parseMount(item.text()), create: true };
     if (typeof mount === "string") return [mount.split(":")[0]!, () => readTmpfs(mount, spec)];
     const source = item.withHome(mount.source);
+    // Docker starts a relative target at the root. In `/cache:ro`, the author meant an option.
+    const target = mount.target.replace(/^(?!r[ow]$)(?=\w)/, "/");
     return [
-      mount.target,
+      target,
       () =>
-        addMount({ ...mount, source }, spec, item.node.source.directory, (key) => definitionOf(key, project)),
+        addMount({ ...mount, source, target }, spec, item.node.source.directory, (key) =>
+          definitionOf(key, project),
+        ),
     ];
   });
 }

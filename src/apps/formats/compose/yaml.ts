@@ -45,7 +45,7 @@ export function parseYaml(source: Source, text: string): YamlNode {
   const [first, second] = documents.filter(({ contents }) => contents && !isNull(contents));
   if (second) fail(lineAt(second.range[0]), "a Compose file must be one YAML document; remove the ---");
 
-  const anchors = new Map<string, { readonly value: YamlNode["value"]; readonly size: number }>();
+  const anchors = new Map<string, Pick<YamlNode, "value" | "isPlain"> & { readonly size: number }>();
   let count = 0;
 
   const convert = (node: ParsedNode | null, line: number, depth: number): YamlNode => {
@@ -54,14 +54,11 @@ export function parseYaml(source: Source, text: string): YamlNode {
     const value = contentOf(node, line, depth + 1);
     if (count > nodesMax)
       fail(line, `the file has more than ${nodesMax} values once its aliases are expanded`);
-    if (node?.anchor) anchors.set(node.anchor, { value, size: count - before });
-    return {
-      source,
-      line,
-      value,
-      tag: node?.tag,
-      isPlain: isScalar(node) && node.type === "PLAIN" && !node.tag,
-    };
+    const isPlain = isAlias(node)
+      ? anchors.get(node.source)?.isPlain === true
+      : isScalar(node) && node.type === "PLAIN" && !node.tag;
+    if (node?.anchor) anchors.set(node.anchor, { value, isPlain, size: count - before });
+    return { source, line, value, tag: node?.tag, isPlain };
   };
 
   const contentOf = (node: ParsedNode | null, line: number, depth: number): YamlNode["value"] => {

@@ -1,6 +1,12 @@
 /** The [Container] and [Pod] sections of Quadlet files (podman-systemd.unit(5)). */
 import { basename } from "node:path";
-import { containerOptions, readAlias, readSecurityOption } from "../container-options.ts";
+import {
+  containerOptions,
+  readAlias,
+  readDevice,
+  readSecurityOption,
+  readSwapLimit,
+} from "../container-options.ts";
 import { deployKeys } from "../deploy-keys.ts";
 import { type Draft, type SpecWriter, serviceNameOf } from "../draft.ts";
 import { readPodmanEnvFile } from "../env-files.ts";
@@ -19,7 +25,7 @@ import {
   verbatim,
   words,
 } from "../values.ts";
-import { expanded } from "./expand.ts";
+import { expanded, unitVariable } from "./expand.ts";
 import { effective, type FileOption, readSection, unquoted } from "./files.ts";
 import { keysWithoutEffect, refusedKeys } from "./keys.ts";
 import { readImage, readMount, readNetwork, readSecret, readVolume } from "./resources.ts";
@@ -43,6 +49,7 @@ const fixedAddress: KeyReader = (address, { draft, origin }) =>
 const readVariable: KeyReader = (word, spec) => {
   const equals = word.indexOf("=");
   if (equals > 0) spec.setVariable(word.slice(0, equals), word.slice(equals + 1));
+  else if (unitVariable(word, spec) !== undefined) spec.setVariable(word, expanded(`\${${word}}`, spec));
   else if (equals === 0) expected("NAME=VALUE", word);
   else
     spec.warn(
@@ -51,7 +58,9 @@ const readVariable: KeyReader = (word, spec) => {
 };
 
 const readEnvironmentFile: KeyReader = (path, spec) => {
-  const variables = readPodmanEnvFile(pathFrom(spec.draft.position.file, path));
+  const variables = readPodmanEnvFile(pathFrom(spec.draft.position.file, path), (name) =>
+    unitVariable(name, spec),
+  );
   for (const [name, value] of variables ?? reject(`${path} does not exist; it is read by agent deploy`))
     spec.setVariable(name, value);
 };
@@ -111,9 +120,12 @@ const readers: Readonly<Record<string, KeyReader>> = {
   HealthStartPeriod: deployKeys.HealthStartPeriod!,
   // With `healthy`, a replica is ready once its check passes, which is always the case here.
   Notify: (text, spec) => {
-    if (text !== "healthy" && boolean(text)) spec.set("health.probe", { type: "notify" });
+    if (text === "healthy" || !boolean(text)) return;
+    if (spec.draft.originOf("health.probe")?.key === "HealthCmd=")
+      spec.warn("HealthCmd= decides when a replica is ready");
+    else spec.set("health.probe", { type: "notify" });
   },
-  PodmanArgs: readPodmanArguments,
+  PodmanArgs: podmanArguments(() => true),
 };
 
 /** Quotes belong to the words of these. */
@@ -138,7 +150,16 @@ export const appliedKeys: readonly string[] = Object.keys(readers);
 export const containerKeys: readonly string[] = [...appliedKeys, ...keysWithoutEffect, ...refusedKeys.keys()];
 
 /** The keys of [Pod] that set up its network, and those that its containers inherit. */
-const podNetworkKeys = ["PodName", "Network", "NetworkAlias", "PublishPort", "IP", "IP6"];
+const podReaders: Readonly<Record<string, KeyReader>> = {
+  PodName: readAlias,
+  Network: readNetwork,
+  NetworkAlias: eachWord(readAlias),
+  PublishPort: readPorts,
+  IP: fixedAddress,
+  IP6: fixedAddress,
+  PodmanArgs: podmanArguments((flag) => podNetworkFlags.test(flag)),
+};
+const podNetworkFlags = /^(name|network|network-alias|publish|ip)$/;
 const inheritedKeys = [
   "AddHost",
   "DNS",
@@ -154,7 +175,7 @@ const inheritedKeys = [
   "PodmanArgs",
 ];
 export const podKeys: readonly string[] = [
-  ...podNetworkKeys,
+  ...Object.keys(podReaders),
   ...inheritedKeys,
   "ServiceName",
   "ExitPolicy",
@@ -171,13 +192,21 @@ export function readContainerSection(written: readonly FileOption[], draft: Draf
   if (!options.some(({ name }) => name === "Image"))
     draft.problems.add(draft.position, "Image= is missing from [Container]");
   // Environment= overrides EnvironmentFile=, whichever comes first.
-  const rank = ({ name }: FileOption): number => ({ EnvironmentFile: 0, Group: 2, PodmanArgs: 3 })[name] ?? 1;
+  const rank = ({ name }: FileOption): number =>
+    ({ EnvironmentFile: 0, Group: 2, Notify: 2, PodmanArgs: 3 })[name] ?? 1;
   for (const option of options.toSorted((a, b) => rank(a) - rank(b)))
-    readOption(option, readers[option.name], draft);
+    readOption(
+      option,
+      option.section === "Pod" && option.name === "PodmanArgs"
+        ? podmanArguments((flag) => !podNetworkFlags.test(flag))
+        : readers[option.name],
+      draft,
+    );
   if (pod && draft.networkOf && (draft.get("networks") ?? draft.get("network"))) {
     draft
       .at(draft.networkOf.origin)
       .warn("as in podman, a container with Network= does not share its pod's network");
+    draft.at(draft.networkOf.origin).addOnce("dependsOn", draft.networkOf.name);
     draft.networkOf = undefined;
   }
   // Quadlet's name for the container.
@@ -188,13 +217,9 @@ export function readContainerSection(written: readonly FileOption[], draft: Draf
 /** The service of a pod holds its names and ports, as podman's infra container does. */
 export function readPodSection(written: readonly FileOption[], draft: Draft): void {
   for (const option of effective(written, (key) => listKeys.includes(key)).filter(
-    ({ name }) => !inheritedKeys.includes(name),
+    ({ name }) => name in podReaders || !inheritedKeys.includes(name),
   ))
-    readOption(
-      option,
-      podNetworkKeys.includes(option.name) ? (readers[option.name] ?? readAlias) : undefined,
-      draft,
-    );
+    readOption(option, podReaders[option.name], draft);
   const spec = draft.at({ ...draft.position, key: "[Pod]" });
   spec.add("unit", { section: "Service", name: "ExecStart", value: "/bin/sleep infinity" });
   if (draft.get("rollout.healthyForMs") === undefined) spec.set("rollout.healthyForMs", 0);
@@ -230,8 +255,9 @@ const shortFlags: Readonly<Record<string, string>> = {
   i: "interactive",
   net: "network",
 };
-const switches = /^(privileged|init|read-only|tty|interactive|rm|replace)$/;
-const flagsWithoutEffect = /^(log-level|log-driver|log-opt|expose|rm|replace|health-on-failure|infra-name)$/;
+const switches = /^(privileged|init|read-only|tty|interactive|no-healthcheck|rm|replace)$/;
+const flagsWithoutEffect =
+  /^(log-level|log-driver|log-opt|expose|rm|replace|health-on-failure|infra-name|cgroups|exit-policy)$/;
 
 const flagReaders: Readonly<Record<string, KeyReader | undefined>> = {
   ...Object.fromEntries(
@@ -257,9 +283,12 @@ const flagReaders: Readonly<Record<string, KeyReader | undefined>> = {
     pull: readers.Pull,
     memory: memoryLimit,
     cpus: cpuLimit,
+    "memory-swap": readSwapLimit,
+    gpus: (text, spec) => readDevice(`nvidia.com/gpu=${text}`, spec),
     ip: fixedAddress,
   },
   ...{
+    "no-healthcheck": sets("imageHealth.disabled", boolean),
     "health-cmd": readers.HealthCmd,
     "health-interval": readers.HealthInterval,
     "health-timeout": readers.HealthTimeout,
@@ -268,19 +297,35 @@ const flagReaders: Readonly<Record<string, KeyReader | undefined>> = {
   },
 };
 
-function readPodmanArguments(text: string, spec: SpecWriter): void {
+/** Quadlet puts these flags last, so they override the keys. */
+function podmanArguments(applies: (flag: string) => boolean): KeyReader {
+  return (text, spec) => {
+    const set: SpecWriter["set"] = (field, value) => {
+      spec.draft.unset(field);
+      spec.set(field, value);
+    };
+    const flags = parseFlags(text).filter(([flag]) => applies(flag));
+    for (const [flag, value] of flags.sort(([a], [b]) => Number(b === "memory") - Number(a === "memory"))) {
+      const read = flagReaders[flag];
+      if (read) read(value, { ...spec, set });
+      else spec.draft.problems.ignore(`--${flag}`);
+    }
+  };
+}
+
+function parseFlags(text: string): [flag: string, value: string][] {
+  const flags: [string, string][] = [];
   const rest = words(text).flatMap((word) => (/^-(it|ti)$/.test(word) ? ["-i", "-t"] : word));
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const [, written = expected("a flag", word), inline] = /^--?([\w-]+)(?:=(.*))?$/s.exec(word) ?? [];
     const flag = entryOf(shortFlags, written) ?? written;
-    const read = entryOf(flagReaders, flag);
-    if (!read && !flagsWithoutEffect.test(flag))
+    if (!entryOf(flagReaders, flag) && !flagsWithoutEffect.test(flag))
       reject(`the flag --${flag} is not supported; only those that match a supported key are`);
     const value =
       inline ?? (switches.test(flag) ? "true" : (rest.shift() ?? reject(`--${flag} needs a value`)));
-    if (read) read(value, spec);
-    else spec.draft.problems.ignore(`--${flag}`);
+    flags.push([flag, value]);
   }
+  return flags;
 }
 
 function jsonWords(text: string): string[] | null {

@@ -22,12 +22,18 @@ const specifiers: Readonly<Record<string, string>> = {
   D: "/usr/share",
 };
 
-export function expanded(value: string, { draft }: SpecWriter): string {
+/** The value that Environment= in [Service] gives to a variable, and so to podman. */
+export function unitVariable(name: string, { draft }: SpecWriter): string | undefined {
+  return draft
+    .list<UnitOption>("unit")
+    .flatMap((option) => (option.name === "Environment" ? words(option.value) : []))
+    .findLast((each) => each.startsWith(`${name}=`))
+    ?.slice(name.length + 1);
+}
+
+export function expanded(value: string, spec: SpecWriter): string {
+  const { draft } = spec;
   const name = basename(draft.position.file, extname(draft.position.file));
-  const assignments = (): string[] =>
-    draft
-      .list<UnitOption>("unit")
-      .flatMap((option) => (option.name === "Environment" ? words(option.value) : []));
   const specifier = (found: string): string => {
     const own = { "%%": "%", "%N": name, "%p": name, "%n": `${name}.service` }[found];
     if (own) return own;
@@ -39,11 +45,11 @@ export function expanded(value: string, { draft }: SpecWriter): string {
   };
   return value.replace(/%[%A-Za-z]|\$\$|\$\{([^}]*)\}/g, (found, variable) => {
     if (variable === undefined) return found === "$$" ? "$" : specifier(found);
-    const assignment = assignments().findLast((each) => each.startsWith(`${variable}=`));
-    if (assignment === undefined)
+    const text = unitVariable(variable, spec);
+    if (text === undefined)
       reject(
         `${found} is not set by Environment= in [Service]; set it there, or write $${found} for the literal text`,
       );
-    return assignment.slice(variable.length + 1).replace(/%[%A-Za-z]/g, specifier);
+    return text.replace(/%[%A-Za-z]/g, specifier);
   });
 }

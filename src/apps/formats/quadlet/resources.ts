@@ -3,35 +3,43 @@ import { basename, dirname } from "node:path";
 import { checkDriver, readNetworkMode } from "../compose/networks.ts";
 import { readTmpfs } from "../container-options.ts";
 import { type SpecWriter, serviceNameOf } from "../draft.ts";
-import { addMount, type Mount, parseMount, secretUse, type VolumeDefinition, volumeName } from "../mounts.ts";
+import {
+  addMount,
+  isBind,
+  type Mount,
+  parseMount,
+  secretUse,
+  type VolumeDefinition,
+  volumeName,
+} from "../mounts.ts";
 import { reject } from "../problems.ts";
 import { pathFrom } from "../text-files.ts";
-import { boolean, choice, type KeyReader } from "../values.ts";
+import { boolean, choice, expected, type KeyReader } from "../values.ts";
+import { expanded } from "./expand.ts";
 import { readSection, unquoted } from "./files.ts";
 
-/** The last values of the `known` keys in a file beside the container's. Null if there is no such file. */
+/** The values of the `known` keys in a file beside the container's. Null if there is no such file. */
 function readUnit<Key extends string>(
   name: string,
   section: string,
   { draft }: SpecWriter,
   known: readonly Key[],
   ignored: RegExp,
-): Partial<Record<Key, string>> | null {
+): Partial<Record<Key, string[]>> | null {
   const options = readSection(pathFrom(draft.position.file, name), section);
+  const values: Partial<Record<Key, string[]>> = {};
   for (const option of options ?? []) {
-    if (ignored.test(option.name)) draft.problems.ignore(`[${section}] ${option.name}=`);
-    else if (!known.includes(option.name as Key))
+    const key = known.find((each) => each === option.name);
+    if (key) values[key] = [...(values[key] ?? []), unquoted(option.value)];
+    else if (ignored.test(`${option.name}=${unquoted(option.value)}`))
+      draft.problems.ignore(`[${section}] ${option.name}=`);
+    else
       draft.problems.add(
         option,
         `${option.name}= is not supported in [${section}]; the supported keys are ${known.join(", ")}`,
       );
   }
-  return (
-    options &&
-    (Object.fromEntries(options.map((option) => [option.name, unquoted(option.value)])) as Partial<
-      Record<Key, string>
-    >)
-  );
+  return options && values;
 }
 
 /** `a=1,b` with only these keys. */
@@ -54,50 +62,71 @@ export const readNetwork: KeyReader = (text, spec) => {
   if (name === "ns") reject("a namespace of the host is not supported; name a container, or use a pod");
   if (name.endsWith(".container"))
     return readNetworkMode(`container:${serviceNameOf(basename(name, ".container"))}`, spec);
-  if (!name.endsWith(".network"))
-    return readNetworkMode(text.replace(/^container:systemd-/, "container:"), spec);
-  const ignored =
-    /^(Label|Subnet|Gateway|IPRange|IPv6|IPAMDriver|InterfaceName|NetworkDeleteOnStop|ServiceName|DisableDNS|Options)$/;
-  const found = readUnit(name, "Network", spec, ["NetworkName", "Internal", "Driver", "DNS"], ignored);
-  if (!found)
-    spec.warn(
-      `${name} is not beside this file, so the network has the defaults; if it has Internal= or NetworkName=, copy it here`,
-    );
-  const unit = found ?? {};
-  checkDriver(unit.Driver ?? "");
-  const words = options.split(",").filter(Boolean);
+  if (name === "container") return readNetworkMode(text.replace(":systemd-", ":"), spec);
+  const words = options.split(",").filter((word) => !/^($|mtu=|port_handler=)/.test(word));
   const { ip, ip6 } = optionsOf(words, "alias", "ip", "ip6");
   for (const address of [ip ?? [], ip6 ?? []].flat())
     spec.draft.fixedAddresses.push({ address, origin: spec.origin });
   const aliases = words.flatMap((word) => /^alias=(.*)/.exec(word)?.[1]?.toLowerCase() ?? []);
-  if (unit.DNS) spec.addOnce("container.dnsServers", unit.DNS);
-  if (unit.NetworkName) spec.draft.shareNetwork(unit.NetworkName);
-  spec.addOnce("networks", {
-    name: unit.NetworkName ?? basename(name, ".network"),
-    aliases,
-    internal: boolean(unit.Internal ?? "false"),
-  });
+  if (name.endsWith(".network")) joinNetworkFile(name, aliases, spec);
+  else readNetworkMode(name, spec, aliases);
 };
 
-/** The volume has the name of its file, which is all that earlier releases knew of it. */
+function joinNetworkFile(name: string, aliases: readonly string[], spec: SpecWriter): void {
+  const ignored =
+    /^(Label|Subnet|Gateway|IPRange|IPv6|IPAMDriver|InterfaceName|NetworkDeleteOnStop|ServiceName|DisableDNS)=|^Options=((mtu|metric|isolate)(=\w+)?[, ]*)+$/;
+  const unit = readUnit(name, "Network", spec, ["NetworkName", "Internal", "Driver", "DNS"], ignored);
+  if (!unit)
+    spec.warn(
+      `${name} is not beside this file, so the network has the defaults; if it has Internal= or NetworkName=, copy it here`,
+    );
+  checkDriver(unit?.Driver?.at(-1) ?? "");
+  for (const server of unit?.DNS ?? []) spec.addOnce("container.dnsServers", server);
+  const stem = basename(name, ".network");
+  const shared = unit?.NetworkName?.at(-1)?.replace(/%[Np]/g, `${stem}-network`);
+  if (shared) spec.draft.shareNetwork(shared);
+  spec.addOnce("networks", {
+    name: shared ?? stem,
+    aliases,
+    internal: boolean(unit?.Internal?.at(-1) ?? "false"),
+  });
+}
+
+/**
+ * Earlier releases did not read the file, and their deploys must keep working. So the volume has the name of its file, and a key that
+ * cannot be applied gets a warning instead of an error.
+ */
 function definitionOf(source: string, spec: SpecWriter): VolumeDefinition {
   if (source.includes("/"))
     reject(`"${source}" is neither a volume nor a path; start a relative path with ./`);
   if (!source.endsWith(".volume")) return { name: source };
-  const unit = readUnit(
-    source,
-    "Volume",
-    spec,
-    ["Type", "Device", "Options", "Driver"],
-    /^(Label|VolumeName|ServiceName|User|Group|UID|GID|Copy)$/,
+  const { position, problems } = spec.draft;
+  const name = basename(source, ".volume");
+  const section = readSection(pathFrom(position.file, source), "Volume") ?? [];
+  const [type = "", device = "", options = ""] = ["Type", "Device", "Options"].map((key) =>
+    unquoted(section.findLast((option) => option.name === key)?.value ?? ""),
   );
-  choice("local")(unit?.Driver ?? "local");
-  return {
-    name: basename(source, ".volume"),
-    type: unit?.Type,
-    device: unit?.Device,
-    options: unit?.Options,
-  };
+  const isMount =
+    type === "tmpfs" || (device !== "" && (isBind({ type, options }) || /^(nfs4?|cifs)$/.test(type)));
+  for (const { file, line, name: key, value } of section) {
+    const advice = /^(User|Group|UID|GID)$/.test(key)
+      ? "add :U to Volume="
+      : key === "Copy"
+        ? "add :nocopy to Volume="
+        : "mount it on the host, and use its path";
+    if (/^(Label=|VolumeName=|ServiceName=|Driver=local$|Copy=true$)/.test(`${key}=${value}`))
+      problems.ignore(`[Volume] ${key}=`);
+    else if (!(isMount && /^(Type|Device|Options)$/.test(key)))
+      problems.warn(
+        { file, line, key },
+        `it is not applied, and ${name} is an ordinary named volume; ${advice}`,
+      );
+  }
+  if (!isMount) return { name };
+  spec.warn(
+    `${source} mounts ${device || type}; if an earlier release created the named volume ${name} for it, copy that data over`,
+  );
+  return { name, type, device: expanded(device, spec), options };
 }
 
 function add(mount: Mount, spec: SpecWriter): void {
@@ -130,13 +159,16 @@ export const readMount: KeyReader = (text, spec) => {
     "U",
     "z",
     "Z",
+    "noexec",
+    "nosuid",
+    "nodev",
     "relabel",
     "bind-propagation",
     "tmpfs-size",
     "tmpfs-mode",
   );
   const { source = "", target = reject("destination= is missing"), relabel } = options;
-  const flags: string[] = (["ro", "U", "z", "Z"] as const).filter((flag) =>
+  const flags: string[] = (["ro", "U", "z", "Z", "noexec", "nosuid", "nodev"] as const).filter((flag) =>
     boolean(options[flag] ?? "false"),
   );
   if (options.rw === "false") flags.push("ro");
@@ -156,12 +188,15 @@ export const readMount: KeyReader = (text, spec) => {
 };
 
 export const readSecret: KeyReader = (text, spec) => {
-  const [name = "", ...words] = text.replace(/^source=/, "").split(",");
+  const words = text.split(",").map((word) => (word.includes("=") ? word : `source=${word}`));
+  if (words.filter((word) => word.startsWith("source=")).length !== 1)
+    expected("NAME[,OPTION=VALUE...]", text);
   const {
+    source: name = "",
     type = "mount",
     target = name,
     ...access
-  } = optionsOf(words, "type", "target", "uid", "gid", "mode");
+  } = optionsOf(words, "source", "type", "target", "uid", "gid", "mode");
   const isVariable = choice("mount", "env")(type) === "env";
   spec.add(
     "secrets",
@@ -175,7 +210,7 @@ export const readImage: KeyReader = (image, spec) => {
   if (image.endsWith(".build"))
     reject(`the unit ${image} is not supported; build the image, run agent image push, and name it here`);
   const named = image.endsWith(".image")
-    ? readUnit(image, "Image", spec, ["Image"], /^(ServiceName|Retry|RetryDelay|Policy)$/)?.Image
+    ? readUnit(image, "Image", spec, ["Image"], /^(ServiceName|Retry|RetryDelay|Policy)=/)?.Image?.at(-1)
     : image;
   spec.set("container.image", named ?? reject(`${image} does not exist beside this file, or has no Image=`));
 };
