@@ -1,6 +1,7 @@
-# refused: ./src /app/node_modules stdin_open tty
+# refused: post_start
 services:
   frontend:
+    post_start: [{ command: npm install }]
     build:
       context: .
       target: development

@@ -1,4 +1,4 @@
-# refused: secrets.db-password file configs
+# refused: password.txt tuning.conf
 services:
   db:
     image: localhost/postgres:16

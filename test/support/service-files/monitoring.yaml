@@ -1,9 +1,9 @@
-# refused: pid rslave profiles
+# refused: cgroup_parent
 services:
   exporter:
+    cgroup_parent: monitoring.slice
     image: localhost/exporter:1
     pid: host
-    profiles: [metrics]
     volumes:
       - /:/host:ro,rslave
     deploy:

@@ -1,6 +1,7 @@
-# refused: container_name labels networks 127.0.0.1:8080:8080
+# refused: use_api_socket
 services:
   proxy:
+    use_api_socket: true
     image: localhost/proxy:3
     container_name: proxy
     ports:

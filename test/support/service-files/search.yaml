@@ -1,6 +1,7 @@
-# refused: ulimits logging reservations restart_policy
+# refused: oom_kill_disable
 services:
   search:
+    oom_kill_disable: true
     image: localhost/search:8
     ulimits:
       memlock: { soft: -1, hard: -1 }

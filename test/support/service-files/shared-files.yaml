@@ -1,4 +1,4 @@
-# refused: html driver_opts links
+# refused: html nfs
 services:
   app:
     image: localhost/files:fpm

@@ -1,6 +1,7 @@
-# refused: cap_add sysctls devices privileged
+# refused: mac_address
 services:
   vpn:
+    mac_address: 02:00:00:00:00:01
     image: localhost/vpn:1
     privileged: true
     cap_add: [NET_ADMIN]

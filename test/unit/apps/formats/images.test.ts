@@ -63,7 +63,7 @@ test("a rejection names the line", async (t) => {
     [compose("build:\n  ssh: [default]"), /c.yaml, line 4.*ssh/],
     [compose("build: [.]"), /c.yaml, line 3/],
     [compose("build: {no_cache: maybe}"), /c.yaml, line 3.*maybe/],
-    [compose("image: app\npull_policy: daily"), /c.yaml, line 4.*always.*daily/],
+    [compose("image: app\npull_policy: hourly"), /c.yaml, line 4.*always.*hourly/],
     [quadlet("Pull=sometimes"), /web.container, line 3.*always.*sometimes/],
     [quadlet("AutoUpdate=yes"), /web.container, line 3.*registry/],
     [quadlet("[X-Deploy]\nAutoUpdateInterval=1h"), /web.container, line 4.*needs AutoUpdate=registry/],

@@ -1,0 +1,4 @@
+services:
+  cache:
+    image: cache:$TAG-$FLAVOUR
+    volumes: ["./site.conf:/etc/cache.conf"]

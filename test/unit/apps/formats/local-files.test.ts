@@ -1,0 +1,92 @@
+/** What a mount of a relative path becomes. */
+import { randomBytes } from "node:crypto";
+import { chmodSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { test } from "tap";
+import { fileLimits, isArchive } from "../../../../src/apps/spec/application.ts";
+import { compose, read } from "./files.ts";
+
+const numbered = (count: number, content: () => string | Buffer) =>
+  Object.fromEntries(Array.from({ length: count }, (_, n) => [`x/${n}`, content()]));
+
+test("configuration is stored, and data becomes a volume", async (t) => {
+  const large = randomBytes(fileLimits.storedBytes + 1);
+  const nine = numbered(9, () => randomBytes(1_000_000));
+  for (const [mounts, files, expected] of [
+    ["./a.conf:/a", { "a.conf": "" }, /^stored/],
+    ["./site:/srv", { "site/index": "" }, /^stored/],
+    ["./data:/data:ro", { "data/a": "" }, /^stored/],
+    ["./db:/docker-entrypoint-initdb.d", { "db/a.sql": "" }, /^stored/],
+    ["./x:/etc/x:ro", { "x/.keep": "" }, /^stored/],
+    ["./x/y:/a", {}, /^empty dir-x.y$/],
+    ["./data:/a", { "data/.gitkeep": "" }, /^empty dir-data$/],
+    ["./data:/a", { "data/a": "" }, /^import dir-data$/],
+    ["./x:/var/lib/x", { "x/a": "" }, /^import/],
+    ["./x:/etc/letsencrypt", { "x/a": "" }, /^import/],
+    ["./x:/a", { "x/y/a.sqlite": "" }, /^import/],
+    ["./x:/a:ro, ./x:/data", { "x/a": "" }, /^import/],
+    ["./x:/a:ro", { "x/a": large }, /^import/],
+    ["./x:/a:ro", numbered(fileLimits.entries, () => ""), /^import/],
+    ["./x:/a", { x: large }, /exceed the limit of 1 MiB/],
+    ["./x:/a", { x: Buffer.alloc(fileLimits.bytes + 1) }, /within the limit/],
+    [
+      Object.keys(nine)
+        .map((name) => `./${name}:/${name}`)
+        .join(),
+      nine,
+      /this deploy exceed 8 MiB/,
+    ],
+    ["./a.conf:/a", {}, /a.conf does not exist/],
+    ["./a.db:/a", { "a.db": "" }, /single file with data/],
+    ["./x:/a:noexec", { x: "" }, /cannot be mounted with noexec/],
+    ["./x/y:/a, ./x.y:/b", {}, /name of another volume/],
+  ]) {
+    const {
+      specs: [spec] = [],
+      application,
+      said,
+    } = await read(t, { ...compose(`volumes: [${mounts}]`), ...files });
+    const kind = spec?.files ? "stored" : application?.expectedData.length ? "import" : "empty";
+    t.match(spec ? `${kind} ${spec.volumes[0]?.source}` : said, expected, mounts);
+  }
+});
+
+test("an archive keeps links and private modes, and gets the mount points below it", async (t) => {
+  const files = {
+    ...compose("volumes: [./link:/a, v:/a/sub]"),
+    "x/key": "k",
+    "x/run": "",
+    "x/.git/HEAD": "",
+    outside: "secret",
+  };
+  const { application } = await read(t, files, (directory) => {
+    symlinkSync("x", join(directory, "link"));
+    symlinkSync("../outside", join(directory, "x/out"));
+    chmodSync(join(directory, "x/key"), 0o600);
+    chmodSync(join(directory, "x/run"), 0o775);
+  });
+  const entries = JSON.parse(`${gunzipSync(Buffer.from(application.contents[0], "base64"))}`);
+  t.ok(isArchive(entries));
+  t.strictSame(
+    entries
+      .slice(1)
+      .map(({ path, type, mode, data }) => `${path} ${type} ${mode.toString(8)} ${data}`.trim()),
+    ["key file 600 aw==", "out link 755 ../outside", "run file 755", "sub directory 755"],
+  );
+});
+
+test("a broken link does not become an empty volume", async (t) => {
+  for (const [target, error] of [
+    ["data", /cannot read .\/data \(ELOOP\)/],
+    ["unmounted", /link to a missing path/],
+  ])
+    t.match(
+      (
+        await read(t, compose("volumes: [./data:/a]"), (directory) =>
+          symlinkSync(target, join(directory, "data")),
+        )
+      ).said,
+      error,
+    );
+});
