@@ -6,8 +6,8 @@ import { fileError, type Problems, reject } from "../problems.ts";
 import { boolean, choice } from "../values.ts";
 import { type ComposeModel, type LoadOptions, loadCompose, serviceNamesOf } from "./load.ts";
 import { joinNetwork } from "./networks.ts";
-import { type Project, readService } from "./service.ts";
-import { ComposeValue } from "./value.ts";
+import { readService } from "./service.ts";
+import { ComposeValue, type Project } from "./value.ts";
 
 export interface ComposeOptions extends LoadOptions {
   readonly profiles?: readonly string[] | undefined;

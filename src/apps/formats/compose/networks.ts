@@ -4,8 +4,7 @@ import type { Draft, SpecWriter } from "../draft.ts";
 import { readPorts } from "../ports.ts";
 import { reject } from "../problems.ts";
 import { boolean, choice } from "../values.ts";
-import type { Project } from "./service.ts";
-import type { ComposeValue } from "./value.ts";
+import type { ComposeValue, Project } from "./value.ts";
 
 /** The name of an external network, volume, secret or config. Undefined if it is not external. */
 export function externalName(

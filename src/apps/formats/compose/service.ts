@@ -29,20 +29,7 @@ import { listReader, readDeploy, readRestart, scalarReader } from "./deploy.ts";
 import { hostList } from "./merge.ts";
 import { readNetworkMode, readNetworks, readPort } from "./networks.ts";
 import { readConfigs, readSecrets, readVolumes } from "./storage.ts";
-import { ComposeValue, type ValueReader } from "./value.ts";
-
-type Kind = "volumes" | "networks" | "secrets" | "configs";
-
-/** What the rest of the file declares. */
-export interface Project {
-  /** Only for the names of built images. */
-  readonly name: string;
-  /** Services that another one expects to run to completion. */
-  readonly awaited: Set<string>;
-  find(kind: Kind, key: string): ComposeValue | undefined;
-  /** Rejects a key that the top level lacks. */
-  declared(kind: Kind, key: string): ComposeValue;
-}
+import { ComposeValue, type Project, type ValueReader } from "./value.ts";
 
 const hourMs = 3_600_000;
 

@@ -7,8 +7,7 @@ import { addMount, fileMode, type Mount, parseMount, secretUse, type VolumeDefin
 import { reject } from "../problems.ts";
 import { boolean, bytes, choice, wholeNumber } from "../values.ts";
 import { externalName } from "./networks.ts";
-import type { Project } from "./service.ts";
-import type { ComposeValue } from "./value.ts";
+import type { ComposeValue, Project } from "./value.ts";
 
 const secretBytesMax = 64 * 1024;
 

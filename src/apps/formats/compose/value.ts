@@ -7,6 +7,19 @@ import type { YamlNode } from "./yaml.ts";
 
 export type ValueReader = (value: ComposeValue) => void;
 
+type Kind = "volumes" | "networks" | "secrets" | "configs";
+
+/** What the rest of the file declares. */
+export interface Project {
+  /** Only for the names of built images. */
+  readonly name: string;
+  /** Services that another one expects to run to completion. */
+  readonly awaited: Set<string>;
+  find(kind: Kind, key: string): ComposeValue | undefined;
+  /** Rejects a key that the top level lacks. */
+  declared(kind: Kind, key: string): ComposeValue;
+}
+
 /** The mappings whose keys are the user's names. */
 const named = /^(services|networks|volumes|secrets|configs|services\.\*\.(networks|depends_on))$/;
 
