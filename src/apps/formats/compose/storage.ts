@@ -7,8 +7,7 @@ import { addMount, fileMode, type Mount, parseMount, secretUse, type VolumeDefin
 import { reject } from "../problems.ts";
 import { boolean, bytes, choice, wholeNumber } from "../values.ts";
 import { externalName } from "./networks.ts";
-import type { Project } from "./service.ts";
-import type { ComposeValue } from "./value.ts";
+import type { ComposeValue, Project } from "./value.ts";
 
 const secretBytesMax = 64 * 1024;
 
@@ -33,10 +32,14 @@ export function readVolumes(volumes: ComposeValue, draft: Draft, project: Projec
     const mount = item.kind === "mapping" ? longMount(item) : { ...parseMount(item.text()), create: true };
     if (typeof mount === "string") return [mount.split(":")[0]!, () => readTmpfs(mount, spec)];
     const source = item.withHome(mount.source);
+    // Docker starts a relative target at the root. In `/cache:ro`, the author meant an option.
+    const target = mount.target.replace(/^(?!r[ow]$)(?=\w)/, "/");
     return [
-      mount.target,
+      target,
       () =>
-        addMount({ ...mount, source }, spec, item.node.source.directory, (key) => definitionOf(key, project)),
+        addMount({ ...mount, source, target }, spec, item.node.source.directory, (key) =>
+          definitionOf(key, project),
+        ),
     ];
   });
 }
