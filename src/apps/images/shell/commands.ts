@@ -1,6 +1,7 @@
 /** The image and registry commands, which any server performs. Methods reject with AgentError. */
+
 import { AgentError } from "../../../base/errors.ts";
-import { SharedRun } from "../../../base/shared-run.ts";
+import { SharedRun, SharedRun } from "../../../base/shared-run.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import {
   familiarName,
@@ -48,6 +49,8 @@ function checkedRegistry(text: string): string {
 }
 
 export class ImageCommands {
+  /** Any host may ask whether it can be removed, so those requests share one inventory. */
+  readonly #inventory = new SharedRun(() => this.#askHosts("inventory", queryMs));
   readonly #host: ImageHost;
   readonly #listing = new SharedRun(() => this.#list());
   readonly #logins: Logins;
@@ -98,7 +101,7 @@ export class ImageCommands {
       if (image.pin.source === "pushed" && !(await store.hasImage(image.pin))) lacking.push(image);
     if (lacking.length === 0) return null;
     if (!(await this.#host.hosts()).some(({ name, isLive }) => name === host && isLive)) return null;
-    const { results } = await this.#askHosts("inventory", queryMs);
+    const { results } = await this.#inventory.run();
     const hasResponded = results.some((each) => each.host === host);
     const names = lacking
       .filter(({ pin }) => hostsWith(results, "complete", pin.digest).join() === (hasResponded ? host : ""))

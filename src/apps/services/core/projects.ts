@@ -139,14 +139,25 @@ function existingMount(
 
 function assertHasData(spec: ServiceSpec, { application, catalog }: Context): void {
   const state = catalog.state(spec.name);
+  // A .volume file with a device was a plain named volume in earlier releases.
+  const devices = application.compose
+    ? []
+    : [
+        ...(spec.container?.remoteVolumes ?? []).map(({ target }) => target),
+        ...(spec.container?.tmpfs ?? []).map((mount) => mount.split(":")[0]),
+        ...(state?.provenance ? [] : spec.volumes.map(({ target }) => target)),
+      ];
+  const covered = [...(spec.files ?? []).map(({ target }) => target), ...devices].filter(
+    (target) => !spec.volumes.some((mount) => isNamedVolume(mount) && mount.target === target),
+  );
   const hidden = (state && catalog.goalVersion(state))?.spec.volumes.find(
-    (mount) => isNamedVolume(mount) && spec.files?.some(({ target }) => target === mount.target),
+    (mount) => isNamedVolume(mount) && covered.includes(mount.target),
   );
   if (hidden && !application.replace)
     throw invalid(
       spec,
       "files",
-      `${spec.name} has the volume ${volumeId(nameOfMount(spec.name, hidden))} at ${hidden.target}, which the local files would hide; import them with agent volume import and move them away, or pass --replace`,
+      `${spec.name} has the volume ${volumeId(nameOfMount(spec.name, hidden))} at ${hidden.target}, which this deploy would hide with local files or a device; to keep using it, mount it by its name, or else copy it with agent volume export and pass --replace`,
     );
   for (const { service, target, path } of application.startEmpty ? [] : application.expectedData) {
     const mount = service === localName(spec.name) && spec.volumes.find((each) => each.target === target);

@@ -149,7 +149,7 @@ test("a volume whose data is elsewhere does not start empty unasked", async (t) 
   t.equal(await preview([db()], expects), "none db.staging");
   t.match(
     await preview([db({}, { volumes: [], files: [{ target: "/data", content: 1 }] })], staging),
-    "which the local files would hide",
+    "which this deploy would hide",
   );
 });
 
