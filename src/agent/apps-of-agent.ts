@@ -96,7 +96,9 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   const { secrets, fetchSecrets, machineOf } = openSecrets({ machineId }, { kv, security, clock });
   const hosts = (): Promise<VolumeHosts> => volumeHosts.hosts();
   const pinnedImages = async (): Promise<PinnedImages> => (await images.images()).puller;
-  const lookUpImage = server ? (image: string, pull?: PullPolicy) => images.lookUp(image, pull) : undefined;
+  const lookUpImage = server
+    ? (image: string, pull?: PullPolicy, isDryRun?: boolean) => images.lookUp(image, pull, isDryRun)
+    : undefined;
   const services = openServices(config, { ...shell, server, secrets, volumeHosts: hosts, lookUpImage });
   const isolation = new IsolationOfAgent({ clock, logger: logger.child({ module: "isolation" }) });
   const checks = { passed: 0, failed: 0 };

@@ -90,10 +90,10 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
     images,
     routes,
     problems: async () => (await loaded)?.server?.copies.problems() ?? [],
-    async lookUp(image, pull) {
+    async lookUp(image, pull, isDryRun) {
       // A name that only a host's own podman has needs none of the code.
       if (!loaded && image.startsWith("localhost/")) return { type: "hosts", problem: null };
-      return (await server()).resolver.lookUp(image, pull);
+      return (await server()).resolver.lookUp(image, pull, isDryRun);
     },
     backUp: async (wanted, save) =>
       wanted.length > 0 ? (await server()).copies.backUp(wanted, save) : undefined,

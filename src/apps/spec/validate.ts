@@ -131,7 +131,10 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
 function* projectProblems(spec: ServiceSpec): Generator<Problem> {
   const { name, project, networks, container, files = [] } = spec;
   if (name.split(".")[1] !== project || (project && (project === defaultProject || !isProjectName(project))))
-    yield ["name", "name must be without a dot, or end in a dot and the name of its project"];
+    yield [
+      "name",
+      "name must have only lowercase letters, digits, - and _; a dot may only precede the name of its project",
+    ];
   if (spec.network === "host" && (networks || spec.pod || spec.publish.some(({ address }) => address)))
     yield ["network", "networks, pods and ports with an address cannot be used on the host's network"];
   if (spec.pod && spec.replicas !== 0 && spec.replicas !== 1)

@@ -1,7 +1,6 @@
 /** The image and registry commands, which any server performs. Methods reject with AgentError. */
-
 import { AgentError } from "../../../base/errors.ts";
-import { SharedRun, SharedRun } from "../../../base/shared-run.ts";
+import { SharedRun } from "../../../base/shared-run.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import {
   familiarName,
@@ -49,10 +48,9 @@ function checkedRegistry(text: string): string {
 }
 
 export class ImageCommands {
-  /** Any host may ask whether it can be removed, so those requests share one inventory. */
-  readonly #inventory = new SharedRun(() => this.#askHosts("inventory", queryMs));
   readonly #host: ImageHost;
   readonly #listing = new SharedRun(() => this.#list());
+  readonly #inventory = new SharedRun(() => this.#askHosts("inventory", queryMs));
   readonly #logins: Logins;
   readonly #registry: RegistryClient;
 

@@ -30,6 +30,7 @@ import type { Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
 import type { RegistryClient } from "./registry-client.ts";
 
+const outagesMax = 256;
 const resolveMs = 12_000;
 /** From a lookup until its version is written. The tag may move meanwhile. */
 const deployMs = 30_000;
@@ -47,6 +48,8 @@ export class Resolver {
   readonly #host: ImageHost;
   readonly #cache: ImageCache;
   readonly #registry: RegistryClient;
+  /** The registries whose last lookup could not reach them. */
+  readonly #outages = new Map<string, { readonly error: unknown; isRetrying: boolean }>();
 
   constructor(host: ImageHost, modules: { readonly cache: ImageCache; readonly registry: RegistryClient }) {
     this.#host = host;
@@ -54,7 +57,7 @@ export class Resolver {
     this.#registry = modules.registry;
   }
 
-  async lookUp(image: string, pull?: PullPolicy): Promise<ImageLookup> {
+  async lookUp(image: string, pull?: PullPolicy, isDryRun = false): Promise<ImageLookup> {
     const name = parseImage(image);
     const [hosts] = await Promise.all([this.#host.hosts(), this.#host.records.sync()]);
     const architectures = clusterArchitectures(hosts);
@@ -78,7 +81,11 @@ export class Resolver {
     )
       return { type: "hosts", problem: null };
     try {
-      pin ??= await this.#orEquivalent(await this.fromRegistry(name, architectures), name, architectures);
+      pin ??= await this.#orEquivalent(
+        await this.#unlessDown(name, architectures, isDryRun),
+        name,
+        architectures,
+      );
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
       const problem = `cannot look up ${image}: ${error.message}`;
@@ -92,6 +99,23 @@ export class Resolver {
     if (architectures.length > 0 && !architectures.some((each) => runsOn(pin.architectures, each)))
       return failed(wrongArchitecture(pin.architectures, architectures).message);
     return { type: "found", pin: placed(pin) };
+  }
+
+  /** A dry run does not wait for a registry that was down the last time. It tries again in the background. */
+  async #unlessDown(name: ImageName, architectures: readonly string[], isDryRun: boolean): Promise<ImagePin> {
+    const outage = this.#outages.get(name.registry);
+    if (outage && isDryRun) {
+      if (!outage.isRetrying) this.#unlessDown(name, architectures, false).catch(() => {});
+      outage.isRetrying = true;
+      throw outage.error;
+    }
+    try {
+      return await this.fromRegistry(name, architectures).finally(() => this.#outages.delete(name.registry));
+    } catch (error) {
+      if (hasCode(error, "images.unreachable", "images.stalled") && this.#outages.size < outagesMax)
+        this.#outages.set(name.registry, { error, isRetrying: false });
+      throw error;
+    }
   }
 
   /** A tag has not moved if its new index gives every host the image that a kept version already has. */

@@ -56,7 +56,9 @@ export interface OperationPorts {
   /** Those of the paths that have files on a host. Empty if the host does not respond. */
   readonly filledPaths: (machine: string, paths: readonly string[]) => Promise<readonly string[]>;
   /** Without it, no version is pinned to an image. */
-  readonly lookUpImage?: ((image: string, pull: PullPolicy | undefined) => Promise<ImageLookup>) | undefined;
+  readonly lookUpImage?:
+    | ((image: string, pull: PullPolicy | undefined, isDryRun: boolean) => Promise<ImageLookup>)
+    | undefined;
 }
 
 export interface SecretUse {
@@ -123,7 +125,7 @@ export class Operations {
       cause: "deploy",
       dryRun,
       pull,
-      images: await this.#lookUpImages(specs, pull),
+      images: await this.#lookUpImages(specs, pull, dryRun),
     });
   }
 
@@ -135,7 +137,7 @@ export class Operations {
   ): Promise<DeployResponse> {
     const [given, application] = [checkedSpecs(services), readApplication(json)];
     const pull = new Map(Object.entries(policies ?? {}));
-    const images = await this.#lookUpImages(given, pull);
+    const images = await this.#lookUpImages(given, pull, dryRun);
     return this.#inTurn(async () => {
       const plan = planProject(given, application, this.#controller.cluster);
       const { project, provenance, orphans, notes } = plan;
@@ -340,6 +342,7 @@ export class Operations {
   async #lookUpImages(
     specs: readonly ServiceSpec[],
     pull: ReadonlyMap<string, PullPolicy>,
+    dryRun: boolean,
   ): Promise<Map<string, ImageLookup>> {
     const { lookUpImage } = this.#ports;
     const [lookups, images] = [new Map<string, Promise<ImageLookup>>(), new Map<string, ImageLookup>()];
@@ -347,7 +350,7 @@ export class Operations {
       specs.map(async ({ name, container }) => {
         if (!container || !lookUpImage) return;
         const key = `${container.image} ${pull.get(name) === "never"}`;
-        if (!lookups.has(key)) lookups.set(key, lookUpImage(container.image, pull.get(name)));
+        if (!lookups.has(key)) lookups.set(key, lookUpImage(container.image, pull.get(name), dryRun));
         images.set(name, await lookups.get(key)!);
       }),
     );

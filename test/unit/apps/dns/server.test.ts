@@ -254,7 +254,7 @@ test("a start without a quorum", async (t) => {
   const world = await worldOf(t);
   const never = () => new Promise(() => {});
   const offline = {
-    directory: { services: new Map(), revision: 0, onChange() {} },
+    directory: { onMembersChange() {}, services: new Map(), revision: 0, onChange() {} },
     kv: { range: never },
     machines: () => Promise.reject(new Error("no leader")),
   };

@@ -89,7 +89,7 @@ test("a bad service is rejected at the field that is wrong", async (t) => {
     [container({ user: "-u" }), "container.user", /USER/],
     [container({ environment: [{ name: "A=B", value: "" }] }), "container.environment.0.name", /variable/],
     [container({ command: ["a\0"] }), "container.command.0", /zero bytes/],
-    [container({ command: ["a".repeat(40_000)] }), "", /the limit is 32768/],
+    [container({ command: ["a".repeat(70_000)] }), "", /the limit is 65536/],
     [{ health: { probe: { type: "http", port: 80, path: "/a b" } } }, "health.probe.path", /URL path/],
     [{ health: { probe: { type: "tcp", port: 0 } } }, "health.probe.port", /1 to 65535/],
     [{ health: { probe: { type: "exec", command: [] } } }, "health.probe", /needs a command/],
@@ -143,8 +143,8 @@ test("the services of a deploy are checked together", async (t) => {
     errorOf([named("a", port), named("b", { publish: [{ hostPort: 80, port: 80, protocol: "udp" }] })]),
     null,
   );
-  for (const json of [[], {}, null, Array.from({ length: 33 }, (_, index) => named(`s${index}`))])
-    t.match(errorOf(json), { message: "1 to 32 services" });
+  for (const json of [[], {}, null, Array.from({ length: 101 }, (_, index) => named(`s${index}`))])
+    t.match(errorOf(json), { message: "1 to 100 services" });
 });
 
 test("any JSON in any field is accepted unchanged by a second pass, or rejected without a crash", async (t) => {
