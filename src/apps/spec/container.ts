@@ -81,7 +81,7 @@ export const container = object(
     tmpfs: texts(/^\/[^\p{Cc}:,]{1,1023}(:[\w=,%]{1,256})?$/u, "a path with options", "/tmp:size=64m"),
     ulimits: texts(/^[a-z]{2,16}=(-1|\d{1,19}):(-1|\d{1,19})$/, "a limit", "nofile=1024:4096"),
     sysctls: texts(
-      /^(net|kernel|fs\.mqueue)\.[\w./-]{1,128}=[ -+\--~]{1,256}$/,
+      /^(?![^=]*[./]{2})(net|kernel|fs\.mqueue)\.[\w./-]{1,128}=[ -+\--~]{1,256}$/,
       "a namespaced sysctl",
       "net.core.somaxconn=1024",
     ),

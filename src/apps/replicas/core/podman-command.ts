@@ -1,7 +1,7 @@
 /** The podman commands in the unit of a container. */
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
-import { type ContainerSpec, isNamedVolume } from "../../spec/spec.ts";
+import { type ContainerSpec, isNamedVolume, type SecretUse } from "../../spec/spec.ts";
 import { argument } from "./quoting.ts";
 import {
   containerHostName,
@@ -11,6 +11,7 @@ import {
   mountPoints,
   type RenderHost,
   type ReplicaUnit,
+  type RunFiles,
   serviceOption,
   volumePathOf,
 } from "./unit.ts";
@@ -28,17 +29,20 @@ const movePid = 'mv -f "$0" "$1" 2>/dev/null || rm -f "$0" "$1"';
 /** Gives a command the pipe $0 as an input that never ends. */
 const withOpenInput = 'rm -f "$0"; mkfifo -m 600 "$0" && exec "$@" <>"$0"';
 
+/** Applies each argument as NAME=VALUE. sysctl(8) may not be installed. */
+const setSysctls = `for each; do echo "\${each#*=}" >"/proc/sys/$(echo "\${each%%=*}" | tr ./ /.)" || exit; done`;
+
+/** Mounts an empty tmpfs with the options $1 on $0. */
+const mountTmpfs = 'umount -l "$0" 2>/dev/null; mkdir -p "$0" && mount -t tmpfs -o "$1" tmpfs "$0"';
+
 /** The fields that are a flag of `podman run`, which is repeated for a list. */
 const plainFlags = {
-  capDrop: "cap-drop",
   capAdd: "cap-add",
   privileged: "privileged",
   securityOptions: "security-opt",
   devices: "device",
   deviceRules: "device-cgroup-rule",
-  tmpfs: "tmpfs",
   ulimits: "ulimit",
-  sysctls: "sysctl",
   stopSignal: "stop-signal",
   userNamespace: "userns",
   uidMaps: "uidmap",
@@ -56,14 +60,19 @@ const plainFlags = {
 export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): Line[] {
   const name = containerNameOf(unit.name);
   const graceSeconds = Math.ceil(container.stopGraceMs / 1000);
+  const enter = startsInNamespace(unit, container)
+    ? `nsenter ${argument(`--net=${unit.files.namespace}`)} `
+    : "";
+  const sysctls = (enter && container.sysctls?.filter(isNetworkSysctl)) || [];
+  const preparations = [
+    ...(container.remoteVolumes ?? []).map(ensureRemoteVolume),
+    ...hostTmpfsMounts(unit).map(({ source, options }) => shell(mountTmpfs, source, options.join())),
+    ...(sysctls.length > 0 ? [enter + shell(setSysctls, "sysctl", ...sysctls)] : []),
+  ];
+  const input = container.stdinOpen ? `${shell(withOpenInput, `${unit.files.directory}/stdin`)} ` : "";
   const lines: Line[] = [
-    ...(container.remoteVolumes ?? []).flatMap(remoteVolumeLines),
-    [
-      "ExecStart",
-      (container.stdinOpen
-        ? `sh -c ${argument(withOpenInput)} ${argument(`${unit.files.directory}/stdin`)} `
-        : "") + podman(runArguments(unit, container, host)),
-    ],
+    ...preparations.map((command): Line => ["ExecStartPre", command]),
+    ["ExecStart", input + enter + podman(runArguments(unit, container, host))],
     ["ExecStop", `-${podman(["stop", "--ignore", `--time=${graceSeconds}`, name], true)}`],
     ["ExecStopPost", `-sh -c ${argument(saveMemoryEvents)} ${argument(unit.files.memoryEvents)}`],
     ["ExecStopPost", `-${podman(["rm", "--force", "--ignore", name], true)}`],
@@ -75,7 +84,7 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
   ];
   const { pidsLimit, cpuShares, cpuSet } = container;
   // The unit's cgroup also holds the threads of podman and conmon.
-  if (pidsLimit && !hasOwnCgroup(host)) lines.push(["TasksMax", `${pidsLimit + 32}`]);
+  if (pidsLimit && !limitsPids(host)) lines.push(["TasksMax", `${pidsLimit + 32}`]);
   if (cpuShares) lines.push(["CPUWeight", `${Math.min(10_000, Math.ceil(cpuShares / 10.24))}`]);
   if (cpuSet) lines.push(["AllowedCPUs", cpuSet]);
   if (host.driver === "systemd") lines.push(["Delegate", "yes"]);
@@ -88,34 +97,34 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
   const { name, settings, files } = unit;
   const { entrypoint, user, workingDirectory, hostNamespaces = [] } = container;
   const isOverlay = settings.network === "overlay";
+  const isInside = startsInNamespace(unit, container);
   const words = [
     "run",
     `--name=${containerNameOf(name)}`,
     "--replace",
     "--pull=never",
     "--log-driver=none",
+    // podman would warn in the replica's log that its own input is not a terminal.
+    ...(container.tty && container.stdinOpen ? ["--log-level=error"] : []),
     // podman would create a volume at each start, and each holds one of its 2,048 locks.
     "--image-volume=ignore",
     // Either way the container stays in the unit's cgroup, where limits and the fence apply to it.
     `--cgroups=${hasOwnCgroup(host) ? "split" : "disabled"}`,
     ...(limitsContainer(settings, host) ? limitArguments(unit) : []),
     // podman allows 2,048 threads. Docker leaves the limit to systemd's TasksMax=.
-    hasOwnCgroup(host) && `--pids-limit=${container.pidsLimit ?? 0}`,
+    hasOwnCgroup(host) && `--pids-limit=${limitsPids(host) ? (container.pidsLimit ?? 0) : 0}`,
     // The agent runs the image's check itself.
     "--no-healthcheck",
     // podman would treat a command such as /sbin/init as systemd, and pass on the host's proxy variables with their passwords.
     ...(settings.runtime ? ["--systemd=false", "--http-proxy=false"] : []),
     // These two are Docker's values. podman's own would overwrite the setting of the namespace.
-    isOverlay &&
-      !container.userNamespace &&
-      !container.uidMaps &&
-      "--sysctl=net.ipv4.ping_group_range=0 2147483647",
+    isOverlay && !isInside && "--sysctl=net.ipv4.ping_group_range=0 2147483647",
     !hostNamespaces.includes("ipc") &&
       !mountPoints(settings).some(({ target }) => /^\/dev(\/shm)?\/?$/.test(target)) &&
       `--shm-size=${container.shmBytes ?? 64 * 2 ** 20}`,
     `--sdnotify=${settings.health?.probe.type === "notify" ? "container" : "ignore"}`,
     `--pidfile=${files.containerPid}`,
-    `--network=${isOverlay ? `ns:${files.namespace}` : "host"}`,
+    `--network=${isOverlay && !isInside ? `ns:${files.namespace}` : "host"}`,
     (isOverlay || container.hostName !== undefined) &&
       !hostNamespaces.includes("uts") &&
       `--hostname=${containerHostName(unit, host.instance, host.node)}`,
@@ -123,6 +132,8 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
       (entry) => `--add-host=${entry.replace("=host-gateway", "=127.0.0.1").replace("=", ":")}`,
     ),
     ...hostNamespaces.map((kind) => `--${kind}=host`),
+    ...droppedCapabilities(container).map((capability) => `--cap-drop=${capability}`),
+    ...(container.sysctls ?? []).map((entry) => !(isInside && isNetworkSysctl(entry)) && `--sysctl=${entry}`),
     ...Object.entries(plainFlags).flatMap(([field, flag]) =>
       [container[field as keyof typeof plainFlags] ?? []].flat().map((value) => `--${flag}=${value}`),
     ),
@@ -141,6 +152,53 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
   return words.filter((word) => word !== false);
 }
 
+function mapsUsers({ userNamespace, uidMaps, gidMaps }: ContainerSpec): boolean {
+  return (userNamespace ?? uidMaps ?? gidMaps) !== undefined;
+}
+
+/**
+ * From a user namespace, the runtime cannot set the sysctls of the agent's network namespace. podman omits its default ones only with
+ * `--network=host`, so podman itself is started in that namespace.
+ */
+function startsInNamespace({ settings }: ReplicaUnit, container: ContainerSpec): boolean {
+  return settings.network === "overlay" && mapsUsers(container);
+}
+
+function isNetworkSysctl(entry: string): boolean {
+  return entry.startsWith("net.");
+}
+
+/** podman rejects a capability that is both added and dropped. Docker adds it. */
+function droppedCapabilities({ capAdd = [], capDrop = [] }: ContainerSpec): string[] {
+  return capDrop.filter((name) => !capAdd.includes(name));
+}
+
+/** True if podman rejects one of the options. */
+function needsHostTmpfs(entry: string): boolean {
+  return /[:,]([ug]id=|nr_\w+=|\w*atime\b)/.test(entry);
+}
+
+/** The tmpfs mounts that the unit makes in the run directory. */
+export function hostTmpfsMounts({
+  settings,
+  files,
+}: Pick<ReplicaUnit, "settings" | "files">): { source: string; target: string; options: string[] }[] {
+  return (settings.container?.tmpfs ?? []).filter(needsHostTmpfs).map((entry, index) => {
+    const [target, given] = entry.split(":") as [string, string];
+    const options = given.split(",").filter((option) => !/^(U|(no)?tmpcopyup)$/.test(option));
+    return { source: `${files.directory}/tmpfs-${index}`, target, options: ["nosuid", "nodev", ...options] };
+  });
+}
+
+/** Holds the secrets that are mounted outside /run/secrets. */
+export function separateSecretsPath({ secrets }: RunFiles): string {
+  return `${secrets}.separate`;
+}
+
+export function isInSecretsDirectory({ path, variable }: SecretUse): boolean {
+  return !path && !variable;
+}
+
 function mountArguments(
   { settings, files }: ReplicaUnit,
   container: ContainerSpec,
@@ -153,14 +211,24 @@ function mountArguments(
     mountPoints(settings).some((volume) => volume.target === target)
       ? []
       : [mount(source, target, container.readOnly ? "ro,z" : "rw,z")];
+  // The files keep the container's own IDs, so they stay valid when the next start gets another range.
+  const idmap = mapsUsers(container) ? ",idmap" : "";
+  // A tmpfs supports idmap only since Linux 6.3, and a secret that all users can read does not need it.
+  const secretOptions = `ro,z${settings.secrets.some(({ fileMode = 0o444 }) => !(fileMode & 0o004)) ? idmap : ""}`;
   return [
-    ...(isOverlay || host.hasDns || container.dnsServers
+    ...(isOverlay || host.hasDns || container.dnsServers || container.dnsSearch || container.dnsOptions
       ? etcFile(files.containerResolver, "/etc/resolv.conf")
       : []),
     ...(isOverlay ? etcFile(files.hosts, "/etc/hosts") : []),
-    ...(settings.secrets.length > 0 ? [mount(files.secrets, "/run/secrets", "ro,z")] : []),
+    ...(settings.secrets.some(isInSecretsDirectory)
+      ? [mount(files.secrets, "/run/secrets", secretOptions)]
+      : []),
     ...settings.secrets.flatMap(({ target, path }) =>
-      path ? mount(`${files.secrets}/${target}`, path, "ro,z") : [],
+      path ? mount(`${separateSecretsPath(files)}/${target}`, path, secretOptions) : [],
+    ),
+    ...(container.tmpfs ?? []).flatMap((entry) => (needsHostTmpfs(entry) ? [] : `--tmpfs=${entry}`)),
+    ...hostTmpfsMounts({ settings, files }).map(({ source, target, options }) =>
+      mount(source, target, (options.includes("ro") ? "ro" : "rw,z") + idmap),
     ),
     ...(settings.files ?? []).map(({ target }, index) => mount(`${files.stored}/${index}`, target, "ro,z")),
     ...(container.remoteVolumes ?? []).map((volume) =>
@@ -173,10 +241,11 @@ function mountArguments(
       return mount(
         volumePathOf(settings.service, volume),
         volume.target,
-        [options, ...(volume.options ?? []).filter((option) => option !== "nocopy")].join(),
+        [options, ...(volume.options ?? []).filter((option) => option !== "nocopy")].join() +
+          (isNamedVolume(volume) && !volume.options?.includes("U") ? idmap : ""),
       );
     }),
-    ...(host.imageVolumes ?? []).map(({ source, target }) => mount(source, target, "rw,z")),
+    ...(host.imageVolumes ?? []).map(({ source, target }) => mount(source, target, `rw,z${idmap}`)),
   ];
 }
 
@@ -187,7 +256,7 @@ function remoteVolumeName({ type, device, options }: RemoteVolume): string {
 }
 
 /** podman mounts the share while a container uses it. It would create an empty local volume in place of a missing one. */
-function remoteVolumeLines(volume: RemoteVolume): Line[] {
+function ensureRemoteVolume(volume: RemoteVolume): string {
   const { type, device, options } = volume;
   const [name, flags] = [
     remoteVolumeName(volume),
@@ -195,7 +264,11 @@ function remoteVolumeLines(volume: RemoteVolume): Line[] {
   ];
   const ensure =
     'podman volume exists "$0" || podman volume create "$@" "$0" >/dev/null || podman volume exists "$0"';
-  return [["ExecStartPre", `sh -c ${[ensure, name, ...flags].map(argument).join(" ")}`]];
+  return shell(ensure, name, ...flags);
+}
+
+function shell(script: string, ...words: readonly string[]): string {
+  return `sh -c ${[script, ...words].map(argument).join(" ")}`;
 }
 
 /** `isQuiet` keeps the container name that podman prints out of the unit's log. */
@@ -206,6 +279,11 @@ function podman(words: readonly string[], isQuiet = false): string {
 
 function hasOwnCgroup({ driver, disablesCgroups }: RenderHost): boolean {
   return driver === "systemd" && !disablesCgroups;
+}
+
+/** Without the controller, the runtime would fail to start the container. */
+function limitsPids(host: RenderHost): boolean {
+  return hasOwnCgroup(host) && host.controllers.includes("pids");
 }
 
 /** Whether the limits go on the container's cgroup, where runtimes such as Java's read them, instead of the unit's. */

@@ -1,10 +1,11 @@
 /** A replica's run directory and secrets. */
 import { existsSync, readFileSync } from "node:fs";
-import { chmod, chown, mkdir, rename, rm, statfs, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { SecretUse } from "../../spec/spec.ts";
+import { hostTmpfsMounts, isInSecretsDirectory, separateSecretsPath } from "../core/podman-command.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { type Owner, processSettingsOf } from "./process-settings.ts";
 import { isMountPoint, mustRun } from "./programs.ts";
@@ -49,6 +50,8 @@ export async function prepareFiles(
   if (settings.secrets.length > secrets.size && !existsSync(files.secrets))
     throw new ServiceError("services.unavailable", "fetching the secrets again");
   if (!container && settings.network === "host" && secrets.size + volumes.length === 0) return null;
+  if (container?.userNamespace && !(await hasSubordinateIds()))
+    return 'an automatic user namespace needs a range of IDs; add "containers:2147483647:2147483648" to /etc/subuid and /etc/subgid';
   const owner = container || secrets.size === 0 ? null : (await processSettingsOf(unit)).owner;
   // systemd and podman read the secrets as root. With the embedded driver, the program reads them in place.
   const reader = driver === "embedded" ? owner : null;
@@ -67,12 +70,28 @@ export async function prepareFiles(
     if (variables.length > 0)
       await writeFile(files.secretVariables, `${variables.join("\n")}\n`, { mode: 0o600 });
     const partial = `${files.secrets}.new`;
-    for (const path of [partial, files.secrets]) await rm(path, { recursive: true, force: true });
-    await writeSecrets(partial, secrets, reader);
+    for (const path of [partial, files.secrets, separateSecretsPath(files)])
+      await rm(path, { recursive: true, force: true });
+    const separate = [...secrets].filter(([{ path }]) => path);
+    if (separate.length > 0) await writeSecrets(separateSecretsPath(files), separate, reader);
+    await writeSecrets(
+      partial,
+      [...secrets].filter(([use]) => !container || isInSecretsDirectory(use)),
+      reader,
+    );
     await rename(partial, files.secrets);
   }
   if (settings.files) await (await import("./stored-files.ts")).unpackFiles(unit, values, host);
   return null;
+}
+
+/** Without them, podman 4.3 hangs and blocks the host's other containers. */
+async function hasSubordinateIds(): Promise<boolean> {
+  const read = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
+  const storage = await read("/etc/containers/storage.conf");
+  const user = /^\s*root-auto-userns-user\s*=\s*["']([^"']+)/m.exec(storage)?.[1] ?? "containers";
+  const ranges = await Promise.all(["/etc/subuid", "/etc/subgid"].map(read));
+  return ranges.every((text) => `\n${text}`.includes(`\n${user}:`));
 }
 
 /** Whether the kernel killed a process in the last run of a container. systemd does not count that as the result of a delegated unit. */
@@ -104,7 +123,8 @@ export async function prepareEtcDirectory(
 }
 
 export async function removeRunFiles(unit: ReplicaUnit, { commands }: ReplicaHost): Promise<void> {
-  for (const path of [unit.files.etcDirectory, dirname(unit.files.stored)])
+  const tmpfs = hostTmpfsMounts(unit).map(({ source }) => source);
+  for (const path of [unit.files.etcDirectory, dirname(unit.files.stored), ...tmpfs])
     if (await isMountPoint(path)) await mustRun(commands, "umount", ["-l", path]);
   await rm(unit.files.directory, { recursive: true, force: true });
 }
@@ -112,7 +132,7 @@ export async function removeRunFiles(unit: ReplicaUnit, { commands }: ReplicaHos
 /** Without a `reader`, any user of a container can read the files; on the host, the parent directory protects them. */
 async function writeSecrets(
   directory: string,
-  secrets: ReadonlyMap<SecretUse, Uint8Array>,
+  secrets: readonly (readonly [SecretUse, Uint8Array])[],
   reader: Owner | null,
 ): Promise<void> {
   const publish = (path: string, mode: number): Promise<void> =>

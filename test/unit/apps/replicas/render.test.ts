@@ -170,3 +170,92 @@ test("a job does not end before journald has read its rate limit", async (t) => 
   t.match(render(program, job), /^ExecStopPost=.*journalctl --sync$/m);
   t.notMatch(render(program, job, { driver: "embedded" }), /journalctl/);
 });
+
+/** The commands of a container on the overlay. */
+function commandsOf(options: object, changes: object = {}, host: object = {}) {
+  const { commands } = load(
+    render("", { network: "overlay", container: { ...container, ...options }, ...changes }, host),
+  );
+  const [start, ...before] = [...commands.start, ...commands.startPre].map((command) =>
+    argvOf(command, new Map()),
+  );
+  return { start, before };
+}
+
+const directory = `/run/r/${name}`;
+
+test("the words that each container option adds", async (t) => {
+  const cases: [options: object, added: string[], changes?: object][] = [
+    [{ capAdd: ["KILL"], capDrop: ["ALL", "KILL"] }, ["--cap-drop=ALL", "--cap-add=KILL"]],
+    [{ privileged: false, oomScore: 0 }, ["--privileged=false", "--oom-score-adj=0"]],
+    [{ labels: ['a=$B "%n"'] }, ['--label=a=$B "%n"']],
+    [{ sysctls: ["net.a=1 2"], tmpfs: ["/t:size=5%"] }, ["--sysctl=net.a=1 2", "--tmpfs=/t:size=5%"]],
+    [{ hostName: "db", shmBytes: 5 }, ["--shm-size=5", "--hostname=db"]],
+    [{ hostName: "db", shmBytes: 5, hostNamespaces: ["ipc", "uts"] }, ["--ipc=host", "--uts=host"]],
+    [{ extraHosts: ["a=::1"] }, []],
+    [
+      { extraHosts: ["a=::1", "b=host-gateway"] },
+      ["--add-host=a:::1", "--add-host=b:127.0.0.1"],
+      { network: "host" },
+    ],
+    [
+      { dnsSearch: ["a"] },
+      [`--volume=${directory}/etc/resolv.conf:/etc/resolv.conf:rw,z`],
+      { network: "host" },
+    ],
+  ];
+  for (const [options, added, changes] of cases) {
+    const plain = commandsOf({}, changes).start;
+    t.same(
+      commandsOf(options, changes).start.filter((word) => !plain.includes(word)),
+      added,
+    );
+  }
+});
+
+test("a process limit goes to podman only if the host has the controller", async (t) => {
+  const changes = { container: { ...container, pidsLimit: 50, cpuShares: 512, cpuSet: "0-1" } };
+  t.match(render("", changes), /--pids-limit=0 .*TasksMax=82\nCPUWeight=50\nAllowedCPUs=0-1\n/s);
+  t.match(render("", changes, { controllers: ["pids"] }), /--pids-limit=50 (?!.*TasksMax)/s);
+});
+
+test("the unit mounts a tmpfs whose options podman rejects", async (t) => {
+  const { start, before } = commandsOf({ tmpfs: ["/a", "/b:uid=70,notmpcopyup,noexec"] });
+  t.same(
+    before.map((words) => words.slice(3)),
+    [[`${directory}/tmpfs-0`, "nosuid,nodev,uid=70,noexec"]],
+  );
+  t.same(
+    start.filter((word) => word.includes("tmpfs")),
+    ["--tmpfs=/a", `--volume=${directory}/tmpfs-0:/b:rw,z`],
+  );
+});
+
+test("a user namespace", async (t) => {
+  const options = { userNamespace: "auto", sysctls: ["net.a=1", "kernel.b=2"] };
+  const volumes = [
+    { source: "a", target: "/a" },
+    { source: "b", target: "/b", options: ["U"] },
+    { source: "/c", target: "/c" },
+  ];
+  const { start, before } = commandsOf(options, { volumes });
+  const enter = ["nsenter", `--net=${directory}/netns`];
+  t.same(start.slice(0, 3), [...enter, "podman"]);
+  t.same(
+    start.filter((word) => /--network|--sysctl|idmap/.test(word)),
+    ["--network=host", "--sysctl=kernel.b=2", "--volume=/var/lib/argosy-volumes/web/a:/a:rw,z,idmap"],
+  );
+  t.same([...before[0].slice(0, 2), ...before[0].slice(6)], [...enter, "net.a=1"]);
+  t.same(commandsOf(options, { network: "host" }).before, [], "the host's sysctls are never set");
+});
+
+test("a secret with its own path or variable is not in /run/secrets", async (t) => {
+  const secrets = [
+    { name: "a", target: "a", path: "/key" },
+    { name: "b", target: "b", variable: "B" },
+  ];
+  t.same(
+    commandsOf({}, { secrets }).start.filter((word) => word.includes("secrets")),
+    [`--env-file=${directory}/secrets.env`, `--volume=${directory}/secrets.separate/a:/key:ro,z`],
+  );
+});
