@@ -79,8 +79,8 @@ test("what a host lacks", async (t) => {
     [{ podman: "10.0" }, ""],
     [{ podman: "3.0.1" }, "podman"],
     [{ systemd: "239" }, "isolation"],
-    [{ nft: "0.9.3" }, "ports"],
-    [{ nft: null, hasNft: false }, "ports"],
+    [{ nft: "0.9.3" }, "ports,networks"],
+    [{ nft: null, hasNft: false }, "ports,networks"],
     [{ hasInit: false, controllers: ["cpu"] }, "init,memory-limit"],
     [{ fullDirectory: "/run", fullStorage: "/var/lib/containers" }, "disk,podman"],
   ])
@@ -122,4 +122,23 @@ test("podman's exit statuses point to the log, and a program's own 125 is not po
   t.strictSame(exitCause({ exitStatus: 125, wasCreated: true }, workload), {
     problem: "exited with status 125; see agent logs web@1",
   });
+});
+
+test("extra hosts replace other entries of their names", async (t) => {
+  const text = hostsFile({
+    hostName: "box.corp",
+    ownNames: ["web", "nas"],
+    extraHosts: ["nas=192.0.2.9", "host.docker.internal=host-gateway"],
+    addresses: ["10.0.0.2"],
+    gateway: "10.0.0.1",
+    hostText: "192.0.2.1 nas web printer",
+    isService: () => false,
+  });
+  t.same(text.split("\n").slice(6, -1), [
+    "192.0.2.9\tnas",
+    "10.0.0.1\thost.docker.internal",
+    "10.0.0.2\tbox.corp box web",
+    "192.0.2.1\tprinter",
+    "10.0.0.1\thost.containers.internal",
+  ]);
 });

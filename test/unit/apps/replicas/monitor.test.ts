@@ -194,3 +194,24 @@ test("a restart after failed checks is reported until a check passes", async (t)
   replica.checkProblem = null;
   t.equal(replica.runUntil(36_000).problem, undefined);
 });
+
+test("only a clean exit completes a replica that may complete", async (t) => {
+  const clean = { ...crashed(0), exitStatus: 0 };
+  const cases = [
+    [true, dead, "succeeded"],
+    [true, clean, "succeeded"],
+    [true, { ...running, restarts: 1, exitStatus: 0 }, "succeeded"],
+    [true, { ...running, exitStatus: 0 }, "healthy"],
+    [true, crashed(0), "unhealthy"],
+    [true, { ...dead, exitStatus: 1 }, "unhealthy"],
+    [true, { ...clean, result: "oom-kill" }, "unhealthy"],
+    [false, clean, "unhealthy"],
+  ] as const;
+  for (const [mayComplete, state, health] of cases) {
+    const replica = new Replica({ mayComplete: () => mayComplete });
+    replica.runUntil(1000);
+    t.equal(replica.observe(state).health, health, JSON.stringify(state));
+    if (health === "succeeded")
+      t.equal(replica.monitor.wakeAt, Number.POSITIVE_INFINITY, "it is not launched again");
+  }
+});
