@@ -2,8 +2,11 @@
 import { readFileSync } from "node:fs";
 import tap, { test } from "tap";
 import { readServiceFiles } from "../../src/apps/formats/read.ts";
+import { volumesDirectory } from "../../src/apps/spec/volumes.ts";
 import { skipReason } from "./cluster.ts";
+import { checkQuadletOptions, compareOptions } from "./container-options.ts";
 import { failureSetup, failures } from "./failures.ts";
+import { diskPath } from "./host-script.ts";
 import { type Host, Lab, stockRootSkipReason, until } from "./hosts.ts";
 import { installImage, podmanSkipReason, startDocker } from "./podman.ts";
 import { listedDifferences, probeScript, unlistedDifferences } from "./probe.ts";
@@ -82,6 +85,10 @@ test("containers on stock hosts", { skip }, async (t) => {
       host.write("/srv/probe/run", probeScript);
     }
     await h2.must(`mkdir ${dataDir} && mount -t tmpfs -o size=100m,mode=700 disk ${dataDir}`);
+    // The host's overlayfs has no ID-mapped mounts.
+    await h2.must(
+      `mkdir -m 700 ${diskPath}/volumes ${volumesDirectory} && mount --bind ${diskPath}/volumes ${volumesDirectory}`,
+    );
     await run(h1, "agent init");
     await run(h2, "agent join -", await run(h1, "agent token create --role worker"));
     await overlayCarries(h1, h2);
@@ -223,6 +230,11 @@ test("containers on stock hosts", { skip }, async (t) => {
     const reference = readFileSync(new URL("../../docs/reference/containers.md", import.meta.url), "utf8");
     for (const subject of Object.keys(listedDifferences))
       t.ok(reference.includes(`\n| ${subject} |`), `${subject} is listed`);
+  });
+
+  steps.add("the options of Compose and Quadlet files are applied", async (t) => {
+    await startDocker(h2, ["localhost/full"]);
+    await Promise.all([compareOptions(t, h1, h2), checkQuadletOptions(t, h1, h2)]);
   });
 
   steps.add("a replica stays reachable without a quorum", async (t) => {
