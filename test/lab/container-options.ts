@@ -47,14 +47,14 @@ const services = {
     keys: `cap_add: [ALL]
     cap_drop: [SYS_TIME]
     security_opt: ["seccomp:unconfined", "apparmor:unconfined", "label:disable"]
-    tmpfs: ["/m/tmp-host:noatime,mode=700"]
+    tmpfs: ["/m/tmp-host:noatime,mode=700,uid=70,gid=71"]
     uts: host
     tty: true
     stdin_open: true`,
     volumes:
       "./app.conf:/m/app.conf:ro ./site:/m/site:ro nested:/m/site/nested /m/anonymous /srv/shared:/m/shared:rshared /srv/shared:/m/slave:ro,rslave",
     flags: `--cap-add ALL --cap-drop SYS_TIME --security-opt seccomp=unconfined --security-opt apparmor=unconfined
-      --security-opt label=disable --tmpfs /m/tmp-host:noatime,mode=700 --uts host -ti`,
+      --security-opt label=disable --tmpfs /m/tmp-host:noatime,mode=700,uid=70,gid=71 --uts host -ti`,
     differences: {
       "Host name": /^(-hostname: |-file |\+(file )?NAME$|\+[\d.]+$)/,
       "Hosts file": /^(.ADDRESS \w+|\+[\d.]+ NAME)$/,

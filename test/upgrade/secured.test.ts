@@ -46,7 +46,8 @@ Secret=password:key
 Memory=64M
 Publish=8082:8080 local
 `,
-  "compose.yaml": `services:
+  "compose.yaml": `name: shop
+services:
   store:
     image: localhost/box
     command: ["sh", "-c", "cat /proc/sys/kernel/random/uuid >>/data/key; exec httpd -f -p 8080 -h /data"]

@@ -58,8 +58,7 @@ export const readTmpfs: KeyReader = (text, spec) => {
     spec.draft.format === "compose"
       ? ["notmpcopyup", ...(given.some((each) => /^(no)?exec$/.test(each)) ? [] : ["noexec"])]
       : [];
-  // podman has no uid= and gid=. U gives the directory to the container's user.
-  const all = new Set([...given.map((each) => (/^[ug]id=/.test(each) ? "U" : each)), ...defaults]);
+  const all = new Set([...given, ...defaults]);
   spec.addOnce("container.tmpfs", all.size > 0 ? `${path}:${[...all]}` : path!);
 };
 

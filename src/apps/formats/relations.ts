@@ -20,6 +20,11 @@ export function relate(drafts: readonly Draft[]): void {
     checkFixedAddresses(draft, drafts);
     completePorts(draft);
     completeOrder(draft);
+    const capabilities = draft.format === "compose" && draft.originOf("container.capAdd");
+    if (capabilities && !/^(root|0)\b/.test(`${draft.get("container.user") ?? 0}`))
+      draft
+        .at(capabilities)
+        .warn("unlike Docker, podman also gives these capabilities to a user other than root");
     if (draft.format === "compose" && draft.get("network") !== "host" && draft.mentions("127.0.0.11"))
       draft.at({ ...draft.position, key: "resolver" }).set("container.dockerResolver", true);
     completeTiming(draft);

@@ -77,7 +77,6 @@ export const serviceRoutes = {
           services: checkedByHandler(
             where(list(schemas.specInput), { minItems: 1, maxItems: serviceLimits.servicesPerDeploy }),
           ),
-          application: checkedByHandler(optional<Application>({ json: applicationSchema })),
           dryRun: where(optional(flag(false, "Only report what would change")), {
             "x-error": '"dryRun" must be true or false',
           }),
@@ -86,6 +85,7 @@ export const serviceRoutes = {
               "By service. `always` rolls out a tag that has moved, and `never` contacts no registry.",
             "x-error": '"pull" must map the names of services to "always" or "never"',
           }),
+          application: checkedByHandler(optional<Application>({ json: applicationSchema })),
         },
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),

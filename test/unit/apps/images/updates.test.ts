@@ -108,6 +108,23 @@ test("a lookup ignores other platforms, rejects artifacts, and survives the regi
   t.match(await lookUp(wider), { type: "found", pin: { digest: digestOf(first) } });
   t.match(await lookUp(moved), { type: "found", pin: { digest: digestOf(moved) } });
   t.match(await lookUp(null), { type: "known", pin: { digest: digestOf(first) } });
+  const outcomes = [
+    () => Promise.reject(new ImageError("images.unreachable", "down")),
+    () => new Promise(() => {}),
+    async () => ({ digest: digestOf(moved) }),
+  ];
+  const resolver = new Resolver(host, { cache, registry: { resolve: () => outcomes.shift()() } });
+  for (const [isDryRun, type] of [
+    [true, "known"],
+    [true, "known"],
+    [true, "known"],
+    [false, "found"],
+  ])
+    t.match(
+      await resolver.lookUp(image, undefined, isDryRun),
+      { type },
+      "only a real deploy waits for the registry again",
+    );
   const chart = JSON.parse(`${own}`);
   chart.config.mediaType = "application/vnd.cncf.helm.config.v1+json";
   t.match(await lookUp(json(chart)), { type: "failed", problem: /not a container image/ });
