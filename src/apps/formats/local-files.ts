@@ -1,6 +1,6 @@
 /** Reads the files and directories that a service mounts by a relative path, and decides whether each is configuration or data. */
 import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
-import { basename, join, posix, relative } from "node:path";
+import { basename, join, posix, relative, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { errnoOf } from "../../base/errors.ts";
 import { type ArchiveEntry, fileLimits } from "../spec/application.ts";
@@ -22,12 +22,13 @@ const dataTarget = /^\/(var\/(lib|log|opt|spool|mail)|config$|bitnami|etc\/)/;
 const dataName =
   /(^|[/_.-])((pg|app|user)?data|db|database|storage|uploads?|downloads?|media|logs?|backups?|cache|state|letsencrypt|wp-content|export|consume)($|[/_.-])/i;
 
-/** Turns each relative mount into stored files or a named volume. The volumes' names are relative to `base`. */
-export function resolveLocalMounts(drafts: readonly Draft[], base: string): void {
+/** Turns each relative mount into stored files or a named volume. The drafts have one `volumeScope`. */
+export function resolveLocalMounts(drafts: readonly Draft[]): void {
   const uses = drafts.flatMap((draft) => draft.localMounts.map((mount) => ({ ...mount, draft })));
   const volumes = new Map<string, string>();
   for (const [path, group] of Map.groupBy(uses, (use) => use.path)) {
     const [{ draft, origin }] = group as [Use];
+    const base = resolve(draft.volumeScope || draft.position.file, "..");
     const shown = relative(base, path).replace(/^(?!\.\.\/)/, "./");
     draft.problems.attempt(origin, () => {
       const content = contentOf(path, shown, group);

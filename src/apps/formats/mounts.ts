@@ -103,6 +103,8 @@ function addNamedVolume(
       () => ({ name }),
     );
   else if (device && (type === "nfs" || type === "nfs4" || type === "cifs")) {
+    if (/\bpass(word)?=/.test(options))
+      spec.warn("viewers and all hosts can read the password; use credentials=FILE");
     // Docker calls mount(2), but podman runs mount.nfs, which needs the server in the device.
     const server = /(?:^|,)addr=([^,]+)/.exec(options)?.[1] ?? "";
     spec.add("container.remoteVolumes", {

@@ -7,7 +7,7 @@ import { ServiceError, type SpecLocation } from "../spec/errors.ts";
 import { isProjectName, localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
 import { checkedSpecs } from "../spec/validate.ts";
-import type { ComposeOptions, ComposeServices } from "./compose/compose.ts";
+import type { ComposeOptions } from "./compose/compose.ts";
 import type { Draft, ImageSource } from "./draft.ts";
 import { packStoredFiles, resolveLocalMounts } from "./local-files.ts";
 import { fileError, located, type Origin, Problems, ServiceFileError } from "./problems.ts";
@@ -39,7 +39,8 @@ export async function readServiceFiles(
       : [];
   const drafts = [...readUnitFiles(unit, problems), ...models.flatMap((model) => model.drafts)];
   const first = resolve(compose[0] ?? files[0]!);
-  resolveLocalMounts(drafts, dirname(first));
+  for (const group of Map.groupBy(drafts, ({ volumeScope }) => volumeScope).values())
+    resolveLocalMounts(group);
   problems.throwIfAny();
   if (drafts.length === 0)
     throw fileError(
@@ -49,9 +50,14 @@ export async function readServiceFiles(
   relate(drafts);
   const contents = packStoredFiles(drafts);
   problems.throwIfAny();
-  const project = options.project ?? projectNameOf(models, problems);
+  const names = options.project
+    ? [options.project]
+    : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
+  if (names.length > 1) problems.note("the files have different names, so they go to the default project");
   const application: Application = {
-    ...(project && { project }),
+    ...(names.length > 1
+      ? { otherNames: names.flatMap((name) => name ?? []) }
+      : names[0] && { project: names[0] }),
     ...{ explicit: options.project !== undefined, compose: models.length > 0 },
     source: hash("sha256", `${hostname()} ${models.length > 0 ? first : dirname(first)}`).slice(0, 16),
     directory: basename(dirname(first)).replace(/\p{Cc}/gu, ""),
@@ -101,13 +107,7 @@ function kindOf(file: string, { merges }: ComposeOptions): "unit" | "compose" | 
 }
 
 /** Earlier releases accepted any `name`, so one that is not valid is adjusted. */
-function projectNameOf(models: readonly ComposeServices[], problems: Problems): string | undefined {
-  const [written, other] = new Set(models.map(({ name }) => name));
-  if (other !== undefined)
-    problems.note(
-      "the files have different names, so they go to the default project; deploy each alone to get its own",
-    );
-  if (written === undefined || other !== undefined) return undefined;
+function projectNameOf(written: string, problems: Problems): string {
   const plain = written
     .toLowerCase()
     .replace(/[^a-z0-9_-]/g, "")

@@ -21,6 +21,9 @@ const application = object({
   project: line
     .refine((name, parent) => (isProjectName(name) ? name : parent.fail("has an invalid project name")))
     .optional(),
+  otherNames: list(line, listMax)
+    .optional()
+    .describe("The names of files that disagree, and so have no `project`"),
   explicit: flag.optional().describe("The project was named with -p, and is isolated"),
   compose: flag.optional().describe("The services come from a Compose file"),
   source: line.default("").describe("Identifies the machine and the place of the files"),

@@ -28,6 +28,7 @@ const hints: readonly string[] = [
   "rollout.limitsRuns",
   "limitsOnly",
   "mayComplete",
+  "container.dockerResolver",
 ];
 
 /** The spec that an earlier release reads from the same file. */
@@ -39,7 +40,15 @@ export function withoutHints({
 }: ServiceSpec): ServiceSpec {
   const { limitsRuns: _limitsRuns, ...rollout } = spec.rollout;
   const volumes = spec.volumes.map(({ create: _create, ...volume }) => volume);
-  return { ...spec, rollout, volumes, ...(imageHealth && !imageHealth.disabled && { imageHealth }) };
+  const container =
+    spec.container && (({ dockerResolver: _dockerResolver, ...rest }) => rest)(spec.container);
+  return {
+    ...spec,
+    container,
+    rollout,
+    volumes,
+    ...(imageHealth && !imageHealth.disabled && { imageHealth }),
+  };
 }
 
 const isNewer = (setting: string): boolean => !format1Settings.has(setting) && !hints.includes(setting);

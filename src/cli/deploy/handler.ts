@@ -7,6 +7,7 @@ import type { DeployRequest, DeployResponse, ServiceChange } from "../../apps/se
 import { needsProjects } from "../../apps/spec/application.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
+import type { ServiceSpec } from "../../apps/spec/spec.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -51,7 +52,9 @@ export const handleDeploy: Handler = async (given, terminal) => {
       startEmpty: given.flag("start-empty"),
     };
     const body = { ...(await withImages(files, client, given, terminal)), application };
-    const response = await submit(body, client).catch((error: unknown) => {
+    const response = await submit(body, client, (spec) =>
+      withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs)),
+    ).catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
       throw new CliError(files.locate(error.message, error.detail.at), error.detail);
     });
@@ -111,7 +114,11 @@ async function assertEncrypted(origin: Origin, client: ApiClient): Promise<void>
 }
 
 /** An earlier release rejects `application` and the fields that are only hints, so it gets the request without them. */
-async function submit(body: DeployRequest, client: ApiClient, hasHints = true): Promise<DeployResponse> {
+async function submit(
+  body: DeployRequest,
+  client: ApiClient,
+  simplify?: (spec: ServiceSpec) => ServiceSpec,
+): Promise<DeployResponse> {
   try {
     return await client.call("POST /argosy/v1/deploys", { body, timeoutMs });
   } catch (error) {
@@ -121,15 +128,28 @@ async function submit(body: DeployRequest, client: ApiClient, hasHints = true): 
     if (application && error.message.includes('unknown field "application"')) {
       if (needsProjects(application))
         throw failure("the server runs a release without projects and stored files; upgrade all servers");
-      return submit(plain, client, hasHints);
+      return submit(plain, client, simplify);
     }
     if (
-      !hasHints ||
-      !/(\.create|\.limitsRuns|^(imageHealth|limitsOnly|mayComplete))$/.test(error.detail.at?.field ?? "")
+      !simplify ||
+      !/(\.create|\.owner|\.dockerResolver|\.limitsRuns|^(imageHealth|limitsOnly|mayComplete))$/.test(
+        error.detail.at?.field ?? "",
+      )
     )
       throw error;
-    return submit({ ...body, services: body.services.map(withoutHints) }, client, false);
+    return submit({ ...body, services: body.services.map(simplify) }, client);
   }
+}
+
+/** In an earlier release, Quadlet files that name the same volume each have their own. */
+function withOwnVolumes(spec: ServiceSpec, all: readonly ServiceSpec[]): ServiceSpec {
+  const volumes = spec.volumes.map((mount) => {
+    const { owner, ...own } = mount;
+    return all.some(({ name, volumes }) => name === owner && volumes.some((each) => each.owner === name))
+      ? own
+      : mount;
+  });
+  return { ...spec, volumes };
 }
 
 function previewText(change: ServiceChange): string {

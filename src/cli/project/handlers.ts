@@ -6,10 +6,9 @@ import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { failure } from "../errors.ts";
+import { CliError, failure } from "../errors.ts";
 import { show } from "../output.ts";
 import { removeServices } from "../service/change.ts";
-import { ofService } from "../service/names.ts";
 import { columns } from "../table.ts";
 import { confirm } from "../volume/confirm.ts";
 import { ofVolume } from "../volume/names.ts";
@@ -83,7 +82,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   if (name === defaultProject)
     throw failure("the default project may hold several applications; use agent service remove");
   const [ids, deletes] = [volumes.map(({ id }) => id), given.flag("volumes")];
-  const secrets = deletes ? await secretsOf(name, services, client) : [];
+  const secrets = deletes ? await secretsOf(name, client) : [];
   const command = `agent project remove ${name} --volumes`;
   const lost = [...ids.map((id) => `the volume ${id}`), ...secrets.map((secret) => `the secret ${secret}`)];
   if (deletes && lost.length > 0)
@@ -116,19 +115,15 @@ export const handleRemove: Handler = async (given, terminal) => {
   return show(given, terminal, result, () => (lost.length > 0 ? text : ""));
 };
 
-/** Only those that its services use, because a secret such as `tls.key` is not one of the project `key`. */
-async function secretsOf(
-  project: string,
-  services: readonly ServiceSummary[],
-  client: ApiClient,
-): Promise<string[]> {
-  const used = new Set<string>();
-  for (const { name } of services)
-    for (const { spec } of (await client.call("GET /argosy/v1/services/:name/history", ofService(name)))
-      .versions)
-      for (const secret of spec.secrets) if (secret.name.endsWith(`.${project}`)) used.add(secret.name);
-  if (used.size === 0) return [];
-  return (await client.call("GET /argosy/v1/secrets")).secrets.flatMap(({ name }) =>
-    used.has(name) ? name : [],
-  );
+/** The confirmation lists them, and the cluster keeps one that another service uses. */
+async function secretsOf(project: string, client: ApiClient): Promise<string[]> {
+  try {
+    const { secrets } = await client.call("GET /argosy/v1/secrets");
+    return secrets.flatMap(({ name }) => (name.endsWith(`.${project}`) ? name : []));
+  } catch (error) {
+    // A cluster that was not created by `agent init` has no secrets.
+    if (error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status === 400)
+      return [];
+    throw error;
+  }
 }

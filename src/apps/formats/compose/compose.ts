@@ -1,5 +1,5 @@
 /** A Compose file (compose-spec.io): its top level, and the rules that span services. */
-import { basename, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { readAlias } from "../container-options.ts";
 import { Draft, serviceNameOf } from "../draft.ts";
 import { fileError, type Problems, reject } from "../problems.ts";
@@ -79,7 +79,7 @@ function readModel(
   );
   for (const [key, service] of services) {
     const draft = drafts.get(key)!;
-    draft.volumeScope = tree.source.file;
+    draft.volumeScope = join(tree.source.directory, basename(tree.source.file));
     service.attempt(() => {
       readService(service, draft, project);
       if (isolates && !draft.get("networks") && !draft.networkOf && draft.get("network") !== "host")

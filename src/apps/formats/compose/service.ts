@@ -157,6 +157,11 @@ function wordsOf(value: ComposeValue): string[] {
     (rest.startsWith(">") ? text.replace(/\s\d+$/, "") : text).match(
       new RegExp(`(?:${part.source})+`, "gs"),
     ) ?? [];
+  if ([...text.matchAll(part)].some(([, , double]) => /\\[^"$`]/.test(double?.replaceAll("\\\\", "") ?? "")))
+    value.problems.warn(
+      value.origin,
+      "as in Compose, a backslash within double quotes is an escape; to keep it, use single quotes",
+    );
   const unescaped = (escaped: string): string =>
     escaped.replace(/\\(.)/gs, (_, char) => (char === "n" ? "\n" : char === "t" ? "\t" : char));
   return words.map((word) =>

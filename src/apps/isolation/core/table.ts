@@ -8,6 +8,7 @@ import { networksMax } from "../../spec/spec.ts";
 export interface FilterHost {
   /** The IPv4 overlay network. */
   readonly network: string;
+  readonly gateway: string;
   /** This host's, IPv4 first. */
   readonly subnets: readonly string[];
   /** The UDP port of an overlay that does not authenticate its packets. */
@@ -21,7 +22,7 @@ const ipOf = (address: string): string => (familyOf(address) === "ipv4" ? "ip" :
 const priority = (value: number): string => `${(value >>> 16).toString(16)}:${(value & 0xffff).toString(16)}`;
 
 /** Replaces the table with one that has no members. */
-export function emptyTable({ network, subnets, tunnelPort }: FilterHost): string {
+export function emptyTable({ network, gateway, subnets, tunnelPort }: FilterHost): string {
   const both = (rule: (ip: string, type: string) => string): string =>
     `${rule("ip", "ipv4_addr")}\n${rule("ip6", "ipv6_addr")}`;
   const own = (rule: (ip: string, subnet: string) => string): string =>
@@ -55,8 +56,7 @@ chain published_port {
   ${isPublished} accept
   oifgroup != ${isolatedGroup} return
   ip saddr ${subnets[0]} return
-  ip saddr != ${network} accept
-  ip saddr ${isHost} accept
+  ip saddr ${network} ip saddr ${isHost} accept
 }
 chain inbound {
   ip daddr . meta l4proto . th dport @published jump published_port
@@ -105,7 +105,7 @@ chain forward {
 chain postrouting {
   type nat hook postrouting priority 80;
   ${to} return
-  ip daddr @ip_isolated ${isPublished} masquerade fully-random
+  ip daddr @ip_isolated ${isPublished} snat ip to ${gateway} fully-random
   ${own((ip, subnet) => `${from} ${ip} daddr ${subnet} masquerade fully-random`)}
 }
 }

@@ -100,5 +100,12 @@ function hostOf({ attacher, network }: Sources): FilterHost | null {
   const overlay = attacher.addresses();
   const backend = network.status().config?.backend ?? { type: "vxlan", port: null };
   const tunnelPort = backend.type === "vxlan" || backend.type === "udp" ? (backend.port ?? 8472) : null;
-  return overlay && { network: overlay.networks[0]!, subnets: overlay.subnets.map(networkText), tunnelPort };
+  return (
+    overlay && {
+      network: overlay.networks[0]!,
+      gateway: overlay.gateways[0]!,
+      subnets: overlay.subnets.map(networkText),
+      tunnelPort,
+    }
+  );
 }

@@ -90,6 +90,11 @@ export class Secrets {
     return (counter ? Number(utf8.decode(counter.value)) : 0) + 1;
   }
 
+  check(name: string, value: Uint8Array): void {
+    checkedSecretName(name);
+    checkSecretSize(value.length);
+  }
+
   async set(name: string, value: Uint8Array): Promise<SecretView> {
     return (await this.currentVersions([name])).has(name)
       ? this.update(name, value)

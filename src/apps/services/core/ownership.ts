@@ -1,4 +1,5 @@
 /** Chooses the project of a deploy, and keeps it from replacing the services of another application. */
+import type { KnownMachine } from "../../../units/core/machine-table.ts";
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -27,11 +28,22 @@ export function chooseProject(
 ): string {
   const { project: named = defaultProject, explicit, replace } = application;
   if (explicit) return named;
+  const own = application.otherNames?.find(
+    (name) => name !== defaultProject && overlapsOf(specs, name, cluster.catalog).length > 0,
+  );
+  if (own)
+    throw new ServiceError("services.conflict", `${own} is a project of its own; deploy its file alone`);
   const project =
     named === defaultProject || staysInDefault(specs, application, cluster) ? defaultProject : named;
   const overlaps = overlapsOf(specs, project, cluster.catalog);
   for (const overlap of replace ? [] : overlaps) {
-    const doubt = doubtAbout(overlap, overlaps, application);
+    const { provenance } = overlap;
+    // The file may have been given a name, or copied to run a second instance.
+    const isRenamed =
+      project !== named && provenance && !provenance.name && provenance.source !== application.source;
+    const doubt = isRenamed
+      ? `it was deployed without the name ${named}`
+      : doubtAbout(overlap, overlaps, application);
     if (doubt === null) continue;
     throw new ServiceError(
       "services.conflict",
@@ -44,20 +56,26 @@ export function chooseProject(
 /** Earlier releases ignored `name:`, so such a file may already have its services and volumes in the default project. */
 function staysInDefault(
   specs: readonly ServiceSpec[],
-  { project, source }: Application,
+  application: Application,
   { catalog, table }: Cluster,
 ): boolean {
-  if (catalog.inProject(project!).length > 0 || overlapsOf(specs, project!, catalog).length > 0) return false;
-  const hasOldHost = [...table.machines.values()].some(
-    ({ report }) => report.machine.offer?.features.includes(settingFeature("project")) === false,
-  );
-  return (
-    hasOldHost ||
-    overlapsOf(specs, defaultProject, catalog).some(
-      ({ provenance }) =>
-        !provenance || provenance.name === project || (!provenance.name && provenance.source === source),
-    )
-  );
+  const { project = defaultProject, source, services } = application;
+  if (overlapsOf(specs, project, catalog).length > 0) return false;
+  const overlaps = overlapsOf(specs, defaultProject, catalog);
+  const exists = catalog.inProject(project).length > 0;
+  const mayBeOwn = (overlap: Overlap): boolean => {
+    const { provenance, spec } = overlap;
+    const isAlike = doubtAbout(overlap, overlaps, application) === null;
+    if (!provenance) return isAlike || !exists;
+    if (provenance.name) return provenance.name === project;
+    return (
+      provenance.source === source ||
+      (isAlike && keepsData(spec) && services.every((name) => provenance.services.includes(name)))
+    );
+  };
+  const lacksProjects = ({ report }: KnownMachine): boolean =>
+    report.machine.offer?.features.includes(settingFeature("project")) === false;
+  return overlaps.some(mayBeOwn) || (!exists && [...table.machines.values()].some(lacksProjects));
 }
 
 function overlapsOf(specs: readonly ServiceSpec[], project: string, catalog: Catalog): Overlap[] {
@@ -94,7 +112,15 @@ function doubtAbout(
     !siblings.includes(name) && !all.some((each) => each.spec.name === name);
   if (application.compose && missing && application.services.some(isNew))
     return `it was deployed together with ${missing}, which this file does not have`;
-  if (!running) return null;
+  const isNamedAlike = provenance?.name !== undefined && provenance.name === application.project;
+  const isForeign =
+    provenance !== undefined && !isNamedAlike && provenance.directory !== application.directory;
+  if (!running) return isForeign ? `it was deployed from a directory named ${provenance.directory}` : null;
+  const [port] = running.publish.filter(({ assigned }) => !assigned);
+  const keepsPort = running.publish.some(({ hostPort }) =>
+    spec.publish.some((each) => each.hostPort === hostPort),
+  );
+  if (isForeign && port && !keepsPort) return `it publishes port ${port.hostPort}`;
   const [was, is] = [running.container, spec.container];
   if (!was || !is) return provenance && was !== is ? `it is a ${was ? "container" : "program"}` : null;
   const isLikelySame = provenance ? provenance.directory === application.directory : !application.compose;
@@ -113,7 +139,6 @@ function doubtAbout(
     !volumes.some(({ source }) => spec.volumes.some((each) => each.source === source))
   )
     return `it has the volume ${volumes[0]!.source}`;
-  const isNamedAlike = provenance?.name !== undefined && provenance.name === application.project;
   return !isLikelySame &&
     !isNamedAlike &&
     `${was.entrypoint} ${was.command}` !== `${is.entrypoint} ${is.command}`
@@ -136,18 +161,23 @@ export function orphansOf(application: Application, project: string, catalog: Ca
   const isOrphan = (name: string): boolean =>
     !services.includes(localName(name)) && catalog.state(name)?.removing === false;
   if (project !== defaultProject) return catalog.inProject(project).filter(isOrphan);
-  const ids = services.flatMap((name) => catalog.state(name)?.provenance?.id ?? []);
+  const ids = earlierIds(application, project, catalog);
   return catalog
     .inProject(project)
     .filter((name) => isOrphan(name) && ids.includes(catalog.state(name)?.provenance?.id ?? ""));
 }
 
-export function provenanceOf(
-  { project: name, source, directory, services, compose }: Application,
-  project: string,
-  catalog: Catalog,
-): Provenance {
-  const earlier = services.flatMap((each) => catalog.state(fullName(each, project))?.provenance?.id ?? []);
+/** Taking over one service of another application must not make its other services orphans. */
+function earlierIds({ services, replace, source }: Application, project: string, catalog: Catalog): string[] {
+  const earlier = services.flatMap((name) => catalog.state(fullName(name, project))?.provenance ?? []);
+  return earlier.flatMap((provenance) =>
+    replace && provenance.source !== source ? [] : (provenance.id ?? []),
+  );
+}
+
+export function provenanceOf(application: Application, project: string, catalog: Catalog): Provenance {
+  const { project: name, source, directory, services, compose } = application;
+  const earlier = earlierIds(application, project, catalog);
   return {
     ...(compose && { id: earlier[0] ?? `${catalog.registry.revision}` }),
     ...(name && { name }),

@@ -122,13 +122,22 @@ export class Plan {
     const name = replicaName(this.state.name, serial);
     const launched = position.pullOnly || !isTiedOncePlaced(version.spec);
     this.set({ nextSerial: serial + 1 });
-    this.actions.push({ type: "create", name, text: replicaText(version, position), launched });
+    this.actions.push({ type: "create", name, text: this.#textOf(version, position), launched });
     this.events.push(`created ${name} (version ${version.version}): ${reason}`);
     return name;
   }
 
   launch(replica: Replica, version: Version): void {
-    this.actions.push({ type: "launch", replica, text: replicaText(version, { machine: replica.machine! }) });
+    this.actions.push({
+      type: "launch",
+      replica,
+      text: this.#textOf(version, { machine: replica.machine! }),
+    });
+  }
+
+  #textOf(version: Version, position: Position): string {
+    const { mayComplete: _mayComplete, ...spec } = version.spec;
+    return replicaText(this.state.keepsRunning ? { ...version, spec } : version, position);
   }
 
   /** A replica that receives traffic is withdrawn first, and traffic.ts removes it later. False if the plan is full. */

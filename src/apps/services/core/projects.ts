@@ -1,6 +1,7 @@
 /** Turns the services of a file into those of a project: their names, networks, volumes and ports. */
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
+import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
 import {
   defaultProject,
@@ -14,7 +15,7 @@ import { isNamedVolume, type PublishedPort, type ServiceSpec, type VolumeSpec } 
 import { nameOfMount, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
-import { type Cluster, replicasOf } from "./observe.ts";
+import type { Cluster } from "./observe.ts";
 import { chooseProject, orphansOf, provenanceOf } from "./ownership.ts";
 import type { Provenance } from "./records.ts";
 import { withOwners } from "./volume-owners.ts";
@@ -55,7 +56,7 @@ export function planProject(
     project !== defaultProject &&
     (application.explicit ||
       catalog.inProject(project).some((name) => catalog.state(name)?.provenance?.isolates));
-  const named = given.map((spec) => withoutCompletion(inProject(spec, isolates, context), cluster));
+  const named = given.map((spec) => inProject(spec, isolates, context));
   const specs = withPorts(
     named.map((spec) => ({
       ...spec,
@@ -64,6 +65,16 @@ export function planProject(
     context,
   );
   for (const spec of withOwners(specs, catalog)) assertHasData(spec, context);
+  for (const { report } of specs.some(({ networks }) => networks) ? cluster.table.machines.values() : []) {
+    const { name, offer } = report.machine;
+    const filters =
+      offer?.features.includes(settingFeature("networks.name")) &&
+      !offer.missing?.some(({ feature }) => feature === "networks");
+    if (offer && !filters)
+      context.notes.add(
+        `${name} does not filter its containers' packets or DNS queries, which weakens the isolation; upgrade it, and install nftables`,
+      );
+  }
   const provenance = { ...provenanceOf(application, project, catalog), ...(isolates && { isolates }) };
   return {
     project,
@@ -93,12 +104,6 @@ function inProject(spec: ServiceSpec, isolates: boolean, { application, project 
   };
 }
 
-/** A service that keeps running is no one-shot, so a new version of it that exits has failed. */
-function withoutCompletion(spec: ServiceSpec, cluster: Cluster): ServiceSpec {
-  const { mayComplete: _mayComplete, ...rest } = spec;
-  return replicasOf(spec.name, cluster).some(({ report }) => report?.health === "stable") ? rest : spec;
-}
-
 /** A volume belongs to its first service here, but to the project in Compose, so it must outlast that service's name. */
 function existingMount(
   spec: ServiceSpec,
@@ -115,7 +120,14 @@ function existingMount(
     )
     .map(({ name }) => name);
   if (mount.owner && !users.includes(mount.owner)) return mount;
-  if (!application.compose && mount.owner && users.filter(has).length > 1) {
+  // Earlier releases gave each Quadlet file its own volume.
+  const isFromEarlierRelease = (name: string): boolean =>
+    has(name) && catalog.names.has(name) && !catalog.state(name)?.provenance;
+  if (
+    !application.compose &&
+    mount.owner &&
+    (users.filter(has).length > 1 || users.some(isFromEarlierRelease))
+  ) {
     notes.add(
       `${users.join(" and ")} each keep their own volume ${mount.source}; to share one, add from=SERVICE to Volume=`,
     );
@@ -126,7 +138,13 @@ function existingMount(
   const earlier = catalog
     .allVolumes()
     .find(({ owner, name, hasData }) => name === mount.source && projectOf(owner) === project && hasData);
-  if (!earlier) return mount;
+  if (
+    !earlier ||
+    specs.some(
+      ({ name, volumes }) => name === earlier.owner && volumes.some(({ source }) => source === mount.source),
+    )
+  )
+    return mount;
   const orphan = earlier.services.find((name) => catalog.hasStopping(name) || catalog.state(name));
   if (orphan && !application.services.includes(localName(orphan)) && !earlier.services.includes(spec.name))
     throw invalid(

@@ -110,6 +110,8 @@ export interface ServiceState {
   /** The rollout whose image the hosts have fetched. */
   readonly pulledFor: string | null;
   readonly removing: boolean;
+  /** A replica has been stable and has not completed, so its successors fail if they exit, in spite of `mayComplete`. */
+  readonly keepsRunning?: boolean;
   readonly provenance?: Provenance | undefined;
 }
 

@@ -48,6 +48,7 @@ function planReplicas(plan: Plan): void {
   if (version && unknownSettingsOf(version.spec).length > 0) return;
   if (version?.spec.volumes.some(({ owner = state.name }) => !plan.volumes.isReadable(owner))) return;
   if (plan.isEmpty && plan.volumes.isReadable(state.name)) recordVolumes(plan, version);
+  if (version?.spec.mayComplete) recordRunning(plan);
   if (plan.isEmpty) stopForTasks(plan);
   if (!plan.isEmpty || awaitsImage(plan, version)) return;
   for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
@@ -59,6 +60,13 @@ function planReplicas(plan: Plan): void {
     if (state.rollout.phase === "rolling") checkRollout(plan, progress, version);
     if (state.rollout.phase === "rolling-back") checkRollback(plan, progress, version);
   }
+}
+
+function recordRunning(plan: Plan): void {
+  const reported = plan.replicas.map(({ report }) => report?.health);
+  const before = plan.state.keepsRunning === true;
+  const keepsRunning = reported.includes("stable") || (before && !reported.includes("succeeded"));
+  if (keepsRunning !== before) plan.set({ keepsRunning });
 }
 
 /** Stops the replicas whose volumes are being moved or replaced. Draining only helps if another replica can take the traffic. */

@@ -6,7 +6,7 @@
  * - `from=SERVICE` names an owner that does not name itself, and gets the volume which that service has.
  * - A mount without an owner is the service's own, unless it is what remains of a shared volume.
  */
-import { externalOwner } from "../../spec/names.ts";
+import { externalOwner, projectOf } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
@@ -73,11 +73,21 @@ function earlierOwner(service: string, source: string, catalog: Catalog): string
   const present = presentMount(service, source, catalog);
   if (present?.owner && present.owner !== service) {
     const theirs = presentMount(present.owner, source, catalog);
-    if (!theirs || theirs.owner) return present.owner;
+    if (
+      (!theirs || theirs.owner) &&
+      present.owner !== externalOwner &&
+      projectOf(present.owner) === projectOf(service)
+    )
+      return present.owner;
   } else if (present) return service;
   const recorded = catalog
     .allVolumes()
-    .filter(({ name, owner }) => name === source && (owner !== externalOwner || owner === service));
+    .filter(
+      ({ name, owner }) =>
+        name === source &&
+        (owner !== externalOwner || owner === service) &&
+        projectOf(owner) === projectOf(service),
+    );
   if (recorded.some(({ owner }) => owner === service)) return service;
   return recorded.find(({ owner, services }) => services.includes(service) && !catalog.state(owner))?.owner;
 }

@@ -1,7 +1,7 @@
 /** Stores the files and secrets that come with a deploy. Files are versions of an internal secret, so they are encrypted too. */
 import { type Application, fileLimits } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { defaultProject, filesSecret, fullName } from "../../spec/names.ts";
+import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "../core/catalog.ts";
 import { invalid } from "../core/guards.ts";
@@ -12,6 +12,8 @@ export interface SecretStore {
   currentVersions(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
   /** False also if that version no longer exists. */
   holds(name: string, version: number, value: Uint8Array): Promise<boolean>;
+  /** Throws if `set` would reject the name or the value. */
+  check(name: string, value: Uint8Array): void;
   set(name: string, value: Uint8Array): Promise<{ readonly version: number }>;
   writeInternal(name: `.${string}`, value: Uint8Array): Promise<number>;
   /** Every stored version is below it. */
@@ -50,9 +52,10 @@ export class DeployContents {
       const [name, value] = [own(secret.name), Buffer.from(secret.value, "base64")];
       const current = secretVersions.get(name);
       if (current && (await this.#store.holds(name, current, value))) continue;
-      if (current && deploy.project === defaultProject && !application.replace)
-        this.#assertOwnSecret(name, [...application.services, ...deploy.orphans]);
+      this.#store.check(name, value);
+      if (current && !application.replace) this.#assertOwnSecret(name, deploy, application);
       secretVersions.set(name, dryRun ? unwritten : (await this.#store.set(name, value)).version);
+      if (current && !dryRun) await this.#store.prune({ name, version: current }, this.#pinnedVersions(name));
     }
     const specs: ServiceSpec[] = [];
     for (const spec of deploy.specs) {
@@ -118,11 +121,23 @@ export class DeployContents {
     return files;
   }
 
-  #assertOwnSecret(name: string, services: readonly string[]): void {
+  #pinnedVersions(secret: string): number[] {
+    return this.#catalog
+      .states()
+      .flatMap(({ name, versions }) =>
+        versions.flatMap((each) => this.#catalog.version(name, each)?.secretVersions[secret] ?? []),
+      );
+  }
+
+  #assertOwnSecret(name: string, { project, orphans }: ProjectDeploy, { services }: Application): void {
     const users = [...this.#catalog.names].filter((service) =>
       keptSpecs(service, this.#catalog).some(({ secrets }) => secrets.some((use) => use.name === name)),
     );
-    if (users.length > 0 && users.every((user) => services.includes(user))) return;
+    const isOwn =
+      project === defaultProject
+        ? users.length > 0 && users.every((user) => [...services, ...orphans].includes(user))
+        : users.every((user) => projectOf(user) === project);
+    if (isOwn) return;
     throw new ServiceError(
       "services.conflict",
       `the secret ${name} exists with another value, and may belong to another application; pass -p NAME to deploy a separate project, or --replace to overwrite it`,

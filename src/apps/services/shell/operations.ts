@@ -236,7 +236,8 @@ export class Operations {
 
   /** Waits briefly for the records to go, so that a deploy of the same name can follow. Replicas may still be stopping. */
   async remove(given: string): Promise<{ name: string }> {
-    const name = this.#resolve(given);
+    // A repeated removal must not go on to the service of a project.
+    const name = this.#controller.cluster.catalog.remains(given) ? given : this.#resolve(given);
     await this.#inTurn(() =>
       this.#contents.pruning([name], () =>
         this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] })),

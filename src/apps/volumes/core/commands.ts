@@ -100,6 +100,10 @@ export function chooseRevert(
 export function chooseImport(id: string, host: string | undefined, { cluster, records }: Change): Choice {
   const { catalog, wallMs } = cluster;
   const known = matchingVolume(id, catalog);
+  if (known && id.includes("/") && !withoutDefaultProject(id).startsWith(`${known.owner}/`))
+    throw conflict(
+      `name the project: ${volumeId(known)} replaces that volume's data, and ${id.replace("/", ".default/")} creates a new volume`,
+    );
   if (known && isHostPath(known))
     throw conflict(`${volumeId(known)} is a host path; copy the files there on ${known.host}`);
   if (known) {

@@ -41,10 +41,11 @@ export function withoutDefaultProject(id: string): string {
   return id.replace(/^([\w-]+)\.default(?=[/:])/, "$1");
 }
 
-/** A name without its project counts only if the default project has no such service. */
+/** A name without its project counts only if the default project has no such service, and never had volumes of one. */
 function candidates(text: string, all: readonly Volume[], catalog: Catalog): Volume[] {
   const named = all.filter(({ name, owner, services }) => [name, owner, ...services].includes(text));
-  if (named.length > 0 || catalog.names.has(text.split(/[/:]/)[0]!)) return named;
+  const [service = ""] = text.split(/[/:]/);
+  if (named.length > 0 || catalog.names.has(service) || catalog.volumes(service)) return named;
   return all.filter((volume) =>
     [volumeId({ ...volume, owner: localName(volume.owner) }), ...volume.services.map(localName)].includes(
       text,

@@ -68,14 +68,12 @@ test("the default project stops another application, and accepts the same from e
     [[wiki, web()], elsewhere, "another value of POSTGRES_DB"],
     [[wiki], { ...elsewhere, replace: true }, "update db"],
     [[wiki], { ...elsewhere, project: "wiki" }, "create db.wiki"],
+    [[db(), web()], { ...elsewhere, project: "shop" }, "it was deployed without the name shop"],
     [[db(), web()], { project: "shop" }, "none db, none web"],
   ];
   for (const [specs, more, wanted] of cases) t.match(await preview(specs, more), wanted);
   await call("remove", "db");
-  t.match(
-    await preview([db(), spec("wiki")], elsewhere),
-    "the volume of db may belong to another application",
-  );
+  t.match(await preview([db()], elsewhere), "the volume of db may belong to another application");
 });
 
 test("a named file that an earlier release deployed keeps its services and volumes", async (t) => {
@@ -85,6 +83,7 @@ test("a named file that an earlier release deployed keeps its services and volum
     await preview([db({ command: ["wiki"] })], { project: "wiki" }),
     "may belong to another application",
   );
+  await apply([spec("monitor")], { ...elsewhere, project: "shop" });
   const { changes, notes } = await apply([db(), web({ mayComplete: true, limitsOnly: true })], {
     project: "shop",
   });
@@ -115,6 +114,7 @@ test("a project keeps its isolation, ports and volumes", async (t) => {
   );
   t.not(specOf("web.staging").publish[0].hostPort, specOf("web.named").publish[0].hostPort);
   t.equal(await preview([db(), open80], { project: "staging" }), "none db.staging, none web.staging");
+  t.match(await preview([db()], { otherNames: ["named"] }), "deploy its file alone");
   t.same((await apply([db()], staging)).orphans, ["web.staging"]);
   t.equal(
     (await apply([db()], { ...staging, services: ["db", "web"] })).orphans,
@@ -242,4 +242,42 @@ test("an archive cannot name a path outside its root", async (t) => {
     ],
   ])
     t.notOk(isArchive(archive(...entries)), `${entries}`);
+});
+
+test("a project's data and secrets are not reached by accident", async (t) => {
+  const { apply, call, pass, specOf, store, secrets, volume } = await open(t);
+  await apply(
+    [db({}, { volumes: [{ source: "data", target: "/data", owner: "external.default" }] })],
+    staging,
+  );
+  await apply([db()], staging);
+  t.equal(specOf("db.staging").volumes[0].owner, undefined, "a volume stops being external");
+  await t.rejects(volume("import", "db/data", {}), /name the project/);
+  secrets.set("key.staging", (await store.create("key.staging", Buffer.from("theirs"))).version);
+  await apply([db({}, { secrets: [{ name: "key.staging" }] })]);
+  await t.rejects(
+    apply([web({ secrets: [{ name: "key" }] })], {
+      ...staging,
+      secrets: [{ name: "key", value: btoa("ours") }],
+    }),
+    /another application/,
+  );
+  await call("remove", "db");
+  await pass();
+  await t.rejects(call("remove", "db"), /not found/);
+});
+
+test("only a service that has never kept running may complete", async (t) => {
+  const { apply, call, pass, cluster, status } = await open(t);
+  const mayComplete = (name) => cluster().catalog.replicasOf(name)[0].content.text.includes("mayComplete");
+  await apply([
+    spec("once", "succeed", { mayComplete: true }),
+    spec("server", "good", { mayComplete: true }),
+  ]);
+  for (const name of ["once", "server"]) await call("restart", name);
+  await pass();
+  t.same(
+    [mayComplete("once"), mayComplete("server"), (await status("once")).status],
+    [true, false, "completed"],
+  );
 });
