@@ -213,7 +213,7 @@ test("projects", { skip }, async (t) => {
       "/root/a.yaml",
       `services:
   near: {${quick}, ${on("h2")}, container_name: a-near, ports: ["127.0.0.1:9000:8000"]}
-  far: {${quick}, ${on("h1")}, ports: ["9001-9002:8000-8001"], networks: {default: {}, shared: {aliases: [api.example.test]}}}
+  far: {${quick}, ${on("h1")}, ports: ["9001-9002:8000-8001", "53:8000", "53:8000/udp"], networks: {default: {}, shared: {aliases: [api.example.test]}}}
   inner: {${quick}, ${on("h2")}, networks: [closed]}
   sidecar: {${quick}, network_mode: "service:far", command: httpd -f -p 8001 -h /app}
   once: {image: localhost/app, command: echo done, restart: "no"}
@@ -252,6 +252,7 @@ networks: {shared: {external: true}, closed: {internal: true}}\n`,
     );
     for (const host of lab.hosts) t.equal(await run(host, `${curl} http://127.0.0.1:9000/healthz`), "ok");
     for (const host of lab.hosts) await t.rejects(get(9000, "/healthz", host));
+    t.equal(await get(53, "/healthz"), "ok");
     t.equal((await status("once")).status, "completed");
   });
 
@@ -275,10 +276,33 @@ networks: {shared: {external: true}, closed: {internal: true}}\n`,
 
     await h2.must("systemctl kill --signal=STOP --kill-who=main argosy; nft flush ruleset");
     const reached = await Promise.all([guest, far].map((from) => from.reaches(near.address, 8000)));
+    const before = await pings({ host: h1, enter: "" });
+    await h2.exec(`${near.enter} ping -c1 -W1 ${far.address.replace(/\d+$/, "1")}`);
+    t.equal(await pings({ host: h1, enter: "" }), before, "nothing gets out");
     await h2.must("systemctl kill --signal=CONT --kill-who=main argosy");
     t.same(reached, [false, false]);
     await until("the rules are back", () => far.reaches(near.address, 8000));
     t.equal(await guest.reaches(near.address, 8000), false);
+  });
+
+  steps.add("a VPN container gets a new namespace, and its sidecar follows", async (t) => {
+    const tunnel =
+      "ip link add wg0 type bridge; ip link set wg0 up; ip route add 128.0.0.0/1 dev wg0; echo nameserver 192.0.2.1 >/etc/resolv.conf";
+    h1.write(
+      "/root/vpn.yaml",
+      `services:
+  vpn: {${quick}, user: root, cap_add: [NET_ADMIN], command: "sh -ec '${tunnel}; exec serve'", healthcheck: {test: grep 192.0.2.1 /etc/resolv.conf, timeout: 30s}}
+  client: {${quick}, network_mode: "service:vpn", command: sleep 1000}\n`,
+    );
+    await agent("deploy -p vpn vpn.yaml");
+    await agent("service restart vpn");
+    const [vpn, client] = [await settled("vpn"), await replicaOf("client")];
+    t.equal(vpn.restarts, 0);
+    await until("the sidecar reaches a virtual IP", () => client.reaches(vpn.address, 8000));
+    t.match(
+      (await client.exec("cat /etc/resolv.conf; ip route")).stdout,
+      /^nameserver 192.0.2.1\n.* dev wg0/s,
+    );
   });
 
   await steps.run(t);

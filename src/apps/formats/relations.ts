@@ -72,7 +72,12 @@ function joinPod(draft: Draft, drafts: readonly Draft[]): void {
     spec.add("volumes", podVolume(owner));
     for (const { aliases: _aliases, ...network } of owner.list<NetworkSpec>("networks"))
       spec.add("networks", network);
-    for (const field of ["container.extraHosts", "container.dnsServers"] as const)
+    for (const field of [
+      "container.extraHosts",
+      "container.dnsServers",
+      "container.dnsSearch",
+      "container.dnsOptions",
+    ] as const)
       for (const item of owner.list<string>(field)) spec.addOnce(field, item);
   });
 }

@@ -16,7 +16,7 @@ import { awaitTask } from "../volume/task.ts";
 
 interface Project {
   readonly name: string;
-  /** `healthy`, `removed` if only volumes are left, or the first service that needs attention. */
+  /** `healthy`, `no services` if it has only volumes, or the first service that needs attention. */
   readonly status: string;
   readonly services: readonly ServiceSummary[];
   readonly volumes: readonly VolumeView[];
@@ -37,7 +37,7 @@ async function readProjects(client: ApiClient): Promise<Project[]> {
       ? `${unsettled.name}: ${unsettled.status}`
       : services.has(name)
         ? "healthy"
-        : "removed";
+        : "no services";
     return { name, status, services: services.get(name) ?? [], volumes: volumes.get(name) ?? [] };
   });
 }

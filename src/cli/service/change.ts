@@ -12,6 +12,8 @@ import { each } from "../unit/each.ts";
 import { followChanges } from "./follow.ts";
 import { ofService, serviceName } from "./names.ts";
 
+const removalsMax = 10;
+const requestMs = 60_000;
 const removalMs = 300_000;
 
 export const handleScale: Handler = async (given, terminal) => {
@@ -61,9 +63,20 @@ export async function removeServices(
 ): Promise<{ code: number; removed: string[] }> {
   const removed: string[] = [];
   terminal.progress?.("Removing the replicas");
-  const code = await each(names, terminal, async (typed) => {
-    const { name } = await client.call("DELETE /argosy/v1/services/:name", ofService(typed));
+  // Stopping many containers at once can keep a small host from responding.
+  const queues: Promise<unknown>[] = [];
+  const remove = async (typed: string): Promise<string> => {
+    const { name } = await client.call("DELETE /argosy/v1/services/:name", {
+      ...ofService(typed),
+      timeoutMs: requestMs,
+    });
     if (!given.flag("detach")) await untilGone(name, client);
+    return name;
+  };
+  const code = await each([...names.entries()], terminal, async ([index, typed]) => {
+    const removal = Promise.allSettled([queues[index % removalsMax]]).then(() => remove(typed));
+    queues[index % removalsMax] = removal;
+    const name = await removal;
     removed.push(name);
     return wantsJson(given) ? undefined : `${name}: ${given.flag("detach") ? "removing" : "removed"}`;
   });

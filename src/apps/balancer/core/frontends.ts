@@ -137,7 +137,11 @@ export class Frontends {
     const changes: FrontendChange[] = [];
     for (const id of this.#changed) {
       const claims = this.#listening.has(id) ? undefined : this.#claims.get(id);
-      const [before, after] = [this.#active.get(id), claims?.get([...claims.keys()].sort()[0]!)];
+      const ordered = [...(claims?.keys() ?? [])].sort().map((name) => claims!.get(name)!);
+      const [before, after] = [
+        this.#active.get(id),
+        ordered.find(({ targets }) => targets.length > 0) ?? ordered[0],
+      ];
       if (after) this.#active.set(id, after);
       else this.#active.delete(id);
       if (before || after) changes.push({ before, after });

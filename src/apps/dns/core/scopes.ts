@@ -93,7 +93,7 @@ export class Scopes {
   }
 }
 
-/** With a `scope`, only the names on its networks. Swarm and Compose also give a service the last two. */
+/** With a `scope`, only the names on its networks. Swarm and Compose also give a service the last three. */
 function namesOf(membership: Membership | undefined, scope?: ClientScope): string[] {
   if (!membership) return [];
   const [local, project] = [localName(membership.name), projectOf(membership.name)];
@@ -104,5 +104,6 @@ function namesOf(membership: Membership | undefined, scope?: ClientScope): strin
     ...networks.flatMap(({ aliases = [] }) => aliases),
     `${project}_${local}`,
     `${project}-${local}-1`,
+    `${project}_${local}_1`,
   ].map((name) => name.toLowerCase());
 }

@@ -51,6 +51,9 @@ function readModel(
     ? options.profiles
     : (variables("COMPOSE_PROFILES") ?? "").split(/\s*,\s*/);
   const services = new Map([...all].filter(([, service]) => isActive(service, profiles)));
+  for (const profile of options.profiles ?? [])
+    if (![...all.values()].some((service) => isActive(service, [profile]) && !isActive(service, [])))
+      problems.note(`no service has the profile ${profile}`);
   if (services.size === 0)
     problems.add(
       top.services?.origin ?? root.origin,

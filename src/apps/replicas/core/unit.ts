@@ -82,6 +82,13 @@ export function podIdOf({ pod, networks = [] }: ReplicaSettings): string | undef
   return pod && `pod-${hashOfUnitText(`${pod} ${networks.map(({ name }) => name).sort()}`)}`;
 }
 
+/** True for a container such as a VPN client, which sets up the namespace that it owns and expects a new one at each start. */
+export function configuresNetwork({ service, pod = service, network, container }: ReplicaSettings): boolean {
+  const isAble =
+    container?.privileged ?? container?.capAdd?.some((name) => name === "NET_ADMIN" || name === "ALL");
+  return network === "overlay" && pod === service && isAble === true;
+}
+
 export function runFilesOf(runDirectory: string, unit: string, pod?: string): RunFiles {
   const [directory, network] = [`${runDirectory}/${unit}`, `${runDirectory}/${pod ?? unit}`];
   return {

@@ -8,6 +8,10 @@ export interface LocalReplica {
   readonly unit: ReplicaUnit;
   /** True from the start of a launch until the service manager confirms that the unit's last process has ended. */
   readonly mayRun: boolean;
+  /** Whether the other replicas of its pod may start. */
+  readonly isReady: boolean;
+  /** Stops and launches it again, unless it is stopped or has finished. */
+  relaunch(): void;
   /** Holds back the agent's health checks and restarts until the returned function is called. An order to stop still applies. */
   suspend(): () => void;
 }
@@ -39,6 +43,12 @@ export class LocalReplicas {
       "services.unavailable",
       "the agent is not connected to a service manager and cannot tell which replicas run; see agent doctor",
     );
+  }
+
+  /** The other replicas in its network namespace. */
+  podOf(unit: ReplicaUnit): LocalReplica[] {
+    const all = unit.settings.pod ? [...(this.#replicas?.values() ?? [])] : [];
+    return all.filter((other) => other.unit !== unit && other.unit.files.namespace === unit.files.namespace);
   }
 
   /** The replicas that may have a process on a named volume, or on a host path of their service. */

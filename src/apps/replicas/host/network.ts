@@ -4,11 +4,19 @@ import { chmod, mkdir, readdir, readFile, rm, statfs, writeFile } from "node:fs/
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { isWithin } from "../../../network/core/address.ts";
+import { virtualRange } from "../../spec/endpoints.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
 import { hostsFile } from "../core/hosts-file.ts";
 import { clusterResolver, reachableResolver, withOwnSettings } from "../core/resolver.ts";
-import { containerHostName, containerNameOf, ownNames, podIdOf, type ReplicaUnit } from "../core/unit.ts";
+import {
+  configuresNetwork,
+  containerHostName,
+  containerNameOf,
+  ownNames,
+  podIdOf,
+  type ReplicaUnit,
+} from "../core/unit.ts";
 import { mustRun } from "./programs.ts";
 import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -68,7 +76,11 @@ async function attachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promi
     const known = await readAddresses(unit);
     if (await isRouted(unit, known, overlay.addresses()?.subnets ?? [], host)) return known;
   }
-  const addresses = await overlay.attach(id, files.namespace, settings.networks !== undefined);
+  const addresses = await overlay.attach(id, files.namespace, {
+    routed: settings.networks !== undefined,
+    // A VPN replaces the default route.
+    routes: configuresNetwork(settings) ? [virtualRange] : [],
+  });
   await writeFile(files.address, addresses.join(" "));
   return addresses;
 }
@@ -127,7 +139,9 @@ export async function writeEtcFiles(
 ): Promise<void> {
   const { files, settings } = unit;
   if (!settings.container || !existsSync(files.resolver)) return;
-  const resolver = await readText(files.resolver);
+  // A VPN container names its own resolver, and the queries of its pod must not bypass that.
+  const owner = host.local.podOf(unit).find((each) => each.isReady && configuresNetwork(each.unit.settings));
+  const resolver = await readText(owner?.unit.files.containerResolver ?? files.resolver);
   const addresses = await readAddresses(unit);
   const hosts =
     addresses.length === 0
@@ -170,22 +184,30 @@ export async function writeResolver({ files, settings }: ReplicaUnit, host: Repl
     await writeReadable(path, text);
 }
 
-/** Also releases an address from before a reboot, whose namespace is gone. */
-export function detach(unit: ReplicaUnit, host: ReplicaHost): Promise<void> {
+/** Also releases an address from before a reboot, whose namespace is gone. True if the replica was in a pod. */
+export function detach(unit: ReplicaUnit, host: ReplicaHost): Promise<boolean> {
   const pod = podIdOf(unit.settings);
-  if (!pod) return detachAs(containerNameOf(unit.name), unit, host);
+  if (!pod) return detachAs(containerNameOf(unit.name), unit, host).then(() => false);
   return inPod(pod, host, async (users) => {
+    const wasIn = existsSync(join(users, unit.name));
     await rm(join(users, unit.name), { force: true });
-    if ((await readdir(users)).length > 0) return;
-    await detachAs(pod, unit, host);
-    await rm(dirname(users), { recursive: true });
+    const isLast = (await readdir(users)).length === 0;
+    // Without its VPN container, a pod must have no way out.
+    if (isLast || (wasIn && configuresNetwork(unit.settings))) await detachAs(pod, unit, host);
+    if (isLast) await rm(dirname(users), { recursive: true });
+    return wasIn;
   });
 }
 
 async function detachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promise<void> {
   const { files } = unit;
   await (await host.overlay)?.detach(id, files.namespace);
-  if (await hasNamespace(unit)) await mustRun(host.commands, "umount", ["-l", files.namespace]);
+  await dropNamespace(unit, host);
+}
+
+/** The next `attach` creates another namespace, and moves the addresses there. */
+export async function dropNamespace(unit: ReplicaUnit, host: ReplicaHost): Promise<void> {
+  if (await hasNamespace(unit)) await mustRun(host.commands, "umount", ["-l", unit.files.namespace]);
 }
 
 export async function readAddresses({ files }: ReplicaUnit): Promise<readonly string[]> {

@@ -10,7 +10,7 @@ import type { HealthCheck } from "../../spec/spec.ts";
 import type { RunState } from "../core/causes.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
-import { containerNameOf, type ReplicaUnit, serviceOption } from "../core/unit.ts";
+import { configuresNetwork, containerNameOf, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { type GateVerdict, gateVerdict } from "../core/volume-gate.ts";
 import { checkHealth } from "./checks.ts";
 import { fetchImage, type ImageFacts } from "./image-facts.ts";
@@ -80,6 +80,21 @@ export class Replica implements LocalReplica {
 
   get mayRun(): boolean {
     return this.#claims > 0 || this.#isStarted || this.#monitor.isUnitActive;
+  }
+
+  /** Without a check, only time shows that a tunnel is up. */
+  get isReady(): boolean {
+    const { health } = this.#monitor.state;
+    return (
+      health === "stable" ||
+      (health === "healthy" && (this.#health !== null || !configuresNetwork(this.#unit.settings)))
+    );
+  }
+
+  relaunch(): void {
+    if (this.#monitor.isStopped || this.#monitor.result || this.#job) return;
+    this.#monitor.start(this.#host.clock.now());
+    this.#advance();
   }
 
   get hasExecCheck(): boolean {
@@ -377,6 +392,7 @@ export class Replica implements LocalReplica {
     const { inner, jobs } = this.#host;
     const { name, settings } = this.#unit;
     await this.#stopUnit();
+    await this.#resources.prepareNamespace();
     const problem =
       (await prepareFiles(this.#unit, secrets, this.#host)) ?? (await this.#resources.mount(mounts));
     if (problem !== null) return { problem };

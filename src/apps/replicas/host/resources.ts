@@ -2,15 +2,17 @@
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import type { FoundUnit } from "../../../units/core/driver.ts";
+import { ServiceError } from "../../spec/errors.ts";
 import { isHostPath } from "../../spec/volumes.ts";
 import { renderUnit } from "../core/render.ts";
-import type { ReplicaUnit } from "../core/unit.ts";
+import { configuresNetwork, type ReplicaUnit } from "../core/unit.ts";
 import { cgroupControllers, findInit } from "./host-facts.ts";
 import type { ImageFacts } from "./image-facts.ts";
 import { type Mounts, prepareMounts } from "./mounts.ts";
 import {
   attach,
   detach,
+  dropNamespace,
   readAddresses,
   redirectDockerResolver,
   resolverServices,
@@ -74,6 +76,26 @@ export class ReplicaResources {
     this.#record = record;
   }
 
+  /** Call it before a launch. Throws `services.unavailable` until the owner of the replica's pod is ready. */
+  async prepareNamespace(): Promise<void> {
+    const { service, pod = service } = this.#unit.settings;
+    if (
+      pod !== service &&
+      !this.#host.local
+        .podOf(this.#unit)
+        .some(({ unit, isReady }) => unit.settings.service === pod && isReady)
+    )
+      throw new ServiceError("services.unavailable", `waiting for ${pod}, whose network it shares`);
+    if (configuresNetwork(this.#unit.settings)) await dropNamespace(this.#unit, this.#host);
+    this.#relaunchPod();
+  }
+
+  #relaunchPod(): void {
+    if (!configuresNetwork(this.#unit.settings)) return;
+    for (const other of this.#host.local.podOf(this.#unit))
+      if (!configuresNetwork(other.unit.settings)) other.relaunch();
+  }
+
   /** Attaches the namespace, and writes the files that depend on its addresses. */
   async connect(): Promise<void> {
     if (this.#unit.settings.network === "overlay") this.#addresses = await attach(this.#unit, this.#host);
@@ -119,7 +141,8 @@ export class ReplicaResources {
 
   /** Gives up the addresses and the secrets. */
   async release(): Promise<void> {
-    if (this.#unit.settings.network === "overlay") await detach(this.#unit, this.#host);
+    if (this.#unit.settings.network === "overlay" && (await detach(this.#unit, this.#host)))
+      this.#relaunchPod();
     this.#addresses = [];
     await removeRunFiles(this.#unit, this.#host);
   }

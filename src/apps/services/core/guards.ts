@@ -8,8 +8,10 @@ import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from
 import { isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
 import { hostPortsOf, needsOf, publishedPortsOf, stopsFirst, trialUnit } from "./template.ts";
 
-/** DNS, and the default ports of the vxlan, udp and wireguard backends. */
-const networkPorts = ["53/udp", "53/tcp", "8472/udp", "8285/udp", "51820/udp", "51821/udp"];
+/** The default ports of the vxlan and udp backends. */
+const networkPorts = ["8472/udp", "8285/udp"];
+/** DNS and the wireguard backend. The balancer can publish these, because it leaves a port to the agent where that listens. */
+const hostNetworkPorts = ["53/udp", "53/tcp", "51820/udp", "51821/udp"];
 
 export function invalid(
   { name }: ServiceSpec,
@@ -137,7 +139,9 @@ export function assertPortsFree(
   const deployed = new Set([...versions.map(({ spec }) => spec.name), ...leaving]);
   for (const version of versions) {
     const { spec } = version;
-    const own = [...publishedPortsOf(spec), ...hostPortsOf(version)].find((port) => reserved.includes(port));
+    const own = [...publishedPortsOf(spec), ...hostPortsOf(version)].find(
+      (port) => reserved.includes(port) || (version.network === "host" && hostNetworkPorts.includes(port)),
+    );
     if (own)
       throw invalid(
         spec,
@@ -156,7 +160,7 @@ export function assertPortsFree(
         throw invalid(
           spec,
           "publish",
-          `${spec.name} cannot publish port ${port}: the service ${other.name} publishes it; choose another port`,
+          `${spec.name} cannot publish port ${port}: the service ${other.name} publishes it; choose another port, or remove that service`,
         );
     }
   }

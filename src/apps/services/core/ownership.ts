@@ -4,7 +4,7 @@ import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { keepsData } from "../../spec/mounts.ts";
-import { defaultProject, fullName, localName } from "../../spec/names.ts";
+import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Cluster } from "./observe.ts";
@@ -36,6 +36,13 @@ export function chooseProject(
   const project =
     named === defaultProject || staysInDefault(specs, application, cluster) ? defaultProject : named;
   const overlaps = overlapsOf(specs, project, cluster.catalog);
+  const [twin] =
+    overlaps.length === 0 && !replace ? otherProjectsOf(application, project, cluster.catalog) : [];
+  if (twin)
+    throw new ServiceError(
+      "services.conflict",
+      `this file is deployed as the project ${twin}; pass -p ${twin} to update that, or -p ${project} for a separate copy`,
+    );
   for (const overlap of replace ? [] : overlaps) {
     const { provenance } = overlap;
     // The file may have been given a name, or copied to run a second instance.
@@ -51,6 +58,17 @@ export function chooseProject(
     );
   }
   return project;
+}
+
+/** The other projects that -p has made of the same file. */
+function otherProjectsOf({ source, services }: Application, own: string, catalog: Catalog): string[] {
+  return [...catalog.names].flatMap((name) => {
+    const provenance =
+      services.includes(localName(name)) && projectOf(name) !== own
+        ? catalog.state(name)?.provenance
+        : undefined;
+    return source && provenance?.source === source && provenance.isolates ? projectOf(name) : [];
+  });
 }
 
 /** Earlier releases ignored `name:`, so such a file may already have its services and volumes in the default project. */
@@ -160,7 +178,9 @@ export function orphansOf(application: Application, project: string, catalog: Ca
   if (!compose && !(prune && project !== defaultProject)) return [];
   const isOrphan = (name: string): boolean =>
     !services.includes(localName(name)) && catalog.state(name)?.removing === false;
-  if (project !== defaultProject) return catalog.inProject(project).filter(isOrphan);
+  const isSameFormat = (name: string): boolean => !catalog.state(name)?.provenance?.id === !compose;
+  if (project !== defaultProject)
+    return catalog.inProject(project).filter((name) => isOrphan(name) && isSameFormat(name));
   const ids = earlierIds(application, project, catalog);
   return catalog
     .inProject(project)

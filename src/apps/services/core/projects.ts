@@ -49,7 +49,14 @@ export function planProject(
   const context = { application, project, catalog, notes: new Set<string>() };
   if (project !== (application.project ?? project))
     context.notes.add(
-      `${application.project} stays in the default project, as with earlier releases; -p NAME would deploy a separate copy`,
+      `${application.project} stays in the default project, because its services are there or a host is not upgraded; -p NAME would deploy a separate copy`,
+    );
+  if (
+    catalog.inProject(project).length === 0 &&
+    given.some(({ name }) => catalog.state(name)?.provenance?.source === application.source)
+  )
+    context.notes.add(
+      `this file also runs in the default project; ${project} is a separate copy, without its data`,
     );
   // Leaving out -p once must not open a project up.
   const isolates =
@@ -134,10 +141,15 @@ function existingMount(
     const { owner: _owner, ...own } = mount;
     return own;
   }
-  if (!application.compose || project === defaultProject || users.some(has)) return mount;
+  if (!application.compose || users.some(has)) return mount;
+  const isOwn = (owner: string): boolean =>
+    project !== defaultProject || catalog.state(owner)?.provenance?.source === application.source;
   const earlier = catalog
     .allVolumes()
-    .find(({ owner, name, hasData }) => name === mount.source && projectOf(owner) === project && hasData);
+    .find(
+      ({ owner, name, hasData }) =>
+        name === mount.source && projectOf(owner) === project && hasData && isOwn(owner),
+    );
   if (
     !earlier ||
     specs.some(
@@ -145,6 +157,16 @@ function existingMount(
     )
   )
     return mount;
+  if (project === defaultProject) {
+    const problem = `${spec.name} starts with an empty volume ${mount.source}; to use the data of ${volumeId(earlier)}, export it and import it as ${exactName(mount.owner ?? spec.name)}/${mount.source}`;
+    if (earlier.services.includes(spec.name)) return mount;
+    if (application.prune && !application.startEmpty)
+      throw invalid(spec, "volumes", `${problem}, or pass --start-empty`);
+    notes.add(problem);
+    return mount;
+  }
+  if (!earlier.services.includes(spec.name))
+    notes.add(`${spec.name} uses the existing volume ${volumeId(earlier)}`);
   const orphan = earlier.services.find((name) => catalog.hasStopping(name) || catalog.state(name));
   if (orphan && !application.services.includes(localName(orphan)) && !earlier.services.includes(spec.name))
     throw invalid(

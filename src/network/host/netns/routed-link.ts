@@ -9,7 +9,8 @@ import type { Links } from "./links.ts";
 import { setNetSysctl } from "./sysctl.ts";
 
 export function connectRouted(host: Links, link: ContainerLink, addresses: readonly GivenAddress[]): void {
-  // rp_filter must see the mark, or it finds no route back to the container (../isolation-routing.ts).
+  // Only marked packets have a route back to the container (../isolation-routing.ts), so it cannot send while the filter is missing.
+  setNetSysctl(`ipv4/conf/${link.name}/rp_filter`, "1");
   setNetSysctl(`ipv4/conf/${link.name}/src_valid_mark`, "1");
   setNetSysctl(`ipv6/conf/${link.name}/accept_dad`, "0");
   host.setUp(link, { group: isolatedGroup });

@@ -53,9 +53,16 @@ export class OverlayAttacher {
    * Returns the namespace's addresses, IPv4 first. An ID that has not been detached gets its addresses again, also after a
    * reboot, and its previous interface is deleted. Throws with the plugin's message.
    */
-  async attach(id: string, netns: string, routed = false): Promise<string[]> {
+  async attach(
+    id: string,
+    netns: string,
+    { routed = false, routes = [] }: { routed?: boolean; routes?: readonly string[] } = {},
+  ): Promise<string[]> {
     await this.#call("ADD", id, netns, { type: "loopback" });
-    const output = await this.#call("ADD", id, netns, { routed });
+    const output = await this.#call("ADD", id, netns, {
+      routed,
+      ipam: { routes: routes.map((dst) => ({ dst })) },
+    });
     return (JSON.parse(output) as { ips: { address: string }[] }).ips.map(({ address }) => baseOf(address));
   }
 

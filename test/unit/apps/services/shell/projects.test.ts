@@ -107,7 +107,8 @@ test("a project keeps its isolation, ports and volumes", async (t) => {
   const { apply, preview, specOf, call, rowsOf, pass } = await open(t);
   const open80 = web({ publish: [{ hostPort: 80, port: 80, assigned: true }] });
   await apply([db(), open80], staging);
-  await apply([db(), open80], { project: "named" });
+  t.match(await preview([db()]), "pass -p staging to update that");
+  await apply([db(), open80], { ...elsewhere, project: "named" });
   t.same(
     [specOf("db.staging").networks, specOf("db.named").networks],
     [[{ name: "staging_default" }], undefined],
@@ -132,8 +133,12 @@ test("a project keeps its isolation, ports and volumes", async (t) => {
 });
 
 test("the default project has only the application's own orphans", async (t) => {
-  const { apply } = await open(t);
+  const { apply, preview } = await open(t);
   await apply([db(), web()]);
+  t.match(
+    await preview([{ ...db(), name: "pg" }, web()], { prune: true }),
+    "pg starts with an empty volume data",
+  );
   await apply([spec("other")], elsewhere);
   for (const _again of [1, 2]) t.same((await apply([db()])).orphans, ["web"]);
 });
@@ -254,7 +259,7 @@ test("a project's data and secrets are not reached by accident", async (t) => {
   t.equal(specOf("db.staging").volumes[0].owner, undefined, "a volume stops being external");
   await t.rejects(volume("import", "db/data", {}), /name the project/);
   secrets.set("key.staging", (await store.create("key.staging", Buffer.from("theirs"))).version);
-  await apply([db({}, { secrets: [{ name: "key.staging" }] })]);
+  await apply([db({}, { secrets: [{ name: "key.staging" }] })], elsewhere);
   await t.rejects(
     apply([web({ secrets: [{ name: "key" }] })], {
       ...staging,

@@ -28,7 +28,9 @@ test("endpoints list the healthy replicas under an address that stays", async (t
   await world.deploy(spec("web", "good 2", { replicas: 0, publish }));
   t.match(world.endpoints("web"), { address, published: { length: 1 }, replicas: { length: 0 } });
   await t.rejects(
-    world.deploy(spec("dns", "good", { publish: [{ hostPort: 53, port: 53, protocol: "udp" }] })),
+    world.deploy(
+      spec("dns", "good", { network: "host", publish: [{ hostPort: 53, port: 53, protocol: "udp" }] }),
+    ),
     /reserved for the agent/,
   );
 });
