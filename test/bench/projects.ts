@@ -17,13 +17,11 @@ const program = (name: string, command: string, more: object) => ({
   ...more,
 });
 
-await using open = await Lab.up(2);
-await using small = await Lab.up(2);
-await using large = await Lab.up(2);
+await using lab = await Lab.up(6);
 const clusters = [
-  await prepare(open, 1, 10, false),
-  await prepare(small, 1, 10, true),
-  await prepare(large, 100, 50, true),
+  await prepare(0, 1, 10, false),
+  await prepare(2, 1, 10, true),
+  await prepare(4, 100, 50, true),
 ];
 console.log(`${cpus().length} CPUs, ${cpus()[0]?.model}; medians of ${runs} runs, and their range`);
 console.log(
@@ -41,7 +39,8 @@ for (const measure of Object.keys(clusters[0])) {
   console.log([measure, ...cells].map((cell) => cell.padEnd(32)).join(""));
 }
 
-async function prepare({ hosts: [h1, h2] }: Lab, projects: number, each: number, explicit: boolean) {
+async function prepare(firstHost: number, projects: number, each: number, explicit: boolean) {
+  const [h1, h2] = lab.hosts.slice(firstHost);
   await run(h1, "agent init");
   await run(h2, `agent join ${await run(h1, "agent token create --role worker")}`);
   await overlayCarries(h1, h2);
@@ -56,8 +55,10 @@ async function prepare({ hosts: [h1, h2] }: Lab, projects: number, each: number,
     };
     return until(`${project} is deployed`, isDone, { everyMs: 10 });
   }
-  const sink = await deploy("p0", [program("sink", stream, { constraints: ["host=h1"] })]);
-  const client = await deploy("p0", [program("client", "/bin/sleep infinity", { constraints: ["host=h2"] })]);
+  const sink = await deploy("p0", [program("sink", stream, { constraints: [`host=${h1.name}`] })]);
+  const client = await deploy("p0", [
+    program("client", "/bin/sleep infinity", { constraints: [`host=${h2.name}`] }),
+  ]);
   for (let project = 0; project < projects; project++) {
     const names = Array.from({ length: each }, (_, index) => `s${index}`);
     await deploy(
