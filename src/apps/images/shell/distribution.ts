@@ -29,6 +29,8 @@ export interface Destination {
   putManifest(repository: string, reference: string, bytes: Buffer): Promise<void>;
 }
 
+const lingerMs = 3000;
+
 export interface Exchange {
   readonly request: IncomingMessage;
   readonly body: Chunks;
@@ -80,12 +82,17 @@ export class Distribution {
       // Node takes the socket from a request whose reader has stopped early.
       if (response.destroyed || response.socket?.destroyed) return;
       const { status, code, message } = rejectionOf(error);
+      const body = JSON.stringify({ errors: [{ code, message }] });
       // The rest of a rejected upload is not read.
       response.writeHead(status, {
         "content-type": "application/json",
+        "content-length": Buffer.byteLength(body),
         ...(!request.complete && { connection: "close" }),
       });
-      response.end(JSON.stringify({ errors: [{ code, message }] }));
+      if (request.complete || request.method === "HEAD") return void response.end(body);
+      // Closing a socket with unread input resets it, and a client that is still sending would lose the response.
+      response.write(body);
+      setTimeout(() => response.end(), lingerMs).unref();
     }
   }
 
