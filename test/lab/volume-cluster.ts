@@ -72,7 +72,7 @@ export class VolumeCluster {
     for (const step of drills.find((drill) => drill.title === title)!.steps) await this.#take(step);
   }
 
-  /** Runs a command once, with the lab's values in place of the guide's examples. */
+  /** Runs a command with the lab's values in place of the guide's examples. */
   async type(host: Host, line: string): Promise<string> {
     let command = line.replace("TOKEN", this.#token).replace(/--at \S+/, `--at ${new Date().toISOString()}`);
     if (line.includes("--copy 1 "))
@@ -82,21 +82,28 @@ export class VolumeCluster {
       const { url, accessKey, secretKey } = this.#s3;
       command = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey} ${command.replace("https://s3.example.com", url)}`;
     }
-    this.#output = await run(host, command);
+    this.#output = await (line.startsWith("agent volume")
+      ? this.#runOrRepeat(host, command)
+      : run(host, command));
     if (line.startsWith("agent token create")) this.#token = this.#output;
     if (line.startsWith("agent init")) this.hosts = [host];
     if (line.startsWith("agent join")) this.hosts.push(host);
     return this.#output;
   }
 
-  /**
-   * With this cluster's short TTL, a host counts as not responding after 1.5 s without a report, which happens on a busy machine.
-   * Such a rejection changes nothing, so the command is repeated as the error advises.
-   */
   agent(words: string): Promise<string> {
-    return until(`agent ${words} finds its hosts up`, () =>
-      run(this.server, `agent ${words}`).catch((error: Error) => {
-        if (!error.message.includes("is down or not responding; try again when it is up")) throw error;
+    return this.#runOrRepeat(this.server, `agent ${words}`);
+  }
+
+  /**
+   * On a busy machine, a host can be silent for the 1.5 s that this cluster's short TTL allows, and a leader can lose an election. Such a
+   * failure leaves the data as it was, so the command is repeated as the error advises.
+   */
+  #runOrRepeat(host: Host, command: string): Promise<string> {
+    return until(`${command} finds its hosts up`, () =>
+      run(host, command).catch((error: Error) => {
+        if (!/is down or not responding; try again when it is up|the leader changed/.test(error.message))
+          throw error;
         return null;
       }),
     );

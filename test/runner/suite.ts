@@ -39,6 +39,8 @@ export async function runFiles(files: readonly string[]): Promise<FileOutcome[]>
       await runTogether(task.files.sort(), task.group, (outcome) => {
         outcomes.push(outcome);
         console.log(line(outcome));
+        // The full report follows only at the end of the run.
+        if (outcome.failures[0]) console.log(indent(failure(outcome.failures[0]).trim().slice(0, 400)));
       });
     }
   };

@@ -80,7 +80,16 @@ export class VolumeAccess extends LeaderCommands<Omit<VolumeOperations, "leader"
     const stream = await callLeader(leader, {
       locally: async () => {
         const operations = await this.local();
-        return operations && locally(operations.archives);
+        return (
+          operations &&
+          locally(operations.archives).catch((error: unknown) => {
+            if (!operations.leader.signal.aborted) throw error;
+            throw new ServiceError(
+              "services.unavailable",
+              "the leader changed during the transfer; try again",
+            );
+          })
+        );
       },
       remotely,
       wait: { clock, ms: leaderWaitMs },
