@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { DnsServer } from "../../src/apps/dns/shell/server.ts";
+import { MemberIndex } from "../../src/apps/spec/membership.ts";
 import { silent } from "../../src/base/ports.ts";
 import { Scope } from "../../src/base/scope.ts";
 import { systemClock as clock } from "../../src/host/clock.ts";
@@ -32,7 +33,13 @@ try {
   const server = new DnsServer(
     { stateDirectory, resolverFile, port },
     {
-      directory: { services: new Map(services.map((each) => [each.name, each])), revision: 1, onChange() {} },
+      directory: {
+        services: new Map(services.map((each) => [each.name, each])),
+        revision: 1,
+        onChange() {},
+        members: new MemberIndex(),
+        onMembersChange() {},
+      },
       kv: new MemoryKv(),
       machines: async () => [],
       place: () => ({ gateway: addresses.argosy, networks: ["127.0.0.0/8"] }),

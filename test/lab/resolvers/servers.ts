@@ -5,6 +5,7 @@ import { writeFileSync } from "node:fs";
 import packet from "dns-packet";
 import { DnsServer } from "../../../src/apps/dns/shell/server.ts";
 import { clusterResolver } from "../../../src/apps/replicas/core/resolver.ts";
+import { MemberIndex } from "../../../src/apps/spec/membership.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";
@@ -43,7 +44,13 @@ for (const gateway of gateways)
       clock,
       logger: silent,
       kv: new MemoryKv(),
-      directory: { services: new Map([["web", web]]), revision: 1, onChange() {} },
+      directory: {
+        services: new Map([["web", web]]),
+        revision: 1,
+        onChange() {},
+        members: new MemberIndex(),
+        onMembersChange() {},
+      },
       machines: async () => [],
       place: () => ({ gateway, networks: ["127.21.0.0/16"] }),
       peers: () => [],
