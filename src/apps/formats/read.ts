@@ -37,7 +37,14 @@ export async function readServiceFiles(
     compose.length > 0
       ? (await import("./compose/compose.ts")).readComposeFiles(compose, options, problems)
       : [];
-  const drafts = [...readUnitFiles(unit, problems), ...models.flatMap((model) => model.drafts)];
+  // The output follows the order of the arguments. Files that only a pod has brought in come last.
+  const rank = (file: string): number => (files.includes(file) ? files.indexOf(file) : files.length);
+  const drafts = [
+    ...readUnitFiles(unit, problems).map((draft) => ({ file: draft.position.file, drafts: [draft] })),
+    ...models.map((model, index) => ({ file: compose[index]!, drafts: model.drafts })),
+  ]
+    .sort((a, b) => rank(a.file) - rank(b.file))
+    .flatMap((group) => group.drafts);
   const first = resolve(compose[0] ?? files[0]!);
   for (const group of Map.groupBy(drafts, ({ volumeScope }) => volumeScope).values())
     resolveLocalMounts(group);
