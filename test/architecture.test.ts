@@ -17,7 +17,8 @@ const levels = [
   ["cli", "ui"],
   ["setup", "doctor"],
   ["agent"],
-  ["apps/backup"],
+  ["apps/backup", "apps/ingress"],
+  ["apps/certificates"],
   [
     "apps/volumes",
     "apps/images",

@@ -1,8 +1,9 @@
 /** What a deploy says about its files as a whole. The leader uses it to choose the project, and to tell applications apart. */
 import { absolutePath } from "./container.ts";
 import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
-import { isProjectName } from "./names.ts";
-import { networkName, secretName, serviceName } from "./spec.ts";
+import { isProjectName, secretName } from "./names.ts";
+import { route, routeLimits } from "./route.ts";
+import { networkName, serviceName } from "./spec.ts";
 
 export const fileLimits = {
   /** Of one mounted file or directory: compressed, uncompressed, and in files. */
@@ -37,6 +38,9 @@ const application = object({
     "Created or updated by the deploy",
   ),
   contents: list(base64, listMax).describe("Archives, which `files[].content` counts from 1"),
+  labelRoutes: list(object({ service: serviceName, routes: list(route, routeLimits.perService) }), listMax)
+    .optional()
+    .describe("From Traefik and Caddy labels. They are left out, with a note, where the ingress cannot run."),
   replace: flag.optional().describe("Updates services that may belong to another application"),
   startEmpty: flag.optional().describe("Creates the volumes of `expectedData`"),
   prune: flag.optional().describe("The client will remove the `orphans`, so their ports count as free"),

@@ -1,4 +1,5 @@
 /** Where a service can be reached. The controller writes this record, and every host's balancer and DNS server follow it. */
+import { isServedRoute, type ServedRoute } from "./route.ts";
 import type { PublishedPort } from "./spec.ts";
 
 /** Virtual IPs come from a reserved range (RFC 1112, section 4) that no real network uses. They never leave a host untranslated. */
@@ -14,6 +15,8 @@ export interface Endpoint {
   readonly addresses: readonly string[];
   /** The published ports that it serves. During a rollout, `port` can differ between replicas. Empty with Network=host. */
   readonly ports: readonly PublishedPort[];
+  /** Its own port for each `upstreamOf` a route that it serves. During a rollout, this can differ from the route's. */
+  readonly routePorts?: Readonly<Record<string, number>>;
 }
 
 export interface Endpoints {
@@ -29,6 +32,8 @@ export interface Endpoints {
   /** While no replica is healthy, the virtual IP leads to these addresses, so that services can find each other as they start. */
   readonly starting?: readonly string[];
   readonly resolvesToReplicas?: true;
+  /** `isEndpoints` does not check them, so that a bad one affects nothing else; use `routesIn`. */
+  readonly routes?: readonly ServedRoute[];
   /** The replicas that may receive new connections. */
   readonly replicas: readonly Endpoint[];
   /** Replicas that were healthy when their host fell silent. Only that host still uses them, for its published ports. */
@@ -77,4 +82,8 @@ export function listedIn(endpoints: Endpoints | undefined): Endpoint[] {
 
 export function portsIn({ published, bound = [] }: Endpoints): Endpoints["published"] {
   return [...published, ...bound];
+}
+
+export function routesIn({ routes }: Endpoints): ServedRoute[] {
+  return Array.isArray(routes) ? routes.filter(isServedRoute) : [];
 }

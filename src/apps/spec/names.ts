@@ -1,9 +1,17 @@
 /** Names in projects. The service `db` of the project `shop` is `db.shop`. In the default project it is just `db`. */
 import { ServiceError } from "./errors.ts";
+import { text } from "./field.ts";
 
 export const defaultProject = "default";
 
 export const labelPattern = "[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?";
+
+/** As long as the names that `agent secret create` accepts. */
+export const secretName = text(
+  /^\w[\w.-]{0,127}$/,
+  'at most 128 letters, digits, ".", "-" and "_", not starting with "." or "-"',
+  "db-password",
+);
 
 /** `db.service` would name a unit, and `db.machines` a host. */
 const reserved = /^(machines|service|container|socket|timer|path|mount|automount|target)$/;

@@ -28,7 +28,8 @@ import {
   type ValueOf,
   variants,
 } from "./field.ts";
-import { labelPattern } from "./names.ts";
+import { labelPattern, secretName } from "./names.ts";
+import { route, routeLimits } from "./route.ts";
 
 export const serviceLimits = {
   replicas: 1000,
@@ -52,12 +53,6 @@ const fileName = text(
   /^\w[\w.-]{0,62}$/,
   'at most 63 letters, digits, ".", "-" and "_", not starting with "." or "-"',
   "data",
-);
-/** As long as the names that `agent secret create` accepts. */
-export const secretName = text(
-  /^\w[\w.-]{0,127}$/,
-  'at most 128 letters, digits, ".", "-" and "_", not starting with "." or "-"',
-  "db-password",
 );
 export const networkName = text(/^\w[\w.-]{0,191}$/, 'letters, digits, ".", "-" and "_"', "backend");
 const oneLine = text(
@@ -271,6 +266,7 @@ const service = object(
     mayComplete: flag
       .optional()
       .describe("A replica that exits with status 0 at its first start has done its work"),
+    routes: list(route, routeLimits.perService).optional(),
   },
   "ServiceSpec",
 );

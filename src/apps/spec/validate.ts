@@ -7,6 +7,7 @@ import type { UnitOption } from "../../units/core/unit-file.ts";
 import { invalid, ServiceError } from "./errors.ts";
 import { sharingProblem } from "./mounts.ts";
 import { defaultProject, isProjectName } from "./names.ts";
+import { routeId, routeProblem } from "./route.ts";
 import { isNamedVolume, readSpec, type ServiceSpec, serviceLimits } from "./spec.ts";
 
 /** The field, as a path such as `volumes.0`, and what is wrong with it. */
@@ -26,7 +27,14 @@ export function checkedSpecs(json: unknown): ServiceSpec[] {
     return readSpec(item, name);
   });
   for (const spec of specs) {
-    for (const problems of [unitProblems, jobProblems, settingProblems, projectProblems, deployProblems])
+    for (const problems of [
+      unitProblems,
+      jobProblems,
+      settingProblems,
+      projectProblems,
+      routeProblems,
+      deployProblems,
+    ])
       for (const [field, message] of problems(spec, specs)) throw invalid(spec.name, field, message);
   }
   return specs;
@@ -151,6 +159,15 @@ function* projectProblems(spec: ServiceSpec): Generator<Problem> {
       yield [`files.${index}`, `mount point ${target} is listed twice`];
   yield* repeats("files", files.map(targetOf), "mount point");
   yield* repeats("networks", networks?.map((each) => each.name) ?? [], "network");
+}
+
+function* routeProblems({ mode, routes = [] }: ServiceSpec): Generator<Problem> {
+  if (mode === "job" && routes.length > 0) yield ["routes.0", "a job cannot have routes"];
+  for (const [index, route] of routes.entries()) {
+    const problem = routeProblem(route);
+    if (problem) yield [`routes.${index}`, problem];
+  }
+  yield* repeats("routes", routes.map(routeId), "route");
 }
 
 /** What keeps an old and a new replica from running at the same time. */

@@ -1,0 +1,66 @@
+/** What one host's proxy should serve, and what it reports. */
+import type { ServedCertificate } from "../../certificates/core/served.ts";
+import type { IngressSettings } from "../../spec/ingress.ts";
+import type { ServedRoute } from "../../spec/route.ts";
+
+/** One version of a secret. Its value never changes. */
+export interface SecretRef {
+  readonly name: string;
+  readonly version: number;
+}
+
+export interface Target {
+  /** IPv4. */
+  readonly address: string;
+  readonly port: number;
+}
+
+export interface ProxyRoute {
+  readonly service: string;
+  readonly route: ServedRoute;
+  /** The healthy replicas. */
+  readonly targets: readonly Target[];
+}
+
+export interface ProxyState {
+  /** Sorted by `routeId`, which is unique. */
+  readonly routes: readonly ProxyRoute[];
+  readonly certificates: readonly ServedCertificate[];
+  /** Of the ACME account's key. HTTP-01 challenges are answered from it, without any state. */
+  readonly thumbprint: string | null;
+  readonly settings: IngressSettings;
+  /** Connections to replicas must come from this address, the host's gateway, to pass their isolation. Null without an overlay. */
+  readonly source: string | null;
+}
+
+/** Counted since the proxy started. A reload does not reset them. */
+export interface RouteCounts {
+  readonly requests: number;
+  /** Responses with status 4xx and 5xx, including the proxy's own. */
+  readonly clientErrors: number;
+  readonly serverErrors: number;
+  /** The mean time until the response's headers, over the recent requests. */
+  readonly latencyMs: number;
+}
+
+export interface ProxyStatus {
+  /** Such as `haproxy 2.6.12`, or the image. Null while it does not run. */
+  readonly program: string | null;
+  /** Why the host serves nothing or something outdated, with advice. */
+  readonly problem: string | null;
+  /** By `routeId`, why a route responds with 503 instead. Viewers see both, so they never quote a secret. */
+  readonly routeProblems: ReadonlyMap<string, string>;
+}
+
+/** The HAProxy of one host. No method rejects: failures appear in `status`, and are retried. */
+export interface ProxyPort {
+  readonly status: ProxyStatus;
+  /** Resolves when no new request goes to a target that `state` lacks, or the attempt has failed. Null stops the proxy and deletes its files. */
+  apply(state: ProxyState | null): Promise<void>;
+  /** The addresses of removed targets that still have open requests, in any worker process. */
+  busyAddresses(): Promise<string[]>;
+  /** By `routeId`. */
+  counts(): Promise<ReadonlyMap<string, RouteCounts>>;
+  /** HAProxy keeps running, and the next agent adopts it. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,70 @@
+/** The cluster's settings for the ingress and its certificates. See docs/internals/format-ingress.md. */
+import type { StoredRecord } from "../../units/core/registry.ts";
+import { ServiceError } from "./errors.ts";
+import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
+import { secretName } from "./names.ts";
+import { ipNetwork, routeLimits } from "./route.ts";
+
+/** The unit that runs HAProxy on a host. It is in no registry. */
+export const ingressUnit = "argosy-ingress.service";
+export const ingressSettingsKey = "ingress/settings";
+export const defaultProxyImage = "docker.io/library/haproxy:3.2";
+export const defaultAcmeDirectory = "https://acme-v02.api.letsencrypt.org/directory";
+
+const settings = object({
+  hosts: list(text(/^[\w./-]{1,128}=[^\p{Cc}]{1,256}$/u, "metadata such as edge=true", "edge=true"), 16)
+    .optional()
+    .describe("Only hosts with this metadata run the proxy, as with MachineMetadata="),
+  image: text(/^[a-z0-9][\w./:@-]{0,511}$/i, "an image name", defaultProxyImage)
+    .optional()
+    .describe("For hosts without a recent haproxy"),
+  trustedProxies: list(ipNetwork, routeLimits.networks)
+    .optional()
+    .describe("Their X-Forwarded-For and X-Forwarded-Proto count"),
+  proxyProtocol: flag.optional().describe("The trusted proxies send the PROXY protocol"),
+  noAccessLog: flag.optional(),
+  ignoreLabels: flag.optional().describe("Traefik and Caddy labels make no routes"),
+  acmeDirectory: text(/^https:\/\/[!-~]{1,1024}$/, "an https URL", defaultAcmeDirectory).optional(),
+  acmeEmail: text(/^[^\s@,?\p{Cc}]{1,64}@[\w.-]{1,253}$/u, "an email address", "ops@example.com").optional(),
+  acmeRoots: text(
+    /^(?=[\s\S]{1,65536}$)(?:\s*-----BEGIN CERTIFICATE-----[\w\s+/=]+-----END CERTIFICATE-----)+\s*$/,
+    "certificates in PEM format, of at most 64 KiB",
+    "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
+  )
+    .optional()
+    .describe("Verifies the directory's own TLS certificate"),
+  acmeProfile: text(/^[\w.-]{1,64}$/, "a profile of the CA", "shortlived").optional(),
+  eabKeyId: text(/^[!-~]{1,256}$/, "a key ID", "kid-1")
+    .optional()
+    .describe("For external account binding"),
+  eabSecret: secretName.optional().describe("The secret with the binding's HMAC key in base64url"),
+  dnsCommand: text(/^\/[^\p{Cc}]{1,1024}$/u, "an absolute path", "/usr/local/bin/dns-challenge")
+    .optional()
+    .describe("Runs on the leader as `COMMAND present|cleanup FQDN VALUE` to answer DNS-01 challenges"),
+  dnsSecret: secretName.optional().describe("A secret with NAME=VALUE lines, the command's environment"),
+  skipNameCheck: flag.optional().describe("Orders without checking that the name leads to the cluster"),
+});
+
+export type IngressSettings = ValueOf<typeof settings>;
+
+export const ingressSettingsSchema: JsonSchema = settings.definition.schema("request");
+
+/** Throws `services.invalid`. */
+export function readIngressSettings(json: unknown): IngressSettings {
+  const input: Input = new Input(json, "ingress");
+  const read = settings.definition.read(input, input);
+  if (read.proxyProtocol && !read.trustedProxies) input.fail("has the PROXY protocol but no trusted proxy");
+  if (!read.eabKeyId !== !read.eabSecret) input.fail("needs both the key ID and the secret of the binding");
+  if (read.dnsSecret && !read.dnsCommand) input.fail("has a DNS secret but no DNS command");
+  return read;
+}
+
+/** Null if the record is damaged, or from a later release. The defaults might then expose more than the operator wants. */
+export function ingressSettingsIn(records: ReadonlyMap<string, StoredRecord>): IngressSettings | null {
+  try {
+    return readIngressSettings(JSON.parse(records.get(ingressSettingsKey)?.value ?? "{}"));
+  } catch (error) {
+    if (error instanceof ServiceError || error instanceof SyntaxError) return null;
+    throw error;
+  }
+}

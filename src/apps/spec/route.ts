@@ -1,0 +1,122 @@
+/** An HTTP route: the requests that the ingress sends to a service, and how. Its texts end up in HAProxy's configuration. */
+import { addressBytes, prefixParts } from "../../network/core/address.ts";
+import { ServiceError } from "./errors.ts";
+import { choice, duration, flag, Input, integer, list, object, text, type ValueOf } from "./field.ts";
+import { secretName } from "./names.ts";
+
+export const routeLimits = { perService: 500, perCluster: 10_000, networks: 256, headers: 32 } as const;
+
+/** The ingress listens on these. */
+export const ingressPorts: readonly string[] = ["80/tcp", "443/tcp"];
+
+const label = "[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?";
+
+/** Lowercase ASCII, with international names in Punycode. `*.` stands for exactly one label, as in a certificate. */
+export const routeHost = text(
+  new RegExp(`^(?=.{1,253}$)(?!(?:.*\\.)?\\d+$)(?:\\*\\.(?=.*\\.))?${label}(?:\\.${label})*$`),
+  "a host name such as shop.example.com or *.example.com, not an IP address",
+  "shop.example.com",
+);
+
+export const ipNetwork = text(/^[\da-f.:/]{2,49}$/, "an IP address or a network", "192.0.2.0/24").refine(
+  (network, parent) =>
+    addressBytes(network) || prefixParts(network)
+      ? network
+      : parent.fail(`has ${network}, which is not an IP address or a network such as 192.0.2.0/24`),
+);
+
+const header = object({
+  name: text(
+    /^(?!(?:content-length|transfer-encoding|connection|upgrade)$)[a-z][a-z0-9-]{0,63}$/i,
+    "a header name that does not control the connection",
+    "Strict-Transport-Security",
+  ),
+  value: text(/^[ -~]{0,1024}$/, "at most 1024 printable ASCII characters", "max-age=31536000").describe(
+    "An empty value removes the header",
+  ),
+});
+
+export const route = object(
+  {
+    host: routeHost,
+    path: text(
+      /^(?=.{1,256}$)(?!.*\/\.\.?(?:\/|$))(?:\/|(?:\/(?:[\w.~!$&'()*+,=@:-]|%[\dA-F]{2})+)+)$/,
+      "a URL path such as /api, of at most 256 characters and without a final slash",
+      "/api",
+    )
+      .default("/")
+      .describe("Matches whole segments: /api matches /api and /api/x, but not /apix"),
+    exact: flag.optional().describe("Matches only `path` itself"),
+    port: integer(1, 65_535).example(8080).optional().describe("The replicas' port. A redirect has none."),
+    h2c: flag.optional().describe("The replicas speak HTTP/2 without TLS, as gRPC servers do"),
+    stripPrefix: flag.optional().describe("Removes `path` from the request"),
+    http: choice("allow", "only")
+      .optional()
+      .describe("Serves plain HTTP too, or only that. By default, HTTP redirects to HTTPS."),
+    privateCertificate: flag.optional().describe("Uses the private CA although the name is public"),
+    timeoutMs: duration(1000, 24 * 3_600_000)
+      .optional()
+      .describe("The longest silence of a replica before or during its response"),
+    idleTimeoutMs: duration(1000, 24 * 3_600_000)
+      .optional()
+      .describe("The longest silence on a WebSocket"),
+    maxBodyBytes: integer(1, 2 ** 44, "from 1 byte to 16T").optional(),
+    sticky: flag.optional().describe("A cookie keeps a client on one replica"),
+    allow: list(ipNetwork, routeLimits.networks).optional().describe("Other clients get status 403"),
+    basicAuth: secretName.optional().describe("A secret with one USER:PASSWORD or USER:HASH per line"),
+    redirect: text(/^https?:\/\/[!-~]{1,1024}$/, "an http or https URL", "https://example.com")
+      .optional()
+      .describe("The rest of the request's path after `path`, and its query, are appended"),
+    temporary: flag.optional().describe("Redirects with status 307 instead of 308"),
+    headers: list(header, routeLimits.headers).optional().describe("Set in every response"),
+  },
+  "Route",
+);
+
+export type Route = ValueOf<typeof route>;
+
+/** Such as `shop.example.com/api`. No two routes of a cluster have the same. */
+export function routeId({ host, path, exact }: Pick<Route, "host" | "path" | "exact">): string {
+  return exact ? `${host}${path} (exact)` : path === "/" ? host : host + path;
+}
+
+/** Such as `https://shop.example.com/api`. */
+export function routeUrl({ host, path, http }: Pick<Route, "host" | "path" | "http">): string {
+  return `${http === "only" ? "http" : "https"}://${host}${path === "/" ? "" : path}`;
+}
+
+/** What is wrong with a route whose fields are each valid. */
+export function routeProblem(given: Route): string | undefined {
+  const { port, redirect, temporary, stripPrefix, path } = given;
+  const problem = (text: string): string => `the route ${routeId(given)} ${text}`;
+  if (redirect && port) return problem("has both a port and a redirect; remove one");
+  if (!redirect && !port) return problem(`needs the port of the replicas, as in ${routeId(given)}:8080`);
+  if (temporary && !redirect) return problem("is temporary, but has no redirect");
+  if (stripPrefix && path === "/") return problem("has no path to strip");
+  return undefined;
+}
+
+/** A route in an endpoints record. */
+export interface ServedRoute extends Route {
+  /** The version of the secret `basicAuth`. */
+  readonly usersVersion?: number;
+}
+
+/** The key of a route in a replica's `routePorts`. */
+export function upstreamOf({ port, h2c }: Route): string {
+  return h2c ? `${port}/h2c` : `${port}`;
+}
+
+/** False for a record that was edited by hand, and for a later release's setting, which might be a protection. */
+export function isServedRoute(value: unknown): value is ServedRoute {
+  const { usersVersion, ...rest } = (value ?? {}) as ServedRoute;
+  const input = new Input(rest, "");
+  try {
+    const read = route.definition.read(input, input);
+    const hasUsers = read.basicAuth ? Number.isSafeInteger(usersVersion) : usersVersion === undefined;
+    return hasUsers && read.path === rest.path && routeProblem(read) === undefined;
+  } catch (error) {
+    if (error instanceof ServiceError) return false;
+    throw error;
+  }
+}
