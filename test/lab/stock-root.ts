@@ -1,6 +1,6 @@
 /**
  * A Debian 13 root file system with the distribution's default configuration, for lab hosts. mmdebstrap builds it once per machine,
- * from the mirror that apt uses. Docker, ufw and firewalld are installed but not started.
+ * from the mirror that apt uses. Docker, HAProxy, ufw and firewalld are installed but not started.
  */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
@@ -10,7 +10,7 @@ import { attempt } from "./command.ts";
 
 const packages =
   `systemd-sysv systemd-resolved dbus podman crun catatonit nftables iptables docker.io docker-cli ufw firewalld
-  busybox-static iproute2 iputils-ping curl procps mount libstdc++6 libatomic1`.split(/\s+/);
+  haproxy busybox-static iproute2 iputils-ping curl procps mount libstdc++6 libatomic1`.split(/\s+/);
 
 /** These would change the kernel and the /dev that a lab host shares with this machine. */
 const maskedUnits = `systemd-sysctl systemd-modules-load systemd-binfmt systemd-pstore systemd-random-seed
@@ -27,7 +27,7 @@ mmdebstrap --mode=root --variant=essential --include=${packages.join()} \\
 cd "$1.part"
 ln -sf ../run/systemd/resolve/stub-resolv.conf etc/resolv.conf
 systemctl --root="$PWD" mask ${maskedUnits.join(" ")}
-find etc/systemd/system -type l | grep -iE 'firewalld|docker|containerd|podman|e2scrub' | xargs rm
+find etc/systemd/system -type l | grep -iE 'haproxy|firewalld|docker|containerd|podman|e2scrub' | xargs rm
 mv "$1.part" "$1"`;
 
 const key = createHash("sha256").update(script).digest("hex").slice(0, 16);
