@@ -2,6 +2,7 @@
 import type { HealthProbe, SecretUse } from "../spec/spec.ts";
 import type { SpecWriter } from "./draft.ts";
 import { readPorts } from "./ports.ts";
+import { readRoute } from "./routes.ts";
 import {
   adds,
   boolean,
@@ -48,6 +49,7 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   },
   BackupCommand: sets("backupCommand", words),
   Publish: published,
+  Route: readRoute,
   Secret: adds("secrets", secret),
 };
 

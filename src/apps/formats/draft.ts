@@ -88,6 +88,8 @@ export class Draft {
   readonly storedFiles: { target: string; entries: readonly ArchiveEntry[]; origin: Origin }[] = [];
   readonly fixedAddresses: { address: string; origin: Origin }[] = [];
   networkOf: { name: string; origin: Origin } | undefined;
+  /** The file has `Route=`, which takes the place of Traefik and Caddy labels. */
+  ignoresProxyLabels = false;
   defaultUser: string | undefined;
   /** Services with the same scope share the volumes of the same name. */
   volumeScope = "";

@@ -93,7 +93,7 @@ function readUnitFile(file: string, files: readonly string[], orders: Order[], p
     .filter((option) => isKnown(option, own, problems));
   const isOverridden = (option: FileOption): boolean =>
     option.section === "X-Deploy" &&
-    !/^(Volume|Publish|Secret)$/.test(option.name) &&
+    !/^(Volume|Publish|Route|Secret)$/.test(option.name) &&
     options.findLast(({ section, name }) => section === option.section && name === option.name)!.file !==
       option.file;
   const section = options.filter((option) => option.section === own);

@@ -166,6 +166,7 @@ export function readRestart(service: ComposeValue, draft: Draft, isAwaited: bool
     if (retries !== undefined && wholeNumber(retries) > 0)
       spec.warn("a replica that keeps failing is restarted with a growing delay, without a limit");
     const mayEnd = policy === "no" || policy === "on-failure" || policy === "";
-    if (mayEnd && !draft.get("publish") && !draft.get("health.probe")) spec.set("mayComplete", true);
+    if (mayEnd && !draft.get("publish") && !draft.get("routes") && !draft.get("health.probe"))
+      spec.set("mayComplete", true);
   });
 }

@@ -12,6 +12,7 @@ import { deployKeys } from "../deploy-keys.ts";
 import type { Draft, SpecWriter } from "../draft.ts";
 import { readComposeEnvFile, readPodmanEnvFile } from "../env-files.ts";
 import { reject } from "../problems.ts";
+import { readRoute } from "../routes.ts";
 import {
   boolean,
   choice,
@@ -28,7 +29,7 @@ import { readBuild, readPullPolicy } from "./build.ts";
 import { listReader, readDeploy, readRestart, scalarReader } from "./deploy.ts";
 import { hostList } from "./merge.ts";
 import { readNetworkMode, readNetworks, readPort } from "./networks.ts";
-import { readConfigs, readSecrets, readVolumes } from "./storage.ts";
+import { defineSecret, readConfigs, readSecrets, readVolumes } from "./storage.ts";
 import { ComposeValue, type Project, type ValueReader } from "./value.ts";
 
 const hourMs = 3_600_000;
@@ -111,13 +112,29 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
     deploy: (value) => readDeploy(value, draft),
     memswap_limit: scalar(readSwapLimit),
     "x-argosy": (value) =>
-      value.readKeys(Object.fromEntries(Object.entries(deployKeys).map(([key, read]) => [key, list(read)]))),
+      value.readKeys({
+        ...Object.fromEntries(Object.entries(deployKeys).map(([key, read]) => [key, list(read)])),
+        Route: (routes) => readRoutes(routes, draft, project),
+      }),
   });
   readEnvironment(keys.get("environment"), keys.get("env_file"), draft);
   const isAwaited = project.awaited.has(draft.name) && draft.get("mode") !== "job";
   if (isAwaited) makeJob(draft.at(service.origin));
   readRestart(service, draft, isAwaited);
   if (!keys.has("build") && !draft.get("container.image")) reject("image is missing");
+}
+
+function readRoutes(routes: ComposeValue, draft: Draft, project: Project): void {
+  const secretOf = (key: string): string =>
+    project.find("secrets", key) ? defineSecret(key, draft, project) : key;
+  for (const item of routes.kind === "list" ? routes.items() : [routes])
+    item.attempt(() => {
+      if (item.kind === "mapping")
+        reject(
+          `expected HOST[/PATH]:PORT [OPTION...], found a mapping; put a route that contains ": " in single quotes`,
+        );
+      for (const line of item.text().match(/\S.*/g) ?? []) readRoute(line, draft.at(item.origin), secretOf);
+    });
 }
 
 /** Compose gives a migration as long as it takes, and stopping one halfway does harm. */

@@ -121,26 +121,32 @@ function variableOf(name: ComposeValue): string {
   return name.variables(name.text()) ?? reject(`the variable ${name.text()} is not set`);
 }
 
+/** Adds the value of a declared secret to the deploy, unless it is external. Returns its name in the cluster. */
+export function defineSecret(key: string, draft: Draft, project: Project): string {
+  const declared = project.declared("secrets", key);
+  const { file, environment, ...fields } = declared.fields("name", "external", "file", "environment");
+  const external = externalName(key, fields);
+  if (external) return external;
+  const name = fields.name?.text() ?? key;
+  declared.attempt(() => {
+    const value = file
+      ? Buffer.from(readLocalFile(file.path())[0]!.data, "base64")
+      : Buffer.from(variableOf(environment ?? reject("it needs file, environment or external: true")));
+    if (value.length === 0 || value.length > secretBytesMax)
+      reject(`the value has ${value.length} bytes; a secret must have 1 to ${secretBytesMax}`);
+    draft.secretValues.set(name, value.toString("base64"));
+  });
+  return name;
+}
+
 export function readSecrets(secrets: ComposeValue, draft: Draft, project: Project): void {
   eachTarget(secrets, (item) => {
     const { key, target, ...access } = referenceOf(item);
-    const declared = project.declared("secrets", key);
-    const { file, environment, ...fields } = declared.fields("name", "external", "file", "environment");
-    const external = externalName(key, fields);
-    const name = external ?? fields.name?.text() ?? key;
-    const readValue = (): void => {
-      const value = file
-        ? Buffer.from(readLocalFile(file.path())[0]!.data, "base64")
-        : Buffer.from(variableOf(environment ?? reject("it needs file, environment or external: true")));
-      if (value.length === 0 || value.length > secretBytesMax)
-        reject(`the value has ${value.length} bytes; a secret must have 1 to ${secretBytesMax}`);
-      draft.secretValues.set(name, value.toString("base64"));
-    };
-    const add = (): void => {
-      if (!external) declared.attempt(readValue);
-      draft.at(item.origin).add("secrets", secretUse(name, target, access));
-    };
-    return [posix.resolve("/run/secrets", target), add];
+    return [
+      posix.resolve("/run/secrets", target),
+      () =>
+        draft.at(item.origin).add("secrets", secretUse(defineSecret(key, draft, project), target, access)),
+    ];
   });
 }
 
