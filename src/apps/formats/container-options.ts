@@ -113,10 +113,6 @@ const pair =
   (text, spec) => {
     const entry = text.includes("=") ? text : `${text}=`;
     const prefix = entry.slice(0, entry.indexOf("=") + 1);
-    if (/^(traefik\.|caddy[._=])/.test(prefix))
-      spec.draft.problems.note(
-        "labels do not configure a proxy here; publish a port, or route to the service's name in the proxy's own configuration",
-      );
     spec.replace(field, entry, (each) => each.startsWith(prefix));
   };
 

@@ -90,6 +90,8 @@ export class Draft {
   networkOf: { name: string; origin: Origin } | undefined;
   /** The file has `Route=`, which takes the place of Traefik and Caddy labels. */
   ignoresProxyLabels = false;
+  /** TCP ports. */
+  readonly exposedPorts: number[] = [];
   defaultUser: string | undefined;
   /** Services with the same scope share the volumes of the same name. */
   volumeScope = "";

@@ -28,6 +28,17 @@ export function reject(problem: string): never {
   throw new BadValue(problem);
 }
 
+/** The problem that `read` rejects, if any. */
+export function rejectionOf(read: () => void): string | undefined {
+  try {
+    read();
+    return undefined;
+  } catch (error) {
+    if (error instanceof BadValue) return error.message;
+    throw error;
+  }
+}
+
 export function located({ file, line }: Position, problem: string): string {
   return `${file}${line === null ? "" : `, line ${line}`}: ${problem}`;
 }

@@ -57,6 +57,9 @@ export async function readServiceFiles(
   relate(drafts);
   const contents = packStoredFiles(drafts);
   problems.throwIfAny();
+  const labelRoutes = drafts.some(hasProxyLabels)
+    ? (await import("./labels/translate.ts")).labelRoutesOf(drafts)
+    : [];
   const names = options.project
     ? [options.project]
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
@@ -78,6 +81,7 @@ export async function readServiceFiles(
       value,
     })),
     contents,
+    ...(labelRoutes.length > 0 && { labelRoutes }),
   };
   const locate: ServiceFiles["locate"] = (message, at) => withPosition(drafts, message, at);
   const { notes, needsEncryption } = problems;
@@ -99,6 +103,11 @@ export async function readServiceFiles(
       ]);
     throw error;
   }
+}
+
+function hasProxyLabels(draft: Draft): boolean {
+  const isForProxy = (label: string): boolean => /^(traefik\.(?!enable=false)|caddy[._=])/i.test(label);
+  return !draft.ignoresProxyLabels && draft.list<string>("container.labels").some(isForProxy);
 }
 
 /** A `resource` is read when a container refers to it. */

@@ -103,7 +103,7 @@ function adviceOn(word: string, earlier: ReadonlySet<string>): string {
   );
 }
 
-export function fits<T>(field: Field<T>, value: unknown): boolean {
+function fits<T>(field: Field<T>, value: unknown): boolean {
   const input = new Input(value, "");
   try {
     field.definition.read(input, input);

@@ -4,7 +4,7 @@ import { existsSync, statSync } from "node:fs";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest, DeployResponse, ServiceChange } from "../../apps/services/core/views.ts";
-import { needsProjects } from "../../apps/spec/application.ts";
+import { type Application, needsProjects } from "../../apps/spec/application.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
@@ -52,7 +52,7 @@ export const handleDeploy: Handler = async (given, terminal) => {
       startEmpty: given.flag("start-empty"),
     };
     const body = { ...(await withImages(files, client, given, terminal)), application };
-    const response = await submit(body, client, (spec) =>
+    const response = await submit(body, client, terminal, (spec) =>
       withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs)),
     ).catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
@@ -117,6 +117,7 @@ async function assertEncrypted(origin: Origin, client: ApiClient): Promise<void>
 async function submit(
   body: DeployRequest,
   client: ApiClient,
+  terminal: Terminal,
   simplify?: (spec: ServiceSpec) => ServiceSpec,
 ): Promise<DeployResponse> {
   try {
@@ -125,10 +126,17 @@ async function submit(
     if (!(error instanceof CliError && error.detail.code === "cli.refused")) throw error;
     const { application, ...plain } = body;
     // Those releases have no error code for this.
-    if (application && error.message.includes('unknown field "application"')) {
+    const lacksProjects = error.message.includes('unknown field "application"');
+    if (application?.labelRoutes && (lacksProjects || error.detail.at?.field === "application.labelRoutes")) {
+      terminal.complain(
+        "agent: note: Traefik and Caddy labels make no routes until all servers are upgraded",
+      );
+      return submit({ ...body, application: withoutLabelRoutes(application) }, client, terminal, simplify);
+    }
+    if (application && lacksProjects) {
       if (needsProjects(application))
         throw failure("the server runs a release without projects and stored files; upgrade all servers");
-      return submit(plain, client, simplify);
+      return submit(plain, client, terminal, simplify);
     }
     if (
       !simplify ||
@@ -137,8 +145,13 @@ async function submit(
       )
     )
       throw error;
-    return submit({ ...body, services: body.services.map(simplify) }, client);
+    return submit({ ...body, services: body.services.map(simplify) }, client, terminal);
   }
+}
+
+function withoutLabelRoutes({ labelRoutes = [], secrets, ...rest }: Application): Application {
+  const generated = new Set(labelRoutes.flatMap(({ routes }) => routes.map(({ basicAuth }) => basicAuth)));
+  return { ...rest, secrets: secrets.filter(({ name }) => !generated.has(name)) };
 }
 
 /** In an earlier release, Quadlet files that name the same volume each have their own. */

@@ -90,8 +90,10 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
         reject("an alias for another project's service is not supported; add it to that service's networks"),
     ),
     ports: items(readPort),
-    // Every port of a replica is reachable on its networks.
-    expose: items((port) => port.text()),
+    // Every port of a replica is reachable on its networks, so this only gives Traefik labels their default port.
+    expose: items((port) =>
+      draft.exposedPorts.push(...(port.text().match(/\d+(?![\d-]*\/udp)/g) ?? []).map(Number)),
+    ),
     volumes: (value) => readVolumes(value, draft, project),
     volumes_from: list((text, { origin }) =>
       draft.volumesFrom.push({

@@ -1,0 +1,155 @@
+/** The labels of caddy-docker-proxy. Each `caddy` or `caddy_N` label is a site block of a Caddyfile, and the keys below it are directives. */
+import type { Draft } from "../draft.ts";
+import { type Origin, reject, rejectionOf } from "../problems.ts";
+import { hostOf, pathOf, redirectOf } from "../routes.ts";
+import { bytes, words } from "../values.ts";
+import {
+  allowOnly,
+  anyHost,
+  below,
+  type Candidate,
+  type Label,
+  type LabeledService,
+  labelValue,
+  namesIn,
+  requireUsers,
+  setHeader,
+} from "./candidate.ts";
+
+interface Directive {
+  readonly name: string;
+  readonly value: string;
+  readonly body: readonly Label[];
+}
+
+interface Site {
+  readonly draft: Draft;
+  readonly origin: Origin;
+  readonly address: string;
+  readonly directives: readonly Directive[];
+}
+
+const handlers = /^(reverse_proxy|handle|handle_path|redir)$/;
+
+export function caddyCandidates(services: readonly LabeledService[]): Candidate[] {
+  const sites = services.flatMap(sitesOf);
+  // Caddy merges the blocks of one address, so the directives of one service also protect the others.
+  return [...Map.groupBy(sites, ({ address }) => address.replace(/^https:\/\/|:443$/g, "")).values()].flatMap(
+    (blocks) => {
+      const shared = blocks.flatMap(({ directives }) =>
+        directives.filter(({ name }) => !handlers.test(name)),
+      );
+      return blocks.flatMap((site) => {
+        const own = site.directives.filter(({ name }) => handlers.test(name));
+        if (site.draft.ignoresProxyLabels) return [];
+        if (!blocks.some(({ directives }) => directives.some(({ name }) => handlers.test(name))))
+          return candidateOf(site, undefined, shared);
+        return own.map((handler) => candidateOf(site, handler, shared));
+      });
+    },
+  );
+}
+
+/** A block without an address has global options, and one in parentheses is a snippet. */
+function sitesOf({ draft, labels }: LabeledService): Site[] {
+  return labels
+    .filter(({ key, value }) => /^caddy(_\d+)?$/.test(key) && !value.startsWith("("))
+    .flatMap(({ key, value, origin }) => {
+      const directives = directivesOf(below(labels, key));
+      return (value.toLowerCase().match(/[^\s,]+/g) ?? []).map((address) => ({
+        draft,
+        origin,
+        address,
+        directives,
+      }));
+    });
+}
+
+/** A number before or after a name only orders directives, or keeps them apart. */
+function directivesOf(labels: readonly Label[]): Directive[] {
+  return namesIn(labels.filter(({ key }) => key !== "")).map((key) => ({
+    name: key.replace(/^\d+_|_\d+$/g, ""),
+    value: labelValue(labels, key) ?? "",
+    body: below(labels, key).filter((label) => label.key !== ""),
+  }));
+}
+
+function candidateOf(
+  { draft, origin, address }: Site,
+  handler: Directive | undefined,
+  shared: readonly Directive[],
+): Candidate {
+  const candidate: Candidate = { draft, origin, route: { host: anyHost, path: "/" }, priority: 0 };
+  const problem = rejectionOf(() => {
+    const [, scheme, host = "", port] = /^(?:(https?):\/\/)?(.*?)(?::(80|443))?$/s.exec(address)!;
+    candidate.route.host = hostOf(host);
+    if (scheme === "http" || port === "80") candidate.route.http = "only";
+    if (handler) applyHandler(candidate, handler);
+    for (const directive of shared) applyDirective(candidate, directive);
+    if (!handler) reject("it has no reverse_proxy or redir");
+  });
+  if (!problem) return candidate;
+  // Caddy orders directives by their kind, so a refused one may precede any handler of its host.
+  return {
+    ...candidate,
+    priority: 1,
+    guards: "deploy",
+    refusal: `the site ${address} is not translated, because ${problem}`,
+  };
+}
+
+function applyHandler(candidate: Candidate, { name, value, body }: Directive, isNested = false): void {
+  const { route } = candidate;
+  const [, matcher = "*", rest = ""] = /^(?:([/*@]\S*)\s*)?(.*)$/s.exec(value)!;
+  if (matcher.startsWith("@") || (isNested && matcher !== "*"))
+    reject(`the matcher ${matcher} is not supported`);
+  if (matcher !== "*")
+    Object.assign(route, { path: pathOf(matcher.replace(/\*$/, "")), exact: !matcher.endsWith("*") });
+  if (name.startsWith("handle")) {
+    const [inner, ...others] = directivesOf(body);
+    if (inner?.name !== "reverse_proxy" || others.length > 0 || rest)
+      reject(`${name} may contain only one reverse_proxy`);
+    route.stripPrefix = name === "handle_path" && route.path !== "/";
+    applyHandler(candidate, inner, true);
+  } else if (name === "redir") {
+    const [, url, code = "temporary"] =
+      /^(https?:\/\/[^\s{]+)\{uri\}(?:\s+(permanent|temporary|30[1278]))?$/.exec(rest) ?? [];
+    if (!url || route.path !== "/") reject("redir is supported only as URL{uri} for a whole site");
+    Object.assign(route, { redirect: redirectOf(url), temporary: !/permanent|30[18]/.test(code) });
+  } else {
+    const upstreams = /^(?:(http|h2c):\/\/)?\{\{\s*upstreams(?:\s+"?(http|h2c)"?)?(?:\s+(\d+))?\s*\}\}$/.exec(
+      rest,
+    );
+    const [, outer, scheme = outer, port = "80"] =
+      upstreams ?? reject("reverse_proxy is supported only with {{upstreams PORT}} over http or h2c");
+    Object.assign(route, { port: Number(port), h2c: scheme === "h2c" });
+    allowOnly(body, /^(flush_interval|health_\w+)$/, "reverse_proxy");
+  }
+}
+
+function applyDirective(candidate: Candidate, { name, value, body }: Directive): void {
+  if (name === "encode" || name === "log") return;
+  if (name === "tls" && /^(internal|\S+@\S+|)$/.test(value)) {
+    allowOnly(body, /^(dns|resolvers)\b/, "tls");
+    candidate.route.privateCertificate = value === "internal";
+  } else if (/^basic_?auth$/.test(name) && /^(\*|\/\*|bcrypt|)$/.test(value)) {
+    const users = body.map((user) => `${user.key}:${user.value}`);
+    requireUsers(candidate, `${candidate.route.http} ${candidate.route.host}`, users);
+  } else if (name === "request_body" && value === "") {
+    allowOnly(body, /^max_size$/, name);
+    candidate.route.maxBodyBytes = bytes(labelValue(body, "max_size") ?? "");
+  } else if (name === "header")
+    for (const line of [value, ...body.map((each) => `${each.key} ${each.value}`)].filter(Boolean)) {
+      const [field = "", text, ...more] = words(line);
+      const isRemoved = field.startsWith("-");
+      if (
+        !/^-?\w[\w-]*$/.test(field) ||
+        isRemoved !== (text === undefined) ||
+        more.length > 0 ||
+        line.includes("{")
+      )
+        reject(`the header ${field} has a form that is not supported`);
+      setHeader(candidate, field.replace(/^-/, ""), text ?? "");
+    }
+  else reject(`the directive ${name} is not supported in this form`);
+}

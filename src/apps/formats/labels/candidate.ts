@@ -1,0 +1,78 @@
+/** What the readers of Traefik's and Caddy's labels have in common. */
+import { hash } from "node:crypto";
+import type { Route } from "../../spec/route.ts";
+import type { Draft } from "../draft.ts";
+import { type Origin, reject } from "../problems.ts";
+
+export interface Label {
+  readonly key: string;
+  readonly value: string;
+  readonly origin: Origin;
+}
+
+export interface LabeledService {
+  readonly draft: Draft;
+  readonly labels: readonly Label[];
+}
+
+/** The host of a rule that names none, or one that cannot be read. */
+export const anyHost = "";
+
+/** A route that labels ask for. A refused one stays in the list, because other routes must not serve its requests. */
+export interface Candidate {
+  readonly draft: Draft;
+  readonly origin: Origin;
+  route: { -readonly [Key in keyof Route]: Route[Key] };
+  /** Of two candidates that match a request, the labels' own proxy chooses the higher one. */
+  readonly priority: number;
+  refusal?: string | undefined;
+  /** It may restrict access to this service, or to any service of the deploy. */
+  guards?: "service" | "deploy" | undefined;
+  /** The labels' own proxy also matches `/apix` with the path `/api`. */
+  readonly matchesPartOfSegment?: boolean;
+  /** The value of the secret `route.basicAuth`. */
+  users?: string;
+}
+
+/** `users` are USER:HASH. */
+export function requireUsers(candidate: Candidate, name: string, users: readonly string[]): void {
+  if (candidate.users) reject("it has basic authentication twice");
+  const isUsable = (user: string): boolean => /^[^\s:#]+:\$(2[aby]|[56])\$[\w./$=]{20,200}$/.test(user);
+  if (users.length === 0 || users.length > 200 || !users.every(isUsable))
+    reject(
+      "basic authentication needs bcrypt or SHA-crypt hashes (htpasswd -B), with $$ for each $ in Compose",
+    );
+  candidate.users = `${users.join("\n")}\n`;
+  candidate.route.basicAuth = `${candidate.draft.name}-users-${hash("sha256", name).slice(0, 8)}`;
+}
+
+export function setHeader({ route }: Candidate, name: string, value: string): void {
+  const others = route.headers?.filter((each) => each.name.toLowerCase() !== name.toLowerCase()) ?? [];
+  route.headers = [...others, { name, value }];
+}
+
+export function commaList(text = ""): string[] {
+  return text.split(",").flatMap((item) => item.trim() || []);
+}
+
+/** The entries whose keys start with `prefix.`, without it. The key `prefix` itself becomes the empty key. */
+export function below(labels: readonly Label[], prefix: string): Label[] {
+  return labels.flatMap((label) =>
+    `${label.key}.`.startsWith(`${prefix}.`) ? { ...label, key: label.key.slice(prefix.length + 1) } : [],
+  );
+}
+
+export function labelValue(labels: readonly Label[], key: string): string | undefined {
+  return labels.find((label) => label.key === key)?.value;
+}
+
+/** The distinct first parts of the keys. */
+export function namesIn(labels: readonly Label[]): string[] {
+  return [...new Set(labels.map(({ key }) => key.split(".")[0]!))];
+}
+
+/** Rejects a key that `known` does not match, because it might restrict access. */
+export function allowOnly(labels: readonly Label[], known: RegExp, owner: string): void {
+  const other = labels.find(({ key }) => !known.test(key));
+  if (other) reject(`${other.key} of ${owner} is not supported`);
+}

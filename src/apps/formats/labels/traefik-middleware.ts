@@ -1,0 +1,163 @@
+/** Traefik's middlewares, as the options of a route. */
+import { entryOf, reject } from "../problems.ts";
+import { networksOf, pathOf, redirectOf } from "../routes.ts";
+import { boolean, wholeNumber } from "../values.ts";
+import {
+  allowOnly,
+  below,
+  type Candidate,
+  commaList,
+  type Label,
+  labelValue,
+  namesIn,
+  requireUsers,
+  setHeader,
+} from "./candidate.ts";
+
+/** The labels of each definition of a middleware in the deploy. */
+export type Definitions = (name: string) => Label[][];
+
+interface Middleware {
+  readonly keys: RegExp;
+  apply(candidate: Candidate, options: readonly Label[], name: string): void;
+}
+
+const middlewaresMax = 64;
+
+const ipAllowList: Middleware = {
+  keys: /^sourcerange$/,
+  apply({ route }, options) {
+    if (route.allow) reject("it has two address lists");
+    route.allow = networksOf(labelValue(options, "sourcerange") ?? "");
+  },
+};
+
+const middlewares: Readonly<Record<string, Middleware>> = {
+  compress: { keys: /^/, apply() {} },
+  ipallowlist: ipAllowList,
+  ipwhitelist: ipAllowList,
+  redirectscheme: {
+    keys: /^(scheme|permanent|port)$/,
+    apply(candidate, options) {
+      if (labelValue(options, "scheme") !== "https" || (labelValue(options, "port") ?? "443") !== "443")
+        reject("redirectscheme is supported only with https on port 443");
+      requireHttps(candidate);
+    },
+  },
+  stripprefix: {
+    keys: /^(prefixes|forceslash)$/,
+    apply({ route }, options) {
+      const prefixes = commaList(labelValue(options, "prefixes")).map(pathOf);
+      const prefix = prefixes.find((each) => each.startsWith(route.path) || route.path.startsWith(each));
+      if (prefix === undefined || prefix === "/") return;
+      if (prefix !== route.path || route.stripPrefix)
+        reject("stripprefix can remove only the route's own path");
+      route.stripPrefix = true;
+    },
+  },
+  buffering: {
+    keys: /^((max|mem)(request|response)bodybytes|retryexpression)$/,
+    apply({ route }, options) {
+      const limit = wholeNumber(labelValue(options, "maxrequestbodybytes") ?? "0");
+      if (limit > 0) route.maxBodyBytes = Math.min(limit, route.maxBodyBytes ?? limit);
+    },
+  },
+  basicauth: {
+    keys: /^(users|realm|removeheader)$/,
+    apply: (candidate, options, name) =>
+      requireUsers(candidate, name, commaList(labelValue(options, "users"))),
+  },
+  headers: { keys: /^/, apply: applyHeaders },
+  redirectregex: { keys: /^(regex|replacement|permanent)$/, apply: applyRedirect },
+};
+
+export function applyMiddlewares(
+  candidate: Candidate,
+  names: readonly string[],
+  definitions: Definitions,
+): void {
+  const pending = [...names];
+  for (let count = 0; pending.length > 0; count++) {
+    if (count === middlewaresMax)
+      reject(`it has more than ${middlewaresMax} middlewares, or a chain contains itself`);
+    const name = pending
+      .shift()!
+      .toLowerCase()
+      .replace(/@(docker|swarm)$/, "");
+    const [labels, ...others] = definitions(name);
+    if (!labels) reject(`the middleware ${name} is not defined in these files`);
+    const textOf = (each: Label[]): string => `${each.map(({ key, value }) => `${key}=${value}`).sort()}`;
+    const [type = "", ...otherTypes] = namesIn(labels);
+    if (otherTypes.length > 0 || others.some((other) => textOf(other) !== textOf(labels)))
+      reject(`the middleware ${name} has several different definitions`);
+    const options = below(labels, type);
+    if (type === "chain") {
+      allowOnly(options, /^middlewares$/, `the middleware ${name}`);
+      pending.unshift(...commaList(labelValue(options, "middlewares")));
+      continue;
+    }
+    const middleware =
+      entryOf(middlewares, type) ?? reject(`the middleware ${name} (${type}) is not supported`);
+    allowOnly(options, middleware.keys, `the middleware ${name}`);
+    middleware.apply(candidate, options, name);
+  }
+}
+
+function requireHttps({ route }: Candidate): void {
+  if (route.http === "only") reject("it only redirects to HTTPS, and no router serves that");
+  delete route.http;
+}
+
+const headerSwitches: Readonly<Record<string, readonly [name: string, value: string]>> = {
+  framedeny: ["X-Frame-Options", "DENY"],
+  contenttypenosniff: ["X-Content-Type-Options", "nosniff"],
+  browserxssfilter: ["X-XSS-Protection", "1; mode=block"],
+};
+
+const headerNames: Readonly<Record<string, string>> = {
+  customframeoptionsvalue: "X-Frame-Options",
+  contentsecuritypolicy: "Content-Security-Policy",
+  referrerpolicy: "Referrer-Policy",
+  permissionspolicy: "Permissions-Policy",
+};
+
+function applyHeaders(candidate: Candidate, options: readonly Label[], middleware: string): void {
+  const isOn = (key: string): boolean => boolean(labelValue(options, key) ?? "false");
+  for (const [key, header] of Object.entries(headerSwitches)) if (isOn(key)) setHeader(candidate, ...header);
+  for (const { key, value } of options) {
+    const name = entryOf(headerNames, key) ?? /^customresponseheaders\.(.+)/.exec(key)?.[1];
+    const isHandled =
+      entryOf(headerSwitches, key) ||
+      /^(sts(seconds|includesubdomains|preload)|forcestsheader|ssl(redirect|host))$/.test(key) ||
+      `${key}=${value}` === "customrequestheaders.x-forwarded-proto=https";
+    if (name) setHeader(candidate, name, value);
+    else if (!isHandled) reject(`${key} of the middleware ${middleware} is not supported`);
+  }
+  const seconds = wholeNumber(labelValue(options, "stsseconds") ?? "0");
+  const flags =
+    (isOn("stsincludesubdomains") ? "; includeSubDomains" : "") + (isOn("stspreload") ? "; preload" : "");
+  if (seconds > 0) setHeader(candidate, "Strict-Transport-Security", `max-age=${seconds}${flags}`);
+  if (isOn("sslredirect")) requireHttps(candidate);
+}
+
+/** A scheme, a literal host or its start, and a group for the rest. It treats all paths alike, so one sample URL shows its effect. */
+const wholeHostPattern = /^\^?https?\??:\/\/(?:\((?:\?:)?www\\?\.\)\??)?(?:[\w.-]|\\\.)*\/?\(\.[*+]\)\$?$/;
+
+function applyRedirect(candidate: Candidate, options: readonly Label[], name: string): void {
+  const { route } = candidate;
+  const pattern = (labelValue(options, "regex") ?? "").replaceAll("\\/", "/");
+  const unsupported = `the middleware ${name} does not redirect a whole host`;
+  if (!wholeHostPattern.test(pattern) || route.host.startsWith("*") || route.stripPrefix) reject(unsupported);
+  const replacement = (labelValue(options, "replacement") ?? "").replace(/\$\{(\d)\}/g, "$$0$1");
+  const [place, rest] = [route.host + route.path.replace(/\/$/, ""), "/~sample"];
+  const targetOf = (scheme: string): string => {
+    const url = `${scheme}://${place}${rest}`.replace(new RegExp(pattern), replacement);
+    return url.endsWith(rest) && !url.includes("$") ? url.slice(0, -rest.length) : reject(unsupported);
+  };
+  if (route.http === "allow" && targetOf("http") !== `http://${place}`) delete route.http;
+  const scheme = route.http === "only" ? "http" : "https";
+  if (route.redirect || targetOf(scheme) === `${scheme}://${place}`) return;
+  if (targetOf(scheme) === `https://${place}`) requireHttps(candidate);
+  route.redirect = redirectOf(targetOf(scheme));
+  route.temporary = !boolean(labelValue(options, "permanent") ?? "false");
+}

@@ -1,0 +1,200 @@
+/** The labels of Traefik's Docker and Swarm providers. Those of v1 are first rewritten as those of v2. */
+import type { PublishedPort } from "../../spec/spec.ts";
+import type { Draft } from "../draft.ts";
+import { entryOf, reject, rejectionOf } from "../problems.ts";
+import { boolean, wholeNumber } from "../values.ts";
+import {
+  allowOnly,
+  anyHost,
+  below,
+  type Candidate,
+  commaList,
+  type Label,
+  type LabeledService,
+  labelValue,
+  namesIn,
+} from "./candidate.ts";
+import { applyMiddlewares, type Definitions } from "./traefik-middleware.ts";
+import { type Match, matchesOf } from "./traefik-rule.ts";
+
+/** Entry points are defined outside the labels. Only these customary names are taken to be public. */
+const plainEntryPoint = /^(web|http|(web-?)?insecure)$/i;
+const secureEntryPoint = /^(https|(web[-_]?)?secured?)$/i;
+
+const topKeys =
+  /^(enable|tags|constraint[\w-]*|(docker|swarm|tcp|udp|tls|http\.(routers|services|middlewares))\..+)$/;
+const routerKeys =
+  /^(rule|rulesyntax|entrypoints|middlewares|service|priority|observability\..+|tls(\.(certresolver|options|domains.+))?)$/;
+const serviceKeys =
+  /^loadbalancer\.(server\.(port|scheme)|passhostheader|(sticky|healthcheck|responseforwarding)(\..+)?)$/;
+
+export function traefikCandidates(services: readonly LabeledService[]): Candidate[] {
+  const enabled = services
+    .map(({ draft, labels }) => {
+      const lowercase = labels.map((label) => ({ ...label, key: label.key.toLowerCase() }));
+      return { draft, labels: withoutV1(below(lowercase, "traefik"), draft) };
+    })
+    .filter(
+      ({ labels }) => labels.length > 0 && /^(true|t|1)$/i.test(labelValue(labels, "enable") ?? "true"),
+    );
+  const definitions = enabled.flatMap(({ labels }) => {
+    const all = below(labels, "http.middlewares");
+    return namesIn(all).map((name) => ({ name, labels: below(all, name) }));
+  });
+  const byName = Map.groupBy(definitions, ({ name }) => name);
+  return enabled.flatMap((service) => {
+    const { draft, labels } = service;
+    const routers = namesIn(below(labels, "http.routers"));
+    const stream = labels.find(({ key }) => /^(tcp|udp)\.routers\./.test(key));
+    const port = labels.find(({ key }) => key.startsWith("http.services."));
+    if (draft.ignoresProxyLabels) return [];
+    if (stream)
+      draft.problems.warn(
+        stream.origin,
+        "Traefik's TCP and UDP routers are not translated; publish a port instead",
+      );
+    else if (port && routers.length === 0)
+      draft.problems.warn(
+        port.origin,
+        `the Traefik labels of ${draft.name} have no rule; to publish it, add one with Host`,
+      );
+    return routers.flatMap((name) =>
+      routerCandidates(
+        name,
+        service,
+        (middleware) => byName.get(middleware)?.map((each) => each.labels) ?? [],
+      ),
+    );
+  });
+}
+
+function routerCandidates(
+  name: string,
+  { draft, labels }: LabeledService,
+  definitions: Definitions,
+): Candidate[] {
+  const router = below(labels, `http.routers.${name}`);
+  const { origin } = router.find(({ key }) => key === "rule") ?? router[0]!;
+  const rule = labelValue(router, "rule");
+  const middlewares = commaList(labelValue(router, "middlewares"));
+  const entryPoints = commaList(labelValue(router, "entrypoints"));
+  const hasTls = below(router, "tls").some(({ key, value }) => key !== "" || !/^false$/i.test(value));
+  const [isPlain, isSecure] = [plainEntryPoint, secureEntryPoint].map(
+    (pattern) => entryPoints.length === 0 || entryPoints.some((each) => pattern.test(each)),
+  );
+  const services = below(labels, "http.services");
+  const service = labelValue(router, "service")
+    ?.toLowerCase()
+    .replace(/@(docker|swarm)$/, "");
+  const isForeign =
+    service !== undefined &&
+    !namesIn(services).includes(service) &&
+    (services.length > 0 || service !== draft.name);
+  const restricts =
+    middlewares.length > 0 || router.some(({ key }) => key === "tls.options" || !routerKeys.test(key));
+  const matches = rule === undefined ? [{ refusal: "it has no rule" }] : matchesOf(rule);
+  return matches.map(
+    ({ host = anyHost, path = "/", exact = false, matchesPartOfSegment = false, refusal }: Match) => {
+      const candidate: Candidate = {
+        ...{ draft, origin, matchesPartOfSegment },
+        route: { host, path, exact, ...(isPlain && !hasTls && { http: isSecure ? "allow" : "only" }) },
+        priority: Number(labelValue(router, "priority")) || (rule ?? "").length,
+        guards: isForeign ? "deploy" : restricts ? "service" : undefined,
+      };
+      // The port comes first, so that a warning can show it.
+      const noPort = rejectionOf(() => {
+        if (isForeign) reject(`its service ${service} is not defined by the labels of ${draft.name}`);
+        if (!service && namesIn(services).length > 1) reject("it does not name one of the several services");
+        applyService(candidate, below(services, service ?? namesIn(services)[0] ?? ""));
+      });
+      const problem = rejectionOf(() => {
+        if (refusal) reject(refusal);
+        if (host === anyHost) reject("its rule names no host");
+        if (!isPlain && !isSecure) reject(`its entry point ${entryPoints[0]} may be internal`);
+        if (
+          labels.some(({ key, value }) => /^(tags|constraint)/.test(key) && /internal|private/i.test(value))
+        )
+          reject("its constraint label may select an internal proxy");
+        allowOnly(labels, topKeys, "the Traefik labels");
+        allowOnly(router, routerKeys, "the router");
+        if ((labelValue(router, "tls.options") ?? "default") !== "default")
+          reject("its TLS options may require client certificates");
+        applyMiddlewares(candidate, middlewares, definitions);
+        if (noPort && !candidate.route.redirect) reject(noPort);
+      });
+      candidate.refusal = problem && `the router ${name} is not translated, because ${problem}`;
+      return candidate;
+    },
+  );
+}
+
+function applyService({ draft, route }: Candidate, service: readonly Label[]): void {
+  const port = labelValue(service, "loadbalancer.server.port");
+  route.port = port === undefined ? onlyPort(draft) : wholeNumber(port);
+  allowOnly(service, serviceKeys, "its service");
+  const scheme = labelValue(service, "loadbalancer.server.scheme") ?? "http";
+  if (!/^(http|h2c)$/.test(scheme)) reject(`the scheme ${scheme} is not supported for replicas`);
+  if (!boolean(labelValue(service, "loadbalancer.passhostheader") ?? "true"))
+    reject("passhostheader=false is not supported");
+  route.h2c = scheme === "h2c";
+  route.sticky = below(service, "loadbalancer.sticky").some(
+    ({ key, value }) => key.includes(".") || value !== "false",
+  );
+}
+
+function onlyPort(draft: Draft): number {
+  const published = draft.list<PublishedPort>("publish").filter(({ protocol }) => protocol === "tcp");
+  const [port, ...others] = new Set([...draft.exposedPorts, ...published.map((each) => each.port)]);
+  return port && others.length === 0
+    ? port
+    : reject("it has no label loadbalancer.server.port, and no single exposed port");
+}
+
+/** `*` is the name of the router and of its service, and the start of a middleware's name. */
+const v1Keys: Readonly<Record<string, string>> = {
+  port: "services.*.loadbalancer.server.port",
+  protocol: "services.*.loadbalancer.server.scheme",
+  "frontend.passhostheader": "services.*.loadbalancer.passhostheader",
+  "backend.loadbalancer.stickiness": "services.*.loadbalancer.sticky.cookie",
+  "frontend.rule": "routers.*.rule",
+  "frontend.priority": "routers.*.priority",
+  "frontend.entrypoints": "routers.*.entrypoints",
+  "frontend.redirect.entrypoint": "middlewares.*-redirect.redirectscheme.scheme",
+  "frontend.redirect.permanent": "middlewares.*-redirect.redirectscheme.permanent",
+  "frontend.auth.basic": "middlewares.*-auth.basicauth.users",
+  "frontend.auth.basic.users": "middlewares.*-auth.basicauth.users",
+  "frontend.whitelist.sourcerange": "middlewares.*-allow.ipallowlist.sourcerange",
+};
+
+/** A service that has the labels of both versions keeps those of v2. */
+function withoutV1(labels: readonly Label[], { name }: Draft): Label[] {
+  const rule = labels.find(({ key }) => key === "frontend.rule");
+  const current = labels.filter(({ key }) => !entryOf(v1Keys, key) && !/^(frontend\.|backend\b)/.test(key));
+  if (current.some(({ key }) => key.startsWith("http.routers."))) return current;
+  if (!rule) return [...labels];
+  const parts = rule.value
+    .split(";")
+    .flatMap((part) => (part.trim() ? [part.trim().split(/\s*:(.*)/s)] : []));
+  const calls = parts.map(
+    ([matcher = "", values]) =>
+      `${matcher.replace(/(?<=prefix)strip$/i, "")}(\`${commaList(values).join("`,`")}\`)`,
+  );
+  const renamed = labels.flatMap((label) => {
+    const key =
+      entryOf(v1Keys, label.key) ??
+      label.key.replace(/^frontend\.headers\./, "middlewares.*-headers.headers.");
+    if (/^backend(\.loadbalancer\.(swarm|method))?$/.test(key)) return [];
+    return key === label.key
+      ? label
+      : {
+          ...label,
+          key: `http.${key.replace("*", name)}`,
+          value: label === rule ? calls.join(" && ") : label.value,
+        };
+  });
+  const stripped = parts.find(([matcher = ""]) => /^pathprefixstrip$/i.test(matcher))?.[1];
+  if (stripped)
+    renamed.push({ ...rule, key: `http.middlewares.${name}-strip.stripprefix.prefixes`, value: stripped });
+  const middlewares = namesIn(below(renamed, "http.middlewares")).join();
+  return [...renamed, { ...rule, key: `http.routers.${name}.middlewares`, value: middlewares }];
+}
