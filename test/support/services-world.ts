@@ -219,10 +219,11 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     drain: (machine, value = "true") => kv.txn(writeMetadata([{ machine, key: "argosy.draining", value }])),
     endpoints: (name) => new Directory(view).services.get(name),
     /** Reports that the host's balancer is up to date. */
-    confirm(id, more = {}) {
+    confirm(id, more = {}, ingress = undefined) {
       machines.get(id).describe({
         ...descriptions.get(id),
         balancer: { revision: view.registry.revision, busyPorts: [], ...more },
+        ...(ingress && { ingress }),
       });
     },
     /** Changes the offer of a running host, as a restart with another release does. */

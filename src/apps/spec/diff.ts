@@ -8,10 +8,20 @@ interface SpecWithSecrets {
   readonly secretVersions: Readonly<Record<string, number>>;
 }
 
-/** Equal for two versions whose replicas are interchangeable, whichever release stored them. */
+/** Equal for two versions with the same settings and secrets, whichever release stored them. */
 export function identityOf({ spec, secretVersions }: SpecWithSecrets): string {
   const secrets = Object.entries(secretVersions).sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify([{ ...normalized(spec), replicas: spec.replicas === "all" }, secrets]);
+}
+
+/** True if two versions differ at most in their routes and in the secrets of these. */
+export function haveSameReplicas(one: SpecWithSecrets, other: SpecWithSecrets): boolean {
+  const withoutRoutes = ({ spec: { routes: _routes, ...spec }, secretVersions }: SpecWithSecrets): string =>
+    identityOf({
+      spec,
+      secretVersions: Object.fromEntries(spec.secrets.map(({ name }) => [name, secretVersions[name]!])),
+    });
+  return withoutRoutes(one) === withoutRoutes(other);
 }
 
 /** Reading a spec again gives it this release's key order and defaults. */
@@ -78,6 +88,7 @@ function linesOf(spec: ServiceSpec): string[] {
     secrets: _secrets,
     files: _files,
     networks: _networks,
+    routes: _routes,
     ...rest
   } = spec;
   const { environment: _environment, ...settings } = container ?? {};
@@ -100,6 +111,7 @@ function listsOf({
   secrets,
   files = [],
   networks = [],
+  routes = [],
 }: ServiceSpec): Record<string, string[]> {
   const line = (text: string, rest: object): string => [text, ...fieldLines("", rest)].join(", ");
   return {
@@ -113,6 +125,7 @@ function listsOf({
     volumes: volumes.map(({ source, target, readOnly, ...rest }) =>
       line(`volume: ${source}:${target}${readOnly ? ":ro" : ""}`, rest),
     ),
+    routes: routes.map(({ host, path, ...rest }) => line(`route: ${host}${path === "/" ? "" : path}`, rest)),
     files: files.map(({ target }) => `file: ${target}`),
     networks: networks.map(({ name, ...rest }) => line(`network: ${name}`, rest)),
     secrets: secrets.map(({ name, target, ...rest }) =>

@@ -15,7 +15,7 @@ export interface Member {
   readonly networks: readonly string[];
   /** All its networks are internal. */
   readonly isInternal: boolean;
-  /** Its own ports behind the published ones, such as `80/tcp`. */
+  /** Its own ports behind the published ones and the routes, such as `80/tcp`. */
   readonly ports: readonly string[];
 }
 

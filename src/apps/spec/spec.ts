@@ -308,6 +308,11 @@ export function defaultSpec(name: string): ServiceSpec {
   return { ...defaults, name };
 }
 
+/** Those of the replicas and those of the routes. A version pins them all. */
+export function secretNamesOf({ secrets, routes = [] }: ServiceSpec): string[] {
+  return [...secrets.map(({ name }) => name), ...routes.flatMap(({ basicAuth }) => basicAuth ?? [])];
+}
+
 export function isNamedVolume({ source }: VolumeSpec): boolean {
   return !source.startsWith("/");
 }

@@ -13,6 +13,7 @@ import type { HostOffer } from "./replica.ts";
 import { settingFeature } from "./replica.ts";
 import {
   type BalancerReport,
+  type IngressReport,
   type MachineDescription,
   type MachineReport,
   replicaReportPeriodMs,
@@ -59,6 +60,7 @@ export const reportLimits = {
   features: 512,
   missingFeatures: 16,
   busyPorts: 1024,
+  busyAddresses: 1024,
   cpuMillis: 100_000_000,
   memoryBytes: 2 ** 50,
   restarts: 1_000_000_000,
@@ -123,7 +125,7 @@ function unitFilter(
 }
 
 function validMachine(given: MachineDescription, { registry, host }: ReportContext): MachineDescription {
-  const { id, draining, version, memberId, clientUrl, offer, balancer } = given;
+  const { id, draining, version, memberId, clientUrl, offer, balancer, ingress } = given;
   const reported = {
     name: line(given.name, reportLimits.name),
     primaryIp: line(given.primaryIp, reportLimits.name),
@@ -147,6 +149,7 @@ function validMachine(given: MachineDescription, { registry, host }: ReportConte
     ...(version !== undefined && { version: word(version) }),
     ...(offer && { offer: validOffer(offer, host, identity) }),
     ...(balancer && { balancer: validBalancer(balancer, registry) }),
+    ...(ingress && { ingress: validIngress(ingress, registry) }),
   };
 }
 
@@ -192,6 +195,16 @@ function validBalancer({ revision, busyPorts, problem }: BalancerReport, registr
     revision: Math.min(revision, registry.revision),
     busyPorts: [...new Set(ports)].slice(0, reportLimits.busyPorts),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
+  };
+}
+
+function validIngress({ revision, requests, connections }: IngressReport, registry: Registry): IngressReport {
+  const addresses = (list: readonly string[]): string[] =>
+    list.slice(0, reportLimits.busyAddresses).map(word);
+  return {
+    revision: Math.min(revision, registry.revision),
+    requests: addresses(requests),
+    connections: addresses(connections),
   };
 }
 

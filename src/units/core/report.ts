@@ -22,6 +22,17 @@ export interface MachineDescription {
   readonly offer?: HostOffer;
   /** Absent on a host that routes no traffic to services. */
   readonly balancer?: BalancerReport;
+  /** Absent until the cluster has a route. */
+  readonly ingress?: IngressReport;
+}
+
+export interface IngressReport {
+  /** The host's proxy, if it has one, uses the endpoints of this registry revision, or later ones. */
+  readonly revision: number;
+  /** The addresses of replicas that have left the endpoints, and to which the proxy still has open requests. */
+  readonly requests: readonly string[];
+  /** The same for connections that do not pass the proxy. */
+  readonly connections: readonly string[];
 }
 
 export interface BalancerReport {
@@ -170,6 +181,7 @@ export function readReport(json: unknown): MachineReport | undefined {
       return undefined;
   }
   if (machine.balancer !== undefined && !isBalancerReport(machine.balancer)) return undefined;
+  if (machine.ingress !== undefined && !isIngressReport(machine.ingress)) return undefined;
   if (machine.offer !== undefined && !isOffer(machine.offer)) return undefined;
   const whole = { ...json, machine: { ...machine, draining }, challenged, session, sequence, since, gone };
   return whole as unknown as MachineReport;
@@ -178,6 +190,14 @@ export function readReport(json: unknown): MachineReport | undefined {
 function isBalancerReport(report: unknown): boolean {
   if (!isRecord(report) || !isCount(report.revision) || !Array.isArray(report.busyPorts)) return false;
   return [...report.busyPorts, report.problem ?? ""].every((text) => typeof text === "string");
+}
+
+function isIngressReport(report: unknown): boolean {
+  const isTexts = (list: unknown): boolean =>
+    Array.isArray(list) && list.every((each) => typeof each === "string");
+  return (
+    isRecord(report) && isCount(report.revision) && isTexts(report.requests) && isTexts(report.connections)
+  );
 }
 
 function isOffer(offer: unknown): boolean {

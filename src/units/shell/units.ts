@@ -37,7 +37,7 @@ import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
 
 export interface UnitsOptions
-  extends Pick<MachineDescription, "version" | "memberId" | "clientUrl" | "offer" | "balancer"> {
+  extends Pick<MachineDescription, "version" | "memberId" | "clientUrl" | "offer" | "balancer" | "ingress"> {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
   readonly incarnation: string;
@@ -131,9 +131,16 @@ export class UnitsModule implements UnitsService {
   }
 
   /** What can change while the agent runs. */
-  describe(description: Partial<Pick<UnitsOptions, "primaryIp" | "metadata" | "offer" | "balancer">>): void {
+  describe(
+    description: Partial<Pick<UnitsOptions, "primaryIp" | "metadata" | "offer" | "balancer" | "ingress">>,
+  ): void {
     this.#options = { ...this.#options, ...description };
     this.#machine?.describe(this.#description());
+  }
+
+  /** This machine's own, without those in the registry. */
+  get metadata(): MachineDescription["metadata"] {
+    return this.#options.metadata;
   }
 
   #description(): MachineDescription {
@@ -147,6 +154,7 @@ export class UnitsModule implements UnitsService {
       clientUrl,
       offer,
       balancer,
+      ingress,
     } = this.#options;
     const agent = {
       ...(version !== undefined && { version }),
@@ -162,6 +170,7 @@ export class UnitsModule implements UnitsService {
       ...agent,
       ...(offer && { offer }),
       ...(balancer && { balancer }),
+      ...(ingress && { ingress }),
     };
   }
 

@@ -1,4 +1,4 @@
-/** Deletes conntrack entries over ctnetlink, in steps. */
+/** Lists and deletes conntrack entries over ctnetlink, in steps. */
 import type { Steps } from "../../../base/steps.ts";
 import { errno } from "../../../host/errno.ts";
 import type { Libc } from "../../../network/host/netlink/libc.ts";
@@ -10,20 +10,42 @@ import type { Flow } from "../core/stale-flows.ts";
 
 /** From linux/netfilter/nfnetlink_conntrack.h. */
 const message = { get: 0x101, delete: 0x102 } as const;
-const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, ID: 12, ZONE: 18 } as const;
+const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, PROTOINFO: 4, ID: 12, ZONE: 18 } as const;
 const TUPLE = { IP: 1, PROTO: 2 } as const;
 const IP = { SRC: 1, DST: 2 } as const;
 const PROTO = { NUM: 1, SRC_PORT: 2, DST_PORT: 3 } as const;
+const PROTOINFO = { TCP: 1, TCP_STATE: 1 } as const;
+/** From this state on, both sides have closed. */
+const TCP_CONNTRACK_LAST_ACK = 6;
 const IPS_SEEN_REPLY = 2;
 const IPS_NAT_MASK = 0x30;
 const protocols: Readonly<Record<number, Flow["protocol"]>> = { 6: "tcp", 17: "udp" };
 
+const header = Buffer.from([AF_INET, 0, 0, 0]);
+const list = { operation: "list conntrack entries", type: message.get, flags: 0, parts: [header] };
+
+/** The targets of the open TCP connections that `matches` accepts. Throws NetlinkError. */
+export function* connectedTargets(libc: Libc, matches: (flow: Flow) => boolean): Steps<string[]> {
+  const socket = new RequestSocket(libc, NETLINK_NETFILTER);
+  try {
+    return yield* socket.dumpSteps(list, (body) => {
+      const entry = decodeAttributes(body, 4);
+      const flow = flowOf(entry);
+      if (flow?.protocol !== "tcp" || !matches(flow)) return null;
+      const tcp = decodeAttributes(entry.get(CTA.PROTOINFO)!).get(PROTOINFO.TCP)!;
+      return decodeAttributes(tcp).get(PROTOINFO.TCP_STATE)![0]! < TCP_CONNTRACK_LAST_ACK
+        ? flow.targetAddress
+        : null;
+    });
+  } finally {
+    socket.close();
+  }
+}
+
 /** Returns the number of deleted entries. Throws NetlinkError. */
 export function* deleteFlows(libc: Libc, isStale: (flow: Flow) => boolean): Steps<number> {
   const socket = new RequestSocket(libc, NETLINK_NETFILTER);
-  const header = Buffer.from([AF_INET, 0, 0, 0]);
   try {
-    const list = { operation: "list conntrack entries", type: message.get, flags: 0, parts: [header] };
     const stale = yield* socket.dumpSteps(list, (body) => {
       const entry = decodeAttributes(body, 4);
       const flow = flowOf(entry);

@@ -15,10 +15,12 @@ import {
   hasFailed,
   isInProgress,
   type ServiceState,
+  unitVersionOf,
   type Version,
   withReplicas,
   withTargetFailed,
 } from "./records.ts";
+import { assertRoutesFree } from "./routes.ts";
 import { trialUnit } from "./template.ts";
 import type { RebalanceResponse } from "./views.ts";
 import { checkedVolumeHosts } from "./volume-guards.ts";
@@ -157,8 +159,11 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
   checkedVolumeHosts(before, { ...version.spec, replicas }, cluster);
-  assertNotDraining(withReplicas(version, replicas), cluster);
-  assertReplaceable(withReplicas(version, replicas), cluster);
+  assertRoutesFree([version], cluster.catalog);
+  if (!running || unitVersionOf(running) !== unitVersionOf(version)) {
+    assertNotDraining(withReplicas(version, replicas), cluster);
+    assertReplaceable(withReplicas(version, replicas), cluster);
+  }
   const state = {
     ...before,
     target: { version: version.version, replicas },
@@ -179,7 +184,9 @@ export function decidePin(name: string, number: number, image: ImagePin, catalog
   const [state, version] = [stateOf(name, catalog), catalog.version(name, number)];
   if (!version || version.image || version.pull === "never" || state.removing) return [];
   const event = `version ${number} is pinned to the image ${shortDigest(image.digest)}`;
-  return [{ state, version: { ...version, image }, event }];
+  const ofUnits = catalog.version(name, version.unitsOf);
+  const unitVersion = ofUnits && { ...ofUnits, image: ofUnits.image ?? image };
+  return [{ state, version: { ...version, image }, ...(unitVersion && { unitVersion }), event }];
 }
 
 export function decideRemove(name: string, catalog: Catalog): Edit {

@@ -1,10 +1,10 @@
 /** Decides what a deploy changes, or why it is refused. The rollout itself is rollout.ts. */
 
-import { diffOf, identityOf, secretChanges } from "../../spec/diff.ts";
+import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { sharesVolume, sharingProblem } from "../../spec/mounts.ts";
-import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
+import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
 import { outagesOf } from "./dependencies.ts";
 import {
   assertIdle,
@@ -26,8 +26,10 @@ import {
   type Rollout,
   type ServiceState,
   type Target,
+  unitVersionOf,
   type Version,
 } from "./records.ts";
+import { assertRoutesFree } from "./routes.ts";
 import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import {
@@ -47,6 +49,8 @@ export interface DeployFacts {
   /** The current version of each secret that exists. */
   readonly secretVersions: ReadonlyMap<string, number>;
   readonly hasOverlay: boolean;
+  /** The cluster was not created by agent init, and cannot encrypt the keys of certificates. */
+  readonly lacksClusterKey?: boolean | undefined;
   /** The TCP ports of the agents. */
   readonly agentPorts: readonly number[];
   readonly serverNames: readonly string[];
@@ -90,13 +94,20 @@ export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, 
     cluster.catalog,
     facts.pruned,
   );
+  assertRoutesFree(
+    changed.map(({ version }) => version),
+    cluster.catalog,
+    facts.pruned,
+  );
   if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const draft of changed) {
     const { before, version, replicas, action } = draft;
     if (before) assertIdle(before, cluster);
     assertSettingsSupported(version, volumeHostsFor(draft, cluster), facts.serverNames, cluster);
-    if (action === "update") assertNotDraining(version, cluster);
-    if (action === "update") assertReplaceable(version, cluster);
+    if (action === "update" && !version.unitsOf) {
+      assertNotDraining(version, cluster);
+      assertReplaceable(version, cluster);
+    }
     if (replicas === "all") assertSomeHost(version, cluster);
   }
   const names = changed.map(({ version }) => version.spec.name);
@@ -174,6 +185,12 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
       "network",
       `${name} needs an overlay network, and this cluster has none; set Network=host`,
     );
+  if (spec.routes && facts.lacksClusterKey)
+    throw invalid(
+      spec,
+      "routes.0",
+      `${name} has a route, which needs a cluster created by agent init; use Publish= instead`,
+    );
   const needsOverlay = spec.networks || spec.pod || spec.publish.some(({ address }) => address);
   if (needsOverlay && !facts.hasOverlay)
     throw invalid(
@@ -189,7 +206,7 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
     spec,
     network: spec.network ?? (keepsNetwork ? running.network : facts.hasOverlay ? "overlay" : "host"),
     secretVersions: Object.fromEntries(
-      spec.secrets.map((use) => [use.name, secretVersion(spec, use.name, facts)]),
+      secretNamesOf(spec).map((secret) => [secret, secretVersion(spec, secret, facts)]),
     ),
     ...((facts.cause === "deploy" || running?.runtime) && { runtime: 2 }),
   };
@@ -207,12 +224,10 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
     ...(!running.runtime && imageHealth?.disabled && { imageHealth }),
   };
   const diff = diffOf(stored && { ...stored, replicas: goal!.replicas }, spec);
-  const isChanged =
-    !running ||
-    facts.force === true ||
-    before!.rollout.phase === "paused" ||
-    identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
-  const request = { lookup: facts.images?.get(name), pull: facts.pull?.get(name), isChanged };
+  const isForced = !running || facts.force === true || before!.rollout.phase === "paused";
+  const isChanged = isForced || identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
+  const keepsReplicas = !isForced && haveSameReplicas({ ...running, spec: stored! }, unpinned);
+  const request = { lookup: facts.images?.get(name), pull: facts.pull?.get(name), isChanged: !keepsReplicas };
   const { pin, hasMoved, warnings } = chooseImage(spec, running, request);
   const staysUnpinned = !pin && (request.lookup ? request.pull : running?.pull) === "never";
   const version: Version = {
@@ -223,8 +238,15 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
   const change = { before, diff, warnings, replicas };
   if (!running) return { ...change, version, action: "create" };
   diff.push(...secretChanges(running, version), ...imageChanges(running, version));
+  if (isChanged && keepsReplicas && !hasMoved && runAlike(running, version))
+    return { ...change, version: { ...version, unitsOf: unitVersionOf(running) }, action: "update" };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };
   return { ...change, version: running, action: goal!.replicas === replicas ? "none" : "scale" };
+}
+
+function runAlike(running: Version, next: Version): boolean {
+  const hasSameImage = next.image ? running.image?.digest === next.image.digest : next.pull === running.pull;
+  return hasSameImage && running.runtime === next.runtime && running.network === next.network;
 }
 
 function secretVersion(spec: ServiceSpec, secret: string, { secretVersions }: DeployFacts): number {
@@ -264,7 +286,10 @@ function placementsOf(drafts: readonly Draft[], cluster: Cluster): Map<Draft, Se
 function surgeProblem({ action, version, replicas }: Draft, cluster: Cluster): ServiceChange["placement"] {
   const { catalog, engine } = cluster;
   const isReplacing =
-    action === "update" && replicas !== 0 && catalog.replicasOf(version.spec.name).length > 0;
+    action === "update" &&
+    !version.unitsOf &&
+    replicas !== 0 &&
+    catalog.replicasOf(version.spec.name).length > 0;
   if (!isReplacing || stopsFirst(version, catalog.registry.defaultLost)) return [];
   const { machine, verdicts } = engine.tryPlacing({ units: [trialUnit(version, 0)] })[0]!;
   return machine ? [] : [{ host: null, problem: `${obstaclesText(verdicts, cluster)}; ${stopFirstAdvice}` }];
@@ -286,7 +311,7 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
   const base = { ...known, ...draft.homes };
   if (action === "scale")
     return { state: { ...base, target, rollout }, event: `${cause}: scaling to ${replicas}` };
-  const versions = keptVersions(base, version.version);
+  const versions = keptVersions(base, version, cluster);
   const failed = base.failed.filter((each) => versions.includes(each));
   const lastTick = lastTickFor(base, version, cluster);
   const format = formatOf([
@@ -323,11 +348,13 @@ export function newRollout({ catalog, wallMs }: Cluster, peers: readonly string[
   };
 }
 
-function keptVersions({ versions, stable, previous, target }: ServiceState, added: number): number[] {
-  const needed = [stable?.version, previous, target.version];
+function keptVersions(state: ServiceState, added: Version, { catalog }: Cluster): number[] {
+  const { name, versions, stable, previous, target } = state;
+  const shared = [added.unitsOf, ...versions.map((each) => catalog.version(name, each)?.unitsOf)];
+  const needed = [stable?.version, previous, target.version, ...shared];
   const dropped =
     versions.length < serviceLimits.versions ? undefined : versions.find((each) => !needed.includes(each));
-  return [...versions.filter((each) => each !== dropped), added];
+  return [...versions.filter((each) => each !== dropped), added.version];
 }
 
 function firstState(name: string, target: Target, rollout: Rollout): ServiceState {

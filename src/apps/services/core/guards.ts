@@ -15,7 +15,7 @@ const hostNetworkPorts = ["53/udp", "53/tcp", "51820/udp", "51821/udp"];
 
 export function invalid(
   { name }: ServiceSpec,
-  field: keyof ServiceSpec | "container.image" | `volumes.${number}`,
+  field: keyof ServiceSpec | "container.image" | `${"volumes" | "routes"}.${number}`,
   message: string,
 ): ServiceError {
   return new ServiceError("services.invalid", message, { service: name, field });

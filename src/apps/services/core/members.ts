@@ -1,5 +1,6 @@
 /** Keeps a service's membership record (spec/membership.ts) in step with its replicas. */
 import { hasMembership, type Member, type Membership } from "../../spec/membership.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { goalOf } from "./records.ts";
@@ -47,6 +48,12 @@ function memberOf(
     addresses,
     networks: spec.networks?.map((network) => network.name) ?? [],
     isInternal: spec.networks?.every(({ internal }) => internal) ?? false,
-    ports: spec.networks ? spec.publish.map(({ port, protocol }) => `${port}/${protocol}`) : [],
+    ports: spec.networks ? openPortsOf(spec) : [],
   };
+}
+
+/** The ports that hosts may connect to through the isolation. */
+function openPortsOf({ publish, routes = [] }: ServiceSpec): string[] {
+  const routed = new Set(routes.flatMap(({ port }) => (port ? `${port}/tcp` : [])));
+  return [...publish.map(({ port, protocol }) => `${port}/${protocol}`), ...routed];
 }

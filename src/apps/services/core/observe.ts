@@ -9,7 +9,7 @@ import { offerObstacle } from "../../../units/core/reservations.ts";
 import { unitNameParts } from "../../../units/core/unit-name.ts";
 import { isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
-import type { Version } from "./records.ts";
+import { goalOf, unitVersionOf, type Version } from "./records.ts";
 import { constraintsOf, needsOf, trialUnit } from "./template.ts";
 import type { ReplicaView } from "./views.ts";
 
@@ -59,7 +59,7 @@ export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
     name,
     unit,
     serial: Number(unitNameParts(name).instance),
-    version: requirements.replica!.version,
+    version: versionOf(requirements.replica!, catalog),
     machine,
     condition,
     draining: known?.report.machine.draining === true,
@@ -67,6 +67,16 @@ export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
     report,
     health: isWithdrawn ? "draining" : machine === null ? "pending" : hasCompleted ? "stable" : reported,
   };
+}
+
+/** Of the versions that share the unit, the one that should run. */
+function versionOf({ service, version }: { service: string; version: number }, catalog: Catalog): number {
+  const state = catalog.state(service);
+  for (const target of state ? [goalOf(state), state.stable, state.target] : []) {
+    const candidate = catalog.version(service, target?.version);
+    if (candidate && unitVersionOf(candidate) === version) return candidate.version;
+  }
+  return version;
 }
 
 export function hostName(machine: string, { table }: Cluster): string {
@@ -81,7 +91,7 @@ export function eligibleHosts(version: Version, { catalog, table, now }: Cluster
   const [constraints, needs] = [constraintsOf(version.spec), needsOf(version)];
   const own = catalog
     .replicasOf(version.spec.name)
-    .filter(({ requirements }) => requirements.replica!.version === version.version);
+    .filter(({ requirements }) => requirements.replica!.version === unitVersionOf(version));
   const occupied = new Set(own.flatMap(({ requirements }) => requirements.machineId ?? []));
   const isEligible = (id: string): boolean => {
     const machine = table.machines.get(id)?.report.machine;

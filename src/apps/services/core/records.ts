@@ -46,6 +46,13 @@ export interface Version {
   readonly image?: ImagePin | undefined;
   /** The operator wants the hosts' own images, so the version never gets `image`. */
   readonly pull?: "never";
+  /** An earlier version that differs only in its routes. Both use its units, so a change of routes restarts nothing. */
+  readonly unitsOf?: number;
+}
+
+/** The version that the units of this version name. */
+export function unitVersionOf({ unitsOf, version }: Version): number {
+  return unitsOf ?? version;
 }
 
 export interface Target {
@@ -122,8 +129,8 @@ export type EventRecord = readonly ServiceEvent[];
 
 /** The format of a state that keeps these versions. A controller that reads only format 1 would drop their newer settings and pushed images. */
 export function formatOf(versions: readonly Version[]): ServiceState["format"] {
-  const isNewer = ({ spec, image }: Version): boolean =>
-    newerSettingsOf(spec).length > 0 || image?.source === "pushed";
+  const isNewer = ({ spec, image, unitsOf }: Version): boolean =>
+    newerSettingsOf(spec).length > 0 || unitsOf !== undefined || image?.source === "pushed";
   return versions.some(isNewer) ? 2 : 1;
 }
 

@@ -15,7 +15,7 @@ import { keepsData, podMountPoint, sharesVolume, writtenPathsOf } from "../../sp
 import { replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
-import type { Version } from "./records.ts";
+import { unitVersionOf, type Version } from "./records.ts";
 
 /** Where one replica must, or should not, go. */
 export interface Position {
@@ -84,7 +84,7 @@ export function needsOf(version: Version): ReplicaNeeds {
   const { spec, network, image } = version;
   return {
     service: spec.name,
-    version: version.version,
+    version: unitVersionOf(version),
     cpuMillis: spec.reservedCpuMillis ?? (spec.limitsOnly ? 0 : (spec.cpuMillis ?? 0)),
     memoryBytes: spec.reservedMemoryBytes ?? (spec.limitsOnly ? 0 : (spec.memoryBytes ?? 0)),
     spread: spec.spread,

@@ -2,21 +2,27 @@
  * Decides which replicas receive traffic, and when one that has been withdrawn may stop:
  *
  *     out of the endpoints ─► every host confirms ─► DrainFor= passes ─► the unit is removed (SIGTERM)
+ *
+ * For a replica with routes, hosts also report its open requests and connections, and it stops as soon as there are none.
  */
 import ipaddr from "ipaddr.js";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
-import { type Endpoint, type Endpoints, listedIn, virtualRange } from "../../spec/endpoints.ts";
+import { type Endpoint, type Endpoints, listedIn, routesIn, virtualRange } from "../../spec/endpoints.ts";
 import { hasMembership } from "../../spec/membership.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { goalOf, recordKeys, type Version } from "./records.ts";
+import { readyRoutes, routePortsOf, routesFeature, wantedRoutes } from "./routes.ts";
 import { drainMsOf } from "./template.ts";
 
 /** Longer than an agent's restart. A host that is down must not hold up rollouts for the whole agent TTL. */
 const confirmationMsMax = 10_000;
 const confirmationPollMs = 20;
+const requestsPollMs = 100;
+/** The default of DrainFor= for open requests. It can be generous, because the drain ends with the last of them. */
+const requestDrainMs = 30_000;
 /** A host must not be able to direct the others' traffic to their own loopback or link. */
 const unroutable = ["loopback", "unspecified", "linkLocal", "multicast", "broadcast", "ipv4Mapped"];
 
@@ -27,18 +33,47 @@ export function stopWithdrawn(plan: Plan): void {
     // The record that this leader first saw without the replica.
     const revision = Number(plan.first(`withdrawn ${name}`, `${catalog.endpointsRevision(plan.state.name)}`));
     const isOverdue = plan.hasLasted(`confirm ${name}`, "", confirmationMsMax);
-    const drainForMs = drainMsOf(plan.version(replica.version));
-    if (!isOverdue && !allConfirm(revision, plan.cluster)) plan.wakeIn(confirmationPollMs);
-    else if (plan.hasLasted(`drain ${name}`, "", drainForMs))
-      plan.removeNow(replica, "its connections had time to finish");
+    const version = plan.version(replica.version);
+    const isRouted = version?.spec.routes !== undefined;
+    const isConfirmed = allConfirm(revision, isRouted, plan.cluster);
+    if (!isOverdue && !isConfirmed) {
+      plan.wakeIn(confirmationPollMs);
+      continue;
+    }
+    const drainMs = isRouted ? routedDrainMs(replica, version, isConfirmed, plan) : drainMsOf(version);
+    if (plan.hasLasted(`drain ${name}`, "", drainMs))
+      plan.removeNow(
+        replica,
+        drainMs === 0 ? "it has no open requests" : "its connections had time to finish",
+      );
+    else if (isRouted) plan.wakeIn(requestsPollMs);
   }
 }
 
+function routedDrainMs(replica: Replica, version: Version, isConfirmed: boolean, plan: Plan): number {
+  const { table, now } = plan.cluster;
+  const [address] = endpointOf(replica, plan)?.addresses ?? [];
+  const reports = [...table.machines]
+    .filter(([id]) => table.conditionOf(id, now) !== "gone")
+    .map(([, { report }]) => report.machine.ingress);
+  if (reports.some((report) => report?.requests.includes(address!)))
+    return version.spec.rollout.drainForMs ?? requestDrainMs;
+  // No host sees the connections to a port that the replica opens on its host.
+  const isUnknown =
+    !isConfirmed || !address || (version.network === "host" && version.spec.publish.length > 0);
+  const mayBeConnected = reports.some((report) => !report || report.connections.includes(address!));
+  return isUnknown || mayBeConnected ? drainMsOf(version) : 0;
+}
+
 /** A silent host counts: its kernel still routes by the old endpoints while its agent restarts. */
-function allConfirm(revision: number, { table, catalog, now }: Cluster): boolean {
+function allConfirm(revision: number, isRouted: boolean, { table, catalog, now }: Cluster): boolean {
   const isGone = (id: string): boolean => table.conditionOf(id, now) === "gone";
-  for (const [id, { report }] of table.machines)
-    if ((report.machine.balancer?.revision ?? revision) < revision && !isGone(id)) return false;
+  for (const [id, { report }] of table.machines) {
+    const { balancer, ingress, offer } = report.machine;
+    const proxyLags =
+      isRouted && offer?.features.includes(routesFeature) && (ingress?.revision ?? 0) < revision;
+    if ((proxyLags || (balancer?.revision ?? revision) < revision) && !isGone(id)) return false;
+  }
   return [...catalog.registry.machinesWithUnits].every((id) => table.machines.has(id) || isGone(id));
 }
 
@@ -64,6 +99,16 @@ export function updateEndpoints(plan: Plan): void {
   );
   const bound = ports.filter(({ address }) => address);
   const starting = members.length === 0 && goal && hasMembership(goal.spec) ? startingAddresses(plan) : [];
+  const wanted = wantedRoutes(plan.state, plan.cluster.catalog);
+  const listOf = (entries: readonly [Replica, Endpoint][]): Endpoint[] =>
+    entries.map(([replica, { routePorts: _outdated, ...endpoint }]) => {
+      const version = plan.version(replica.version);
+      const routePorts = version && routePortsOf(version, wanted);
+      return routePorts ? { ...endpoint, routePorts } : endpoint;
+    });
+  // If only silent hosts are left, their replicas may still work, and there is nothing better to send traffic to.
+  const replicas = listOf(serving.length > 0 ? serving : silent);
+  const routes = wanted.length > 0 ? readyRoutes(wanted, replicas, before && routesIn(before)) : [];
   const after: Endpoints = {
     name,
     address: before?.address ?? freeAddress(name, plan.cluster),
@@ -72,9 +117,9 @@ export function updateEndpoints(plan: Plan): void {
     ...(goal?.spec.resolvesToReplicas && { resolvesToReplicas: true }),
     ...(bound.length > 0 && { bound }),
     ...(starting.length > 0 && { starting }),
-    // If only silent hosts are left, their replicas may still work, and there is nothing better to send traffic to.
-    replicas: (serving.length > 0 ? serving : silent).map(([, endpoint]) => endpoint),
-    ...(serving.length > 0 && silent.length > 0 && { silent: silent.map(([, endpoint]) => endpoint) }),
+    ...(routes.length > 0 && { routes }),
+    replicas,
+    ...(serving.length > 0 && silent.length > 0 && { silent: listOf(silent) }),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.endpoints = after;
 }

@@ -15,6 +15,8 @@ import type { VolumeRecords } from "./volume-records.ts";
 export interface Edit {
   readonly state: ServiceState;
   readonly version?: Version;
+  /** The record of `version.unitsOf`, which hosts read. */
+  readonly unitVersion?: Version;
   readonly event?: string;
 }
 
@@ -30,12 +32,10 @@ export class Write {
     this.#time = time;
   }
 
-  edit({ state, version, event }: Edit): this {
+  edit({ state, version, unitVersion, event }: Edit): this {
     this.#putState(state.name, state, event ? [event] : []);
-    if (version)
-      this.#success.push(
-        put(storeKey(recordKeys.version(state.name, version.version)), JSON.stringify(version)),
-      );
+    for (const each of [version ?? [], unitVersion ?? []].flat())
+      this.#success.push(put(storeKey(recordKeys.version(state.name, each.version)), JSON.stringify(each)));
     return this;
   }
 

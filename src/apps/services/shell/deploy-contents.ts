@@ -2,7 +2,7 @@
 import { type Application, fileLimits } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
-import type { ServiceSpec } from "../../spec/spec.ts";
+import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import type { Catalog } from "../core/catalog.ts";
 import { invalid } from "../core/guards.ts";
 import { keptSpecs, type ProjectDeploy } from "../core/projects.ts";
@@ -45,7 +45,7 @@ export class DeployContents {
   /** Returns the specs with the stored names and versions. What has not changed keeps its version. */
   async store(deploy: ProjectDeploy, application: Application, dryRun: boolean): Promise<Contents> {
     const own = (name: string): string => fullName(name, deploy.project);
-    const used = deploy.specs.flatMap(({ secrets }) => secrets.map(({ name }) => own(name)));
+    const used = deploy.specs.flatMap(secretNamesOf).map(own);
     const needsNames = deploy.project !== defaultProject || application.secrets.length > 0;
     const secretVersions = new Map(needsNames ? await this.#store.currentVersions(used) : []);
     for (const secret of application.secrets.filter(({ name }) => used.includes(own(name)))) {
@@ -62,9 +62,15 @@ export class DeployContents {
       const secrets = spec.secrets.map((use) =>
         secretVersions.has(own(use.name)) ? { ...use, name: own(use.name) } : use,
       );
+      const routes = spec.routes?.map((route) =>
+        route.basicAuth && secretVersions.has(own(route.basicAuth))
+          ? { ...route, basicAuth: own(route.basicAuth) }
+          : route,
+      );
       specs.push({
         ...spec,
         secrets,
+        ...(routes && { routes }),
         ...(spec.files && { files: await this.#storeFiles(spec, application, dryRun) }),
       });
     }
@@ -131,7 +137,7 @@ export class DeployContents {
 
   #assertOwnSecret(name: string, { project, orphans }: ProjectDeploy, { services }: Application): void {
     const users = [...this.#catalog.names].filter((service) =>
-      keptSpecs(service, this.#catalog).some(({ secrets }) => secrets.some((use) => use.name === name)),
+      keptSpecs(service, this.#catalog).some((spec) => secretNamesOf(spec).includes(name)),
     );
     const isOwn =
       project === defaultProject

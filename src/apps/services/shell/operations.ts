@@ -8,7 +8,7 @@ import { ServiceError } from "../../spec/errors.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, resolveName } from "../../spec/names.ts";
-import type { ServiceSpec } from "../../spec/spec.ts";
+import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import {
   decideCancel,
@@ -28,6 +28,7 @@ import type { ImageLookup } from "../core/image-choice.ts";
 import type { Cluster } from "../core/observe.ts";
 import { planProject } from "../core/projects.ts";
 import { versionsInUse } from "../core/records.ts";
+import { withLabelRoutes } from "../core/routes.ts";
 import type {
   DeployResponse,
   MachineReplica,
@@ -50,6 +51,7 @@ export interface OperationPorts {
   /** Absent names do not exist. Rejects in a cluster without secrets. */
   readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   readonly secrets: SecretStore;
+  readonly lacksClusterKey?: boolean;
   readonly hasSecret: (name: string, version: number) => Promise<boolean>;
   /** Whether an overlay network is configured, even if no host has joined it yet. */
   readonly hasOverlay: () => Promise<boolean>;
@@ -139,7 +141,10 @@ export class Operations {
     const pull = new Map(Object.entries(policies ?? {}));
     const images = await this.#lookUpImages(given, pull, dryRun);
     return this.#inTurn(async () => {
-      const plan = planProject(given, application, this.#controller.cluster);
+      const { cluster } = this.#controller;
+      const unrouted = planProject(given, application, cluster);
+      const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
+      const plan = { ...unrouted, specs: routed.specs, notes: [...unrouted.notes, ...routed.notes] };
       const { project, provenance, orphans, notes } = plan;
       const renamed = <Value>(map: Map<string, Value>): Map<string, Value> =>
         new Map([...map].map(([name, value]) => [fullName(name, project), value]));
@@ -331,6 +336,7 @@ export class Operations {
       ...how,
       secretVersions,
       hasOverlay,
+      lacksClusterKey: this.#ports.lacksClusterKey,
       filledPaths: await this.#filledPaths(specsOf(cluster), cluster),
       agentPorts: this.#ports.agentPorts,
       serverNames: this.#ports.serverNames(),
@@ -376,11 +382,11 @@ export class Operations {
   }
 
   async #secretVersions(specs: readonly ServiceSpec[]): Promise<ReadonlyMap<string, number>> {
-    const names = [...new Set(specs.flatMap(({ secrets }) => secrets.map(({ name }) => name)))];
+    const names = [...new Set(specs.flatMap(secretNamesOf))];
     if (names.length === 0) return new Map();
     return this.#ports.secretVersions(names).catch((error: unknown) => {
       if (!(error instanceof ServiceError)) throw error;
-      const service = specs.find(({ secrets }) => secrets.length > 0)!.name;
+      const service = specs.find((spec) => secretNamesOf(spec).length > 0)!.name;
       throw new ServiceError(error.detail.code, error.message, { service, field: "secrets" });
     });
   }

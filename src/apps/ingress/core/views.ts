@@ -1,0 +1,145 @@
+/** Routes and proxies as the API and the commands show them. */
+import { printable } from "../../../base/printable.ts";
+import type { CertificateView } from "../../certificates/core/views.ts";
+import { type Route, routeId, routeLimits, routeUrl } from "../../spec/route.ts";
+import type { ProxyRoute, RouteCounts } from "./state.ts";
+
+/** `pending` waits for a proxy or its first certificate. `down` has no healthy replica. `failed` needs the operator. */
+export const routeStates = ["ready", "pending", "down", "failed"] as const;
+/** `unknown`: the host did not respond. */
+export const proxyStates = ["serving", "starting", "failed", "unknown"] as const;
+
+/** The counts are the sums over all proxies. */
+export interface RouteView extends RouteCounts {
+  readonly id: string;
+  readonly url: string;
+  readonly service: string;
+  readonly route: Route;
+  readonly state: (typeof routeStates)[number];
+  /** Why it is not ready, or why its certificate is not renewed. */
+  readonly problem: string | null;
+  readonly healthyReplicas: number;
+  /** Null for plain HTTP. */
+  readonly certificate: CertificateView | null;
+}
+
+export interface ProxyView {
+  readonly host: string;
+  readonly state: (typeof proxyStates)[number];
+  readonly program: string | null;
+  readonly problem: string | null;
+}
+
+/** GET /routes. `proxies` has the hosts that should run one, and is empty without routes. */
+export interface RouteList {
+  readonly routes: readonly RouteView[];
+  readonly proxies: readonly ProxyView[];
+}
+
+/** A host's response to the leader. */
+export interface HostStatus {
+  readonly program: string | null;
+  readonly problem: string | null;
+  readonly routeProblems: readonly (readonly [id: string, problem: string])[];
+  /** Without the routes that have had no request. */
+  readonly counts: readonly (readonly [id: string, RouteCounts])[];
+}
+
+export interface ProxyHost {
+  readonly name: string;
+  /** A string says why there is none. */
+  readonly status: HostStatus | string;
+}
+
+const textMax = 500;
+const noCounts: RouteCounts = { requests: 0, clientErrors: 0, serverErrors: 0, latencyMs: 0 };
+
+/** Reduces what another host sent to bounded, printable values. */
+export function readHostStatus(json: unknown): HostStatus {
+  const given = (json ?? {}) as Record<keyof HostStatus, unknown>;
+  const line = (text: unknown): string | null =>
+    typeof text === "string" ? printable(text.slice(0, textMax)) : null;
+  const amount = (value: unknown): number =>
+    typeof value === "number" && value > 0 ? Math.min(value, Number.MAX_SAFE_INTEGER) : 0;
+  const entries = (list: unknown): [string, unknown][] =>
+    (Array.isArray(list) ? list : []).slice(0, routeLimits.perCluster).filter(Array.isArray) as [
+      string,
+      unknown,
+    ][];
+  const countsOf = (counts: Partial<RouteCounts> | null | undefined): RouteCounts => ({
+    requests: amount(counts?.requests),
+    clientErrors: amount(counts?.clientErrors),
+    serverErrors: amount(counts?.serverErrors),
+    latencyMs: amount(counts?.latencyMs),
+  });
+  return {
+    program: line(given.program),
+    problem: line(given.problem),
+    routeProblems: entries(given.routeProblems).map(([id, problem]) => [id, line(problem) ?? ""]),
+    counts: entries(given.counts).map(([id, counts]) => [id, countsOf(counts as RouteCounts)]),
+  };
+}
+
+export function routeListOf(
+  routes: readonly ProxyRoute[],
+  hosts: readonly ProxyHost[],
+  certificateOf: (host: string) => CertificateView,
+): RouteList {
+  const proxies = hosts.map(proxyViewOf);
+  const counts = new Map<string, RouteCounts>();
+  const problems = new Map<string, string>();
+  for (const { name, status } of hosts) {
+    if (typeof status === "string") continue;
+    for (const [id, each] of status.counts) counts.set(id, sum(counts.get(id) ?? noCounts, each));
+    for (const [id, problem] of status.routeProblems) problems.set(id, `${name}: ${problem}`);
+  }
+  const views = routes.map(({ service, route: { usersVersion: _version, ...route }, targets }): RouteView => {
+    const id = routeId(route);
+    const certificate = route.http === "only" ? null : certificateOf(route.host);
+    const view = { id, url: routeUrl(route), service, route, healthyReplicas: targets.length, certificate };
+    const [state, problem] = stateOf(view, problems.get(id), proxies);
+    return { ...view, state, problem, ...(counts.get(id) ?? noCounts) };
+  });
+  return { routes: views, proxies };
+}
+
+function proxyViewOf({ name: host, status }: ProxyHost): ProxyView {
+  if (typeof status === "string") return { host, state: "unknown", program: null, problem: status };
+  const { program, problem } = status;
+  return { host, state: problem ? "failed" : program ? "serving" : "starting", program, problem };
+}
+
+function stateOf(
+  {
+    service,
+    route,
+    healthyReplicas,
+    certificate,
+  }: Pick<RouteView, "service" | "route" | "healthyReplicas" | "certificate">,
+  proxyProblem: string | undefined,
+  proxies: readonly ProxyView[],
+): [RouteView["state"], string | null] {
+  if (proxies.length === 0)
+    return ["failed", "no host has the metadata to run the proxy; see agent ingress status"];
+  if (!proxies.some(({ state }) => state === "serving")) {
+    if (proxies.some(({ state }) => state === "starting")) return ["pending", "the proxy is starting"];
+    return ["failed", `${proxies[0]!.host}: ${proxies[0]!.problem}`];
+  }
+  if (proxyProblem) return ["failed", proxyProblem];
+  if (certificate?.state === "pending") return ["pending", "its certificate is being ordered"];
+  if (certificate && certificate.state !== "valid")
+    return ["failed", certificate.error ?? "its certificate has expired"];
+  if (route.port && healthyReplicas === 0)
+    return ["down", `no replica is healthy; see agent service status ${service}`];
+  return ["ready", certificate?.error ?? null];
+}
+
+function sum(one: RouteCounts, other: RouteCounts): RouteCounts {
+  const requests = one.requests + other.requests;
+  return {
+    requests,
+    clientErrors: one.clientErrors + other.clientErrors,
+    serverErrors: one.serverErrors + other.serverErrors,
+    latencyMs: (one.latencyMs * one.requests + other.latencyMs * other.requests) / (requests || 1),
+  };
+}
