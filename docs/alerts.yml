@@ -124,6 +124,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A backup has failed or is overdue. See agent backup status.
+      - alert: ArgosyIngressCertificateFailing
+        expr: max by (cluster) (argosy_ingress_certificates_failing) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: A route's certificate cannot be obtained or renewed. See agent certificate list.
+      - alert: ArgosyUploadedCertificateExpiring
+        expr: argosy_ingress_certificate_expiry_timestamp_seconds{source="uploaded"} - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: An uploaded certificate expires within 14 days. Replace it with agent certificate upload.
 
   - name: argosy-hosts
     rules:

@@ -30,6 +30,7 @@ import type { KvClient } from "../store/kv.ts";
 import type { Security } from "../trust/security.ts";
 import type { FindHost, LeaderLocator, PassHolder } from "../units/shell/ports.ts";
 import { type BackupsOfAgent, openBackups } from "./backup-of-agent.ts";
+import { openCertificates } from "./certificates-of-agent.ts";
 import { type ImagesOfAgent, openImagesOfAgent } from "./images-of-agent.ts";
 import type { LogsModules } from "./log-streams.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
@@ -178,6 +179,14 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       volumeHosts.routes,
       ...backups.routes,
       ...images.routes,
+      openCertificates({
+        secrets,
+        services,
+        view: units.module.view,
+        metrics: metrics.registry,
+        clock,
+        logger,
+      }),
       serveRoutes(secretRoutes, { kv, secrets, users, machineOf }),
       serveRoutes(balancerRoutes, { balancer, network: modules.network }),
       serveRoutes(logRoutes, { streams }),

@@ -7,6 +7,7 @@ import { accessTable, type RouteGroup, routesWith, type SignatureOf } from "../a
 import { backupHostRoutes } from "../apps/backup/api/host-routes.ts";
 import { backupRoutes } from "../apps/backup/api/routes.ts";
 import { balancerRoutes } from "../apps/balancer/routes.ts";
+import { certificateRoutes } from "../apps/certificates/api/routes.ts";
 import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
@@ -53,6 +54,7 @@ export const routeGroups = [
   logRoutes,
   balancerRoutes,
   secretRoutes,
+  certificateRoutes,
   unitRoutes,
   machineRoutes,
   engineRoutes,

@@ -3,6 +3,7 @@
 import { AgentError, isUsageError } from "../base/errors.ts";
 import { ca, credentials, recoveryKey, token } from "./access/index.ts";
 import { backup } from "./backup/index.ts";
+import { certificate } from "./certificate/index.ts";
 import type { Command, Group } from "./command.ts";
 import { connectionOptions, outputOption } from "./common-options.ts";
 import { completion } from "./completion/index.ts";
@@ -47,6 +48,7 @@ const commands: readonly Command[] = [
   member,
   snapshot,
   backup,
+  certificate,
   logs,
   project,
   secret,

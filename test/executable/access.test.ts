@@ -86,6 +86,8 @@ const routes = [
   ["AO", "AO", "", /^\/v2\/(argosy\/\*)?$/],
   ["A", "A", "server", /^\/argosy\/v1\/host-images\/(:operation|content\/:digest)$/],
   ["AW", "", "", /^\/argosy\/v1\/image-parts\/:digest$/],
+  ["AOV", "AO", "", /^\/argosy\/v1\/certificates(\/(ca|renew|remove))?$/],
+  ["", "A", "", /^\/argosy\/v1\/engine\/certificates$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/secrets(\/:name)?$/],
   ["AW", "", "", /^\/argosy\/v1\/self\/secrets\/:unit\/:name\/:version$/],
   ["AO", "", "", /^\/argosy\/v1\/logs\/:name$/],

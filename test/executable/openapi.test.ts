@@ -200,7 +200,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
     [`${v1}/network/explain-service`]: "?destination=web",
   };
   for (const { key, method, path, tags, "x-internal": isInternal } of api.operations) {
-    const needsInit = ["Security", "Volumes", "Images"].includes(tags[0]) || /secrets|rotate-keys/.test(path);
+    const needsInit = ["Security", "Volumes", "Images"].includes(tags[0]) || /secrets|certificates\/ca|rotate-keys/.test(path);
     if (method !== "GET" || isInternal || needsInit) continue;
     const filled = key.replace(/(\w+)\/\{\w+\}/, (_, kind) => `${kind}/${values[kind]}`);
     await call(filled + (queries[path] ?? ""), undefined, path === "/ui" ? 302 : undefined);

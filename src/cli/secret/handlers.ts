@@ -1,12 +1,11 @@
 /** The `agent secret` commands. */
-import { createReadStream } from "node:fs";
 import { isatty } from "node:tty";
 import { checkedSecretName, checkSecretSize, secretLimits } from "../../apps/secrets/core/model.ts";
-import { errnoOf } from "../../base/errors.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
 import { show, timeText, wantsJson } from "../output.ts";
+import { readBounded } from "../read-bounded.ts";
 import { followChanges } from "../service/follow.ts";
 import { columns } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
@@ -62,7 +61,10 @@ export const handleRemove: Handler = async (given, terminal) => {
 /** In base64. A file or a pipe is taken byte for byte, including a final newline. */
 async function readValue(name: string, given: Arguments, terminal: Terminal): Promise<string> {
   const file = given.maybe("file") ?? "-";
-  const value = file === "-" && isatty(0) ? await prompt(name, terminal) : await readBounded(file, terminal);
+  const value =
+    file === "-" && isatty(0)
+      ? await prompt(name, terminal)
+      : await readBounded(file, secretLimits.valueBytes, terminal);
   checkSecretSize(value.length);
   return value.toString("base64");
 }
@@ -72,18 +74,4 @@ async function prompt(name: string, terminal: Terminal): Promise<Buffer> {
   if ([...typed].length >= promptCharactersMax)
     throw failure("the value is too long for the prompt; pass it with --file");
   return Buffer.from(typed);
-}
-
-/** Stops reading once the limit is exceeded. */
-async function readBounded(file: string, terminal: Terminal): Promise<Buffer> {
-  let value = Buffer.alloc(0);
-  try {
-    for await (const chunk of file === "-" ? terminal.chunks() : createReadStream(file)) {
-      value = Buffer.concat([value, chunk]);
-      if (value.length > secretLimits.valueBytes) break;
-    }
-  } catch (error) {
-    throw failure(`cannot read ${file === "-" ? "standard input" : file} (${errnoOf(error)})`);
-  }
-  return value;
 }

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { test } from "tap";
 import { parse } from "yaml";
+import { ingressCertificateMetrics } from "../../../src/agent/certificates-of-agent.ts";
 import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
 import { backupMetrics, workloadMetrics } from "../../../src/agent/workload-metrics.ts";
@@ -35,6 +36,7 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
   });
   backupMetrics(metrics.registry, async () => null);
   certificateMetrics(metrics.registry, []);
+  ingressCertificateMetrics(metrics.registry, async () => []);
 
   const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(documented)].map(([, name, type, , help]) => `${name} ${type}: ${help}`);

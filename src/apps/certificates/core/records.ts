@@ -35,11 +35,13 @@ function idOf(host: string): string {
 export interface Stored {
   readonly version: number;
   /** The version that it replaced, which hosts that lag may still request. */
-  readonly previous?: number;
+  readonly previous?: number | undefined;
   readonly notBefore: number;
   readonly notAfter: number;
   readonly issuer: string;
 }
+
+export const privateOrigin = "private";
 
 export interface Issued extends Stored {
   /** The URL of the ACME directory, or `private`. */
@@ -47,15 +49,21 @@ export interface Issued extends Stored {
   readonly obtainedAt: number;
   readonly renewAt: number;
   /** Identifies the certificate to its CA (RFC 9773, section 4.1). */
-  readonly renewalId?: string;
+  readonly renewalId?: string | undefined;
   /** The CA's suggested window, from which `renewAt` was drawn. */
   readonly window?: readonly [start: number, end: number];
 }
 
+export function isPrivate({ origin }: Pick<Issued, "origin">): boolean {
+  return origin === privateOrigin;
+}
+
+export type Challenge = "http-01" | "dns-01";
+
 export interface Order {
   readonly directory: string;
   readonly keyVersion: number;
-  readonly challenge: "http-01" | "dns-01";
+  readonly challenge: Challenge;
   /** Null until the CA has responded. */
   readonly url: string | null;
 }
@@ -63,18 +71,18 @@ export interface Order {
 export interface NameRecord {
   readonly format: 1;
   readonly host: string;
-  readonly issued?: Issued;
-  readonly order?: Order;
-  /** The orders started since the last success. */
+  readonly issued?: Issued | undefined;
+  readonly order?: Order | undefined;
+  /** The attempts since the last success. */
   readonly attempts?: number;
   /** The backoff. It ends early if the digest of the settings differs from `settings`. */
-  readonly retryAt?: number;
+  readonly retryAt?: number | undefined;
   readonly settings?: string;
   /** The CA's Retry-After. */
-  readonly pause?: Pause;
-  readonly error?: string;
+  readonly pause?: Pause | undefined;
+  readonly error?: string | undefined;
   /** `agent certificate renew` has asked for a new certificate. */
-  readonly forced?: true;
+  readonly forced?: true | undefined;
 }
 
 export interface Pause {
@@ -89,9 +97,9 @@ export interface AccountRecord {
   /** When the token bucket for new orders is full again. */
   readonly bucketFullAt?: number;
   /** No order starts or continues before its end. One with `settings` ends when their digest changes. */
-  readonly pause?: Pause & { readonly error: string; readonly settings?: string };
+  readonly pause?: (Pause & { readonly error: string; readonly settings?: string | undefined }) | undefined;
   /** The pauses since the last success. */
-  readonly failures?: number;
+  readonly failures?: number | undefined;
 }
 
 export interface CaRecord {
@@ -108,9 +116,13 @@ export interface Upload extends Stored {
   readonly lost?: true;
 }
 
+/** Every host reads thousands of records whenever one changes. A StoredRecord is immutable, so this cache changes no result. */
+const parsed = new WeakMap<StoredRecord, unknown>();
+
 function read<Value extends { readonly format: 1 }>(records: Records, key: string): Value | undefined {
   const record = records.get(key);
-  const value = record && (parseRecord(record) as Value | null | undefined);
+  if (record && !parsed.has(record)) parsed.set(record, parseRecord(record));
+  const value = record && (parsed.get(record) as Value | null | undefined);
   return value?.format === 1 ? value : undefined;
 }
 

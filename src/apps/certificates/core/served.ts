@@ -4,6 +4,7 @@ import {
   accountIn,
   certificateKeys,
   type Issued,
+  isPrivate,
   nameRecordAt,
   nameRecordIn,
   type Records,
@@ -46,7 +47,7 @@ export function isExpired(stored: Stored & { readonly expired?: true }, wallMs: 
   return stored.expired === true || stored.notAfter <= wallMs;
 }
 
-/** An upload, else the name's own certificate, else a wildcard's. If all have expired, clients at least get a precise error. */
+/** An upload, else the newer of the name's own certificate and a wildcard's. If all have expired, clients at least get a precise error. */
 export function chooseCertificate(
   records: Records,
   uploads: UploadIndex,
@@ -54,10 +55,14 @@ export function chooseCertificate(
   wallMs: number,
 ): Choice | undefined {
   const choices = uploadsFor(uploads, host).map((stored): Choice => ({ kind: "upload", stored }));
-  for (const name of [host, wildcardOver(host)]) {
+  const issued = [host, wildcardOver(host)].flatMap((name) => {
     const stored = name && nameRecordIn(records, name)?.issued;
-    if (stored) choices.push({ kind: "issued", stored, host: name });
-  }
+    return stored ? [{ kind: "issued", stored, host: name } as const] : [];
+  });
+  const [own, wildcard] = issued.map(({ stored }) => stored);
+  const isSuperseded =
+    own && wildcard && isPrivate(own) === isPrivate(wildcard) && wildcard.obtainedAt > own.obtainedAt;
+  choices.push(...(isSuperseded ? issued.reverse() : issued));
   return choices.find(({ stored }) => !isExpired(stored, wallMs)) ?? choices[0];
 }
 

@@ -3,6 +3,7 @@ import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { isPrivateName, wildcardOver } from "./names.ts";
 import {
   accountIn,
+  isPrivate,
   nameRecordIn,
   nameRecordsIn,
   type Records,
@@ -101,16 +102,17 @@ function nameView(
 ): CertificateView {
   const record = nameRecordIn(records, host);
   const issued = record?.issued;
-  const isPrivate = issued ? issued.origin === "private" : isPrivateName(host);
-  const isDue = !issued || issued.renewAt <= wallMs || record?.forced === true;
-  const pause = isDue && !isPrivate ? accountIn(records)?.pause : undefined;
-  const problem = isStopped ? unreadableSettings : (record?.error ?? pause?.error ?? null);
+  const source = (issued ? isPrivate(issued) : isPrivateName(host)) ? "private" : "acme";
+  const paused = source === "acme" ? accountIn(records)?.pause : undefined;
+  const isDue = !issued || issued.renewAt <= wallMs || record?.forced || issued.origin !== paused?.directory;
+  const pause = isDue ? paused : undefined;
+  const problem = isStopped ? unreadableSettings : (pause?.error ?? record?.error ?? null);
   const error = isUsed ? problem : null;
   const retryAt = Math.max(record?.retryAt ?? 0, record?.pause?.until ?? 0, pause?.until ?? 0);
   const missing = error ? "failed" : "pending";
   return {
     names: [host],
-    source: isPrivate ? "private" : "acme",
+    source,
     state: !issued ? missing : isExpired(issued, wallMs) ? "expired" : isUsed ? "valid" : "unused",
     issuer: issued?.issuer ?? null,
     expiresAt: issued?.notAfter ?? null,

@@ -90,6 +90,13 @@ export class Write {
     return this;
   }
 
+  /** Stores `value` as JSON, or deletes the record for null, unless the record has changed since it was read. */
+  record(key: string, value: object | null): this {
+    this.#compare.push(unchanged(storeKey(key), this.#catalog.registry.records.get(key)?.revision ?? 0));
+    this.#success.push(value ? put(storeKey(key), JSON.stringify(value)) : remove(storeKey(key)));
+    return this;
+  }
+
   event(service: string, message: string): this {
     this.events.push(redactedEvent({ time: this.#time, service, message }));
     return this;

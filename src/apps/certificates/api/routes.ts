@@ -1,0 +1,94 @@
+/** The routes of the certificates that the ingress presents. */
+import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
+import { choice, list, nullable, object, text, time, view } from "../../../api/openapi/schema.ts";
+import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { serviceErrors } from "../../services/api/errors.ts";
+import { forwardingRoute } from "../../services/api/forwarding.ts";
+import { closed } from "../../services/api/schemas.ts";
+import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { type CertificateView, certificateSources, certificateStates } from "../core/views.ts";
+import type { CertificateOperations } from "../shell/operations.ts";
+
+export interface CertificateRoutesModules {
+  readonly leader: LeaderCommands<CertificateOperations>;
+}
+
+const route = routesWith<CertificateRoutesModules>();
+const bodyLimit = 256 * 1024;
+const reading = { roles: viewers, permission: readsUnits };
+const pemExample = "-----BEGIN CERTIFICATE-----\n...";
+const name = text("shop.example.com");
+// A host name may be longer than the limit for a path parameter.
+const named = closed({ name }, { name: "shop.example.com" });
+
+export const certificateSchema = view<CertificateView>("Certificate", {
+  names: list(name),
+  source: choice(...certificateSources),
+  state: choice(...certificateStates),
+  issuer: nullable(text("Let's Encrypt E7")),
+  expiresAt: nullable(time),
+  renewAt: nullable(time),
+  retryAt: nullable(time),
+  error: nullable(text("shop.example.com has no DNS record")),
+});
+
+export const certificateRoutes = {
+  tag: "Services",
+  ...serviceErrors,
+  // A parser's message may quote the key in the body.
+  onError: (reply, error) =>
+    serviceErrors.onError(
+      reply,
+      ((error as { statusCode?: number }).statusCode ?? 500) < 500
+        ? new ServiceError("services.invalid", "the request body must be a JSON object of at most 256 KiB")
+        : error,
+    ),
+  routes: [
+    route("GET /argosy/v1/certificates", {
+      summary: "List the certificates of the ingress",
+      ...reading,
+      dashboard: {},
+      response: object({ certificates: list(certificateSchema) }),
+      handle: async (_request, { leader }) => ({ certificates: await leader.call("list") }),
+    }),
+    route("GET /argosy/v1/certificates/ca", {
+      summary: "Get the certificate of the private CA",
+      description: "The CA is created on first use.",
+      ...reading,
+      response: object({ certificate: text(pemExample) }),
+      handle: async (_request, { leader }) => ({ certificate: await leader.call("ca") }),
+    }),
+    route("POST /argosy/v1/certificates", {
+      summary: "Upload a certificate",
+      description: "It replaces an uploaded certificate with the same first name.",
+      roles: operators,
+      bodyLimit,
+      body: closed({ pem: text(pemExample, "The chain and the key, in any order") }, { pem: pemExample }),
+      response: certificateSchema,
+      errors: { 409: "There are too many uploaded certificates" },
+      handle: ({ body }, { leader }) => leader.call("upload", body.pem),
+    }),
+    route("POST /argosy/v1/certificates/renew", {
+      summary: "Start renewing a certificate, or retry a failed order",
+      roles: operators,
+      body: named,
+      response: certificateSchema,
+      errors: { 404: "No route has this host", 409: "The certificate was uploaded" },
+      handle: ({ body }, { leader }) => leader.call("renew", body.name),
+    }),
+    route("POST /argosy/v1/certificates/remove", {
+      summary: "Delete an uploaded or unused certificate",
+      roles: operators,
+      body: named,
+      response: certificateSchema,
+      errors: { 404: "Not found", 409: "A route uses the certificate" },
+      handle: ({ body }, { leader }) => leader.call("remove", body.name),
+    }),
+    forwardingRoute("certificates", {
+      reading: ["list", "ca"],
+      bodyLimit: 2 * bodyLimit,
+      commands: ({ leader }: CertificateRoutesModules) => leader,
+    }),
+  ],
+} satisfies RouteGroup<CertificateRoutesModules>;
