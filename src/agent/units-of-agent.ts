@@ -5,6 +5,7 @@
 
 import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
+import { IngressUnit } from "../apps/ingress/host/ingress-unit.ts";
 import { asPrefix, type ClusterView } from "../apps/replicas/core/volume-gate.ts";
 import { LocalReplicas } from "../apps/replicas/host/local-replicas.ts";
 import { watchOffer } from "../apps/replicas/host/offer.ts";
@@ -56,6 +57,7 @@ export interface UnitsOfAgent {
   readonly module: UnitsModule;
   readonly replicas: LocalReplicas;
   readonly cluster: ClusterView;
+  readonly ingressUnit: IngressUnit;
   /** Why this host runs no units at this moment, or null. */
   readonly problem: string | null;
   /** For the client port. */
@@ -132,10 +134,13 @@ export async function openUnits(
     ...(dns && { dns }),
     ...(checks && { checks }),
   };
+  const ingressUnit = new IngressUnit();
   const openDriver = async (isFirst: boolean): Promise<DriverProbe> => {
     const opened = await openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });
     if (!opened.driver) return opened;
-    return { driver: new ReplicaDriver(replicas, { ...replicaModules, inner: opened.driver }) };
+    return {
+      driver: new ReplicaDriver(replicas, { ...replicaModules, inner: ingressUnit.share(opened.driver) }),
+    };
   };
   const probe = await openDriver(true);
   let problem = probe.driver === null && config.units !== "off" ? probe.reason : null;
@@ -167,7 +172,7 @@ export async function openUnits(
   const fleetRoutes = [fleetApi({ version: fleetVersion }, { units }), serveRoutes(unitRoutes, { units })];
   let leaving: Promise<void> | null = null;
   const leave = (): Promise<void> => {
-    leaving ??= units.leave(leaveMs);
+    leaving ??= units.leave(leaveMs).finally(() => ingressUnit.leave());
     return leaving;
   };
   const hosts: HostsService = {
@@ -178,6 +183,7 @@ export async function openUnits(
     module: units,
     replicas: local,
     cluster,
+    ingressUnit,
     useOverlay: overlay.resolve,
     get problem() {
       return problem;

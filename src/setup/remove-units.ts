@@ -2,7 +2,12 @@
 import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { type DriverProbe, embeddedOptions, replicaOptions } from "../apps/replicas/host/open-driver.ts";
+import {
+  type DriverProbe,
+  embeddedOptions,
+  ingressDirectory,
+  replicaOptions,
+} from "../apps/replicas/host/open-driver.ts";
 import { ReplicaDriver } from "../apps/replicas/host/replica-driver.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { machineIdOf } from "../server/identity.ts";
@@ -31,6 +36,7 @@ export async function removeUnits(
       const names = (await driver.inventory()).map(({ name }) => name);
       await Promise.all(names.map((name) => driver.unload(name)));
       units.push(...names);
+      await rm(ingressDirectory(dataDir), { recursive: true, force: true });
       for (const path of [options.runDirectory, dirname(options.runDirectory)])
         await rmdir(path).catch(() => {});
       return null;

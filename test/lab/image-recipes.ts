@@ -133,6 +133,24 @@ export const recipes = {
     script: "chown -R 1000:1000 app/uploads",
     config: { User: "app", Env: ["VERSION=1"], Cmd: ["serve"], ExposedPorts: { "8000/tcp": {} } },
   },
+  haproxy: {
+    tag: "docker.io/library/haproxy:3.2",
+    packages: ["haproxy"],
+    paths: ["usr/sbin/haproxy"],
+    files: {
+      "usr/local/bin/docker-entrypoint.sh":
+        '#!/bin/sh\nif [ "$1" = haproxy ]; then shift; set -- haproxy -W -db "$@"; fi\nexec "$@"\n',
+    },
+    user: ["haproxy", 99],
+    script: "install -d -o 99 -g 99 var/lib/haproxy",
+    config: {
+      User: "haproxy",
+      WorkingDir: "/var/lib/haproxy",
+      Entrypoint: ["docker-entrypoint.sh"],
+      Cmd: ["haproxy", "-f", "/usr/local/etc/haproxy/haproxy.cfg"],
+      StopSignal: "SIGUSR1",
+    },
+  },
   restic: {
     tag: "docker.io/restic/restic:0.18.1",
     packages: ["restic"],

@@ -1,5 +1,5 @@
 /**
- * Real images for lab hosts: PostgreSQL, Redis, nginx, a web application and restic (image-recipes.ts). They are built once per machine
+ * Real images for lab hosts: PostgreSQL, Redis, nginx, HAProxy, a web application and restic (image-recipes.ts). They are built once per machine
  * from Debian's packages, which are downloaded but not installed. Building needs no container engine.
  */
 import { createHash } from "node:crypto";

@@ -5,7 +5,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Instant } from "../../base/ids.ts";
 import type { DriverEvent, FoundUnit, UnitDriver } from "../../units/core/driver.ts";
 import { type DriverStep, UnitsError } from "../../units/core/errors.ts";
-import { isReservedUnitName } from "../../units/core/unit-name.ts";
+import { isRejectedByDrivers } from "../../units/core/unit-name.ts";
 import type { HostLock } from "../../units/systemd/host-lock.ts";
 import { Control } from "./control.ts";
 import { removeControlGroups } from "./control-group-tree.ts";
@@ -92,7 +92,7 @@ export class EmbeddedDriver implements UnitDriver {
 
   async unload(unit: string): Promise<void> {
     // It was never loaded, so nothing of it is here.
-    if (!isReservedUnitName(unit)) await this.#step("unload", unit, () => this.supervisor.unload(unit));
+    if (!isRejectedByDrivers(unit)) await this.#step("unload", unit, () => this.supervisor.unload(unit));
   }
 
   arm(until: Instant): Promise<void> {
@@ -123,7 +123,7 @@ export class EmbeddedDriver implements UnitDriver {
 
   async #step(step: DriverStep, unit: string, work: () => Promise<void>): Promise<void> {
     try {
-      if (isReservedUnitName(unit)) throw new Error('names that begin with "argosy-" are reserved');
+      if (isRejectedByDrivers(unit)) throw new Error('names that begin with "argosy-" are reserved');
       await this.#modules.pace.turn();
       await work();
     } catch (cause) {

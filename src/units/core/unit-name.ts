@@ -31,6 +31,11 @@ export function isReservedUnitName(name: string): boolean {
   return name.startsWith(reservedPrefix);
 }
 
+/** The proxy's unit is reserved too, but the agent runs it through the driver. */
+export function isRejectedByDrivers(name: string): boolean {
+  return isReservedUnitName(name) && name !== `${reservedPrefix}ingress.service`;
+}
+
 /** The parts of `foo@bar.service`: name `foo@bar`, prefix `foo`, instance `bar`, type `service`. */
 export interface UnitNameParts {
   readonly name: string;

@@ -9,7 +9,7 @@ import { SharedRun } from "../../base/shared-run.ts";
 import type { DriverEvent, FoundUnit, UnitDriver } from "../core/driver.ts";
 import { type DriverStep, UnitsError } from "../core/errors.ts";
 import { type SystemdState, unknownState } from "../core/state.ts";
-import { isReservedUnitName } from "../core/unit-name.ts";
+import { isRejectedByDrivers } from "../core/unit-name.ts";
 import type { DbusConnection } from "./dbus/connection.ts";
 import { remoteErrorName } from "./dbus/errors.ts";
 import { epochOf, Fence, type FenceState, fenceFiles, fenceTarget, leaseTarget } from "./fence.ts";
@@ -235,7 +235,7 @@ export class SystemdDriver implements UnitDriver {
   unload(unit: string): Promise<void> {
     return this.#step("unload", unit, async () => {
       // It was never loaded, so nothing of it is here; what has this name is the agent's or the host's.
-      if (isReservedUnitName(unit)) return;
+      if (isRejectedByDrivers(unit)) return;
       if (!this.#followed.has(unit) && (await this.#files.text(unit)) === null) return;
       await this.#files.unmarkLaunched(unit);
       if ((await this.#aliasOf(unit)) === null) {
@@ -354,7 +354,7 @@ function isInstalled(text: string): boolean {
 }
 
 function refuseReserved(unit: string, step: DriverStep): void {
-  if (!isReservedUnitName(unit)) return;
+  if (!isRejectedByDrivers(unit)) return;
   const message = `${unit}: names that begin with "argosy-" are reserved`;
   throw new UnitsError(message, { code: "units.driver-failed", unit, step });
 }

@@ -2,6 +2,7 @@
 import { AgentError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { ingressUnit } from "../../spec/ingress.ts";
 import { type HostRecord, journalBehindWarning, type LogQuery, logLimits } from "../core/records.ts";
 import { covers, type LogTarget } from "../core/target.ts";
 import type { Emit, OpenLogReader, ReadLimits } from "./ports.ts";
@@ -51,7 +52,10 @@ export async function streamHostLogs(
   for (let interval = 1; query.follow; interval++) {
     await sleep(clock, pollMs);
     if (signal.aborted) return;
-    if (interval % idleIntervals === 0 || loadedUnits().some((unit) => covers(target, unit)))
+    if (
+      interval % idleIntervals === 0 ||
+      [ingressUnit, ...loadedUnits()].some((unit) => covers(target, unit))
+    )
       await sendBatch(batchLimits, false);
   }
 }

@@ -4,6 +4,7 @@ import { PassThrough, type Readable } from "node:stream";
 import { repeat } from "../../../base/repeat.ts";
 import type { PassHolder } from "../../../units/shell/ports.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { ingressUnit } from "../../spec/ingress.ts";
 import { resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { logLimits, parseLogQuery } from "../core/records.ts";
@@ -64,7 +65,8 @@ export class LogStreams {
   /** Adds the project to the bare name of a service or replica. A project's own name stands for all its services. */
   async #fullName(name: string): Promise<string> {
     const [, service, replica = ""] = /^([\w-]+(?:\.default)?)(@\d+)?$/.exec(name) ?? [];
-    if (service === undefined || (await this.#modules.hasUnit(`${name}.service`))) return name;
+    if (service === undefined || `${name}.service` === ingressUnit) return name;
+    if (await this.#modules.hasUnit(`${name}.service`)) return name;
     const services = await this.#modules.services();
     const full = resolveName(service, services);
     return !services.has(full) && hasProject(name, services) ? `project:${name}` : full + replica;
@@ -82,7 +84,7 @@ export class LogStreams {
           `${target.project} is not a named project; see agent project list`,
         );
       }
-      if ("unit" in target && (await hasUnit(target.unit))) return target;
+      if ("unit" in target && (target.unit === ingressUnit || (await hasUnit(target.unit)))) return target;
       const service = "unit" in target ? serviceOfName(target.unit) : target.service;
       if (service !== null && services.has(service)) return target;
     }

@@ -84,6 +84,11 @@ export function replicaOptions(dataDir: string, driver: ReplicaHostOptions["driv
   return { dataDir: resolve(dataDir), runDirectory, driver };
 }
 
+/** Holds the proxy's configuration and keys. */
+export function ingressDirectory(dataDir: string): string {
+  return `${replicaOptions(dataDir, "embedded").runDirectory}.ingress`;
+}
+
 function keyOf(dataDir: string): string {
   return createHash("sha256").update(resolve(dataDir)).digest("hex").slice(0, 12);
 }

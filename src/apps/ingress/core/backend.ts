@@ -1,0 +1,190 @@
+/** The configuration of one route: its backend without servers, and its users. */
+import { utf8 } from "../../../base/bytes.ts";
+import type { Route } from "../../spec/route.ts";
+import { backendName, digest } from "./names.ts";
+import type { User } from "./users.ts";
+
+export interface PlannedRoute {
+  readonly route: Route;
+  readonly users?: readonly User[];
+  /** The route responds with 503. */
+  readonly problem?: string;
+}
+
+export interface BackendContext {
+  /** The sample expression for the client's address. */
+  readonly client: string;
+  /** The map of normalized paths, if the route shares its host with a protected route. */
+  readonly normalizedMap: string | null;
+}
+
+export const bufferBytes = 32_768;
+/** The part of a buffer that is kept free for added headers. */
+export const rewriteBytes = 8192;
+export const responseHeaderBytesMax = 6144;
+/** A request that takes less of its buffer than this has arrived completely when `wait-for-body` ends. */
+const bufferedBytesMax = 20_480;
+/** Failed logins in ten seconds, after which no more passwords are hashed. */
+const failuresMax = { client: 5, route: 20 } as const;
+/** HAProxy reads at most 64 words per line. */
+const networksPerLine = 32;
+
+/** One word that HAProxy reads unchanged: single quotes prevent the expansion of variables. */
+export function quoted(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+export function section(title: string, lines: readonly (string | false | null | undefined)[]): string {
+  return `${title}\n${lines.flatMap((line) => (line ? `  ${line}\n` : [])).join("")}`;
+}
+
+export function respond(status: number, text: string): string {
+  return `http-request return status ${status} content-type text/plain string "${text}\\n"`;
+}
+
+export function networkAcl(name: string, sample: string, networks: readonly string[]): string[] {
+  return Array.from({ length: Math.ceil(networks.length / networksPerLine) }, (_, line) => {
+    const some = networks.slice(line * networksPerLine, (line + 1) * networksPerLine);
+    return `acl ${name} ${sample} -m ip ${some.join(" ")}`;
+  });
+}
+
+/** The route's key in the map of routes. A request's key is HOST + PATH + `/?`, and the longest prefix wins. */
+export function routeKey({ host, path, exact }: Pick<Route, "host" | "path" | "exact">): string {
+  return exact ? `${host}${path}/?` : `${host}${path === "/" ? "" : path}/`;
+}
+
+/** As `routeKey`, after the steps of `ambiguousPathRules`. It is in hex, because a decoded path can contain any byte. */
+export function normalizedKey({ host, path, exact }: Route): string {
+  const normalized = path
+    .replace(/%(..)/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+    .replace(/;[^/\\]*/g, "")
+    .replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+  const key = `${host}${normalized}/${exact ? "?" : ""}`.replace(/[/\\]+/g, "/");
+  return Array.from(key, (char) => char.charCodeAt(0).toString(16).padStart(2, "0"))
+    .join("")
+    .toUpperCase();
+}
+
+export function headerBytes({ headers = [] }: Route): number {
+  return headers.reduce((sum, { name, value }) => sum + utf8.encode(name + value).length + 8, 0);
+}
+
+export function renderBackend({ route, users, problem }: PlannedRoute, context: BackendContext): string {
+  const name = backendName(route);
+  if (problem || (route.basicAuth && !users))
+    return section(`backend ${name}`, ["http-request deny deny_status 503"]);
+  const { http, allow, timeoutMs, idleTimeoutMs, maxBodyBytes, redirect, headers = [] } = route;
+  const userLines = users?.map(
+    (user) =>
+      `user ${quoted(user.name)} ${user.isHashed ? "" : "insecure-"}password ${quoted(user.password)}`,
+  );
+  const backend = section(`backend ${name}`, [
+    timeoutMs !== undefined && `timeout server ${timeoutMs}`,
+    idleTimeoutMs !== undefined && `timeout tunnel ${idleTimeoutMs}`,
+    ...(route.sticky ? stickyLines(route) : []),
+    http === "only" && "http-request deny deny_status 404 if { fe_name Https }",
+    !http &&
+      "http-request redirect location https://%[var(txn.host)]%[pathq] code 308 if { var(txn.plain) -m found }",
+    ...(context.normalizedMap ? ambiguousPathRules(route, context.normalizedMap) : []),
+    ...networkAcl("allowed", context.client, allow ?? []),
+    allow && `http-request deny${allow.length > 0 ? " unless allowed" : ""}`,
+    ...(users ? authRules(name, users, context.client) : []),
+    ...(maxBodyBytes ? bodyRules(maxBodyBytes) : []),
+    ...(redirect ? redirectRules(route, redirect) : []),
+    ...(route.stripPrefix ? stripRules(route.path) : []),
+    ...headers.map(({ name, value }) =>
+      value === ""
+        ? `http-after-response del-header ${name}`
+        : `http-after-response set-header ${name} ${quoted(literal(value))}`,
+    ),
+  ]);
+  return userLines ? section(`userlist ${name}`, userLines) + backend : backend;
+}
+
+/** Text in a log-format string. */
+function literal(text: string): string {
+  return text.replaceAll("%", "%%");
+}
+
+/** The cookie is a hash of the replica's address, so it is the same on every host. Its path is always `/`, so each route has its own name. */
+function stickyLines(route: Route): string[] {
+  const key = digest(backendName(route));
+  const secure = route.http ? "" : " secure";
+  return [
+    `cookie argosy_${key.slice(0, 8)} insert indirect nocache dynamic httponly${secure} attr SameSite=Lax`,
+    `dynamic-cookie-key ${key}`,
+  ];
+}
+
+/**
+ * Replicas differ in how they normalize a path. The request is rejected if the most lenient reading belongs to another route, or if the
+ * result depends on the order of the steps. The path itself is never changed.
+ */
+function ambiguousPathRules(route: Route, map: string): string[] {
+  const steps = String.raw`url_dec,regsub(";[^/\x5c]*","",g),concat(/?),regsub("[/\x5c]+",/,g),lower`;
+  return [
+    String.raw`http-request deny deny_status 400 if { path -m reg -i '#|%00|(;|%3b)[^/]*(%2f|%5c|\x5c)' }`,
+    `http-request set-var(txn.normalized) 'path,${steps}'`,
+    String.raw`http-request deny deny_status 400 if { var(txn.normalized) -m reg '/\.\.?/' }`,
+    `http-request deny deny_status 400 unless { str(${route.host}),concat(,txn.normalized),hex,map_beg(${map}) -m str ${digest(normalizedKey(route))} }`,
+  ];
+}
+
+/** A hash is verified once for each distinct header, and wrong passwords are limited, because hashing blocks a thread. */
+function authRules(name: string, users: readonly User[], client: string): string[] {
+  const challenge = "http-request auth realm Restricted";
+  if (!users.some(({ isHashed }) => isHashed)) return [`${challenge} unless { http_auth(${name}) }`];
+  const key = (variable: string): string => `be_name,concat(/,${variable}),sha2(256)`;
+  return [
+    `${challenge} unless { req.fhdr(authorization) -m found }`,
+    "http-request set-var(req.login) req.fhdr(authorization,1)",
+    `http-request set-var(req.known) ${key("req.login")},table_gpt0(Logins)`,
+    "acl known var(req.known) -m int 1",
+    `http-request set-var(req.client) ${client} unless known`,
+    `http-request track-sc0 ${key("req.client")} table Failures unless known`,
+    "http-request track-sc1 be_name,sha2(256) table Failures unless known",
+    `http-request deny deny_status 429 if { sc0_gpc0_rate ge ${failuresMax.client} } || { sc1_gpc0_rate ge ${failuresMax.route} }`,
+    `http-request set-var(req.known) int(1) if !known { http_auth(${name}) }`,
+    "http-request sc-inc-gpc0(0) unless known",
+    "http-request sc-inc-gpc0(1) unless known",
+    `${challenge} unless known`,
+    `http-request track-sc2 ${key("req.login")} table Logins`,
+    "http-request sc-set-gpt0(2) 1",
+  ];
+}
+
+/** For the frontend, before it removes headers: how much of the buffer the request takes without its body. */
+export const headSizeRules: readonly string[] = [
+  "req.hdrs,length",
+  "url,length,add(txn.head)",
+  "method,length,add(txn.head)",
+].map((size) => `http-request set-var(txn.head) ${size}`);
+
+/** HAProxy cannot count a body while it forwards it, so a body without a length must fit in the buffer. */
+function bodyRules(bytes: number): string[] {
+  return [
+    "acl sized req.hdr(content-length) -m found",
+    "http-request wait-for-body time 60s unless sized",
+    `http-request deny deny_status 413 if { req.hdr_val(content-length) gt ${bytes} } || !sized { req.body_size gt ${bytes} }`,
+    `${respond(411, "This route needs a Content-Length header for large requests.")} if !sized { req.body_len,add(txn.head) ge ${bufferedBytesMax} }`,
+  ];
+}
+
+function redirectRules({ path, temporary }: Route, target: string): string[] {
+  const [, base = "", query = "", fragment = ""] = /^([^?#]*)([^#]*)(.*)$/.exec(literal(target))!;
+  const redirect = (start: string): string =>
+    `http-request redirect location ${quoted(`${start}${query}%[var(txn.query)]${fragment}`)} code ${temporary ? 307 : 308}`;
+  return [
+    `http-request set-var-fmt(txn.query) ${query ? "&" : "?"}%[query] if { query -m found }`,
+    `${redirect(base)} if { path_len ${path.length} }`,
+    redirect(`${base.replace(/\/$/, "")}%[path${path === "/" ? "" : `,bytes(${path.length})`}]`),
+  ];
+}
+
+function stripRules(path: string): string[] {
+  return [
+    `http-request replace-path ^.{${path.length}}/?(.*) '/\\1'`,
+    `http-request set-header x-forwarded-prefix ${quoted(literal(path))}`,
+  ];
+}

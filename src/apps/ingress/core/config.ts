@@ -1,0 +1,250 @@
+/** HAProxy's configuration and maps. Targets and certificates are not part of them, so any change here needs a reload. */
+import type { IngressSettings } from "../../spec/ingress.ts";
+import { type Route, routeId } from "../../spec/route.ts";
+import {
+  bufferBytes,
+  headerBytes,
+  headSizeRules,
+  networkAcl,
+  normalizedKey,
+  type PlannedRoute,
+  renderBackend,
+  responseHeaderBytesMax,
+  rewriteBytes,
+  routeKey,
+  section,
+} from "./backend.ts";
+import { backendName, digest, proxyFiles } from "./names.ts";
+import type { ProxyState } from "./state.ts";
+import type { Users } from "./users.ts";
+
+export interface ConfigInput extends Pick<ProxyState, "thumbprint" | "settings" | "source"> {
+  readonly routes: readonly PlannedRoute[];
+  readonly directory: string;
+  readonly hasIpv6: boolean;
+}
+
+export interface ProxyConfig {
+  /** Without servers; see `withServers`. */
+  readonly text: string;
+  /** By file name. A name contains the hash of the content, so replacing the configuration replaces its maps atomically. */
+  readonly maps: ReadonlyMap<string, string>;
+}
+
+type MapPaths = Readonly<Record<"routes" | "normalized" | "challenges" | "names", string>>;
+
+/** The trusted proxies that a request may have passed. */
+const hopsMax = 4;
+
+/** `users` is the content of the route's `basicAuth` secret. */
+export function planRoute(route: Route, users: Users | null): PlannedRoute {
+  if (users && "problem" in users)
+    return {
+      route,
+      problem: `cannot use the secret ${route.basicAuth} for basic authentication: ${users.problem}`,
+    };
+  if (headerBytes(route) > responseHeaderBytesMax)
+    return { route, problem: `its headers exceed ${responseHeaderBytesMax} bytes; shorten or remove some` };
+  return { route, ...users };
+}
+
+export function renderConfig(input: ConfigInput): ProxyConfig {
+  const routes = input.routes.map(({ route }) => route);
+  const hosts = Map.groupBy(routes, ({ host }) => host);
+  const isGuarded = new Set(routes.flatMap(({ host, allow, basicAuth }) => (allow || basicAuth ? host : [])));
+  const needsGuard = ({ host }: Route): boolean => isGuarded.has(host) && hosts.get(host)!.length > 1;
+  const maps = new Map<string, string>();
+  const addMap = (kind: string, entries: Iterable<readonly [string, string]>): string => {
+    const text = Array.from(new Map(entries), ([key, value]) => `${key} ${value}\n`).join("");
+    const name = `${kind}-${digest(text)}`;
+    maps.set(name, text);
+    return `${input.directory}/${proxyFiles.maps}/${name}`;
+  };
+  const paths: MapPaths = {
+    // A host's own entry keeps its other paths from reaching a wildcard route.
+    routes: addMap("routes", [
+      ...Array.from(hosts.keys(), (host) => [`${host}/`, "NotFound"] as const),
+      ...routes.map((route) => [routeKey(route), backendName(route)] as const),
+    ]),
+    normalized: addMap(
+      "normalized",
+      routes
+        .filter(needsGuard)
+        .map(normalizedKey)
+        .map((key) => [key, digest(key)]),
+    ),
+    challenges: addMap(
+      "challenges",
+      Array.from(hosts, ([host, own]) => [host, answersChallenges(own) ? "answer" : "forward"]),
+    ),
+    names: addMap(
+      "names",
+      routes.map((route) => [backendName(route), routeId(route)]),
+    ),
+  };
+  const client = input.settings.trustedProxies?.length ? "var(txn.client)" : "src";
+  const text = [
+    commonSections(input),
+    frontend("Http", input, paths),
+    frontend("Https", input, paths),
+    routeDefaults(input.source),
+    ...input.routes.map((planned) =>
+      renderBackend(planned, { client, normalizedMap: needsGuard(planned.route) ? paths.normalized : null }),
+    ),
+  ].join("\n");
+  return { text, maps };
+}
+
+/** A configuration that only loads the certificates of a list. */
+export function certificateCheckConfig(list: string): string {
+  return (
+    section("global", tlsLines) +
+    section("frontend Check", ["timeout client 1s", `bind :443 ssl strict-sni crt-list ${list}`])
+  );
+}
+
+const tlsLines = ["ssl-load-extra-files none", "ssl-default-bind-options ssl-min-ver TLSv1.2"];
+
+const ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
+  .flatMap((cipher) => [`ECDHE-ECDSA-${cipher}`, `ECDHE-RSA-${cipher}`])
+  .join(":");
+
+function answersChallenges(routes: readonly Route[]): boolean {
+  return routes.some(({ http }) => http !== "only") && !routes.some((route) => route.privateCertificate);
+}
+
+function commonSections({ directory }: ConfigInput): string {
+  const successor = (name: string, options: string): string[] =>
+    ["Http", "Https"].map((frontend) =>
+      section(`backend ${frontend}${name}`, [
+        "http-reuse never",
+        `server successor unix@${directory}/${proxyFiles.sockets}/${frontend} send-proxy-v2${options}`,
+      ]),
+    );
+  return [
+    section("global", [
+      `stats socket ${directory}/${proxyFiles.workerSocket} mode 600 level admin`,
+      "hard-stop-after 24h",
+      "mworker-max-reloads 50",
+      `tune.bufsize ${bufferBytes}`,
+      `tune.maxrewrite ${rewriteBytes}`,
+      ...tlsLines,
+      `ssl-default-bind-ciphers ${ciphers}`,
+    ]),
+    section("defaults", [
+      "mode http",
+      "option idle-close-on-response",
+      "option dontlognull",
+      "timeout http-request 10s",
+      "timeout http-keep-alive 2m",
+      "timeout client 5m",
+      "timeout client-fin 30s",
+      "timeout connect 10s",
+      "timeout server 24h",
+      "timeout tunnel 24h",
+    ]),
+    section("backend NotFound", ["http-request deny deny_status 404"]),
+    section("backend Logins", ["stick-table type binary len 32 size 10k expire 1h store gpt0"]),
+    section("backend Failures", [
+      "stick-table type binary len 32 size 10k expire 20s store gpc0,gpc0_rate(10s)",
+    ]),
+    ...successor("Successor", ""),
+    ...successor("SuccessorH2", " proto h2"),
+  ].join("\n");
+}
+
+function routeDefaults(source: string | null): string {
+  return section("defaults", [
+    "mode http",
+    "balance roundrobin",
+    "retries 3",
+    "option redispatch 1",
+    "retry-on conn-failure empty-response",
+    "timeout connect 1s",
+    "timeout server 5m",
+    "timeout tunnel 1h",
+    source && `source ${source}`,
+  ]);
+}
+
+function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): string {
+  const { directory, settings, thumbprint } = input;
+  const [port, tls] =
+    name === "Http"
+      ? [80, ""]
+      : [443, ` ssl strict-sni crt-list ${directory}/${proxyFiles.certificateList} alpn h2,http/1.1`];
+  const hasProxies = Boolean(settings.trustedProxies?.length);
+  const client = hasProxies ? "%[var(txn.client)]" : "%ci";
+  const wildcard = `var(txn.host),regsub("^[^.]+",*)`;
+  const lookUp = `concat(,txn.path,/?),map_beg(${maps.routes}`;
+  return section(`frontend ${name}`, [
+    `bind 0.0.0.0:${port}${tls}`,
+    input.hasIpv6 && `bind :::${port} v6only${tls}`,
+    `bind unix@${directory}/${proxyFiles.sockets}/${name} mode 600 accept-proxy`,
+    ...(settings.noAccessLog
+      ? []
+      : [
+          "log stdout format raw daemon info",
+          `log-format '${client} %HM ${name.toLowerCase()}://%[var(txn.host)]%[var(txn.path)] %ST bytes=%B ms=%Ta end=%ts route=%[be_name,map(${maps.names},-)] replica=%s'`,
+        ]),
+    ...networkAcl("trusted", "src", settings.trustedProxies ?? []),
+    hasProxies && settings.proxyProtocol && "tcp-request connection expect-proxy layer4 if trusted",
+    // After a reload, the old worker passes new requests to the current one, which has the current routes and targets.
+    "http-request set-var(txn.old) bool(1) if { stopping }",
+    "acl old var(txn.old) -m found",
+    "http-request set-log-level silent if old",
+    "http-request allow if old",
+    ...(hasProxies ? clientRules(settings) : []),
+    "http-request set-var(txn.path) path",
+    // Other characters would let the host stand in for a part of the path.
+    String.raw`http-request deny deny_status 400 unless { req.fhdr(host) -m reg '^([\w.-]+|\[[\w:.]+\])(:\d*)?$' } { var(txn.path) -m beg / }`,
+    "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
+    ...(name === "Http" && thumbprint && /^[\w-]+$/.test(thumbprint)
+      ? [
+          String.raw`acl challenge var(txn.path) -m reg '^/\.well-known/acme-challenge/[\w-]{1,256}$'`,
+          `http-request set-var(txn.challenge) '${wildcard},map(${maps.challenges},answer)' if challenge`,
+          `http-request set-var(txn.challenge) var(txn.host),map(${maps.challenges}) if challenge`,
+          `http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].${thumbprint} if { var(txn.challenge) -m str answer }`,
+        ]
+      : []),
+    ...(input.routes.some(({ route }) => route.maxBodyBytes) ? headSizeRules : []),
+    ...forwardingRules(name.toLowerCase(), client, hasProxies),
+    name === "Http" &&
+      `http-request set-var(txn.plain) bool(1)${hasProxies ? " unless { req.hdr(x-forwarded-proto,1) -i https wss }" : ""}`,
+    "http-request disable-l7-retry unless { method GET HEAD OPTIONS }",
+    `http-request set-var(txn.route) var(txn.host),${lookUp})`,
+    `use_backend ${name}SuccessorH2 if old { fc_http_major 2 } !{ req.hdr(upgrade) -m found }`,
+    `use_backend ${name}Successor if old`,
+    "use_backend %[var(txn.route)] if { var(txn.route) -m found }",
+    `use_backend '%[${wildcard},${lookUp})]'`,
+    "default_backend NotFound",
+  ]);
+}
+
+/** The client is the last address in X-Forwarded-For that is not a trusted proxy. An entry that is not an address ends the search. */
+function clientRules({ trustedProxies = [] }: IngressSettings): string[] {
+  const hop = (index: number): string => `req.hdr_ip(x-forwarded-for,-${index})`;
+  return [
+    "http-request set-var(txn.client) src",
+    ...networkAcl("relayed", "var(txn.client)", trustedProxies),
+    ...Array.from(
+      { length: hopsMax },
+      (_, index) =>
+        `http-request set-var(txn.client) ${hop(index + 1)} if relayed${Array.from({ length: index }, (_, earlier) => ` { ${hop(earlier + 1)} -m found }`).join("")}`,
+    ),
+  ];
+}
+
+/** CGI and its successors read `_` in a header name as `-`. */
+function forwardingRules(scheme: string, client: string, hasProxies: boolean): string[] {
+  const unlessGiven = (header: string): string =>
+    hasProxies ? ` unless { req.hdr(${header}) -m found }` : "";
+  return [
+    `http-request del-header '^(x.forwarded.|forwarded$|x.real.ip$)' -m reg${hasProxies ? " unless trusted" : ""}`,
+    ...["x-forwarded-for", "x-real-ip"].map(
+      (header) => `http-request ${hasProxies ? "set" : "add"}-header ${header} ${client}`,
+    ),
+    `http-request add-header x-forwarded-proto ${scheme}${unlessGiven("x-forwarded-proto")}`,
+    `http-request add-header x-forwarded-host %[req.fhdr(host)]${unlessGiven("x-forwarded-host")}`,
+  ];
+}

@@ -1,0 +1,107 @@
+/** Reads what HAProxy prints. It faces the internet, so its output is input: lines of an unexpected form are ignored. */
+import type { RouteCounts } from "./state.ts";
+
+export interface ServerUse {
+  readonly backend: string;
+  readonly server: string;
+}
+
+const serverPattern = /^\d{1,3}(\.\d{1,3}){3}:\d{1,5}(:h2c)?$/;
+
+/** From `haproxy -v` or `show info`. Null if it is older than 2.6. */
+export function supportedVersion(output: string): string | null {
+  const [, version, major, minor] = /version:? ((\d{1,3})\.(\d{1,3})(?:\.\d{1,4})?)/i.exec(output) ?? [];
+  return version && Number(major) * 1000 + Number(minor) >= 2006 ? version : null;
+}
+
+export interface Processes {
+  readonly reloads: number;
+  readonly current: number | null;
+  readonly old: readonly number[];
+}
+
+/** From the master's `show proc`. */
+export function parseProcesses(output: string): Processes | null {
+  const reloads = /^\d+ +master +(\d+)/m.exec(output)?.[1];
+  const [current = [], old = []] = output
+    .split("# old workers")
+    .map((part) => Array.from(part.matchAll(/^(\d+) +worker /gm), (match) => Number(match[1])));
+  return reloads === undefined ? null : { reloads: Number(reloads), current: current[0] ?? null, old };
+}
+
+/** From `show servers state`. Bit 0 of the administrative state is maintenance. */
+export function parseServers(output: string): (ServerUse & { readonly isEnabled: boolean })[] {
+  return output.split("\n").flatMap((line) => {
+    const [, backend = "", , server = "", , , admin] = line.split(" ", 7);
+    return serverPattern.test(server) ? { backend, server, isEnabled: (Number(admin) & 1) === 0 } : [];
+  });
+}
+
+/** The columns of `show stat`. Later versions only append columns. */
+const column = { backend: 0, server: 1, sessions: 4, responses: 39, responseMs: 60 } as const;
+
+function statRows(output: string): string[][] {
+  return output.split("\n").map((line) => line.split(",", column.responseMs + 1));
+}
+
+/** The servers with open requests, from `show stat`. */
+export function parseBusyServers(output: string): ServerUse[] {
+  return statRows(output)
+    .filter((row) => serverPattern.test(row[column.server] ?? "") && Number(row[column.sessions]) > 0)
+    .map((row) => ({ backend: row[column.backend]!, server: row[column.server]! }));
+}
+
+/** The servers with open requests, from `show sess`. */
+export function parseSessions(output: string): ServerUse[] {
+  return Array.from(output.matchAll(/ be=(\S+) srv=(\S+)/g), (match) => ({
+    backend: match[1]!,
+    server: match[2]!,
+  })).filter(({ server }) => serverPattern.test(server));
+}
+
+/** By backend, from `show stat`. */
+export function parseCounts(output: string): Map<string, RouteCounts> {
+  const counts = new Map<string, RouteCounts>();
+  for (const row of statRows(output)) {
+    if (row[column.server] !== "BACKEND") continue;
+    // 1xx to 5xx, and others.
+    const responses = row.slice(column.responses, column.responses + 6).map((field) => Number(field) || 0);
+    counts.set(row[column.backend]!, {
+      requests: responses.reduce((sum, count) => sum + count, 0),
+      clientErrors: responses[3] ?? 0,
+      serverErrors: responses[4] ?? 0,
+      latencyMs: Number(row[column.responseMs]) || 0,
+    });
+  }
+  return counts;
+}
+
+/** Has the keys of `later`. */
+export function addCounts(
+  earlier: ReadonlyMap<string, RouteCounts>,
+  later: ReadonlyMap<string, RouteCounts>,
+): Map<string, RouteCounts> {
+  return new Map(
+    Array.from(later, ([backend, counts]) => {
+      const before = earlier.get(backend);
+      if (!before) return [backend, counts];
+      const sum: RouteCounts = {
+        requests: before.requests + counts.requests,
+        clientErrors: before.clientErrors + counts.clientErrors,
+        serverErrors: before.serverErrors + counts.serverErrors,
+        latencyMs: (counts.requests > 0 ? counts : before).latencyMs,
+      };
+      return [backend, sum];
+    }),
+  );
+}
+
+/** The first error of a failed command, as one printable line. It may quote the configuration. */
+export function firstError(output: string): string {
+  const lines = output.split("\n").filter((line) => line.trim() !== "");
+  const line = lines.find((each) => each.startsWith("[ALERT]")) ?? lines.at(-1) ?? "no output";
+  return line
+    .replace(/^\[ALERT\][^:]*: (config : )?(parsing \[.*?\] ?: )?/, "")
+    .replace(/[^ -~]/g, "?")
+    .slice(0, 300);
+}

@@ -1,0 +1,84 @@
+/** The unit that runs HAProxy, and the command that checks a configuration with the same program. */
+import { argument } from "../../replicas/core/quoting.ts";
+import { proxyFiles } from "./names.ts";
+
+/** Also its group. Neither Debian nor systemd assigns this ID (https://systemd.io/UIDS-GIDS/), so it needs no account. */
+export const proxyUid = 65_521;
+
+export type ProxyProgram =
+  | { readonly type: "host"; readonly path: string; readonly setpriv: string }
+  | {
+      readonly type: "image";
+      readonly image: string;
+      readonly podman: string;
+      readonly cgroups: "split" | "disabled";
+    };
+
+export interface UnitOptions {
+  readonly directory: string;
+  readonly openFiles: number;
+}
+
+const container = "argosy-ingress";
+
+/** systemd's User= needs an account, and the embedded supervisor has no ambient capabilities, so setpriv drops the privileges. */
+function command(program: ProxyProgram, directory: string, podmanFlags: readonly string[]): string[] {
+  if (program.type === "host")
+    return [
+      ...[program.setpriv, `--reuid=${proxyUid}`, `--regid=${proxyUid}`, "--clear-groups", "--no-new-privs"],
+      ...["inh-caps", "ambient-caps", "bounding-set"].map((set) => `--${set}=-all,+net_bind_service`),
+      program.path,
+    ];
+  return [
+    ...[program.podman, "run", "--rm", "--pull=never", "--log-driver=none", "--network=host", "--read-only"],
+    ...[`--user=${proxyUid}:${proxyUid}`, "--cap-drop=all", "--cap-add=NET_BIND_SERVICE"],
+    ...[
+      "--security-opt=no-new-privileges",
+      "--image-volume=ignore",
+      "--http-proxy=false",
+      "--no-healthcheck",
+    ],
+    ...[`--volume=${directory}:${directory}:ro,z`, "--workdir=/", "--entrypoint=haproxy"],
+    ...podmanFlags,
+    program.image,
+  ];
+}
+
+export function checkCommand(program: ProxyProgram, directory: string, config: string): string[] {
+  const flags = program.type === "image" && program.cgroups === "disabled" ? ["--cgroups=disabled"] : [];
+  // Without -n, HAProxy derives its connection limit from the file limit of this command.
+  return [...command(program, directory, flags), "-c", "-n", "100", "-f", config];
+}
+
+export function renderUnit(program: ProxyProgram, { directory, openFiles }: UnitOptions): string {
+  const line = (words: readonly string[]): string => words.map(argument).join(" ");
+  const sockets = `${directory}/${proxyFiles.sockets}`;
+  const isImage = program.type === "image";
+  const flags = [
+    ...[`--name=${container}`, "--replace", "--stop-signal=TERM", "--sdnotify=ignore"],
+    ...[`--volume=${sockets}:${sockets}:rw,z`, `--ulimit=nofile=${openFiles}:${openFiles}`],
+    ...(isImage ? [`--cgroups=${program.cgroups}`] : []),
+  ];
+  const start = [
+    ...command(program, directory, flags),
+    ...["-W", "-db", "-f", `${directory}/${proxyFiles.config}`],
+    ...["-S", `${directory}/${proxyFiles.masterSocket},mode,600`],
+  ];
+  return [
+    "[Unit]",
+    "Description=Argosy ingress (HAProxy)",
+    "StartLimitIntervalSec=0",
+    "[Service]",
+    `ExecStart=${line(start)}`,
+    "Restart=always",
+    "RestartSec=250ms",
+    "TimeoutStopSec=10",
+    "SuccessExitStatus=143",
+    `LimitNOFILE=${openFiles}`,
+    // A core dump would contain the keys.
+    "LimitCORE=0",
+    ...(isImage ? [`ExecStopPost=-${line([program.podman, "rm", "--force", "--ignore", container])}`] : []),
+    ...(isImage && program.cgroups === "split" ? ["Delegate=yes"] : []),
+    "",
+  ].join("\n");
+}

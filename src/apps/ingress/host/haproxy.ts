@@ -1,0 +1,294 @@
+/** A running HAProxy and the files that it would be restarted from. Calls must not overlap. They reject with operating errors. */
+import type { Clock, Logger } from "../../../base/ports.ts";
+import { sleep } from "../../../base/sleep.ts";
+import {
+  type CertificateChanges,
+  certificateChanges,
+  certificateCommands,
+  certificateList,
+  type Presented,
+} from "../core/certificates.ts";
+import type { ProxyConfig } from "../core/config.ts";
+import { addressOfServer, proxyFiles } from "../core/names.ts";
+import {
+  addCounts,
+  firstError,
+  type Processes,
+  parseBusyServers,
+  parseCounts,
+  parseServers,
+  parseSessions,
+  supportedVersion,
+} from "../core/output.ts";
+import {
+  backendsIn,
+  disabledServers,
+  serverCommands,
+  type WantedServers,
+  withoutServers,
+  withServers,
+} from "../core/servers.ts";
+import type { RouteCounts } from "../core/state.ts";
+import { type ProxyProgram, renderUnit } from "../core/unit.ts";
+import { isDown, ProxyError } from "./errors.ts";
+import type { ProxyUnit } from "./ingress-unit.ts";
+import { assertPortsFree, openFilesLimit } from "./program.ts";
+import type { RunDirectory } from "./run-directory.ts";
+import { RuntimeApi } from "./runtime-api.ts";
+
+export interface HaproxyModules {
+  readonly files: RunDirectory;
+  readonly unit: ProxyUnit;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** What the next agent needs in order to adopt the process. */
+interface Saved {
+  readonly program: ProxyProgram | null;
+  readonly certificates: readonly Presented[];
+  /** The files may differ from what the worker has loaded. */
+  readonly needsReload: boolean;
+  /** Of earlier workers, by backend. */
+  readonly counts: readonly [string, RouteCounts][];
+}
+
+const savedFile = "state.json";
+const startMs = 120_000;
+/** More changes are faster with a reload, and would delay target changes for longer. */
+const runtimeCertificatesMax = 50;
+const showBackends = "show stat -1 2 -1";
+
+export class Haproxy {
+  readonly #modules: HaproxyModules;
+  readonly #api: RuntimeApi;
+  #saved: Saved = { program: null, certificates: [], needsReload: true, counts: [] };
+  #config: string | null = null;
+  #configFile: string | null = null;
+  /** Of the current worker. Null if they must be read again. */
+  #servers: Map<string, Map<string, boolean>> | null = null;
+  #disabledAtLastSweep = new Set<string>();
+
+  constructor(modules: HaproxyModules) {
+    this.#modules = modules;
+    this.#api = new RuntimeApi(modules.files.path);
+  }
+
+  get saved(): Saved {
+    return this.#saved;
+  }
+
+  /** Without servers. */
+  get config(): string | null {
+    return this.#config;
+  }
+
+  async adopt(): Promise<void> {
+    const { files } = this.#modules;
+    await files.create();
+    this.#saved = { ...this.#saved, ...JSON.parse((await files.read(savedFile)) ?? "{}") };
+    this.#configFile = await files.read(proxyFiles.config);
+    this.#config = this.#configFile && withoutServers(this.#configFile);
+  }
+
+  /** Null if it does not run. It may overlap other calls. */
+  async version(): Promise<string | null> {
+    try {
+      return supportedVersion(await this.#api.worker("show info")) ?? "of an unknown version";
+    } catch (error) {
+      if (isDown(error)) return null;
+      throw error;
+    }
+  }
+
+  async setServers(wanted: WantedServers): Promise<void> {
+    if (this.#config === null) return;
+    // A full tmpfs must not keep a removed target in service.
+    const [written] = await Promise.allSettled([this.#writeConfig(this.#config, wanted)]);
+    try {
+      const error = await this.#changeServers(wanted);
+      if (error) throw new ProxyError(`HAProxy rejected a change of replicas: ${error}`);
+    } catch (error) {
+      this.#servers = null;
+      throw error;
+    }
+    if (written.status === "rejected") throw written.reason;
+  }
+
+  /** `pems` has the new and renewed certificates by file. If the runtime API fails, `saved.needsReload` is set. */
+  async setCertificates(
+    certificates: readonly Presented[],
+    pems: ReadonlyMap<string, string>,
+  ): Promise<void> {
+    const { files } = this.#modules;
+    const { needsReload } = this.#saved;
+    const changes = certificateChanges(this.#saved.certificates, certificates);
+    const count = Object.values(changes).flat().length;
+    if (count === 0 && !needsReload) return;
+    await this.#save({ needsReload: true });
+    for (const [file, pem] of pems) await files.write(`${proxyFiles.certificates}/${file}`, pem);
+    await files.write(proxyFiles.certificateList, certificateList(files.path, certificates));
+    const isLoaded = !needsReload && count <= runtimeCertificatesMax && (await this.#load(changes, pems));
+    await this.#save({ certificates, needsReload: !isLoaded });
+    await files.keepOnly(
+      proxyFiles.certificates,
+      certificates.map(({ file }) => file),
+    );
+  }
+
+  /** Ends the running process, if there is one. */
+  async start(program: ProxyProgram, config: ProxyConfig, wanted: WantedServers): Promise<void> {
+    const { files, unit, logger } = this.#modules;
+    await unit.remove();
+    await assertPortsFree();
+    await this.#install(config, wanted);
+    await this.#save({ program, counts: [] });
+    await unit.start(renderUnit(program, { directory: files.path, openFiles: await openFilesLimit() }));
+    await this.#until("start", async () => {
+      if (await this.version().catch(() => null)) return true;
+      if (!unit.hasExited) return false;
+      await unit.remove();
+      throw new ProxyError("HAProxy exited at its start; see agent logs argosy-ingress");
+    });
+    await this.#save({ needsReload: false });
+    await files.keepOnly(proxyFiles.maps, config.maps.keys());
+    logger.info({ program: program.type === "host" ? program.path : program.image }, "proxy started");
+  }
+
+  async reload(config: ProxyConfig, wanted: WantedServers): Promise<void> {
+    const { files, logger } = this.#modules;
+    const previous = this.#config;
+    const before = await this.#processes();
+    await this.#install(config, wanted);
+    const counts = await this.counts();
+    // HAProxy 2.6 closes the connection without a response.
+    await this.#api.master("reload").catch(() => {});
+    const after = await this.#until("reload", async () => {
+      const now = await this.#processes();
+      return now.reloads !== before.reloads && now;
+    });
+    if (after.current === before.current) {
+      if (previous !== null) await this.#writeConfig(previous, wanted);
+      throw new ProxyError(
+        "HAProxy failed to reload and serves its previous routes; see agent logs argosy-ingress",
+      );
+    }
+    // Until the old worker has received its signal, it shares the socket and uses its own targets.
+    await this.#until("reload", async () => {
+      const info = await this.#api.master(`@!${before.current} show info`).catch(() => "Stopping: 0");
+      return !info.includes("Stopping: 0");
+    });
+    await this.#save({ needsReload: false, counts: [...counts].filter(([, { requests }]) => requests > 0) });
+    await files.keepOnly(proxyFiles.maps, config.maps.keys());
+    logger.info({ oldWorkers: after.old.length }, "proxy reloaded");
+  }
+
+  async busyAddresses(wanted: WantedServers): Promise<string[]> {
+    const disabled = disabledServers(this.#servers ?? (await this.#readServers()));
+    const backends = new Set(disabled.map((server) => server.split("/")[0]));
+    const uses = [
+      parseBusyServers(
+        await this.#api.worker(...Array.from(backends, (backend) => `show stat ${backend} 4 -1`)),
+      ),
+    ];
+    for (const pid of (await this.#processes()).old)
+      uses.push(parseSessions(await this.#api.master(`@!${pid} show sess`)));
+    const removed = uses.flat().filter(({ backend, server }) => !wanted.get(backend)?.names.includes(server));
+    return [...new Set(removed.map(({ server }) => addressOfServer(server)))];
+  }
+
+  /** By backend. */
+  async counts(): Promise<Map<string, RouteCounts>> {
+    return addCounts(new Map(this.#saved.counts), parseCounts(await this.#api.worker(showBackends)));
+  }
+
+  /**
+   * Deletes the servers that were already disabled at the previous call. HAProxy keeps those with open requests, but early 2.6 releases
+   * overlook requests that wait for a retry.
+   */
+  async sweep(): Promise<void> {
+    const disabled = disabledServers(this.#servers ?? new Map());
+    const expired = disabled.filter((server) => this.#disabledAtLastSweep.has(server));
+    this.#disabledAtLastSweep = new Set(disabled);
+    if (expired.length === 0) return;
+    this.#servers = null;
+    await this.#api.worker(...expired.map((server) => `del server ${server}`));
+    await this.#readServers();
+  }
+
+  /** The master has no socket while it executes itself again, which HAProxy 2.6 does twice for each reload. */
+  #processes(): Promise<Processes> {
+    return this.#until("respond", () =>
+      this.#api.processes().catch(() => this.#api.worker("show info").then(() => null)),
+    );
+  }
+
+  /** Returns HAProxy's error if the servers still differ afterwards. */
+  async #changeServers(wanted: WantedServers): Promise<string | null> {
+    const changed = [...serverCommands(this.#servers ?? (await this.#readServers()), wanted).keys()];
+    if (changed.length === 0) return null;
+    // HAProxy may have been restarted since its servers were read.
+    const changes = serverCommands(await this.#readServers(changed), wanted);
+    const output = await this.#api.worker(...[...changes.values()].flat());
+    if (serverCommands(await this.#readServers(changed), wanted).size === 0) return null;
+    this.#servers = null;
+    return firstError(output);
+  }
+
+  async #readServers(backends?: readonly string[]): Promise<Map<string, Map<string, boolean>>> {
+    const output = await this.#api.worker(...(backends ?? [""]).map((name) => `show servers state ${name}`));
+    const servers = (backends && this.#servers) ?? new Map<string, Map<string, boolean>>();
+    for (const backend of backends ?? backendsIn(this.#config ?? "")) servers.set(backend, new Map());
+    for (const { backend, server, isEnabled } of parseServers(output))
+      servers.get(backend)?.set(server, isEnabled);
+    this.#servers = servers;
+    return servers;
+  }
+
+  async #load(changes: CertificateChanges, pems: ReadonlyMap<string, string>): Promise<boolean> {
+    const { files, logger } = this.#modules;
+    for (const { command, success } of certificateCommands(
+      files.path,
+      changes,
+      ({ file }) => pems.get(file)!,
+    )) {
+      const output = await this.#api.worker(command).catch(() => "");
+      if (output.includes(success)) continue;
+      logger.debug({ problem: firstError(output) }, "certificate change needs a reload");
+      return false;
+    }
+    return true;
+  }
+
+  async #install(config: ProxyConfig, wanted: WantedServers): Promise<void> {
+    await this.#save({ needsReload: true });
+    for (const [name, text] of config.maps)
+      await this.#modules.files.write(`${proxyFiles.maps}/${name}`, text);
+    await this.#writeConfig(config.text, wanted);
+    this.#servers = null;
+  }
+
+  async #writeConfig(config: string, wanted: WantedServers): Promise<void> {
+    const text = withServers(config, wanted);
+    if (text !== this.#configFile) await this.#modules.files.write(proxyFiles.config, text);
+    [this.#config, this.#configFile] = [config, text];
+  }
+
+  async #save(change: Partial<Saved>): Promise<void> {
+    this.#saved = { ...this.#saved, ...change };
+    await this.#modules.files.write(savedFile, JSON.stringify(this.#saved));
+  }
+
+  async #until<Result>(action: string, probe: () => Promise<Result | false | null>): Promise<Result> {
+    const { clock, signal } = this.#modules;
+    for (const end = clock.now() + startMs; clock.now() < end; await sleep(clock, 20)) {
+      signal.throwIfAborted();
+      const result = await probe();
+      if (result) return result;
+    }
+    throw new ProxyError(
+      `HAProxy did not ${action} within ${startMs / 1000} s; see agent logs argosy-ingress`,
+    );
+  }
+}

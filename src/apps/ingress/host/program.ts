@@ -1,0 +1,73 @@
+/** Finds the HAProxy to run, and what this host allows it. Functions reject with AgentError. */
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:net";
+import { errnoOf, messageOf } from "../../../base/errors.ts";
+import type { Commands } from "../../../host/command/commands.ts";
+import { podmanDisablesCgroups } from "../../replicas/host/programs.ts";
+import { firstError, supportedVersion } from "../core/output.ts";
+import type { ProxyProgram } from "../core/unit.ts";
+import { ProxyError } from "./errors.ts";
+
+const pullMs = 600_000;
+/** Two for each connection. */
+const openFilesMax = 131_072;
+
+export async function findProgram(
+  { image, driver }: { readonly image: string; readonly driver: "systemd" | "embedded" },
+  commands: Pick<Commands, "find" | "run">,
+  pulling: () => void,
+): Promise<ProxyProgram> {
+  const [path, setpriv, podman] = ["haproxy", "setpriv", "podman"].map((name) => commands.find(name));
+  const isRecent = path && supportedVersion((await commands.run(path, ["-v"])).output);
+  if (path && isRecent && setpriv) return { type: "host", path, setpriv };
+  if (!podman)
+    throw new ProxyError(
+      isRecent
+        ? "cannot run HAProxy without setpriv; install util-linux"
+        : "cannot serve routes without HAProxy; install haproxy 2.6 or later, or podman",
+    );
+  if ((await commands.run(podman, ["image", "exists", image], { timeoutMs: 60_000 })).status !== 0) {
+    pulling();
+    // The agent's environment may name an HTTP proxy.
+    const environment = process.env as Record<string, string>;
+    const { status, errors } = await commands.run(podman, ["pull", "--quiet", image], {
+      timeoutMs: pullMs,
+      environment,
+    });
+    if (status !== 0)
+      throw new ProxyError(
+        `failed to pull ${image}: ${firstError(errors)}; install haproxy, or set another image`,
+      );
+  }
+  const hasCgroup = driver === "systemd" && !(await podmanDisablesCgroups());
+  return { type: "image", image, podman, cgroups: hasCgroup ? "split" : "disabled" };
+}
+
+export function hasIpv6(): boolean {
+  return existsSync("/proc/net/if_inet6");
+}
+
+/** A container may not allow more than the agent's own hard limit. */
+export async function openFilesLimit(): Promise<number> {
+  const limits = await readFile("/proc/self/limits", "latin1");
+  return Math.min(openFilesMax, Number(/^Max open files +\S+ +(\d+)/m.exec(limits)?.[1] ?? openFilesMax));
+}
+
+export async function assertPortsFree(): Promise<void> {
+  for (const port of [80, 443])
+    for (const host of hasIpv6() ? ["0.0.0.0", "::"] : ["0.0.0.0"]) {
+      const server = createServer((socket) => socket.destroy());
+      const error = await new Promise<Error | undefined>((resolve) =>
+        server
+          .on("error", resolve)
+          .listen({ host, port, ipv6Only: host === "::" }, () => server.close(resolve)),
+      );
+      if (!error) continue;
+      throw new ProxyError(
+        errnoOf(error) === "EADDRINUSE"
+          ? `port ${port} is in use; stop the program that listens on it (see ss -ltnp), or exclude this host from the ingress`
+          : `cannot listen on port ${port}: ${messageOf(error)}`,
+      );
+    }
+}

@@ -1,0 +1,265 @@
+/**
+ * Keeps HAProxy at the wanted state, from the first route until the proxy is removed or the agent stops. Targets have their own loop,
+ * which waits only while HAProxy is being changed, and not for a fetch, a pull or a check.
+ */
+import { messageOf } from "../../../base/errors.ts";
+import { Instant } from "../../../base/ids.ts";
+import type { Clock, Logger, Timer } from "../../../base/ports.ts";
+import { SharedRun } from "../../../base/shared-run.ts";
+import { sleep } from "../../../base/sleep.ts";
+import { Commands } from "../../../host/command/commands.ts";
+import { defaultProxyImage } from "../../spec/ingress.ts";
+import { routeId } from "../../spec/route.ts";
+import { backendName } from "../core/names.ts";
+import { type WantedServers, wantedServers } from "../core/servers.ts";
+import type { ProxyState, ProxyStatus, RouteCounts } from "../core/state.ts";
+import type { ProxyProgram } from "../core/unit.ts";
+import { Checker } from "./checker.ts";
+import { isDown } from "./errors.ts";
+import { Haproxy } from "./haproxy.ts";
+import type { ProxyUnit } from "./ingress-unit.ts";
+import { Planner, secretsOf } from "./planner.ts";
+import { findProgram } from "./program.ts";
+import { RunDirectory } from "./run-directory.ts";
+import { type FetchSecrets, SecretCache } from "./secret-cache.ts";
+
+export interface ProxyOptions {
+  /** On tmpfs. It exists while a proxy may be running. */
+  readonly runDirectory: string;
+  readonly driver: "systemd" | "embedded";
+}
+
+export interface ReconcilerModules {
+  readonly unit: ProxyUnit;
+  readonly fetchSecrets: FetchSecrets;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly commands?: Pick<Commands, "find" | "run">;
+  readonly report: (status: ProxyStatus) => void;
+}
+
+const tickMs = 1000;
+const retryMsMax = 15_000;
+/** Registries limit the rate of pulls. */
+const pullRetryMsMax = 300_000;
+/** A slower fetch continues in the background, while the routes that need it respond with 503. */
+const fetchWaitMs = 2000;
+/** The service manager gets this long to restart a crashed proxy. */
+const restartWaitMs = 3000;
+const sweepMs = 150_000;
+
+export class Reconciler {
+  readonly #options: ProxyOptions;
+  readonly #modules: ReconcilerModules;
+  readonly #ended = new AbortController();
+  readonly #commands: Pick<Commands, "find" | "run">;
+  readonly #files: RunDirectory;
+  readonly #secrets: SecretCache;
+  readonly #planner: Planner;
+  readonly #haproxy: Haproxy;
+  readonly #targets = new SharedRun(() => this.#applyTargets());
+  readonly #routes = new SharedRun(() => this.#applyRoutes());
+  #state!: ProxyState;
+  #wanted: WantedServers = new Map();
+  /** The state without its targets. */
+  #fingerprint = "";
+  #queue: Promise<unknown>;
+  #isAdopted = false;
+  #timer: Timer | null = null;
+  #failures = 0;
+  #retryAt: number | null = null;
+  #sweepAt = 0;
+  #isPulling = false;
+  #version: string | null = null;
+  #problems: Record<"routes" | "targets", string | null> = { routes: null, targets: null };
+  #routeProblems: ReadonlyMap<string, string> = new Map();
+  #busy: string[] = [];
+
+  /** It changes nothing before `after` has resolved. */
+  constructor(options: ProxyOptions, modules: ReconcilerModules, after: Promise<void>) {
+    this.#options = options;
+    this.#modules = modules;
+    this.#queue = after;
+    this.#commands = modules.commands ?? new Commands();
+    this.#files = new RunDirectory(options.runDirectory);
+    this.#secrets = new SecretCache(this.#files, modules.fetchSecrets);
+    this.#planner = new Planner(options.runDirectory, this.#secrets);
+    this.#haproxy = new Haproxy({ ...modules, files: this.#files, signal: this.#ended.signal });
+    this.#scheduleTick();
+  }
+
+  apply(state: ProxyState): Promise<void> {
+    this.#state = state;
+    this.#wanted = wantedServers(state.routes);
+    const targets = this.#targets.run();
+    const fingerprint = JSON.stringify({ ...state, routes: state.routes.map(({ route }) => route) });
+    if (fingerprint !== this.#fingerprint) void this.#routes.run();
+    this.#fingerprint = fingerprint;
+    return targets;
+  }
+
+  /** The previous result, if HAProxy runs but does not respond. */
+  async busyAddresses(): Promise<string[]> {
+    this.#busy = await this.#exclusive(() => this.#haproxy.busyAddresses(this.#wanted)).catch((error) =>
+      isDown(error) ? [] : this.#busy,
+    );
+    return this.#busy;
+  }
+
+  async counts(): Promise<Map<string, RouteCounts>> {
+    const counts = await this.#exclusive(() => this.#haproxy.counts()).catch(() => null);
+    return new Map(
+      this.#state.routes.flatMap(({ route }) => {
+        const own = counts?.get(backendName(route));
+        return own ? [[routeId(route), own]] : [];
+      }),
+    );
+  }
+
+  /** Resolves when it no longer changes HAProxy. A pull or a check may still be running. */
+  async close(): Promise<void> {
+    this.#ended.abort();
+    this.#timer?.cancel();
+    await this.#queue;
+  }
+
+  #exclusive<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(async () => {
+      this.#ended.signal.throwIfAborted();
+      if (!this.#isAdopted) await this.#haproxy.adopt();
+      this.#isAdopted = true;
+      return work();
+    });
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
+  async #applyTargets(): Promise<void> {
+    this.#problems.targets = await this.#exclusive(() => this.#haproxy.setServers(this.#wanted)).then(
+      () => null,
+      messageOf,
+    );
+    this.#report();
+  }
+
+  async #applyRoutes(): Promise<void> {
+    this.#retryAt = null;
+    let isComplete = false;
+    try {
+      isComplete = await this.#converge();
+      this.#problems.routes = null;
+    } catch (error) {
+      this.#problems.routes = messageOf(error);
+    }
+    const delayMs = Math.min(500 * 2 ** this.#failures, this.#isPulling ? pullRetryMsMax : retryMsMax);
+    this.#failures = isComplete ? 0 : this.#failures + 1;
+    if (!isComplete) this.#retryAt = this.#modules.clock.now() + delayMs;
+    if (this.#problems.targets) await this.#targets.run();
+    this.#report();
+  }
+
+  /** False if a secret is missing. */
+  async #converge(): Promise<boolean> {
+    const haproxy = this.#haproxy;
+    const state = this.#state;
+    await this.#exclusive(() => this.#secrets.store());
+    const refs = secretsOf(state);
+    await this.#fetch(refs);
+    const isRunning = await this.#isRunning();
+    const program = await this.#program(state, isRunning);
+    await this.#exclusive(() => this.#secrets.store());
+    const needsStart = !isRunning || program !== haproxy.saved.program;
+    const checker = new Checker(program, { files: this.#files, commands: this.#commands });
+
+    const served = await this.#planner.certificates(state, haproxy.saved.certificates, checker);
+    await this.#exclusive(() => haproxy.setCertificates(served.certificates, served.pems));
+    const { config, problems } = await this.#planner.config(
+      state,
+      needsStart ? null : haproxy.config,
+      checker,
+    );
+    await this.#exclusive(async () => {
+      if (needsStart) await haproxy.start(program, config, this.#wanted);
+      else if (config.text !== haproxy.config || haproxy.saved.needsReload)
+        await haproxy.reload(config, this.#wanted);
+      await this.#secrets.keepOnly([...refs, ...served.certificates]);
+    });
+    this.#version = await haproxy.version();
+    this.#routeProblems = new Map(
+      state.routes.flatMap(({ route }) => {
+        const problem = problems.get(routeId(route)) ?? served.problems.get(route.host);
+        return problem ? [[routeId(route), problem]] : [];
+      }),
+    );
+    return refs.every((ref) => this.#secrets.has(ref));
+  }
+
+  async #fetch(refs: Parameters<SecretCache["fetch"]>[0]): Promise<void> {
+    const done = new AbortController();
+    const timeout = sleep(
+      this.#modules.clock,
+      fetchWaitMs,
+      AbortSignal.any([done.signal, this.#ended.signal]),
+    );
+    await Promise.race([this.#secrets.fetch(refs), timeout]);
+    done.abort();
+  }
+
+  async #isRunning(): Promise<boolean> {
+    const { clock } = this.#modules;
+    const end = clock.now() + (this.#version === null ? 0 : restartWaitMs);
+    for (;;) {
+      this.#ended.signal.throwIfAborted();
+      this.#version = await this.#haproxy.version();
+      if (this.#version !== null || clock.now() >= end) return this.#version !== null;
+      await sleep(clock, 100);
+    }
+  }
+
+  /** A running proxy keeps its program unless its image is changed, because a restart closes connections. */
+  async #program({ settings }: ProxyState, isRunning: boolean): Promise<ProxyProgram> {
+    const { image = defaultProxyImage } = settings;
+    const current = isRunning ? this.#haproxy.saved.program : null;
+    this.#isPulling = false;
+    if (current && (current.type === "host" || current.image === image)) return current;
+    const program = await findProgram({ ...this.#options, image }, this.#commands, () => {
+      this.#isPulling = true;
+      this.#problems.routes ??= `pulling ${image}`;
+      this.#report();
+    });
+    this.#isPulling = false;
+    return program;
+  }
+
+  #scheduleTick(): void {
+    const { clock } = this.#modules;
+    if (this.#ended.signal.aborted) return;
+    this.#timer = clock.at(
+      Instant(clock.now() + tickMs),
+      () => void this.#tick().then(() => this.#scheduleTick()),
+    );
+  }
+
+  async #tick(): Promise<void> {
+    const now = this.#modules.clock.now();
+    if (this.#problems.targets && this.#version !== null) await this.#targets.run();
+    const hasStopped = this.#version !== null && (await this.#haproxy.version().catch(() => "")) === null;
+    const isDue =
+      this.#retryAt !== null &&
+      (now >= this.#retryAt || (this.#secrets.hasArrivals && !this.#problems.routes));
+    if (hasStopped || isDue) void this.#routes.run();
+    if (now < this.#sweepAt) return;
+    this.#sweepAt = now + sweepMs;
+    await this.#exclusive(() => this.#haproxy.sweep()).catch(() => {});
+  }
+
+  #report(): void {
+    if (this.#ended.signal.aborted) return;
+    const { program } = this.#haproxy.saved;
+    this.#modules.report({
+      program: this.#version && (program?.type === "image" ? program.image : `haproxy ${this.#version}`),
+      problem: this.#problems.routes ?? this.#problems.targets,
+      routeProblems: this.#routeProblems,
+    });
+  }
+}

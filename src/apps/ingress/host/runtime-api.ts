@@ -1,0 +1,64 @@
+/** HAProxy's runtime API: the current worker's socket, and the master's. Methods reject with ProxyError. */
+import { connect } from "node:net";
+import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { proxyFiles } from "../core/names.ts";
+import { type Processes, parseProcesses } from "../core/output.ts";
+import { ProxyError } from "./errors.ts";
+
+const silenceMs = 30_000;
+const responseBytesMax = 64 * 2 ** 20;
+/** A line of commands must fit in one of HAProxy's buffers, and contain a limited number of words. */
+const commandsPerLine = 16;
+
+export class RuntimeApi {
+  readonly #directory: string;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** Returns all responses as one text. */
+  async worker(...commands: readonly string[]): Promise<string> {
+    let output = "";
+    for (let start = 0; start < commands.length; start += commandsPerLine)
+      output += await this.#send(
+        proxyFiles.workerSocket,
+        commands.slice(start, start + commandsPerLine).join(";"),
+      );
+    return output;
+  }
+
+  /** The master keeps a connection open until it reads `quit`. */
+  master(command: string): Promise<string> {
+    return this.#send(proxyFiles.masterSocket, `${command};quit`);
+  }
+
+  async processes(): Promise<Processes> {
+    const processes = parseProcesses(await this.master("show proc"));
+    if (!processes) throw new ProxyError("HAProxy did not list its processes; see agent logs argosy-ingress");
+    return processes;
+  }
+
+  #send(socketFile: string, line: string): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const chunks: Buffer[] = [];
+      const socket = connect(`${this.#directory}/${socketFile}`);
+      socket.setTimeout(silenceMs, () => socket.destroy(new Error(`no response in ${silenceMs / 1000} s`)));
+      socket.on("data", (chunk: Buffer) => {
+        chunks.push(chunk);
+        if (socket.bytesRead > responseBytesMax) socket.destroy(new Error("the response is too large"));
+      });
+      socket.on("end", () => resolve(Buffer.concat(chunks).toString("latin1")));
+      socket.on("error", (error) => {
+        const isDown = ["ENOENT", "ECONNREFUSED"].includes(errnoOf(error) ?? "");
+        const problem = isDown
+          ? "HAProxy is not running"
+          : `a command to HAProxy failed: ${messageOf(error)}`;
+        reject(
+          new ProxyError(`${problem}; see agent logs argosy-ingress`, isDown ? "proxy.down" : "proxy.failed"),
+        );
+      });
+      socket.write(`${line}\n`);
+    });
+  }
+}
