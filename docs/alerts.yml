@@ -126,7 +126,7 @@ groups:
           summary: A backup has failed or is overdue. See agent backup status.
       - alert: ArgosyIngressCertificateFailing
         expr: max by (cluster) (argosy_ingress_certificates_failing) > 0
-        for: 1h
+        for: 30m
         labels: { severity: warning }
         annotations:
           summary: A route's certificate cannot be obtained or renewed. See agent certificate list.

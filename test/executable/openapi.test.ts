@@ -2,6 +2,7 @@
 import { request } from "node:https";
 import { text as readText } from "node:stream/consumers";
 import { test } from "tap";
+import { pki } from "../../src/apps/certificates/shell/pki.ts";
 import { parseToken } from "../../src/trust/core/token.ts";
 import { newKeyPair, randomHex } from "../../src/trust/host/ca.ts";
 import { BuiltAgent, notBuilt } from "../support/built-agent.ts";
@@ -200,7 +201,9 @@ async function plainCluster(t): Promise<DocumentedApi> {
     [`${v1}/network/explain-service`]: "?destination=web",
   };
   for (const { key, method, path, tags, "x-internal": isInternal } of api.operations) {
-    const needsInit = ["Security", "Volumes", "Images"].includes(tags[0]) || /secrets|certificates\/ca|rotate-keys/.test(path);
+    const needsInit =
+      ["Security", "Volumes", "Images"].includes(tags[0]) ||
+      /secrets|certificates\/ca|rotate-keys/.test(path);
     if (method !== "GET" || isInternal || needsInit) continue;
     const filled = key.replace(/(\w+)\/\{\w+\}/, (_, kind) => `${kind}/${values[kind]}`);
     await call(filled + (queries[path] ?? ""), undefined, path === "/ui" ? 302 : undefined);
@@ -260,6 +263,17 @@ async function securedCluster(t): Promise<DocumentedApi> {
   await call(`DELETE ${v1}/registries/registry.example.com`, undefined, 404);
   await call(`POST ${v1}/secrets`, { name: "db", value: "YQ==" });
   await call(`PUT ${v1}/secrets/db`, { value: "Yg==" });
+  const { pem } = pki.signerOf(pki.newCa(Date.now()))("shop.example.com", Date.now());
+  await call(`POST ${v1}/certificates`, { pem });
+  await call(`POST ${v1}/certificates/remove`, { name: "shop.example.com" });
+  const routes = [{ host: "wiki.internal", port: 8080 }];
+  await call(`POST ${v1}/deploys`, { services: [service("wiki", { replicas: 0, routes })] });
+  await until(
+    "the route has a certificate",
+    async () => (await viewer(`GET ${v1}/certificates`)).body.certificates[0]?.state === "valid",
+  );
+  await call(`POST ${v1}/certificates/renew`, { name: "wiki.internal" });
+  await viewer(`GET ${v1}/certificates/ca`);
   await call(`PUT ${v1}/network/config`, { Network: "10.200.0.0/16", Backend: { Type: "wireguard" } });
   for (const path of ["status", "whoami", "ca"]) await call(`GET ${v1}/${path}`);
   for (const path of ["hosts", "tokens", "credentials", "secrets", "network/rotate-keys"]) {

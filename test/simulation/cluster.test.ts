@@ -35,6 +35,14 @@ test(`${hours} cluster-hours of faults`, async (t) => {
   t.comment(text);
 });
 
+test("certificates under faults", async (t) => {
+  const seed = process.env.ARGOSY_SEED ?? "1";
+  const { code, text } = await node("./cluster/run.ts", "--certificates", "--seed", seed, "--minutes", "2");
+  t.equal(code, 0, text);
+  t.match(text, /certificateOrders [1-9].*certificatesStored [1-9]/, "the checks had something to check");
+  t.comment(text);
+});
+
 test("services under faults", async (t) => {
   const { code, text } = await node(
     "./cluster/run.ts",

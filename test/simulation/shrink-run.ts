@@ -18,6 +18,7 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
     minutes: { type: "string" },
     services: { type: "boolean", default: false },
+    certificates: { type: "boolean", default: false },
     keep: { type: "string" },
     /** Runs that the shrinking may take. */
     runs: { type: "string", default: "200" },
@@ -29,6 +30,7 @@ const { values } = parseArgs({
 const seed = Number(values.seed);
 const plan = planOf(seed, {
   services: values.services,
+  certificates: values.certificates,
   ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
 });
 
@@ -49,7 +51,7 @@ function shrinkSeed(): number {
   const code = replay(cut);
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
-    (values.services ? " --services" : "");
+    (values.certificates ? " --certificates" : values.services ? " --services" : "");
   say(`replay: npm run sim -- --shrink --seed ${seed}${minutes} --keep '${JSON.stringify(cut)}'`);
   return code;
 }

@@ -39,6 +39,11 @@ export class Agenda {
     this.now = Math.max(this.now, end);
   }
 
+  /** The time of the next item. */
+  get nextAt(): number | undefined {
+    return this.#heap[0]?.at;
+  }
+
   #pop(): Item {
     const heap = this.#heap;
     const first = heap[0]!;

@@ -25,6 +25,7 @@ import { drainingKey } from "../../../src/units/core/report.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import { drainForMs } from "./balancer.ts";
+import { CertificateChecker } from "./certificates.ts";
 import type { Host, Life } from "./host.ts";
 import { ImageChecker } from "./images.ts";
 import type { Plan } from "./plan.ts";
@@ -65,6 +66,7 @@ export class Deployer {
   readonly #ticks = new Map<string, string>();
   readonly volumes: VolumeChecker;
   readonly images: ImageChecker;
+  readonly certificates: CertificateChecker | null;
   /** When the last write that withdrew each replica was sent. */
   readonly #withdrawnAt = new Map<string, number>();
   /** When a leader last counted each host as gone. */
@@ -75,6 +77,7 @@ export class Deployer {
   constructor(modules: DeployerModules) {
     this.#modules = modules;
     this.images = new ImageChecker(modules);
+    this.certificates = modules.plan.certificates ? new CertificateChecker(modules) : null;
     this.volumes = new VolumeChecker(modules, (what, call) => this.#call(what, (_, life) => call(life)));
   }
 

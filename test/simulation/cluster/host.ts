@@ -443,6 +443,7 @@ export class Host {
     );
     life.scope.defer(() => life.units?.close());
     deployer?.images.follow(life);
+    deployer?.certificates?.follow(life, server.kv);
     if (deployer) this.balancer.follow(life.units, process, this.random);
   }
 

@@ -67,6 +67,8 @@ export interface Plan {
   readonly network: boolean;
   /** Services are deployed during the faults (deployer.ts). */
   readonly services?: boolean;
+  /** With `services`: the leader also orders certificates (certificates.ts). It is separate, so that it changes no other run. */
+  readonly certificates?: boolean;
   /** When the faults end. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -76,10 +78,12 @@ export interface PlanOptions {
   /** Simulated minutes; drawn unless given. */
   readonly minutes?: number;
   readonly services?: boolean;
+  readonly certificates?: boolean;
 }
 
 /** The plan of a seed. */
 export function planOf(seed: number, options: PlanOptions = {}): Plan {
+  if (options.certificates) return { ...servicePlanOf(seed, options), certificates: true };
   if (options.services) return servicePlanOf(seed, options);
   const random = seededRandom(seed);
   const members = random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 7]);

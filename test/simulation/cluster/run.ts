@@ -21,6 +21,8 @@ const { values } = parseArgs({
     plan: { type: "string" },
     /** Deploys services instead of running the store's clients. */
     services: { type: "boolean", default: false },
+    /** As `services`, and orders certificates too. */
+    certificates: { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
     /** Prints the last lines of what happened, of a run that fails. */
     story: { type: "boolean", default: false },
@@ -51,6 +53,7 @@ nextTurn(() => {
       values.plan === undefined
         ? planOf(seed, {
             services: values.services,
+            certificates: values.certificates,
             ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
           })
         : (JSON.parse(readFileSync(values.plan, "utf8")) as Plan);
@@ -104,7 +107,7 @@ function fail(seed: number, { violation, atMs, story }: Outcome): void {
   if (values.story || values.verbose) process.stdout.write(`${story.join("\n")}\n`);
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
-    (values.services ? " --services" : "");
+    (values.certificates ? " --certificates" : values.services ? " --services" : "");
   process.stdout.write(
     `seed ${seed} at ${atMs} ms: ${violation}\nreplay: npm run sim -- --one --seed ${seed}${minutes} --story; smaller: npm run sim -- --shrink --seed ${seed}${minutes}\n`,
   );

@@ -192,6 +192,7 @@ class World {
         ...this.#deployer?.counts,
         ...this.#deployer?.volumes.counts,
         ...this.#deployer?.images.counts,
+        ...this.#deployer?.certificates?.counts,
       },
       story: this.#story,
       history: this.#workload!.history(),
@@ -280,6 +281,9 @@ class World {
       return ["not every unit runs on one machine"];
     if (this.#deployer && !this.#until(patienceMs * 3, () => this.#deployer!.problem() === null))
       return [this.#deployer.problem()!];
+    const certificates = this.#deployer?.certificates;
+    if (certificates && !this.#until(patienceMs, () => certificates.problem() === null))
+      return [certificates.problem()!];
     return [];
   }
 

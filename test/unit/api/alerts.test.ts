@@ -53,6 +53,11 @@ const cases = {
   ArgosyRolloutFailed: [{ state: "paused" }, ['argosy_rollouts{state="paused"}', "0", "1"]],
   ArgosyRolloutStuck: [{}, ["argosy_rollout_oldest_seconds", "0+60", "3000+60"]],
   ArgosyBackupFailed: [{}, ["argosy_backup_problems", "0", "1"]],
+  ArgosyIngressCertificateFailing: [{}, ["argosy_ingress_certificates_failing", "0", "1"]],
+  ArgosyUploadedCertificateExpiring: [
+    { source: "uploaded" },
+    ['argosy_ingress_certificate_expiry_timestamp_seconds{source="uploaded"}', "5000000", "500000"],
+  ],
   ArgosyHealthChecksFailing: [
     {},
     ['argosy_health_checks_total{result="failed"}', "0+1", "0+10"],

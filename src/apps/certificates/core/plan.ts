@@ -11,7 +11,7 @@ import {
   privateOrigin,
   type Records,
 } from "./records.ts";
-import { nextOrderAt, successorTime } from "./schedule.ts";
+import { nextOrderAt, plausible, successorTime } from "./schedule.ts";
 import { type UploadIndex, uploadsFor } from "./served.ts";
 import type { WantedNames } from "./wanted.ts";
 
@@ -66,9 +66,14 @@ export function nextTask(host: string, progress: Readonly<Progress>, facts: Fact
   if (neededAt > wallMs) return whileUnneeded(record, neededAt, wallMs);
 
   const isDue = !issued || record.forced || issued.origin !== origin || issued.renewAt <= wallMs;
-  if (source === "private") return isDue ? { type: "sign" } : { type: "wait", until: issued.renewAt };
+  // A leader whose clock was ahead may have signed a certificate that is not valid yet.
+  if (source === "private")
+    return isDue || issued.notBefore > wallMs ? { type: "sign" } : { type: "wait", until: issued.renewAt };
   const pausedUntil = pauseEnd(record, facts);
-  const retryAt = Math.max(pausedUntil, record?.settings === settings.digest ? (record.retryAt ?? 0) : 0);
+  const retryAt = Math.max(
+    pausedUntil,
+    record?.settings === settings.digest ? plausible(record.retryAt, "backoff", wallMs) : 0,
+  );
   if (record?.order?.url && record.order.directory === origin) return at(retryAt, wallMs, { type: "resume" });
   if (!isDue) {
     if (record.error) return { type: "tidy", record: { ...record, error: undefined } };
@@ -77,7 +82,7 @@ export function nextTask(host: string, progress: Readonly<Progress>, facts: Fact
       ? { type: "renewal-info" }
       : { type: "wait", until: Math.min(askAt, issued.renewAt) };
   }
-  const orderAt = Math.max(retryAt, nextOrderAt(accountIn(records)));
+  const orderAt = Math.max(retryAt, nextOrderAt(accountIn(records), wallMs));
   const { passed, checkAt = 0 } = progress;
   return passed && passed.until > wallMs
     ? at(Math.max(orderAt, passed.from), wallMs, { type: "order", challenge: passed.challenge })
@@ -89,10 +94,14 @@ function at(time: number, wallMs: number, task: Task): Task {
 }
 
 /** Until when the CA must not be asked about this name. */
-export function pauseEnd(record: NameRecord | undefined, { records, settings }: Facts): number {
+export function pauseEnd(record: NameRecord | undefined, { records, settings, wallMs }: Facts): number {
   const all = accountIn(records)?.pause;
   const pauses = [record?.pause, (all?.settings ?? settings.digest) === settings.digest ? all : undefined];
-  return Math.max(...pauses.map((pause) => (pause?.directory === settings.directory ? pause.until : 0)));
+  return Math.max(
+    ...pauses.map((pause) =>
+      pause?.directory === settings.directory ? plausible(pause.until, "pause", wallMs) : 0,
+    ),
+  );
 }
 
 /** Until when an upload or a wildcard makes a certificate for `host` unnecessary. */

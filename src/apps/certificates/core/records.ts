@@ -111,7 +111,7 @@ export interface Upload extends Stored {
   /** The first one identifies the upload. */
   readonly names: readonly string[];
   /** Set at `notAfter`, so that every host sees a change and chooses again. */
-  readonly expired?: true;
+  readonly expired?: true | undefined;
   /** Its secret is gone. */
   readonly lost?: true;
 }

@@ -7,6 +7,7 @@ const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000];
 const orderBackoffMs = [15 * second, 2 * minute, 15 * minute, hour, 2 * hour, 4 * hour, 6 * hour];
 /** The CA's bucket holds 300 orders and refills at this rate. */
 const bucket = { size: 250, refillMs: 36 * second } as const;
+const longestMs = { backoff: 6 * hour, pause: 7 * day, bucket: bucket.size * bucket.refillMs } as const;
 /** However wrong a clock is, a certificate is not renewed sooner after it was obtained. */
 const renewalGapMs = 15 * second;
 
@@ -25,7 +26,7 @@ export function checkDelayMs(failures: number): number {
 
 /** Retry-After is input too. No limit of Let's Encrypt lasts longer than a week. */
 export function pauseMs(retryAfterMs: number): number {
-  return Math.min(Math.max(retryAfterMs, second), 7 * day);
+  return Math.min(Math.max(retryAfterMs, second), longestMs.pause);
 }
 
 /** RFC 9773, section 4.3.2. */
@@ -33,12 +34,17 @@ export function renewalPollMs(retryAfterMs = 6 * hour): number {
   return Math.min(Math.max(retryAfterMs, minute), day);
 }
 
-export function nextOrderAt(account: AccountRecord | undefined): number {
-  return (account?.bucketFullAt ?? 0) - (bucket.size - 1) * bucket.refillMs;
+/** A stored end of a delay, or 0 if it is too far away. A leader whose clock was ahead must not stop orders for months. */
+export function plausible(end: number | undefined, kind: keyof typeof longestMs, wallMs: number): number {
+  return end !== undefined && end <= wallMs + longestMs[kind] + hour ? end : 0;
 }
 
-export function bucketAfterOrder({ bucketFullAt = 0 }: AccountRecord, wallMs: number): number {
-  return Math.max(bucketFullAt, wallMs) + bucket.refillMs;
+export function nextOrderAt(account: AccountRecord | undefined, wallMs: number): number {
+  return plausible(account?.bucketFullAt, "bucket", wallMs) - (bucket.size - 1) * bucket.refillMs;
+}
+
+export function bucketAfterOrder({ bucketFullAt }: AccountRecord, wallMs: number): number {
+  return Math.max(plausible(bucketFullAt, "bucket", wallMs), wallMs) + bucket.refillMs;
 }
 
 /** After two thirds of the lifetime. It counts from `obtainedAt`, because CAs backdate certificates. */

@@ -43,7 +43,7 @@ export function uploadsFor(uploads: UploadIndex, host: string): Upload[] {
   return [host, wildcardOver(host)].flatMap((name) => (name && uploads.get(name)) || []);
 }
 
-export function isExpired(stored: Stored & { readonly expired?: true }, wallMs: number): boolean {
+export function isExpired(stored: Stored & Pick<Upload, "expired">, wallMs: number): boolean {
   return stored.expired === true || stored.notAfter <= wallMs;
 }
 

@@ -2,7 +2,7 @@
 import { IssueError } from "../core/errors.ts";
 import type { AcmeSettings } from "../core/plan.ts";
 import { type AccountRecord, accountIn, certificateKeys, secretNames } from "../core/records.ts";
-import { accountDelayMs, pauseMs } from "../core/schedule.ts";
+import { accountDelayMs, pauseMs, plausible } from "../core/schedule.ts";
 import type { Acme, CertificateModules } from "./ports.ts";
 import { type CertificateStore, once } from "./store.ts";
 
@@ -54,8 +54,9 @@ export class Account {
       const failures = (account.failures ?? 0) + 1;
       const until =
         Math.floor(clock.wallMs()) + Math.max(pauseMs(retryAfterMs ?? 0), accountDelayMs(failures));
-      if (isBinding(account, directory, until)) return undefined;
-      const settings = retryAfterMs === undefined ? digest : undefined;
+      if (isBinding(account, directory, clock.wallMs()) && account.pause!.until > until) return undefined;
+      const settings =
+        retryAfterMs === undefined && !isBinding(account, directory, clock.wallMs()) ? digest : undefined;
       return { ...account, failures, pause: { directory, until, error: error.message, settings } };
     });
   }
@@ -119,7 +120,11 @@ export class Account {
   }
 }
 
-/** True if the CA's Retry-After lasts beyond `time`. */
-function isBinding({ pause }: AccountRecord, directory: string, time: number): boolean {
-  return pause?.directory === directory && pause.settings === undefined && pause.until > time;
+/** True if the CA's Retry-After has not ended. */
+function isBinding({ pause }: AccountRecord, directory: string, wallMs: number): boolean {
+  return (
+    pause?.directory === directory &&
+    pause.settings === undefined &&
+    plausible(pause.until, "pause", wallMs) > wallMs
+  );
 }

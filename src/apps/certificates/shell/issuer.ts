@@ -107,8 +107,8 @@ export class Issuer {
       (record) => {
         const records = this.#store.records();
         const allowedAt = Math.max(
-          pauseEnd(record, { ...facts, records }),
-          schedule.nextOrderAt(accountIn(records)),
+          pauseEnd(record, { ...facts, records, wallMs: this.#now() }),
+          schedule.nextOrderAt(accountIn(records), this.#now()),
         );
         if (
           allowedAt > this.#now() ||

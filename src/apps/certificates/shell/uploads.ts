@@ -79,13 +79,15 @@ export class Uploads {
         for (const { names, version, notAfter, expired, lost } of uploadsIn(this.#store.records())) {
           const mark = (flag: Partial<Upload>): Promise<void> =>
             this.#replace(names[0]!, (now) => (now?.version === version ? { ...now, ...flag } : now));
-          if (expired || lost) continue;
+          if (lost || (expired && notAfter <= clock.wallMs())) continue;
           if (
             !verified.has(version) &&
             !(await this.#store.hasSecret(secretNames.upload(names[0]!), version))
           )
             await mark({ lost: true });
           else if (notAfter <= clock.wallMs()) await mark({ expired: true });
+          // The clock of an earlier leader was ahead.
+          else if (expired) await mark({ expired: undefined });
           else delayMs = Math.min(delayMs, Math.ceil(notAfter - clock.wallMs()));
           verified.add(version);
         }

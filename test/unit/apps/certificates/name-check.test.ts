@@ -1,0 +1,51 @@
+/** The name check against servers on loopback. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { test } from "tap";
+import { probeProblem } from "../../../../src/apps/certificates/core/name-check.ts";
+import { checkName } from "../../../../src/apps/certificates/shell/name-check.ts";
+
+test("what the addresses respond", async (t) => {
+  const server = createServer(({ headers, url }, response) => {
+    const name = headers.host.split(".")[0];
+    if (name === "ours") response.end(`${url.split("/").pop()}.THUMB`);
+    if (name === "other") response.writeHead(404).end("PRIVATE");
+    if (name === "endless") response.write("PRIVATE".repeat(1000));
+    if (name === "garbage") response.socket.end("SSH-2.0\r\n");
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.teardown(() => server.close().closeAllConnections());
+  const { port } = server.address();
+  const check = (name: string, more = {}) =>
+    checkName(`${name}.example.com`, "THUMB", {
+      port,
+      resolve: async () => [{ address: "127.0.0.1" }],
+      ...more,
+    });
+  const failing = (code: string) => ({ resolve: () => Promise.reject(Object.assign(new Error(), { code })) });
+
+  t.equal(await check("ours"), null);
+  for (const [name, more, message] of [
+    ["other", {}, /127.0.0.1, where a server other than .* \(status 404\).*--skip-name-check/],
+    ["endless", {}, /a server other than/],
+    ["garbage", {}, /does not respond with HTTP/],
+    ["silent", { timeoutMs: 50 }, /does not respond on port 80/],
+    ["ours", failing("ENOTFOUND"), /has no DNS record/],
+    ["ours", failing("EAI_AGAIN"), /DNS lookup .* failed/],
+  ]) {
+    const problem = await check(name, more);
+    t.match(problem, { message, isPartial: false });
+    t.notMatch(problem.message, /PRIVATE/);
+  }
+  server.close().closeAllConnections();
+  t.match(await check("ours"), { message: /port 80 is closed/ });
+});
+
+test("several addresses", async (t) => {
+  const ok = { address: "192.0.2.1", result: "ok" };
+  const problem = (address: string, result: string) =>
+    probeProblem("a.example.com", [ok, { address, result, status: 200 }]);
+  t.equal(problem("2001:db8::1", "no-route"), null, "the leader may lack IPv6");
+  t.match(problem("2001:db8::1", "foreign"), { message: /remove the AAAA record/, isPartial: false });
+  t.match(problem("192.0.2.2", "timeout"), { message: /other addresses work/, isPartial: true });
+});
