@@ -32,6 +32,7 @@ import type { FindHost, LeaderLocator, PassHolder } from "../units/shell/ports.t
 import { type BackupsOfAgent, openBackups } from "./backup-of-agent.ts";
 import { openCertificates } from "./certificates-of-agent.ts";
 import { type ImagesOfAgent, openImagesOfAgent } from "./images-of-agent.ts";
+import { openIngress } from "./ingress-of-agent.ts";
 import type { LogsModules } from "./log-streams.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import { openSecrets } from "./secrets-of-agent.ts";
@@ -100,7 +101,11 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   const lookUpImage = server
     ? (image: string, pull?: PullPolicy, isDryRun?: boolean) => images.lookUp(image, pull, isDryRun)
     : undefined;
-  const services = openServices(config, { ...shell, server, secrets, volumeHosts: hosts, lookUpImage });
+  const services = openServices(config, {
+    ...{ ...shell, server, secrets, lookUpImage },
+    volumeHosts: hosts,
+    lacksClusterKey: security === null,
+  });
   const isolation = new IsolationOfAgent({ clock, logger: logger.child({ module: "isolation" }) });
   const checks = { passed: 0, failed: 0 };
   workloadMetrics(metrics.registry, { cluster: () => services.cluster, checks, dns, clock });
@@ -129,6 +134,10 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   scope.defer(() => balancer.close());
   scope.defer(() => isolation.close());
   scope.defer(() => dns.close());
+  const ingress = openIngress(
+    { ...config, machineId },
+    { ...shell, security, secrets, services, units, directory, balancer, registry: metrics.registry },
+  );
   const events = new EventFeed(units.module.view, clock);
   const streams = lazyLogStreams(
     { ...config, machineId },
@@ -177,6 +186,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       serveRoutes(volumeRoutes, { volumes }),
       serveRoutes(uploadRoutes, { volumes }),
       volumeHosts.routes,
+      ingress.routes,
       ...backups.routes,
       ...images.routes,
       openCertificates({
@@ -195,6 +205,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       if (attacher) isolation.useOverlay({ attacher, directory, network });
       units.useOverlay(attacher);
       balancer.useOverlay(attacher);
+      ingress.useOverlay(attacher);
       dns.useOverlay({ attacher, directory, network, units: units.module, balancer });
     },
     endWaits: () => events.release(),

@@ -10,6 +10,7 @@ import { balancerRoutes } from "../apps/balancer/routes.ts";
 import { certificateRoutes } from "../apps/certificates/api/routes.ts";
 import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
+import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
@@ -53,6 +54,7 @@ export const routeGroups = [
   hostImageUploadRoutes,
   logRoutes,
   balancerRoutes,
+  ingressRoutes,
   secretRoutes,
   certificateRoutes,
   unitRoutes,

@@ -19,6 +19,7 @@ export interface ServicesModules {
   readonly server: Server | null;
   readonly leader: LeaderLocator;
   readonly secrets: Secrets;
+  readonly lacksClusterKey: boolean;
   readonly volumeHosts: () => Promise<VolumeHosts>;
   readonly lookUpImage: OperationPorts["lookUpImage"];
   readonly pass: PassHolder;

@@ -1,8 +1,10 @@
-/** The metrics of machines, units, services, health checks and DNS (docs/reference/metrics.md). */
+/** The metrics of machines, units, services, health checks, DNS, backups and routes (docs/reference/metrics.md). */
 import type { MetricRegistry } from "../api/ops/metric-registry.ts";
 import type { Sample } from "../api/ops/metric-text.ts";
 import type { BackupStatus } from "../apps/backup/core/views.ts";
 import type { DnsOfAgent } from "../apps/dns/shell/open.ts";
+import type { RouteCounts } from "../apps/ingress/core/state.ts";
+import type { HostStatus } from "../apps/ingress/core/views.ts";
 import type { CheckCounts } from "../apps/replicas/host/replica-host.ts";
 import { type ServiceCensus, takeServiceCensus } from "../apps/services/core/census.ts";
 import type { Cluster } from "../apps/services/core/observe.ts";
@@ -20,6 +22,7 @@ export interface WorkloadSources {
 
 const sliceMs = 3;
 const volumesMax = 100;
+const routesMax = 1000;
 
 function samples(label: string, counts: Readonly<Record<string, number>> | undefined): Sample[] {
   return Object.entries(counts ?? {}).map(([key, value]) => ({ labels: { [label]: key }, value }));
@@ -108,5 +111,34 @@ export function backupMetrics(registry: MetricRegistry, status: () => Promise<Ba
     "argosy_backup_pause_seconds",
     "How long a volume's last backup paused its replicas (up to 100).",
     () => byVolume(({ pauseMs }) => pauseMs && pauseMs / 1000),
+  );
+}
+
+/** `status` is undefined until the cluster has a route. */
+export function routeMetrics(registry: MetricRegistry, status: () => Promise<HostStatus | undefined>): void {
+  let current: HostStatus | undefined;
+  registry.beforeScrape(async () => {
+    current = await status();
+  });
+  const byRoute = (measure: (counts: RouteCounts) => number, labels = {}): Sample[] =>
+    (current?.counts ?? [])
+      .slice(0, routesMax)
+      .map(([route, counts]) => ({ labels: { route, ...labels }, value: measure(counts) }));
+  registry.gauge("argosy_proxy_up", "Whether this host's proxy serves the current routes.", () =>
+    optional(current?.problem ? 0 : current?.program ? 1 : null),
+  );
+  registry.counter(
+    "argosy_route_requests_total",
+    "Requests to a route on this host (up to 1000 routes).",
+    () => byRoute(({ requests }) => requests),
+  );
+  registry.counter("argosy_route_errors_total", "Error responses of a route on this host, by class.", () => [
+    ...byRoute(({ clientErrors }) => clientErrors, { class: "4xx" }),
+    ...byRoute(({ serverErrors }) => serverErrors, { class: "5xx" }),
+  ]);
+  registry.gauge(
+    "argosy_route_latency_seconds",
+    "Mean time until the headers of a route's recent responses.",
+    () => byRoute(({ latencyMs }) => latencyMs / 1000),
   );
 }

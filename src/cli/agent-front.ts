@@ -13,6 +13,7 @@ import { deploy } from "./deploy/index.ts";
 import { doctor } from "./doctor/index.ts";
 import { events } from "./events/index.ts";
 import { image, registry } from "./image/index.ts";
+import { ingress, route } from "./ingress/index.ts";
 import { leave } from "./leave/index.ts";
 import { logs } from "./logs/index.ts";
 import { machine } from "./machine/index.ts";
@@ -51,6 +52,8 @@ const commands: readonly Command[] = [
   logs,
   project,
   secret,
+  route,
+  ingress,
   certificate,
   image,
   registry,

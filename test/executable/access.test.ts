@@ -90,6 +90,10 @@ const routes = [
   ["", "A", "", /^\/argosy\/v1\/engine\/certificates$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/secrets(\/:name)?$/],
   ["AW", "", "", /^\/argosy\/v1\/self\/secrets\/:unit\/:name\/:version$/],
+  ["AOV", "A", "", /^\/argosy\/v1\/(routes|ingress)$/],
+  ["", "A", "", /^\/argosy\/v1\/engine\/routes$/],
+  ["A", "", "server", /^\/argosy\/v1\/host-proxy$/],
+  ["", "AW", "", /^\/argosy\/v1\/self\/proxy-secrets$/],
   ["AO", "", "", /^\/argosy\/v1\/logs\/:name$/],
   ["A", "", "server", /^\/argosy\/v1\/host-logs\/:name$/],
   ["", "", "server", /^\/argosy\/v1\/announce$/],
@@ -318,6 +322,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       t.strictSame(passed(remote.filter(onWorker), list).sort(), [
         "GET /argosy/v1/host-images/content/:digest",
         "GET /argosy/v1/host-logs/:name",
+        "GET /argosy/v1/host-proxy",
         "POST /argosy/v1/announce",
         "POST /argosy/v1/host-backup",
         "POST /argosy/v1/host-images/:operation",

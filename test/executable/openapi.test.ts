@@ -262,6 +262,7 @@ async function securedCluster(t): Promise<DocumentedApi> {
   await call(`DELETE ${v1}/images/shop`, undefined, 404);
   await call(`DELETE ${v1}/registries/registry.example.com`, undefined, 404);
   await call(`POST ${v1}/secrets`, { name: "db", value: "YQ==" });
+  await call(`PUT ${v1}/ingress`, { changes: { acmeEmail: "ops@example.com" } });
   await call(`PUT ${v1}/secrets/db`, { value: "Yg==" });
   const { pem } = pki.signerOf(pki.newCa(Date.now()))("shop.example.com", Date.now());
   await call(`POST ${v1}/certificates`, { pem });

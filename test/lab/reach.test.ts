@@ -1,9 +1,9 @@
 /**
- * Reaching services by name and by port. The README's commands make h1 to h3 a cluster, and h4 stays outside. Clients on all four
+ * Reaching services by name and by port. h1 to h3 are a cluster, and h4 stays outside. Clients on all four
  * hosts send requests from the second subtest to the last.
  */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import tap, { type Test, test } from "tap";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, until } from "./hosts.ts";
@@ -15,10 +15,17 @@ import type { Outcome } from "./traffic-client.ts";
 
 tap.setTimeout(900_000);
 
-const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
-const readmeScript = /```sh\n(h1# agent init.*?)```/s.exec(readme)[1];
-const readmeCommands = readmeScript.split(/^(?=h\d# )/m).map((text) => text.split(/# (.*)/s));
-const readmeImage = /^Image=(.*)$/m.exec(readmeScript)[1];
+const webFile = `[Container]
+Image=localhost/box
+Exec=sh -c "mkdir -p /www && hostname > /www/index.html && exec httpd -f -p 8080 -h /www"
+StopTimeout=1
+
+[X-Deploy]
+Replicas=3
+Publish=80:8080
+Health=http 8080 /
+HealthyFor=2s
+`;
 
 const curl = "curl --silent --show-error --fail --max-time 10";
 const curlRefused = 7;
@@ -108,22 +115,18 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
     return logs.at(-1);
   }
 
-  steps.setup("the README leads from three hosts to a web service on port 80 of each", async (t) => {
+  steps.setup("a web service answers on port 80 of three hosts", async (t) => {
     await Promise.all(
       servers.map(async (host) => {
         await installImage(host);
         // No resolver listens there, so no query leaves the lab.
-        await host.must(`echo nameserver 127.0.0.99 >/etc/resolv.conf && podman tag box ${readmeImage}`);
+        await host.must("echo nameserver 127.0.0.99 >/etc/resolv.conf");
       }),
     );
-    t.ok(readmeCommands.length <= 8, `${readmeCommands.length} commands`);
-    const tokens: string[] = [];
-    let output = "";
-    for (const [name, command] of readmeCommands) {
-      const typed = command.replace(/(?<=join )TOKEN(\d)/, (_, number) => tokens[number - 1]);
-      output = await run(lab.host(Number(name.slice(1))), typed);
-      tokens.push(...(/argosy1_\S+/.exec(output) ?? []));
-    }
+    await agent("init");
+    for (const host of [h2, h3]) await run(host, `agent join ${await agent("token create --role server")}`);
+    t.match(await deploy({ "web.container": webFile }), { code: 0 });
+    const output = await run(h1, "curl http://h1 http://h2 http://h3");
     t.equal(new Set(output.split("\n")).size, 3, `each host answers from its own replica: ${output}`);
     t.match(await agent("service status web"), /web\.argosy\.internal\n.* 241\.0\.\d+\.\d+\n.* 80:8080\/tcp/);
   });

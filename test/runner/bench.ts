@@ -23,6 +23,8 @@ npm run bench -- balancer [--runs 5]
     Benchmark the service balancer: throughput, the delay of a health change, and 10 against 5,000 services. Requires root.
 npm run bench -- projects
     Benchmark isolated networks against open ones, and 10 against 5,000 services. Requires root.
+npm run bench -- ingress
+    Compare routes with Caddy and a hand-written HAProxy configuration. Requires root, haproxy, h2load, and caddy or $CADDY.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
 npm run bench -- images [--mb 500]
@@ -60,6 +62,10 @@ await runTask(usage, async () => {
   }
   if (process.argv[2] === "projects") {
     await import("../bench/projects.ts");
+    return;
+  }
+  if (process.argv[2] === "ingress") {
+    await import("../bench/ingress.ts");
     return;
   }
   if (process.argv[2] === "volumes") {

@@ -19,6 +19,7 @@ import { changeText, followChanges } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
+import { showRoutes } from "./routes.ts";
 
 /** The leader looks up the images before it responds. */
 const timeoutMs = 45_000;
@@ -66,8 +67,19 @@ export const handleDeploy: Handler = async (given, terminal) => {
       );
     if (!body.dryRun) {
       const code = await followChanges(changes, client, given, terminal);
-      if (code !== 0 || !application.prune) return code;
-      return (await removeServices(orphans.map(exactName), client, given, forSteps(given, terminal))).code;
+      if (code !== 0) return code;
+      const steps = forSteps(given, terminal);
+      const removed = application.prune
+        ? await removeServices(orphans.map(exactName), client, given, steps)
+        : null;
+      const hasRoutes = body.services.some(({ routes }) => routes) || application.labelRoutes?.length;
+      if (hasRoutes && !given.flag("detach"))
+        await showRoutes(
+          changes.map(({ name }) => name),
+          client,
+          steps,
+        );
+      return removed?.code ?? 0;
     }
     return show(
       given,

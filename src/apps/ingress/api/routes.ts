@@ -1,0 +1,129 @@
+/** The API of HTTP routes, and of the settings of the ingress. */
+import type { FastifyRequest } from "fastify";
+import { admins, hosts, readsUnits, unlessFromHost, viewers } from "../../../api/core/access.ts";
+import {
+  choice,
+  flag,
+  integer,
+  list,
+  nullable,
+  number,
+  optional,
+  type Schema,
+  text,
+  undescribed,
+  view,
+} from "../../../api/openapi/schema.ts";
+import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { certificate } from "../../certificates/api/schemas.ts";
+import { serviceErrors } from "../../services/api/errors.ts";
+import { forwardingRoute } from "../../services/api/forwarding.ts";
+import { closed } from "../../services/api/schemas.ts";
+import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
+import { type IngressSettings, ingressSettingsSchema } from "../../spec/ingress.ts";
+import { type Route, route as routeField } from "../../spec/route.ts";
+import type { HostStatus, ProxyView, RouteList, RouteView } from "../core/views.ts";
+import { proxyStates, routeStates } from "../core/views.ts";
+import type { IngressOperations } from "../shell/operations.ts";
+
+export interface IngressRoutesModules {
+  readonly leader: LeaderCommands<IngressOperations>;
+  readonly hostStatus: () => Promise<HostStatus>;
+  /** In base64. */
+  readonly deliver: (request: FastifyRequest) => Promise<(string | null)[]>;
+}
+
+const route = routesWith<IngressRoutesModules>();
+const bodyLimit = 128 * 1024;
+const reading = { roles: viewers, permission: readsUnits };
+
+const settings: Schema<IngressSettings> = { json: { title: "IngressSettings", ...ingressSettingsSchema } };
+const changes: Schema<object> = {
+  json: { type: "object", description: "Fields of IngressSettings. Null restores a default." },
+};
+const problem = nullable(text("no replica is healthy"));
+
+const routeList = view<RouteList>("RouteList", {
+  routes: list(
+    view<RouteView>("RouteStatus", {
+      id: text("shop.example.com/api"),
+      url: text("https://shop.example.com/api"),
+      service: text("web"),
+      route: { json: routeField.definition.schema("stored") } as Schema<Route>,
+      state: choice(...routeStates),
+      problem,
+      healthyReplicas: integer(3),
+      certificate: nullable(certificate),
+      requests: integer(1200, "The sum over all proxies, since each started"),
+      clientErrors: integer(4, "Responses with status 4xx"),
+      serverErrors: integer(0, "Responses with status 5xx"),
+      latencyMs: number(12, "The mean time until the headers of the recent responses"),
+    }),
+  ),
+  proxies: list(
+    view<ProxyView>("Proxy", {
+      host: text("h1"),
+      state: choice(...proxyStates),
+      program: nullable(text("haproxy 2.6.12")),
+      problem,
+    }),
+  ),
+});
+
+export const ingressRoutes = {
+  tag: "Services",
+  ...serviceErrors,
+  routes: [
+    route("GET /argosy/v1/routes", {
+      summary: "List the HTTP routes and the proxies that serve them",
+      ...reading,
+      dashboard: { fields: ["services"] },
+      query: {
+        services: optional(text("web.shop,api.shop", "Only those of these services, by their full names")),
+      },
+      response: routeList,
+      handle: ({ query }, { leader }) => leader.call("list", query.services?.split(",")),
+    }),
+    route("GET /argosy/v1/ingress", {
+      summary: "Get the settings of the proxies and of ACME",
+      ...reading,
+      response: settings,
+      handle: (_request, { leader }) => leader.call("settings"),
+    }),
+    route("PUT /argosy/v1/ingress", {
+      summary: "Change the settings of the proxies and of ACME",
+      roles: admins,
+      bodyLimit,
+      body: closed(
+        { changes, reset: optional(flag(false, "Restore the defaults of all other settings")) },
+        { changes: { acmeEmail: "ops@example.com" } },
+      ),
+      response: settings,
+      handle: ({ body }, { leader }) => leader.call("configure", body.changes, body.reset === true),
+    }),
+    forwardingRoute("routes", {
+      reading: ["list", "settings"],
+      bodyLimit,
+      commands: ({ leader }: IngressRoutesModules) => leader,
+    }),
+    route("GET /argosy/v1/host-proxy", {
+      summary: "Get the state of one host's proxy",
+      internal: true,
+      roles: admins,
+      onWorker: "server",
+      permission: "agent",
+      response: undescribed<HostStatus>(),
+      handle: (_request, { hostStatus }) => hostStatus(),
+    }),
+    route("POST /argosy/v1/self/proxy-secrets", {
+      summary: "Get secrets for the proxy of the calling host",
+      internal: true,
+      roles: hosts,
+      audit: unlessFromHost,
+      bodyLimit,
+      parsedByHandler: true,
+      response: undescribed<{ values: (string | null)[] }>(),
+      handle: async (request, { deliver }) => ({ values: await deliver(request) }),
+    }),
+  ],
+} satisfies RouteGroup<IngressRoutesModules>;

@@ -1,0 +1,164 @@
+/** Keeps this host's proxy in step with the registry, and tells the leader when a withdrawn replica has nothing left to do. */
+import { isDeepStrictEqual } from "node:util";
+import { Instant } from "../../../base/ids.ts";
+import type { Clock, Timer } from "../../../base/ports.ts";
+import { SharedRun } from "../../../base/shared-run.ts";
+import type { IngressReport } from "../../../units/core/report.ts";
+import type { RegistryView } from "../../../units/shell/registry-view.ts";
+import { certificatesPrefix, servedCertificates, thumbprintIn } from "../../certificates/core/served.ts";
+import type { Directory, DirectoryChange } from "../../services/shell/directory.ts";
+import { ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
+import type { ProxyPort, ProxyState } from "../core/state.ts";
+import { RouteTable, runsProxy } from "../core/table.ts";
+import type { HostStatus } from "../core/views.ts";
+
+export interface HostIngressModules {
+  readonly proxy: ProxyPort;
+  readonly view: Pick<RegistryView, "registry" | "onChange">;
+  readonly directory: Directory;
+  /** The host's own metadata, without that in the registry. */
+  readonly metadata: () => Readonly<Record<string, string>>;
+  readonly gateway: () => string | null;
+  /** The revision that this host's balancer routes by, if it has one. */
+  readonly balancedRevision: () => number | undefined;
+  /** Those of the addresses to which this host has TCP connections, other than the proxy's. */
+  readonly connected: (addresses: ReadonlySet<string>) => Promise<readonly string[]>;
+  readonly report: (report: IngressReport) => void;
+  readonly clock: Clock;
+}
+
+const pollMs = { balancer: 20, requests: 100, connections: 500 } as const;
+/** Certificates expire, and metadata and the subnet change, without a change of the records. */
+const refreshMs = 30_000;
+
+export class HostIngress {
+  readonly table: RouteTable;
+  readonly #machine: string;
+  readonly #modules: HostIngressModules;
+  readonly #applies = new SharedRun(() => this.#apply());
+  readonly #checks = new SharedRun(() => this.#check());
+  /** By address, the withdrawn replicas that may still have connections. */
+  readonly #withdrawn = new Map<string, string>();
+  readonly #timers = new Map<"apply" | "check", Timer>();
+  #certificates: ProxyState["certificates"] | null = null;
+  #routesChanged = true;
+  /** The proxy has the endpoints of this revision. */
+  #revision = 0;
+  #scannedAt = Number.NEGATIVE_INFINITY;
+  #report: IngressReport | undefined;
+  #isClosed = false;
+
+  constructor(machine: string, modules: HostIngressModules) {
+    const { directory, view } = modules;
+    this.#machine = machine;
+    this.#modules = modules;
+    this.table = new RouteTable(machine);
+    for (const [name, endpoints] of directory.services) this.table.set(name, endpoints);
+    directory.onChange((changes) => this.#take(changes));
+    view.onChange(({ records, metadata, everywhere }) => {
+      const isOwn = (key: string): boolean =>
+        key === ingressSettingsKey || key.startsWith(certificatesPrefix);
+      if (everywhere || metadata.size > 0 || [...records].some(isOwn)) this.refresh();
+    });
+    this.refresh();
+  }
+
+  /** Call it when the host's metadata or subnet may have changed. */
+  refresh(): void {
+    this.#certificates = null;
+    this.#routesChanged = true;
+    void this.#applies.run();
+  }
+
+  async status(): Promise<HostStatus> {
+    const { proxy, view } = this.#modules;
+    const counts = [...(await proxy.counts())].filter(([, { requests }]) => requests > 0);
+    const { program, problem, routeProblems } = proxy.status;
+    const unreadable = ingressSettingsIn(view.registry.records)
+      ? null
+      : "it cannot read the ingress settings, and ignores all changes; upgrade it, or run agent ingress set";
+    return { program, problem: unreadable ?? problem, routeProblems: [...routeProblems], counts };
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const timer of this.#timers.values()) timer.cancel();
+    await this.#modules.proxy.close();
+  }
+
+  #take(changes: readonly DirectoryChange[]): void {
+    for (const { before, after } of changes) {
+      const name = (after ?? before)?.name;
+      if (name === undefined || !this.table.set(name, after)) continue;
+      this.#routesChanged = true;
+      if (!isDeepStrictEqual(before?.routes, after?.routes)) this.#certificates = null;
+      for (const { unit, addresses } of before?.replicas ?? []) {
+        if (after?.replicas.some((each) => each.unit === unit) || !addresses[0]) continue;
+        this.#withdrawn.set(addresses[0], unit);
+        this.#scannedAt = Number.NEGATIVE_INFINITY;
+      }
+    }
+    void this.#applies.run();
+  }
+
+  async #apply(): Promise<void> {
+    const { directory, proxy } = this.#modules;
+    const { revision } = directory;
+    // Until the registry has been read, the proxy of the previous agent goes on with what it has.
+    if (revision === 0 || this.#isClosed) return;
+    if (this.#routesChanged) {
+      this.#routesChanged = false;
+      const state = this.#desired();
+      if (state !== undefined) await proxy.apply(state);
+      if (this.table.routes.length > 0) this.#after("apply", refreshMs, () => this.refresh());
+    }
+    this.#revision = revision;
+    void this.#checks.run();
+  }
+
+  /** Undefined if it is not known. */
+  #desired(): ProxyState | null | undefined {
+    const { view, metadata, gateway, clock } = this.#modules;
+    const { registry } = view;
+    const { routes } = this.table;
+    const settings = ingressSettingsIn(registry.records);
+    if (routes.length === 0) return null;
+    if (!settings) return undefined;
+    if (!runsProxy(settings, registry.metadataOf({ id: this.#machine, metadata: metadata() }))) return null;
+    this.#certificates ??= servedCertificates(registry.records, this.table.secureHosts, clock.wallMs());
+    const thumbprint = thumbprintIn(registry.records);
+    return { routes, certificates: this.#certificates, thumbprint, settings, source: gateway() };
+  }
+
+  /** Counts only once the proxy and the balancer open nothing new to the withdrawn replicas. */
+  async #check(): Promise<void> {
+    const { proxy, view, balancedRevision, connected, report, clock } = this.#modules;
+    const revision = this.#revision;
+    const again = (ms: number): void => this.#after("check", ms, () => void this.#checks.run());
+    if (this.#isClosed) return;
+    if (this.#withdrawn.size > 0 && (balancedRevision() ?? revision) < revision)
+      return again(pollMs.balancer);
+    const withdrawn = [...this.#withdrawn].filter(([, unit]) => view.registry.units.has(unit));
+    const isCurrent = revision === this.#modules.directory.revision;
+    if (isCurrent && this.#withdrawn.size > 0 && clock.now() - this.#scannedAt >= pollMs.connections) {
+      const known = [...this.#withdrawn.keys()];
+      this.#scannedAt = clock.now();
+      const open = await connected(new Set(withdrawn.map(([address]) => address)));
+      for (const address of known) if (!open.includes(address)) this.#withdrawn.delete(address);
+    }
+    const next = {
+      revision,
+      requests: await proxy.busyAddresses(),
+      connections: [...this.#withdrawn.keys()],
+    };
+    if (!isDeepStrictEqual(next, this.#report) && !this.#isClosed) report(next);
+    this.#report = next;
+    if (next.requests.length + next.connections.length > 0) again(pollMs.requests);
+  }
+
+  #after(name: "apply" | "check", ms: number, work: () => void): void {
+    const { clock } = this.#modules;
+    this.#timers.get(name)?.cancel();
+    if (!this.#isClosed) this.#timers.set(name, clock.at(Instant(clock.now() + ms), work));
+  }
+}

@@ -1,0 +1,103 @@
+/** The commands about routes as the leader performs them. */
+import { AgentError } from "../../../base/errors.ts";
+import type { KvClient } from "../../../store/kv.ts";
+import { put, unchanged } from "../../../units/core/registry-writes.ts";
+import type { RegistryView } from "../../../units/shell/registry-view.ts";
+import { certificateOfHost } from "../../certificates/core/views.ts";
+import type { Secrets } from "../../secrets/shell/store.ts";
+import { storeKey } from "../../services/core/records.ts";
+import { routesFeature } from "../../services/core/routes.ts";
+import type { Controller } from "../../services/shell/controller.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import {
+  type IngressSettings,
+  ingressSettingsIn,
+  ingressSettingsKey,
+  readIngressSettings,
+} from "../../spec/ingress.ts";
+import { RouteTable, runsProxy } from "../core/table.ts";
+import { type ProxyHost, type RouteList, readHostStatus, routeListOf } from "../core/views.ts";
+
+export interface IngressOperationModules {
+  readonly kv: KvClient;
+  readonly view: RegistryView;
+  readonly secrets: Pick<Secrets, "currentVersions">;
+  /** Rejects with AgentError. */
+  readonly statusOf: (machine: string) => Promise<unknown>;
+}
+
+export class IngressOperations {
+  readonly #controller: Controller;
+  readonly #modules: IngressOperationModules;
+
+  constructor(controller: Controller, modules: IngressOperationModules) {
+    this.#controller = controller;
+    this.#modules = modules;
+  }
+
+  /** Without `services`, all routes. */
+  async list(services?: readonly string[] | null): Promise<RouteList> {
+    const { catalog, wallMs } = this.#controller.cluster;
+    const table = new RouteTable();
+    for (const name of services ?? catalog.names) table.set(name, catalog.endpoints(name));
+    const hosts = table.routes.length > 0 ? await this.#proxyHosts() : [];
+    return routeListOf(table.routes, hosts, (host) =>
+      certificateOfHost(catalog.registry.records, host, wallMs),
+    );
+  }
+
+  async settings(): Promise<IngressSettings> {
+    const settings = ingressSettingsIn(this.#modules.view.registry.records);
+    if (settings) return settings;
+    throw new ServiceError(
+      "services.conflict",
+      "the ingress settings are damaged or from a later release; upgrade all servers, or run agent ingress set --reset",
+    );
+  }
+
+  /** A setting that is null returns to its default. With `reset`, so do all that `changes` leaves out. */
+  async configure(changes: object, reset: boolean): Promise<IngressSettings> {
+    const { kv, view, secrets } = this.#modules;
+    const revision = view.registry.records.get(ingressSettingsKey)?.revision ?? 0;
+    const settings = readIngressSettings({ ...(reset ? {} : await this.settings()), ...changes });
+    const names = [settings.eabSecret ?? [], settings.dnsSecret ?? []].flat();
+    const existing = await secrets.currentVersions(names);
+    const missing = names.find((name) => !existing.has(name));
+    if (missing)
+      throw new ServiceError(
+        "services.invalid",
+        `there is no secret ${missing}; run agent secret create ${missing}`,
+      );
+    const key = storeKey(ingressSettingsKey);
+    const { succeeded, header } = await kv.txn(
+      { compare: [unchanged(key, revision)], success: [put(key, JSON.stringify(settings))] },
+      { signal: this.#controller.signal },
+    );
+    await view.reached(header!.revision);
+    if (succeeded) return settings;
+    throw new ServiceError(
+      "services.conflict",
+      "the ingress settings changed meanwhile; run the command again",
+    );
+  }
+
+  async #proxyHosts(): Promise<ProxyHost[]> {
+    const { catalog, table, now } = this.#controller.cluster;
+    const settings = await this.settings();
+    const machines = [...table.machines.values()]
+      .map(({ report }) => report.machine)
+      .filter((machine) => runsProxy(settings, catalog.registry.metadataOf(machine)))
+      .sort((a, b) => a.name.localeCompare(b.name));
+    const statusOf = async ({ id, offer }: (typeof machines)[number]): Promise<ProxyHost["status"]> => {
+      if (table.conditionOf(id, now) !== "live") return "the host is down or not responding";
+      if (!offer?.features.includes(routesFeature)) return "its agent cannot serve routes; upgrade it";
+      return this.#modules.statusOf(id).then(readHostStatus, (error: unknown) => {
+        if (!(error instanceof AgentError)) throw error;
+        return `its agent did not respond (${error.message})`;
+      });
+    };
+    return Promise.all(
+      machines.map(async (machine) => ({ name: machine.name, status: await statusOf(machine) })),
+    );
+  }
+}

@@ -1,0 +1,108 @@
+/** `agent route list` and the `agent ingress` commands. */
+import { readFileSync, statSync } from "node:fs";
+import type { ProxyView } from "../../apps/ingress/core/views.ts";
+import { defaultAcmeDirectory, type IngressSettings } from "../../apps/spec/ingress.ts";
+import { errnoOf } from "../../base/errors.ts";
+import { escaping } from "../../base/printable.ts";
+import type { Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { CliError, failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
+import { columns } from "../table.ts";
+import { settingFlags } from "./index.ts";
+import { certificateText, problemLines } from "./text.ts";
+
+const rootsBytesMax = 64 * 1024;
+
+export const handleList: Handler = async (given, terminal) => {
+  const list = await (await connect(given, terminal)).call("GET /argosy/v1/routes");
+  return show(given, terminal, list, () => {
+    const table = columns(list.routes, {
+      URL: ({ url, route }) => (route.exact ? `${url} (exact)` : url),
+      TARGET: ({ service, route }) => route.redirect ?? `${service}:${route.port}`,
+      STATE: ({ state }) => state,
+      CERTIFICATE: ({ certificate }) => certificateText(certificate),
+      REQUESTS: ({ requests }) => requests,
+      "5XX": ({ serverErrors }) => serverErrors,
+      LATENCY: ({ requests, latencyMs }) => (requests > 0 ? `${Math.round(latencyMs)}ms` : ""),
+    });
+    return table + problemLines(list);
+  });
+};
+
+export const handleStatus: Handler = async (given, terminal) => {
+  const client = await connect(given, terminal);
+  const settings = await client.call("GET /argosy/v1/ingress");
+  const { proxies, routes } = await client.call("GET /argosy/v1/routes");
+  return show(given, terminal, { settings, proxies }, () => {
+    const none =
+      routes.length === 0 ? "No proxy runs until a service has a route.\n" : "No host matches --hosts.\n";
+    return `${settingsText(settings)}\n${proxies.length > 0 ? proxiesText(proxies) : none}`;
+  });
+};
+
+export const handleSet: Handler = async (given, terminal) => {
+  const changes: Record<string, unknown> = {};
+  for (const [setting, [flag, { type }]] of Object.entries(settingFlags)) {
+    const text = given.maybe(flag)?.trim();
+    if (text === undefined) continue;
+    changes[setting] = type === "boolean" ? given.flag(flag) : text === "" ? null : readValue(setting, text);
+  }
+  const reset = given.flag("reset");
+  if (Object.keys(changes).length === 0 && !reset)
+    throw usageError("agent ingress set: no setting is given; see agent ingress set --help");
+  const client = await connect(given, terminal);
+  const settings = await client.call("PUT /argosy/v1/ingress", { body: { changes, reset } }).catch(withFlag);
+  return show(given, terminal, settings, () => settingsText(settings));
+};
+
+function readValue(setting: string, text: string): unknown {
+  if (setting === "hosts") return text.split(/\s*,\s*/);
+  if (setting === "trustedProxies")
+    return text
+      .toLowerCase()
+      .split(/[\s,]+/)
+      .filter(Boolean);
+  if (setting !== "acmeRoots") return text;
+  let pem: string;
+  try {
+    pem = statSync(text).size > rootsBytesMax ? "" : readFileSync(text, "utf8");
+  } catch (error) {
+    throw failure(`--acme-roots: cannot read ${text} (${errnoOf(error)})`);
+  }
+  const certificates = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
+  if (certificates) return `${certificates.join("\n")}\n`;
+  throw failure(`--acme-roots: ${text} must be a PEM file with certificates, of at most 64 KiB`);
+}
+
+/** The server names a setting by its field. */
+function withFlag(error: unknown): never {
+  if (!(error instanceof CliError)) throw error;
+  const message = error.message.replace(/service ingress: (the definition|\w+)[.\d]*/, (_, field: string) => {
+    const flag = settingFlags[field as keyof IngressSettings]?.[0];
+    return flag ? `--${flag}` : "the configuration";
+  });
+  throw new CliError(message, error.detail);
+}
+
+function settingsText(settings: IngressSettings): string {
+  const shown = {
+    hosts: ["all"],
+    acmeDirectory: defaultAcmeDirectory,
+    ...settings,
+    ...(settings.acmeRoots && { acmeRoots: "set" }),
+  };
+  return Object.entries(settingFlags)
+    .filter(([setting]) => setting in shown)
+    .map(([setting, [flag]]) => escaping`${flag}: ${`${shown[setting as keyof IngressSettings]}`}\n`)
+    .join("");
+}
+
+function proxiesText(proxies: readonly ProxyView[]): string {
+  return columns(proxies, {
+    HOST: ({ host }) => host,
+    STATE: ({ state }) => state,
+    PROGRAM: ({ program }) => program ?? "",
+    PROBLEM: ({ problem }) => problem ?? "",
+  });
+}
