@@ -14,6 +14,7 @@ import { clientUrlOf, peerUrlOf } from "../trust/core/records.ts";
 import type { MachineView } from "../units/core/service.ts";
 import { type AgentFacts, type Facts, isUnknown, type Maybe, type Unknown } from "./core/facts.ts";
 import { failure, usageError } from "./errors.ts";
+import { ingressFacts } from "./ingress-facts.ts";
 import type { LocalAgent } from "./local-agent.ts";
 import type { AgentApi, DoctorOptions, DoctorPorts } from "./ports.ts";
 import { type LinkTarget, probeLink } from "./probe-link.ts";
@@ -22,7 +23,7 @@ import { readOrEmpty } from "./proc.ts";
 /** Null without an overlay. */
 export type OverlaySettings = Maybe<{ readonly backend: string; readonly network: string | null } | null>;
 
-export interface ClusterFacts extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open"> {
+export interface ClusterFacts extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open" | "ingress"> {
   readonly network: OverlaySettings;
   /** From the agent, or from the subnet file that it left. */
   readonly addressRange: string | null;
@@ -83,12 +84,19 @@ export async function clusterFacts(
     const { targets, unprobed } = clusterTargets(status, isSecured ? null : await listing, isSecured);
     return probeAll(targets, unprobed, isSecured ? {} : tls);
   };
-  const [status, machines, links, overlay, settings] = await Promise.all([
+  const routing = async (): Promise<Facts["ingress"]> => {
+    const status = await reading;
+    // Routes need a cluster from agent init, and only its leader lists them.
+    if (!isSecured || isUnknown(status) || !status.members.some(({ leader }) => leader)) return null;
+    return attempt(() => ingressFacts(client, status.self.name));
+  };
+  const [status, machines, links, overlay, settings, ingress] = await Promise.all([
     reading,
     listing,
     probing(),
     config.network.mode === "off" ? [] : ask(() => checkOverlay(client)),
     ask(() => overlaySettings(client)),
+    routing(),
   ]);
   const backend = options.backend ?? (state === "new" ? "vxlan" : undefined);
   const known = settings === null || isUnknown(settings) ? null : settings.network;
@@ -101,6 +109,7 @@ export async function clusterFacts(
     agent: agentFacts(state, status),
     links,
     overlay,
+    ingress,
     addressRange: network,
     network: config.network.mode === "off" ? null : backend ? { backend, network } : configured,
     memory: isUnknown(status) ? undefined : status.memory,

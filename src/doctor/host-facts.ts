@@ -28,7 +28,7 @@ import {
   type PortFacts,
 } from "./core/facts.ts";
 import type { LocalAgent } from "./local-agent.ts";
-import { holdsAny, listenersOn, processIds, readOrEmpty } from "./proc.ts";
+import { holderOf, holdsAny, listenersOn, readOrEmpty } from "./proc.ts";
 
 const fsyncLimits = { samples: 31, totalMs: 500, stalledMs: 3000 } as const;
 const needsRoot = { unknown: "only root can inspect the kernel's network features" };
@@ -123,11 +123,6 @@ export async function portFacts({ config, pid }: LocalAgent): Promise<PortFacts[
     }
   }
   return facts;
-}
-
-function holderOf(sockets: ReadonlySet<string>): string | null {
-  const pid = processIds().findLast((each) => holdsAny(each, sockets));
-  return pid === undefined ? null : `${readOrEmpty(`/proc/${pid}/comm`).trim()} (process ${pid})`;
 }
 
 export async function kernelFacts(config: AgentConfig, overlay: OverlaySettings): Promise<KernelFacts> {

@@ -1,6 +1,8 @@
 /** What the doctor needs from its caller. */
 import type { ConnectionOptions } from "node:tls";
 import type { AgentStatus } from "../agent/status-document.ts";
+import type { RouteList } from "../apps/ingress/core/views.ts";
+import type { IngressSettings } from "../apps/spec/ingress.ts";
 import type { RunFlags } from "../config/flags.ts";
 import type { HostReport, LeaseReport, PeerCheck } from "../network/api/network.ts";
 import type { MachineView } from "../units/core/service.ts";
@@ -14,6 +16,11 @@ export interface AgentApi {
   /** The stored configuration as JSON; null if there is none. */
   networkConfig(): Promise<string | null>;
   leases(): Promise<readonly LeaseReport[]>;
+  /** Null from a release without routes. */
+  routes(): Promise<RouteList | null>;
+  ingressSettings(): Promise<IngressSettings>;
+  /** Null without an ACME account. */
+  acmeThumbprint(): Promise<string | null>;
   checkPeers(subnets: string[]): Promise<readonly PeerCheck[]>;
 }
 

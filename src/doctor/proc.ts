@@ -36,3 +36,9 @@ export function holdsAny(pid: number, sockets: ReadonlySet<string>): boolean {
     return false;
   }
 }
+
+/** Such as `nginx (process 80)`. */
+export function holderOf(sockets: ReadonlySet<string>): string | null {
+  const pid = processIds().findLast((each) => holdsAny(each, sockets));
+  return pid === undefined ? null : `${readOrEmpty(`/proc/${pid}/comm`).trim()} (process ${pid})`;
+}

@@ -4,7 +4,7 @@ import { programProblem } from "../agent/core/programs.ts";
 import { hostPrograms } from "../agent/programs.ts";
 import { AgentError } from "../base/errors.ts";
 import { problemText } from "../base/problem.ts";
-import { commandLine, rulesFor } from "./core/firewall-rules.ts";
+import { commandLine, ingressAdvice, rulesFor } from "./core/firewall-rules.ts";
 import { applyRules, detectFirewalls, fetchNetworkConfig, hostTraffic } from "./firewall.ts";
 import type { Setup } from "./steps.ts";
 
@@ -57,4 +57,5 @@ async function checkFirewalls(setup: Setup, networkConfig: string | null | undef
     for (const step of rules.manualSteps)
       progress.note(`warning: ${rules.firewall} drops traffic by default; ${step}`);
   }
+  if (firewalls.some(({ type }) => type !== "custom")) progress.note(ingressAdvice);
 }

@@ -13,6 +13,7 @@ import { Logs } from "./views/logs.tsx";
 import { Machine, Machines } from "./views/machines.tsx";
 import { Network } from "./views/network.tsx";
 import { Overview } from "./views/overview.tsx";
+import { Routes } from "./views/routes.tsx";
 import { Service } from "./views/service.tsx";
 import { Services } from "./views/services.tsx";
 import { Unit, Units } from "./views/units.tsx";
@@ -21,6 +22,7 @@ import { Volumes } from "./views/volumes.tsx";
 const sections: readonly (readonly [path: string, title: string, icon: IconName])[] = [
   ["", "Overview", "overview"],
   ["services", "Services", "services"],
+  ["routes", "Routes", "routes"],
   ["volumes", "Volumes", "volumes"],
   ["units", "Units", "units"],
   ["logs", "Logs", "logs"],
@@ -123,6 +125,8 @@ function View({
       return <Overview {...cluster} />;
     case "services":
       return name === null ? <Services {...cluster} /> : <Service {...cluster} name={name} />;
+    case "routes":
+      return <Routes />;
     case "volumes":
       return <Volumes />;
     case "units":

@@ -104,6 +104,19 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await check(t, "service");
   });
 
+  const routes = step("routes: state, certificate and requests", { needs: [web] }, async (t) => {
+    await go("Routes");
+    await see("No routes yet");
+    await deploy(h1, "site", webService("Route=x.test:8080\nRoute=www.x.test redirect=https://x.test"));
+    await row("https://www.x.test", "Redirects to https://x.test", "ready").waitFor();
+    await eventually("the proxy responds", () => run(h1, "curl -sk --resolve x.test:443:127.0.0.1 https://x.test/absent"));
+    await row("site", "ready", "private CA, expires in", / ms/).waitFor();
+    await check(t, "routes");
+    await click("link", "site");
+    await page.getByRole("heading", { level: 2, name: "Routes" }).waitFor();
+    t.match(await attempt(h1, "agent doctor"), { stdout: /passed +ingress .*\npassed +names .*\npassed +https / });
+  });
+
   const failing = step(
     "a replica that fits nowhere, a failing one, and its log",
     { needs: [web] },
@@ -261,7 +274,7 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
 
   step(
     "a viewer, on a phone and in the dark, sees the cluster and is offered no change",
-    { needs: [units] },
+    { needs: [units, routes] },
     async (t) => {
       await agent("credentials create vera --role viewer");
       const viewer = await openPage(browser, { viewport: { width: 390, height: 760 }, colorScheme: "dark" });
@@ -272,6 +285,7 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
         ["Overview"],
         ["Services"],
         ["Services", "web"],
+        ["Routes"],
         ["Units", "picky.service"],
         ["Machines"],
         ["Machines", "h1"],

@@ -112,6 +112,7 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
       "agent doctor",
       /FAILED +replicas .* UDP and TCP port 53\n.*agent net firewall --apply/,
     );
+    t.match(await run(ufw, "agent net firewall --ingress"), "ufw allow 443/tcp");
     await run(ufw, "agent net firewall --apply");
     await prints(t, ufw, "agent doctor", /passed +replicas .* reaches DNS/);
   });

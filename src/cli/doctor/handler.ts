@@ -42,6 +42,9 @@ function apiOf(client: ApiClient): AgentApi {
     networkConfig: () =>
       client.optional("GET /argosy/v1/network/config").then((stored) => stored && JSON.stringify(stored)),
     leases: () => client.call("GET /argosy/v1/network/leases"),
+    routes: () => client.optional("GET /argosy/v1/routes"),
+    ingressSettings: () => client.call("GET /argosy/v1/ingress"),
+    acmeThumbprint: async () => (await client.call("GET /argosy/v1/certificates")).thumbprint,
     // Host firewalls allow the client port, but not the default port of the probe.
     checkPeers: (subnets) =>
       client.call("POST /argosy/v1/network/check", { body: { subnets, port: clientPort } }),

@@ -1,5 +1,5 @@
 /** `agent net firewall`. */
-import { commandLine, describeTraffic, rulesFor } from "../../setup/core/firewall-rules.ts";
+import { commandLine, describeTraffic, ingressAdvice, rulesFor, withIngress } from "../../setup/core/firewall-rules.ts";
 import { failure } from "../../setup/errors.ts";
 import { applyRules, detectFirewalls, fetchNetworkConfig, hostTraffic } from "../../setup/firewall.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
@@ -15,7 +15,8 @@ export const handleFirewall: Handler = async (given, terminal) => {
     throw failure(
       `${files.dataDir} was not created by agent init or agent join; run one of them, or pass --data-dir`,
     );
-  const traffic = hostTraffic(host, await fetchNetworkConfig(files));
+  const needed = hostTraffic(host, await fetchNetworkConfig(files));
+  const traffic = given.flag("ingress") ? withIngress(needed) : needed;
   const firewalls = (await detectFirewalls(host.address)).map((firewall) => rulesFor(firewall, traffic));
   const applied = given.flag("apply");
   if (applied) for (const rules of firewalls) await applyRules(rules, (line) => terminal.complain(line));
@@ -26,6 +27,7 @@ export const handleFirewall: Handler = async (given, terminal) => {
       ...(applied ? [] : commands.map(commandLine)),
       ...manualSteps.map((step) => `# Change ${firewall} yourself: ${step}.`),
     ]),
+    ...(firewalls.length > 0 && traffic === needed ? [`# ${ingressAdvice}.`] : []),
   ];
   const { ports, ranges } = traffic;
   return show(given, terminal, { ports, ranges, firewalls, applied }, () => `${lines.join("\n")}\n`);

@@ -102,12 +102,14 @@ export const firewall: Action = {
   summary: "Print or apply the ufw or firewalld rules that this host needs",
   options: {
     apply: { type: "boolean", describe: "Run the commands instead of printing them" },
+    ingress: { type: "boolean", describe: "Include TCP ports 80 and 443, which routes need" },
     ...dataDirOption,
     ...outputOption,
   },
   examples: [
     ["net firewall", "Print the commands for this host's role and the cluster's overlay"],
     ["net firewall --apply", "Add the rules, for example after enabling ufw or changing the backend"],
+    ["net firewall --ingress --apply", "Also open the ports of the proxy that serves routes"],
   ],
   load: async () => (await import("./firewall.ts")).handleFirewall,
 };

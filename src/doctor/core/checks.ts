@@ -46,6 +46,8 @@ const skewMsMax = 2000;
 const fsyncMsMax = 10;
 const memoryBytesMin = { server: 384 * mib, worker: 256 * mib } as const;
 const shareUsedMax = 0.8;
+const uploadNoticeMs = 14 * dayMs;
+const findingsMax = 10;
 
 const agent: Check = ({ agent, isSecured }, report) => {
   const log = isSecured ? "journalctl -u argosy" : "its log";
@@ -351,13 +353,54 @@ const replicas: Check = ({ replica, isSecured }, report) => {
   return `${unit} reaches DNS, ${reached("virtual IP")} and ${reached("published port")}`;
 };
 
+const ingress: Check = ({ ingress }, report) => {
+  if (!report.has(ingress) || !ingress) return "";
+  const { routes, proxies, ports, blocked } = ingress;
+  if (proxies.length === 0) report.fail("no host runs a proxy", "see agent ingress status");
+  for (const [text, some] of Map.groupBy(proxies, ({ problem }) => problem))
+    if (text) report.findings.push(findingOf(text, "see agent ingress status", `proxy on ${listOf(some.map(({ host }) => host))}: `));
+  for (const { port, isOpen, holder } of ports) {
+    if (!isOpen) report.fail(`nothing listens on port ${port} of this host`, "wait until the proxy has started, or see agent ingress status");
+    else if (holder && !holder.startsWith("haproxy"))
+      report.fail(`port ${port} is in use by ${holder}`, "stop that program, or run the proxy only on other hosts with agent ingress set --hosts");
+  }
+  for (const { firewall, ports } of report.has(blocked) ? blocked : [])
+    report.fail(`${firewall} blocks TCP port ${ports.join(" and ")}`, "run agent net firewall --ingress --apply");
+  const serving = proxies.filter(({ state }) => state === "serving");
+  return `${count(routes.length, "route")} on ${count(serving.length, "host")}`;
+};
+
+const names: Check = ({ ingress }, report) => {
+  if (!report.has(ingress) || !ingress || !report.has(ingress.names)) return "";
+  const { total, checked, problems } = ingress.names;
+  report.findings.push(...problems.map((text) => findingOf(text, "check its DNS records")));
+  return total === 0 ? "no public names" : `reached the cluster by ${checked} of ${count(total, "public name")}`;
+};
+
+const https: Check = ({ ingress, now }, report) => {
+  if (!report.has(ingress) || !ingress) return "";
+  const all = new Map(ingress.routes.flatMap(({ certificate }) => (certificate ? [[certificate.names[0]!, certificate]] : [])));
+  const findings = [...all].flatMap(([name, { source, state, error, expiresAt, renewAt }]) => {
+    const fix = source === "uploaded" ? "run agent certificate upload with a new one" : "see agent certificate list";
+    if (error) return findingOf(error, fix, `certificate of ${name}: `);
+    if (state === "pending") report.skipped[0] ??= `the certificate of ${name} is being ordered`;
+    // Renewal is due after two thirds of the lifetime. Half of the remainder is left for retries.
+    if (expiresAt === null || expiresAt - now > (renewAt === null ? uploadNoticeMs : (expiresAt - renewAt) / 2)) return [];
+    return { problem: `the certificate of ${name} ${now > expiresAt ? "expired" : "expires"} on ${day(expiresAt)}`, fix };
+  });
+  report.findings.push(...findings.slice(0, findingsMax));
+  if (findings.length > findingsMax)
+    report.fail(`${count(findings.length - findingsMax, "more certificate")} with a problem`, "see agent certificate list");
+  return count(all.size, "valid certificate");
+};
+
 const checks: Readonly<Record<string, Check>> = {
   ...{ agent, kernel, clock, fsync, disk, memory, ports, connectivity },
   ...{ firewall, overlay, mtu, certificates, versions, authentication, programs, replicas },
 };
 
 export function diagnose(facts: Facts): CheckResult[] {
-  return Object.entries(checks).map(([id, check]) => {
+  return Object.entries({ ...checks, ...(facts.ingress && { ingress, names, https }) }).map(([id, check]) => {
     const report = new Report();
     const isUnfounded = facts.areFlagsAssumed && ["ports", "certificates", "authentication"].includes(id);
     if (isUnfounded) report.skipped.push("the flags of the stopped agent are unknown; pass them after --");
@@ -379,6 +422,11 @@ export function withoutConfiguration(finding: Finding): CheckResult[] {
 
 function networkFinding({ problem, advice }: Problem): Finding {
   return { problem, fix: advice || "see agent net status" };
+}
+
+function findingOf(text: string, defaultFix: string, prefix = ""): Finding {
+  const { problem, advice } = problemOfText(text);
+  return { problem: prefix + problem, fix: advice || defaultFix };
 }
 
 /** Without repeats: a host has one overlay check for each of its subnets. */

@@ -1,5 +1,6 @@
 /** The measurements that `agent doctor` bases its results on. */
 import type { HostProgram } from "../../agent/core/programs.ts";
+import type { RouteList } from "../../apps/ingress/core/views.ts";
 import type { Problem } from "../../base/problem.ts";
 
 /** A fact that could not be collected, with the reason. */
@@ -38,6 +39,8 @@ export interface Facts {
   /** Empty without an overlay. */
   readonly overlay: Maybe<readonly OverlayPeer[]>;
   readonly certificates: readonly Maybe<CertificateFacts | { readonly damage: string }>[];
+  /** Null without routes. */
+  readonly ingress: Maybe<IngressFacts | null>;
   readonly versions: Maybe<VersionFacts>;
   /** Addresses outside loopback that accept any client, and any peer. */
   readonly open: { readonly clients: Maybe<readonly string[]>; readonly peers: readonly string[] };
@@ -118,6 +121,14 @@ export interface ReplicaFacts {
   };
   /** `direct` is the result of a connection from the host to the backend. */
   readonly probes: readonly (ServiceTarget & { readonly outcome: TcpOutcome; readonly direct: TcpOutcome })[];
+}
+
+export interface IngressFacts extends RouteList {
+  /** Empty if this host runs no proxy. `holder` is null if the listener's process cannot be seen. */
+  readonly ports: readonly { readonly port: number; readonly isOpen: boolean; readonly holder: string | null }[];
+  readonly blocked: Maybe<readonly { readonly firewall: string; readonly ports: readonly number[] }[]>;
+  /** Of the public names, not all of which are checked. */
+  readonly names: Maybe<{ readonly total: number; readonly checked: number; readonly problems: readonly string[] }>;
 }
 
 export interface CertificateFacts {

@@ -1,4 +1,5 @@
 /** The traffic that a host of a secured cluster must accept, and the ufw and firewalld commands that allow it. */
+import { ingressPorts } from "../../apps/spec/route.ts";
 import type { NetworkConfig } from "../../network/core/config.ts";
 import { formatPrefix } from "../../network/core/ipv4.ts";
 import { formatPrefix6 } from "../../network/core/ipv6.ts";
@@ -41,6 +42,13 @@ export function trafficOf(role: "server" | "worker", config: NetworkConfig | nul
     hasOutsideSources: isDirect || allowFrom !== undefined,
   };
 }
+
+/** The proxy listens on the host, so unlike a published port it is subject to input rules. */
+export function withIngress(traffic: Traffic): Traffic {
+  return { ...traffic, ports: [...traffic.ports, ...ingressPorts] };
+}
+
+export const ingressAdvice = `Routes also need ${ingressPorts.join(" and ")}; to open them, run agent net firewall --ingress --apply`;
 
 function tunnelPorts({ backend, ipv6 }: NetworkConfig): number[] {
   if (backend.type === "vxlan") return [backend.port ?? 8472];

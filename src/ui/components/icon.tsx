@@ -7,6 +7,7 @@ const circle = (x: number, y: number, r: number): string =>
 const paths = {
   overview: "M3 13h4l2.5-7 5 12 2.5-5h4",
   services: "M12 4l9 4.5-9 4.5-9-4.5zM3 12.5l9 4.5 9-4.5M3 16.5l9 4.5 9-4.5",
+  routes: `${circle(12, 12, 9)}M3 12h18M12 3c-5 5-5 13 0 18M12 3c5 5 5 13 0 18`,
   volumes: "M4 6a8 3 0 1 0 16 0a8 3 0 1 0-16 0v12a8 3 0 0 0 16 0V6M4 12a8 3 0 0 0 16 0",
   units: "M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
   logs: "M4 6h16M4 10h10M4 14h14M4 18h7",

@@ -14,6 +14,7 @@ import { serviceState, stateOf, worstFirst } from "../model/states.ts";
 import { ago, duration, sentence, visible } from "../model/text.ts";
 import { Events } from "./events.tsx";
 import { Placement } from "./placement.tsx";
+import { ServiceRoutes } from "./routes.tsx";
 
 interface Props {
   readonly service: ServiceStatus;
@@ -80,6 +81,7 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
                 error={explanation.error}
               />
             )}
+            {service.mode !== "job" && <ServiceRoutes service={name} />}
             <Versions service={service} mayOperate={mayOperate} />
             <Events service={name} />
           </>

@@ -61,9 +61,29 @@ const healthy = {
 };
 const hundred = Array.from({ length: 100 }, (_, i) => probe({ host: `h${i}`, error: "refused", time: null }));
 
+const ingress = (more = {}, certificate = {}) => ({
+  ingress: {
+    routes: [{ certificate: { names: ["a.org"], source: "acme", state: "valid", error: null, expiresAt: now + 2 * day, renewAt: now, ...certificate } }],
+    proxies: [{ host: "h1", state: "serving", problem: null }],
+    ports: [{ port: 80, isOpen: true, holder: "haproxy (process 7)" }],
+    ...{ blocked: [], names: { total: 1, checked: 1, problems: [] }, ...more },
+  },
+});
+
 /** A change to the healthy facts, and the checks that no longer pass. */
 const cases = [
   [{}, {}],
+  [ingress(), {}],
+  [ingress({ proxies: [{ host: "h2", problem: "it broke; repair it" }] }), { ingress: /h2: it broke => repair it/ }],
+  [ingress({ ports: [{ port: 80, isOpen: true, holder: "nginx" }] }), { ingress: /^failed port 80 is in use by nginx/ }],
+  [ingress({ ports: [{ port: 443, isOpen: false, holder: null }] }), { ingress: /nothing listens on port 443/ }],
+  [ingress({ blocked: [{ firewall: "ufw", ports: [80] }] }), { ingress: /ufw blocks.*firewall --ingress --apply/ }],
+  [ingress({ names: { problems: ["a.org has no record; add one"] } }), { names: /^failed.*record => add one/ }],
+  [ingress({ names: unknown }), { names: /^skipped/ }],
+  [ingress({}, { error: "the CA is down" }), { https: /^failed certificate of a.org: the CA is down/ }],
+  [ingress({}, { renewAt: now - 3 * day }), { https: /^failed.*expires on 2030-01-03/ }],
+  [ingress({}, { source: "uploaded", renewAt: null }), { https: /^failed.*agent certificate upload/ }],
+  [ingress({}, { state: "pending", expiresAt: null }), { https: /^skipped.*being ordered/ }],
   [program("podman", "3.0.1"), { programs: /^failed.*cannot run containers => upgrade podman to 3.4/ }],
   [program("systemd", "245"), { programs: /^failed systemd 245 is too old.*247/ }],
   [program("nft", "0.9.3"), { programs: /^failed.*published ports => upgrade nftables to 0.9.8/ }],

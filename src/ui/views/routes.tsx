@@ -1,0 +1,119 @@
+/** The HTTP routes of the cluster or of one service, and the proxies that serve them. */
+import type { JSX } from "preact";
+import type { ProxyView, RouteView } from "../../apps/ingress/core/views.ts";
+import { call } from "../api.ts";
+import { linkTo } from "../cluster.ts";
+import { Badge, Card, Empty, Loaded, Notice, Page } from "../components/layout.tsx";
+import { Table } from "../components/table.tsx";
+import { usePoll } from "../live.ts";
+import { type State, type Tone, worstFirst } from "../model/states.ts";
+import { ago, count, duration, plural, sentence, visible } from "../model/text.ts";
+
+const periodMs = 3000;
+const noticesMax = 5;
+const tones: Readonly<Record<RouteView["state"], Tone>> = { ready: "good", pending: "busy", down: "bad", failed: "bad" };
+const sources = { acme: "ACME", private: "private CA", uploaded: "uploaded" } as const;
+
+function routeState({ state, problem }: RouteView): State {
+  return { label: state, tone: state === "ready" && problem ? "warn" : tones[state] };
+}
+
+export function Routes(): JSX.Element {
+  const live = usePoll("routes", periodMs, (signal) => call("GET /argosy/v1/routes", { signal }));
+  return (
+    <Page title="Routes">
+      <Loaded live={live}>
+        {({ routes, proxies }) => (
+          <>
+            <ProxyProblems proxies={proxies} />
+            <div class="card">
+              <RouteTable routes={routes} showsService />
+            </div>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+/** Renders nothing for a service without routes. */
+export function ServiceRoutes({ service }: { service: string }): JSX.Element | null {
+  const { data } = usePoll(service, periodMs, (signal) => call("GET /argosy/v1/routes", { query: { services: service }, signal }));
+  if (!data?.routes.length) return null;
+  return (
+    <Card title="Routes">
+      <RouteTable routes={data.routes} />
+    </Card>
+  );
+}
+
+function ProxyProblems({ proxies }: { proxies: readonly ProxyView[] }): JSX.Element {
+  const groups = [...Map.groupBy(proxies.filter(({ problem }) => problem), ({ problem }) => problem!)];
+  return (
+    <>
+      {groups.slice(0, noticesMax).map(([problem, [first, ...others]]) => (
+        <Notice
+          key={problem}
+          tone={first!.state === "failed" ? "bad" : "warn"}
+          title={`Proxy on ${first!.host}${others.length > 0 ? ` and ${plural(others.length, "other host")}` : ""}`}
+        >
+          {visible(sentence(problem))}
+        </Notice>
+      ))}
+      {groups.length > noticesMax && (
+        <Notice tone="warn" title={`The proxies have ${plural(groups.length - noticesMax, "more problem")}`}>
+          Run <code>agent ingress status</code> to list them.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function RouteTable({ routes, showsService = false }: { routes: readonly RouteView[]; showsService?: boolean }): JSX.Element {
+  return (
+    <Table
+      label="routes"
+      rows={worstFirst(routes, routeState)}
+      keyOf={({ id }) => id}
+      {...((showsService || routes.length > 10) && { textOf: ({ url, service, state }: RouteView) => `${url} ${service} ${state}` })}
+      empty={
+        <Empty title="No routes yet">
+          Add <code>Route=HOST:PORT</code> to a service, and deploy it.
+        </Empty>
+      }
+      columns={[
+        { title: "URL", cell: (view) => <Address {...view} /> },
+        showsService && { title: "Service", cell: ({ service }) => <a href={linkTo("services", service)}>{service}</a> },
+        { title: "State", cell: (view) => <Badge {...routeState(view)} /> },
+        { title: "Certificate", kind: "optional", cell: certificateText },
+        { title: "Requests", kind: "optional", cell: ({ requests }) => count(requests) },
+        { title: "4xx", kind: "optional", cell: ({ clientErrors }) => count(clientErrors) },
+        { title: "5xx", kind: "optional", cell: ({ serverErrors }) => count(serverErrors) },
+        { title: "Latency", kind: "optional", cell: ({ requests, latencyMs }) => requests > 0 && `${count(Math.round(latencyMs))} ms` },
+      ]}
+    />
+  );
+}
+
+function Address(view: RouteView): JSX.Element {
+  const { url, route, problem, certificate, requests, serverErrors } = view;
+  const details = new Set([route.redirect && `redirects to ${route.redirect}`, problem, certificate?.error]);
+  return (
+    <div class="address">
+      {route.host.startsWith("*") ? visible(url) : <a href={url} target="_blank" rel="noreferrer">{visible(url)}</a>}
+      {route.exact && " (exact)"}
+      {[...details].map((text) => text && <p key={text}>{visible(sentence(text))}</p>)}
+      <p class="phone-only">
+        Certificate: {certificateText(view)}. {plural(requests, "request")}, {plural(serverErrors, "server error")}.
+      </p>
+    </div>
+  );
+}
+
+function certificateText({ certificate }: RouteView): string {
+  if (certificate === null) return "none";
+  const { source, state, expiresAt } = certificate;
+  const now = Date.now();
+  if (expiresAt === null) return `${sources[source]}, ${state}`;
+  return `${sources[source]}, ${expiresAt > now ? `expires in ${duration(expiresAt - now).split(" ")[0]}` : `expired ${ago(expiresAt, now)}`}`;
+}
