@@ -3,6 +3,7 @@ import type { FastifyPluginAsync } from "fastify";
 import type { MetricRegistry } from "../api/ops/metric-registry.ts";
 import { serveRoutes } from "../api/serve-routes.ts";
 import { certificateRoutes } from "../apps/certificates/api/routes.ts";
+import { thumbprintIn } from "../apps/certificates/core/served.ts";
 import type { CertificateView } from "../apps/certificates/core/views.ts";
 import { leadCertificates } from "../apps/certificates/shell/lead.ts";
 import type { Secrets } from "../apps/secrets/shell/store.ts";
@@ -32,7 +33,10 @@ export function openCertificates(modules: CertificatesModules): FastifyPluginAsy
   ingressCertificateMetrics(metrics, async () =>
     isRunning() ? (await commands.local())?.list() : undefined,
   );
-  return serveRoutes(certificateRoutes, { leader: commands });
+  return serveRoutes(certificateRoutes, {
+    leader: commands,
+    thumbprint: () => thumbprintIn(view.registry.records),
+  });
 }
 
 export function ingressCertificateMetrics(

@@ -23,7 +23,8 @@ import { readOrEmpty } from "./proc.ts";
 /** Null without an overlay. */
 export type OverlaySettings = Maybe<{ readonly backend: string; readonly network: string | null } | null>;
 
-export interface ClusterFacts extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open" | "ingress"> {
+export interface ClusterFacts
+  extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open" | "ingress"> {
   readonly network: OverlaySettings;
   /** From the agent, or from the subnet file that it left. */
   readonly addressRange: string | null;

@@ -34,7 +34,8 @@ async function nameFacts({ routes }: RouteList, api: AgentApi): Promise<IngressF
   if (names.length === 0) return { total: 0, checked: 0, problems: [] };
   const [thumbprint, { skipNameCheck }] = await Promise.all([api.acmeThumbprint(), api.ingressSettings()]);
   if (skipNameCheck) return { unknown: "the ingress has the setting --skip-name-check" };
-  if (thumbprint === null) return { unknown: "the proxies answer the test request only once the cluster has an ACME account" };
+  if (thumbprint === null)
+    return { unknown: "the proxies answer the test request only once the cluster has an ACME account" };
   const results = await Promise.all(names.slice(0, namesMax).map((name) => checkName(name, thumbprint)));
   return {
     total: names.length,

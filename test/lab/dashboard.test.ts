@@ -109,12 +109,16 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await see("No routes yet");
     await deploy(h1, "site", webService("Route=x.test:8080\nRoute=www.x.test redirect=https://x.test"));
     await row("https://www.x.test", "Redirects to https://x.test", "ready").waitFor();
-    await eventually("the proxy responds", () => run(h1, "curl -sk --resolve x.test:443:127.0.0.1 https://x.test/absent"));
+    await eventually("the proxy responds", () =>
+      run(h1, "curl -sk --resolve x.test:443:127.0.0.1 https://x.test/absent"),
+    );
     await row("site", "ready", "private CA, expires in", / ms/).waitFor();
     await check(t, "routes");
     await click("link", "site");
     await page.getByRole("heading", { level: 2, name: "Routes" }).waitFor();
-    t.match(await attempt(h1, "agent doctor"), { stdout: /passed +ingress .*\npassed +names .*\npassed +https / });
+    t.match(await attempt(h1, "agent doctor"), {
+      stdout: /passed +ingress .*\npassed +names .*\npassed +https /,
+    });
   });
 
   const failing = step(

@@ -50,7 +50,7 @@ export const serviceMutants: readonly Mutant[] = [
     name: "stop-without-confirmation",
     what: "a replica is stopped before every host has removed it from its balancer",
     file: `${core}/traffic.ts`,
-    find: "if (!isOverdue && !allConfirm(revision, plan.cluster))",
+    find: "if (!isOverdue && !isConfirmed)",
     replace: "if (!plan)",
   },
   {

@@ -1,5 +1,11 @@
 /** `agent net firewall`. */
-import { commandLine, describeTraffic, ingressAdvice, rulesFor, withIngress } from "../../setup/core/firewall-rules.ts";
+import {
+  commandLine,
+  describeTraffic,
+  ingressAdvice,
+  rulesFor,
+  withIngress,
+} from "../../setup/core/firewall-rules.ts";
 import { failure } from "../../setup/errors.ts";
 import { applyRules, detectFirewalls, fetchNetworkConfig, hostTraffic } from "../../setup/firewall.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";

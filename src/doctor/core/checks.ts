@@ -358,14 +358,27 @@ const ingress: Check = ({ ingress }, report) => {
   const { routes, proxies, ports, blocked } = ingress;
   if (proxies.length === 0) report.fail("no host runs a proxy", "see agent ingress status");
   for (const [text, some] of Map.groupBy(proxies, ({ problem }) => problem))
-    if (text) report.findings.push(findingOf(text, "see agent ingress status", `proxy on ${listOf(some.map(({ host }) => host))}: `));
+    if (text)
+      report.findings.push(
+        findingOf(text, "see agent ingress status", `proxy on ${listOf(some.map(({ host }) => host))}: `),
+      );
   for (const { port, isOpen, holder } of ports) {
-    if (!isOpen) report.fail(`nothing listens on port ${port} of this host`, "wait until the proxy has started, or see agent ingress status");
+    if (!isOpen)
+      report.fail(
+        `nothing listens on port ${port} of this host`,
+        "wait until the proxy has started, or see agent ingress status",
+      );
     else if (holder && !holder.startsWith("haproxy"))
-      report.fail(`port ${port} is in use by ${holder}`, "stop that program, or run the proxy only on other hosts with agent ingress set --hosts");
+      report.fail(
+        `port ${port} is in use by ${holder}`,
+        "stop that program, or run the proxy only on other hosts with agent ingress set --hosts",
+      );
   }
   for (const { firewall, ports } of report.has(blocked) ? blocked : [])
-    report.fail(`${firewall} blocks TCP port ${ports.join(" and ")}`, "run agent net firewall --ingress --apply");
+    report.fail(
+      `${firewall} blocks TCP port ${ports.join(" and ")}`,
+      "run agent net firewall --ingress --apply",
+    );
   const serving = proxies.filter(({ state }) => state === "serving");
   return `${count(routes.length, "route")} on ${count(serving.length, "host")}`;
 };
@@ -374,23 +387,38 @@ const names: Check = ({ ingress }, report) => {
   if (!report.has(ingress) || !ingress || !report.has(ingress.names)) return "";
   const { total, checked, problems } = ingress.names;
   report.findings.push(...problems.map((text) => findingOf(text, "check its DNS records")));
-  return total === 0 ? "no public names" : `reached the cluster by ${checked} of ${count(total, "public name")}`;
+  return total === 0
+    ? "no public names"
+    : `reached the cluster by ${checked} of ${count(total, "public name")}`;
 };
 
 const https: Check = ({ ingress, now }, report) => {
   if (!report.has(ingress) || !ingress) return "";
-  const all = new Map(ingress.routes.flatMap(({ certificate }) => (certificate ? [[certificate.names[0]!, certificate]] : [])));
+  const all = new Map(
+    ingress.routes.flatMap(({ certificate }) => (certificate ? [[certificate.names[0]!, certificate]] : [])),
+  );
   const findings = [...all].flatMap(([name, { source, state, error, expiresAt, renewAt }]) => {
-    const fix = source === "uploaded" ? "run agent certificate upload with a new one" : "see agent certificate list";
+    const fix =
+      source === "uploaded" ? "run agent certificate upload with a new one" : "see agent certificate list";
     if (error) return findingOf(error, fix, `certificate of ${name}: `);
     if (state === "pending") report.skipped[0] ??= `the certificate of ${name} is being ordered`;
     // Renewal is due after two thirds of the lifetime. Half of the remainder is left for retries.
-    if (expiresAt === null || expiresAt - now > (renewAt === null ? uploadNoticeMs : (expiresAt - renewAt) / 2)) return [];
-    return { problem: `the certificate of ${name} ${now > expiresAt ? "expired" : "expires"} on ${day(expiresAt)}`, fix };
+    if (
+      expiresAt === null ||
+      expiresAt - now > (renewAt === null ? uploadNoticeMs : (expiresAt - renewAt) / 2)
+    )
+      return [];
+    return {
+      problem: `the certificate of ${name} ${now > expiresAt ? "expired" : "expires"} on ${day(expiresAt)}`,
+      fix,
+    };
   });
   report.findings.push(...findings.slice(0, findingsMax));
   if (findings.length > findingsMax)
-    report.fail(`${count(findings.length - findingsMax, "more certificate")} with a problem`, "see agent certificate list");
+    report.fail(
+      `${count(findings.length - findingsMax, "more certificate")} with a problem`,
+      "see agent certificate list",
+    );
   return count(all.size, "valid certificate");
 };
 

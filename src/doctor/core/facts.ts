@@ -125,10 +125,18 @@ export interface ReplicaFacts {
 
 export interface IngressFacts extends RouteList {
   /** Empty if this host runs no proxy. `holder` is null if the listener's process cannot be seen. */
-  readonly ports: readonly { readonly port: number; readonly isOpen: boolean; readonly holder: string | null }[];
+  readonly ports: readonly {
+    readonly port: number;
+    readonly isOpen: boolean;
+    readonly holder: string | null;
+  }[];
   readonly blocked: Maybe<readonly { readonly firewall: string; readonly ports: readonly number[] }[]>;
   /** Of the public names, not all of which are checked. */
-  readonly names: Maybe<{ readonly total: number; readonly checked: number; readonly problems: readonly string[] }>;
+  readonly names: Maybe<{
+    readonly total: number;
+    readonly checked: number;
+    readonly problems: readonly string[];
+  }>;
 }
 
 export interface CertificateFacts {

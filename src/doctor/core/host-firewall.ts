@@ -10,15 +10,20 @@ function hasPort(ranges: string, port: number): boolean {
 /** `status` is the output of `ufw status verbose`, which shows the ports of application profiles. */
 export function ufwAllows(status: string, port: number): boolean {
   if (!status.startsWith("Status: active") || /^Default: allow \(incoming\)/m.test(status)) return true;
-  return [...status.matchAll(/^(?:\S+\.\S+ )?(?:([\d,:]+)(?:\/tcp)?|Anywhere(?= .*IN +Anywhere)) .*(?:ALLOW|LIMIT) IN/gm)].some(
-    ([line, ranges]) => (ranges ? hasPort(ranges, port) : !/ on (lo|cni0|docker0|tailscale0|wg\d+) /.test(line)),
+  return [
+    ...status.matchAll(
+      /^(?:\S+\.\S+ )?(?:([\d,:]+)(?:\/tcp)?|Anywhere(?= .*IN +Anywhere)) .*(?:ALLOW|LIMIT) IN/gm,
+    ),
+  ].some(([line, ranges]) =>
+    ranges ? hasPort(ranges, port) : !/ on (lo|cni0|docker0|tailscale0|wg\d+) /.test(line),
   );
 }
 
 /** `zone` is the output of `firewall-cmd --list-all` for one zone. */
 export function firewalldAllows(zone: string, port: number): boolean {
   const service = port === 80 ? "http" : "https";
-  const field = (name: string): string[] => new RegExp(`^ +${name}: (.*)`, "m").exec(zone)?.[1]!.split(" ") ?? [];
+  const field = (name: string): string[] =>
+    new RegExp(`^ +${name}: (.*)`, "m").exec(zone)?.[1]!.split(" ") ?? [];
   return (
     field("target").includes("ACCEPT") ||
     field("services").includes(service) ||

@@ -11,7 +11,12 @@ import { ago, count, duration, plural, sentence, visible } from "../model/text.t
 
 const periodMs = 3000;
 const noticesMax = 5;
-const tones: Readonly<Record<RouteView["state"], Tone>> = { ready: "good", pending: "busy", down: "bad", failed: "bad" };
+const tones: Readonly<Record<RouteView["state"], Tone>> = {
+  ready: "good",
+  pending: "busy",
+  down: "bad",
+  failed: "bad",
+};
 const sources = { acme: "ACME", private: "private CA", uploaded: "uploaded" } as const;
 
 function routeState({ state, problem }: RouteView): State {
@@ -38,7 +43,9 @@ export function Routes(): JSX.Element {
 
 /** Renders nothing for a service without routes. */
 export function ServiceRoutes({ service }: { service: string }): JSX.Element | null {
-  const { data } = usePoll(service, periodMs, (signal) => call("GET /argosy/v1/routes", { query: { services: service }, signal }));
+  const { data } = usePoll(service, periodMs, (signal) =>
+    call("GET /argosy/v1/routes", { query: { services: service }, signal }),
+  );
   if (!data?.routes.length) return null;
   return (
     <Card title="Routes">
@@ -48,7 +55,12 @@ export function ServiceRoutes({ service }: { service: string }): JSX.Element | n
 }
 
 function ProxyProblems({ proxies }: { proxies: readonly ProxyView[] }): JSX.Element {
-  const groups = [...Map.groupBy(proxies.filter(({ problem }) => problem), ({ problem }) => problem!)];
+  const groups = [
+    ...Map.groupBy(
+      proxies.filter(({ problem }) => problem),
+      ({ problem }) => problem!,
+    ),
+  ];
   return (
     <>
       {groups.slice(0, noticesMax).map(([problem, [first, ...others]]) => (
@@ -69,13 +81,21 @@ function ProxyProblems({ proxies }: { proxies: readonly ProxyView[] }): JSX.Elem
   );
 }
 
-function RouteTable({ routes, showsService = false }: { routes: readonly RouteView[]; showsService?: boolean }): JSX.Element {
+function RouteTable({
+  routes,
+  showsService = false,
+}: {
+  routes: readonly RouteView[];
+  showsService?: boolean;
+}): JSX.Element {
   return (
     <Table
       label="routes"
       rows={worstFirst(routes, routeState)}
       keyOf={({ id }) => id}
-      {...((showsService || routes.length > 10) && { textOf: ({ url, service, state }: RouteView) => `${url} ${service} ${state}` })}
+      {...((showsService || routes.length > 10) && {
+        textOf: ({ url, service, state }: RouteView) => `${url} ${service} ${state}`,
+      })}
       empty={
         <Empty title="No routes yet">
           Add <code>Route=HOST:PORT</code> to a service, and deploy it.
@@ -83,13 +103,20 @@ function RouteTable({ routes, showsService = false }: { routes: readonly RouteVi
       }
       columns={[
         { title: "URL", cell: (view) => <Address {...view} /> },
-        showsService && { title: "Service", cell: ({ service }) => <a href={linkTo("services", service)}>{service}</a> },
+        showsService && {
+          title: "Service",
+          cell: ({ service }) => <a href={linkTo("services", service)}>{service}</a>,
+        },
         { title: "State", cell: (view) => <Badge {...routeState(view)} /> },
         { title: "Certificate", kind: "optional", cell: certificateText },
         { title: "Requests", kind: "optional", cell: ({ requests }) => count(requests) },
         { title: "4xx", kind: "optional", cell: ({ clientErrors }) => count(clientErrors) },
         { title: "5xx", kind: "optional", cell: ({ serverErrors }) => count(serverErrors) },
-        { title: "Latency", kind: "optional", cell: ({ requests, latencyMs }) => requests > 0 && `${count(Math.round(latencyMs))} ms` },
+        {
+          title: "Latency",
+          kind: "optional",
+          cell: ({ requests, latencyMs }) => requests > 0 && `${count(Math.round(latencyMs))} ms`,
+        },
       ]}
     />
   );
@@ -100,11 +127,18 @@ function Address(view: RouteView): JSX.Element {
   const details = new Set([route.redirect && `redirects to ${route.redirect}`, problem, certificate?.error]);
   return (
     <div class="address">
-      {route.host.startsWith("*") ? visible(url) : <a href={url} target="_blank" rel="noreferrer">{visible(url)}</a>}
+      {route.host.startsWith("*") ? (
+        visible(url)
+      ) : (
+        <a href={url} target="_blank" rel="noreferrer">
+          {visible(url)}
+        </a>
+      )}
       {route.exact && " (exact)"}
       {[...details].map((text) => text && <p key={text}>{visible(sentence(text))}</p>)}
       <p class="phone-only">
-        Certificate: {certificateText(view)}. {plural(requests, "request")}, {plural(serverErrors, "server error")}.
+        Certificate: {certificateText(view)}. {plural(requests, "request")},{" "}
+        {plural(serverErrors, "server error")}.
       </p>
     </div>
   );

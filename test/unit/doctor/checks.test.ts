@@ -63,7 +63,19 @@ const hundred = Array.from({ length: 100 }, (_, i) => probe({ host: `h${i}`, err
 
 const ingress = (more = {}, certificate = {}) => ({
   ingress: {
-    routes: [{ certificate: { names: ["a.org"], source: "acme", state: "valid", error: null, expiresAt: now + 2 * day, renewAt: now, ...certificate } }],
+    routes: [
+      {
+        certificate: {
+          names: ["a.org"],
+          source: "acme",
+          state: "valid",
+          error: null,
+          expiresAt: now + 2 * day,
+          renewAt: now,
+          ...certificate,
+        },
+      },
+    ],
     proxies: [{ host: "h1", state: "serving", problem: null }],
     ports: [{ port: 80, isOpen: true, holder: "haproxy (process 7)" }],
     ...{ blocked: [], names: { total: 1, checked: 1, problems: [] }, ...more },
@@ -74,11 +86,26 @@ const ingress = (more = {}, certificate = {}) => ({
 const cases = [
   [{}, {}],
   [ingress(), {}],
-  [ingress({ proxies: [{ host: "h2", problem: "it broke; repair it" }] }), { ingress: /h2: it broke => repair it/ }],
-  [ingress({ ports: [{ port: 80, isOpen: true, holder: "nginx" }] }), { ingress: /^failed port 80 is in use by nginx/ }],
-  [ingress({ ports: [{ port: 443, isOpen: false, holder: null }] }), { ingress: /nothing listens on port 443/ }],
-  [ingress({ blocked: [{ firewall: "ufw", ports: [80] }] }), { ingress: /ufw blocks.*firewall --ingress --apply/ }],
-  [ingress({ names: { problems: ["a.org has no record; add one"] } }), { names: /^failed.*record => add one/ }],
+  [
+    ingress({ proxies: [{ host: "h2", problem: "it broke; repair it" }] }),
+    { ingress: /h2: it broke => repair it/ },
+  ],
+  [
+    ingress({ ports: [{ port: 80, isOpen: true, holder: "nginx" }] }),
+    { ingress: /^failed port 80 is in use by nginx/ },
+  ],
+  [
+    ingress({ ports: [{ port: 443, isOpen: false, holder: null }] }),
+    { ingress: /nothing listens on port 443/ },
+  ],
+  [
+    ingress({ blocked: [{ firewall: "ufw", ports: [80] }] }),
+    { ingress: /ufw blocks.*firewall --ingress --apply/ },
+  ],
+  [
+    ingress({ names: { problems: ["a.org has no record; add one"] } }),
+    { names: /^failed.*record => add one/ },
+  ],
   [ingress({ names: unknown }), { names: /^skipped/ }],
   [ingress({}, { error: "the CA is down" }), { https: /^failed certificate of a.org: the CA is down/ }],
   [ingress({}, { renewAt: now - 3 * day }), { https: /^failed.*expires on 2030-01-03/ }],

@@ -8,7 +8,10 @@ test("the ports that ufw allows", async (t) => {
   for (const [text, ports] of [
     ["Status: inactive", [80, 443]],
     [active.replace("deny", "allow"), [80, 443]],
-    [`${active}8080/tcp    ALLOW IN    Anywhere\n443/udp    ALLOW IN    Anywhere\n80    DENY IN    Anywhere`, []],
+    [
+      `${active}8080/tcp    ALLOW IN    Anywhere\n443/udp    ALLOW IN    Anywhere\n80    DENY IN    Anywhere`,
+      [],
+    ],
     [`${active}Anywhere    ALLOW FWD   10.5.0.0/16\nAnywhere    ALLOW IN    10.0.0.1`, []],
     [`${active}Anywhere on wg0    ALLOW IN    Anywhere`, []],
     [`${active}80,443/tcp (WWW Full)    ALLOW IN    Anywhere`, [80, 443]],

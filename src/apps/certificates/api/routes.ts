@@ -12,6 +12,7 @@ import type { CertificateOperations } from "../shell/operations.ts";
 
 export interface CertificateRoutesModules {
   readonly leader: LeaderCommands<CertificateOperations>;
+  readonly thumbprint: () => string | null;
 }
 
 const route = routesWith<CertificateRoutesModules>();
@@ -49,8 +50,16 @@ export const certificateRoutes = {
       summary: "List the certificates of the ingress",
       ...reading,
       dashboard: {},
-      response: object({ certificates: list(certificateSchema) }),
-      handle: async (_request, { leader }) => ({ certificates: await leader.call("list") }),
+      response: object({
+        certificates: list(certificateSchema),
+        thumbprint: nullable(
+          text("9jg46WB3rR_AHD-EBXdN7cBkH1WOu0tA3M9fm21mqTI", "Of the ACME account's key"),
+        ),
+      }),
+      handle: async (_request, { leader, thumbprint }) => ({
+        certificates: await leader.call("list"),
+        thumbprint: thumbprint(),
+      }),
     }),
     route("GET /argosy/v1/certificates/ca", {
       summary: "Get the certificate of the private CA",

@@ -15,7 +15,7 @@ import {
   view,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
-import { certificate } from "../../certificates/api/schemas.ts";
+import { certificateSchema } from "../../certificates/api/routes.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
@@ -53,7 +53,7 @@ const routeList = view<RouteList>("RouteList", {
       state: choice(...routeStates),
       problem,
       healthyReplicas: integer(3),
-      certificate: nullable(certificate),
+      certificate: nullable(certificateSchema),
       requests: integer(1200, "The sum over all proxies, since each started"),
       clientErrors: integer(4, "Responses with status 4xx"),
       serverErrors: integer(0, "Responses with status 5xx"),
