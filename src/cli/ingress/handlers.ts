@@ -9,7 +9,7 @@ import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { columns } from "../table.ts";
-import { settingFlags } from "./index.ts";
+import { settingFlags } from "./flags.ts";
 import { certificateText, problemLines } from "./text.ts";
 
 const rootsBytesMax = 64 * 1024;

@@ -23,7 +23,7 @@ export function ufwAllows(status: string, port: number): boolean {
 export function firewalldAllows(zone: string, port: number): boolean {
   const service = port === 80 ? "http" : "https";
   const field = (name: string): string[] =>
-    new RegExp(`^ +${name}: (.*)`, "m").exec(zone)?.[1]!.split(" ") ?? [];
+    new RegExp(`^ +${name}: (.*)`, "m").exec(zone)?.[1]?.split(" ") ?? [];
   return (
     field("target").includes("ACCEPT") ||
     field("services").includes(service) ||
