@@ -46,8 +46,10 @@ function command(program: ProxyProgram, directory: string, podmanFlags: readonly
 
 export function checkCommand(program: ProxyProgram, directory: string, config: string): string[] {
   const flags = program.type === "image" && program.cgroups === "disabled" ? ["--cgroups=disabled"] : [];
+  // HAProxy must be able to enter its working directory, and the agent's is private.
+  const inRoot = ["/bin/sh", "-c", 'cd / && exec "$@"', "sh"];
   // Without -n, HAProxy derives its connection limit from the file limit of this command.
-  return [...command(program, directory, flags), "-c", "-n", "100", "-f", config];
+  return [...inRoot, ...command(program, directory, flags), "-c", "-n", "100", "-f", config];
 }
 
 export function renderUnit(program: ProxyProgram, { directory, openFiles }: UnitOptions): string {
