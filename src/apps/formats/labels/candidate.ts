@@ -34,6 +34,9 @@ export interface Candidate {
   users?: string;
 }
 
+/** The limit of ingress/core/users.ts. */
+const bcryptCostMax = 12;
+
 /** `users` are USER:HASH. */
 export function requireUsers(candidate: Candidate, name: string, users: readonly string[]): void {
   if (candidate.users) reject("it has basic authentication twice");
@@ -42,6 +45,9 @@ export function requireUsers(candidate: Candidate, name: string, users: readonly
     reject(
       "basic authentication needs bcrypt or SHA-crypt hashes (htpasswd -B), with $$ for each $ in Compose",
     );
+  // The proxy would respond with 503. Caddy's default cost is 14.
+  if (users.some((user) => Number(/:\$2.\$(\d+)/.exec(user)?.[1]) > bcryptCostMax))
+    reject(`a bcrypt hash has a cost above ${bcryptCostMax} (create it with htpasswd -nB USER)`);
   candidate.users = `${users.join("\n")}\n`;
   candidate.route.basicAuth = `${candidate.draft.name}-users-${hash("sha256", name).slice(0, 8)}`;
 }

@@ -44,7 +44,7 @@ export function traefikCandidates(services: readonly LabeledService[]): Candidat
   const byName = Map.groupBy(definitions, ({ name }) => name);
   return enabled.flatMap((service) => {
     const { draft, labels } = service;
-    const routers = namesIn(below(labels, "http.routers"));
+    const routers = namesIn(below(labels, "http.routers").filter(({ key }) => key !== ""));
     const stream = labels.find(({ key }) => /^(tcp|udp)\.routers\./.test(key));
     const port = labels.find(({ key }) => key.startsWith("http.services."));
     if (draft.ignoresProxyLabels) return [];
@@ -117,6 +117,8 @@ function routerCandidates(
           reject("its constraint label may select an internal proxy");
         allowOnly(labels, topKeys, "the Traefik labels");
         allowOnly(router, routerKeys, "the router");
+        if (router.some(({ key, value }) => labelValue(router, key) !== value))
+          reject("two of its labels differ only in case");
         if ((labelValue(router, "tls.options") ?? "default") !== "default")
           reject("its TLS options may require client certificates");
         applyMiddlewares(candidate, middlewares, definitions);

@@ -13,16 +13,15 @@ import { traefikCandidates } from "./traefik.ts";
 /** Also adds the users of basic authentication to the drafts' secrets. */
 export function labelRoutesOf(drafts: readonly Draft[]): NonNullable<Application["labelRoutes"]> {
   const proxy = drafts.find(isProxy);
-  if (proxy) {
-    const { name, position, problems } = proxy;
-    problems.warn(
-      { ...position, key: name },
-      `Traefik and Caddy labels are not translated, because this service is a proxy or publishes port 80 or 443; to let Argosy route, remove the service or those ports`,
-    );
-    return [];
-  }
+  if (proxy)
+    return noRoutes(proxy, "is a proxy or publishes port 80 or 443", "remove the service or those ports");
   const services = drafts.map(labeled);
   const given = [...traefikCandidates(services), ...caddyCandidates(services)];
+  const listener = given.find(
+    ({ draft, route }) => draft.get("network") === "host" && ingressPorts.includes(`${route.port}/tcp`),
+  );
+  if (listener)
+    return noRoutes(listener.draft, "uses port 80 or 443 on the host's network", "give it another port");
   const explicit = new Set(drafts.flatMap((draft) => draft.list<Route>("routes").map(routeId)));
   const counts = Map.groupBy(given, ({ draft }) => draft);
   for (const candidate of given.filter(({ refusal }) => !refusal)) {
@@ -41,6 +40,14 @@ export function labelRoutesOf(drafts: readonly Draft[]): NonNullable<Application
     service,
     routes: own.map(({ route }) => route),
   }));
+}
+
+function noRoutes({ name, position, problems }: Draft, cause: string, advice: string): [] {
+  problems.warn(
+    { ...position, key: name },
+    `Traefik and Caddy labels are not translated, because this service ${cause}; to let Argosy route, ${advice}`,
+  );
+  return [];
 }
 
 /** A proxy on other ports may be behind a tunnel or a VPN, which the ingress would bypass. */

@@ -216,3 +216,20 @@ test("deploy.labels and Quadlet's Label=", async (t) => {
       { service: "a", routes: [{ host: "a.test", path: "/", port: 80 }] },
     ]);
 });
+
+test("labels that would give a broken or unprotected route give none", async (t) => {
+  const cases: [string, RegExp][] = [
+    [labels("traefik.http.routers=x"), /^$/],
+    [`${labels(...site)}, network_mode: host`, /uses port 80 or 443 on the host's network/],
+    [labels(...caddy, `caddy.basicauth.me=${bcrypt.replace("05", "14")}`), /cost above 12/],
+    [
+      labels(...site, "R.r.middlewares=", "R.r.Middlewares=m", `M.m.basicauth.users=me:${bcrypt}`),
+      /differ only in case/,
+    ],
+  ];
+  for (const [service, warning] of cases) {
+    const { routes, said } = await routesOf(t, compose([service]));
+    t.strictSame(routes, []);
+    t.match(said, warning);
+  }
+});
