@@ -46,6 +46,8 @@ export class CertificateOperations {
     const uploads = views.filter(({ source, names }) => source === "uploaded" && names.includes(name));
     const view =
       uploads.find(({ names }) => names[0] === name) ??
+      // An upload's key cannot be obtained again, so it does not go in place of the certificate that is listed under this name.
+      views.find(({ names, state }) => names[0] === name && state === "unused") ??
       uploads[0] ??
       views.find(({ names }) => names[0] === name);
     if (!view) throw notFound(name);

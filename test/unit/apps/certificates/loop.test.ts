@@ -330,3 +330,12 @@ test("the reason is shown when nothing can be ordered", async (t) => {
   await plain.pass(second);
   t.match(plain.view(a), { state: "failed", error: /agent init/ });
 });
+
+test("removing an unused certificate keeps the upload that took its place", async (t) => {
+  const w = await start(t);
+  await w.route([b]);
+  await w.pass(2 * second);
+  await w.upload([a, b], 90 * day);
+  t.match(await w.call("remove", b), { source: "acme", state: "unused" });
+  t.match(w.view(b), { source: "uploaded", state: "valid" });
+});
