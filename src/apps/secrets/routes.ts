@@ -14,11 +14,14 @@ import {
   where,
 } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
+import { utf8 } from "../../base/bytes.ts";
 import { AgentError } from "../../base/errors.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { serviceErrors } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";
+import { storeKey } from "../services/core/records.ts";
 import { ServiceError } from "../spec/errors.ts";
+import { ingressSettingsIn, ingressSettingsKey } from "../spec/ingress.ts";
 import {
   checkedSecretName,
   type SecretUpdate,
@@ -86,14 +89,15 @@ export const secretRoutes = {
       summary: "Delete a secret",
       roles: operators,
       response: empty,
-      errors: { 404: "Not found", 409: "A service uses the secret" },
-      async handle({ params }, { secrets, users }) {
+      errors: { 404: "Not found", 409: "A service or the ingress uses the secret" },
+      async handle({ params }, { kv, secrets, users }) {
         const name = checkedSecretName(params.name);
         const services = (await users.usersOf(name)).map(({ service }) => service);
         if (services.length > 0) {
           const problem = `the secret ${name} is used by ${services.join(", ")}`;
           throw new ServiceError("services.conflict", `${problem}; remove it from these services first`);
         }
+        await assertNotForRenewals(name, kv);
         await secrets.remove(name);
         return {};
       },
@@ -111,6 +115,25 @@ export const secretRoutes = {
     }),
   ],
 } satisfies RouteGroup<SecretRoutesModules>;
+
+/** Its absence would show only at the next renewal of a certificate. */
+async function assertNotForRenewals(name: string, kv: KvClient): Promise<void> {
+  const { kvs } = await kv.range({ key: utf8.encode(storeKey(ingressSettingsKey)) });
+  const settings = ingressSettingsIn(
+    new Map(
+      kvs.map((each) => [
+        ingressSettingsKey,
+        { value: utf8.decode(each.value), revision: each.mod_revision },
+      ]),
+    ),
+  );
+  if (name !== settings?.dnsSecret && name !== settings?.eabSecret) return;
+  const flag = name === settings.dnsSecret ? "--dns-secret" : "--eab-secret";
+  throw new ServiceError(
+    "services.conflict",
+    `the secret ${name} is used to order certificates; change ${flag} with agent ingress set first`,
+  );
+}
 
 async function updateSecret(
   name: string,

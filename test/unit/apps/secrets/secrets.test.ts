@@ -7,7 +7,9 @@ import { secretRoutes } from "../../../../src/apps/secrets/routes.ts";
 import { decrypt, encrypt } from "../../../../src/apps/secrets/shell/cipher.ts";
 import type { SecretUsers } from "../../../../src/apps/secrets/shell/ports.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
+import { storeKey } from "../../../../src/apps/services/core/records.ts";
 import { ServiceError } from "../../../../src/apps/spec/errors.ts";
+import { ingressSettingsKey } from "../../../../src/apps/spec/ingress.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
 
@@ -28,7 +30,7 @@ function setUp(t: Test, users: Partial<SecretUsers> = {}) {
     });
     return `${statusCode} ${body}`;
   };
-  return { secrets, send };
+  return { kv, secrets, send };
 }
 
 test("a record decrypts only with its key, name and version, and only if it is intact", async (t) => {
@@ -133,4 +135,14 @@ test("bad input", async (t) => {
   const plain = new Secrets({ clusterKeys: null }, { kv: new MemoryKv(), clock: systemClock });
   await t.rejects(plain.currentVersions(["db"]), /created by agent init/);
   t.equal((await plain.currentVersions([])).size, 0);
+});
+
+test("a secret that the ingress settings name cannot be removed", async (t) => {
+  const { kv, secrets, send } = setUp(t);
+  for (const name of ["dns", "eab", "other"]) await secrets.create(name, bytes("x"));
+  const settings = { dnsCommand: "/bin/dns", dnsSecret: "dns", eabKeyId: "id", eabSecret: "eab" };
+  await kv.put({ key: bytes(storeKey(ingressSettingsKey)), value: bytes(JSON.stringify(settings)) });
+  t.match(await send("DELETE", "/secrets/dns"), /^409 .*--dns-secret/);
+  t.match(await send("DELETE", "/secrets/eab"), /^409 .*--eab-secret/);
+  t.match(await send("DELETE", "/secrets/other"), /^200/);
 });
