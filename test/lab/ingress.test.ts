@@ -180,7 +180,7 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
 
   steps.add("clashes are refused", async (t) => {
     for (const [line, error] of [
-      ["Route=app.example.com:80", /other\.service:4: .*the service app\.p has it/],
+      ["Route=app.example.com:80", /other\.service, line 4: .*the service app\.p has it/],
       ["Publish=443", /cannot use port 443\/tcp: it serves routes/],
     ]) {
       h1.write("/root/other.service", `[Service]\nExecStart=/bin/sleep 99\n[X-Deploy]\n${line}\n`);

@@ -177,7 +177,8 @@ export class Haproxy {
     // Until the old worker has received its signal, it shares the socket and uses its own targets.
     await this.#until("reload", async () => {
       const info = await this.#api.master(`@!${before.current} show info`).catch(() => "Stopping: 0");
-      return !info.includes("Stopping: 0");
+      // HAProxy 3 resets the connection if the worker has exited.
+      return !info.includes("Stopping: 0") || !(await this.#processes()).old.includes(before.current!);
     });
     await this.#save({ needsReload: false, counts: [...counts].filter(([, { requests }]) => requests > 0) });
     await files.keepOnly(proxyFiles.maps, config.maps.keys());
@@ -192,8 +193,13 @@ export class Haproxy {
         await this.#api.worker(...Array.from(backends, (backend) => `show stat ${backend} 4 -1`)),
       ),
     ];
-    for (const pid of (await this.#processes()).old)
-      uses.push(parseSessions(await this.#api.master(`@!${pid} show sess`)));
+    for (const pid of (await this.#processes()).old) {
+      const sessions = await this.#api.master(`@!${pid} show sess`).catch(async (error: unknown) => {
+        if ((await this.#processes()).old.includes(pid)) throw error;
+        return "";
+      });
+      uses.push(parseSessions(sessions));
+    }
     const removed = uses.flat().filter(({ backend, server }) => !wanted.get(backend)?.names.includes(server));
     return [...new Set(removed.map(({ server }) => addressOfServer(server)))];
   }
