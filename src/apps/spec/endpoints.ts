@@ -84,6 +84,12 @@ export function portsIn({ published, bound = [] }: Endpoints): Endpoints["publis
   return [...published, ...bound];
 }
 
+/** A route that this release cannot read denies every request. Without it, a shorter path would get them, with less protection. */
 export function routesIn({ routes }: Endpoints): ServedRoute[] {
-  return Array.isArray(routes) ? routes.filter(isServedRoute) : [];
+  return (Array.isArray(routes) ? routes : []).flatMap((each: unknown): ServedRoute | [] => {
+    if (isServedRoute(each)) return each;
+    const { host, path, exact } = (each ?? {}) as ServedRoute;
+    const place = { host, path, ...(exact === true && { exact }), port: 1 };
+    return isServedRoute(place) ? { ...place, allow: [] } : [];
+  });
 }

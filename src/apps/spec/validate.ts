@@ -7,7 +7,7 @@ import type { UnitOption } from "../../units/core/unit-file.ts";
 import { invalid, ServiceError } from "./errors.ts";
 import { sharingProblem } from "./mounts.ts";
 import { defaultProject, isProjectName } from "./names.ts";
-import { routeId, routeProblem } from "./route.ts";
+import { ingressPorts, routeId, routeProblem } from "./route.ts";
 import { isNamedVolume, readSpec, type ServiceSpec, serviceLimits } from "./spec.ts";
 
 /** The field, as a path such as `volumes.0`, and what is wrong with it. */
@@ -161,11 +161,16 @@ function* projectProblems(spec: ServiceSpec): Generator<Problem> {
   yield* repeats("networks", networks?.map((each) => each.name) ?? [], "network");
 }
 
-function* routeProblems({ mode, routes = [] }: ServiceSpec): Generator<Problem> {
+function* routeProblems({ mode, network, routes = [] }: ServiceSpec): Generator<Problem> {
   if (mode === "job" && routes.length > 0) yield ["routes.0", "a job cannot have routes"];
   for (const [index, route] of routes.entries()) {
     const problem = routeProblem(route);
     if (problem) yield [`routes.${index}`, problem];
+    if (network === "host" && ingressPorts.includes(`${route.port}/tcp`))
+      yield [
+        `routes.${index}`,
+        `the proxy uses port ${route.port} of the host's network; listen on another port`,
+      ];
   }
   yield* repeats("routes", routes.map(routeId), "route");
 }

@@ -16,6 +16,7 @@ const IP = { SRC: 1, DST: 2 } as const;
 const PROTO = { NUM: 1, SRC_PORT: 2, DST_PORT: 3 } as const;
 const PROTOINFO = { TCP: 1, TCP_STATE: 1 } as const;
 /** From this state on, both sides have closed. */
+const TCP_CONNTRACK_SYN_SENT = 1;
 const TCP_CONNTRACK_LAST_ACK = 6;
 const IPS_SEEN_REPLY = 2;
 const IPS_NAT_MASK = 0x30;
@@ -33,9 +34,10 @@ export function* connectedTargets(libc: Libc, matches: (flow: Flow) => boolean):
       const flow = flowOf(entry);
       if (flow?.protocol !== "tcp" || !matches(flow)) return null;
       const tcp = decodeAttributes(entry.get(CTA.PROTOINFO)!).get(PROTOINFO.TCP)!;
-      return decodeAttributes(tcp).get(PROTOINFO.TCP_STATE)![0]! < TCP_CONNTRACK_LAST_ACK
-        ? flow.targetAddress
-        : null;
+      const state = decodeAttributes(tcp).get(PROTOINFO.TCP_STATE)![0]!;
+      // An attempt that a replica's isolation has dropped stays in this state for two minutes.
+      const isUnanswered = state === TCP_CONNTRACK_SYN_SENT && flow.plainSource !== undefined;
+      return state < TCP_CONNTRACK_LAST_ACK && !isUnanswered ? flow.targetAddress : null;
     });
   } finally {
     socket.close();

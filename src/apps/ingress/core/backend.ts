@@ -1,7 +1,7 @@
 /** The configuration of one route: its backend without servers, and its users. */
 import { utf8 } from "../../../base/bytes.ts";
 import type { Route } from "../../spec/route.ts";
-import { backendName, digest } from "./names.ts";
+import { backendName, digest, protectionComment } from "./names.ts";
 import type { User } from "./users.ts";
 
 export interface PlannedRoute {
@@ -80,6 +80,7 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
       `user ${quoted(user.name)} ${user.isHashed ? "" : "insecure-"}password ${quoted(user.password)}`,
   );
   const backend = section(`backend ${name}`, [
+    protectionComment(route),
     timeoutMs !== undefined && `timeout server ${timeoutMs}`,
     idleTimeoutMs !== undefined && `timeout tunnel ${idleTimeoutMs}`,
     ...(route.sticky ? stickyLines(route) : []),

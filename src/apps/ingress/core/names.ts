@@ -29,6 +29,14 @@ export function backendName(route: Pick<Route, "host" | "path" | "exact">): stri
   );
 }
 
+/** A comment in the route's backend that identifies its `allow` and `basicAuth`. */
+export function protectionComment(route: Route): string | null {
+  const { allow, basicAuth } = route;
+  return allow || basicAuth
+    ? `# protection ${digest(JSON.stringify([routeId(route), allow, basicAuth]))}`
+    : null;
+}
+
 /** It contains all settings of the server, so a changed server is a new one. */
 export function serverName({ address, port }: Target, { h2c }: Route): string {
   return `${address}:${port}${h2c ? ":h2c" : ""}`;

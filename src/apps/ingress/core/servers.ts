@@ -1,11 +1,11 @@
 /** The servers of the routes' backends: in the configuration file, and as changes through the runtime API. */
-import { backendName, serverName } from "./names.ts";
+import { backendName, protectionComment, serverName } from "./names.ts";
 import type { ProxyRoute } from "./state.ts";
 
 /** By backend. */
 export type WantedServers = ReadonlyMap<
   string,
-  { readonly names: readonly string[]; readonly isSticky: boolean }
+  { readonly names: readonly string[]; readonly isSticky: boolean; readonly protection: string | null }
 >;
 
 /** By backend and server, whether the server is enabled. */
@@ -17,7 +17,10 @@ export function wantedServers(routes: readonly ProxyRoute[]): WantedServers {
       const names = targets
         .filter(({ address, port }) => /^\d{1,3}(\.\d{1,3}){3}$/.test(address) && Number.isInteger(port))
         .map((target) => serverName(target, route));
-      return [backendName(route), { names: [...new Set(names)], isSticky: route.sticky === true }];
+      return [
+        backendName(route),
+        { names: [...new Set(names)], isSticky: route.sticky === true, protection: protectionComment(route) },
+      ];
     }),
   );
 }
@@ -36,6 +39,14 @@ export function withServers(config: string, wanted: WantedServers): string {
 
 export function withoutServers(config: string): string {
   return config.replace(/^ {2}server \d.*\n/gm, "");
+}
+
+/** The backends of protected routes for which the configuration lacks that protection. */
+export function unprotectedBackends(config: string, wanted: WantedServers): string[] {
+  const comments = new Set(config.match(/(?<=^ {2})# protection \w+$/gm));
+  return [...wanted].flatMap(([backend, { protection }]) =>
+    protection && !comments.has(protection) ? backend : [],
+  );
 }
 
 /** The backends of routes. */

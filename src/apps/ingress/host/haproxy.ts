@@ -24,6 +24,7 @@ import {
   backendsIn,
   disabledServers,
   serverCommands,
+  unprotectedBackends,
   type WantedServers,
   withoutServers,
   withServers,
@@ -102,8 +103,9 @@ export class Haproxy {
     }
   }
 
-  async setServers(wanted: WantedServers): Promise<void> {
+  async setServers(all: WantedServers): Promise<void> {
     if (this.#config === null) return;
+    const wanted = await this.#permitted(this.#config, all);
     // A full tmpfs must not keep a removed target in service.
     const [written] = await Promise.allSettled([this.#writeConfig(this.#config, wanted)]);
     try {
@@ -169,7 +171,7 @@ export class Haproxy {
       return now.reloads !== before.reloads && now;
     });
     if (after.current === before.current) {
-      if (previous !== null) await this.#writeConfig(previous, wanted);
+      if (previous !== null) await this.#writeConfig(previous, await this.#permitted(previous, wanted));
       throw new ProxyError(
         "HAProxy failed to reload and serves its previous routes; see agent logs argosy-ingress",
       );
@@ -177,7 +179,7 @@ export class Haproxy {
     // Until the old worker has received its signal, it shares the socket and uses its own targets.
     await this.#until("reload", async () => {
       const info = await this.#api.master(`@!${before.current} show info`).catch(() => "Stopping: 0");
-      // HAProxy 3 resets the connection if the worker has exited.
+      // The connection may fail if the worker exits meanwhile.
       return !info.includes("Stopping: 0") || !(await this.#processes()).old.includes(before.current!);
     });
     await this.#save({ needsReload: false, counts: [...counts].filter(([, { requests }]) => requests > 0) });
@@ -230,6 +232,19 @@ export class Haproxy {
     );
   }
 
+  /** A backend gets no new server until it has the protection that its route now has. */
+  async #permitted(config: string, wanted: WantedServers): Promise<WantedServers> {
+    const backends = unprotectedBackends(config, wanted);
+    if (backends.length === 0) return wanted;
+    const loaded = this.#servers ?? (await this.#readServers().catch(() => null));
+    const permitted = new Map(wanted);
+    for (const backend of backends) {
+      const own = wanted.get(backend)!;
+      permitted.set(backend, { ...own, names: own.names.filter((name) => loaded?.get(backend)?.get(name)) });
+    }
+    return permitted;
+  }
+
   /** Returns HAProxy's error if the servers still differ afterwards. */
   async #changeServers(wanted: WantedServers): Promise<string | null> {
     const changed = [...serverCommands(this.#servers ?? (await this.#readServers()), wanted).keys()];
@@ -271,7 +286,7 @@ export class Haproxy {
     await this.#save({ needsReload: true });
     for (const [name, text] of config.maps)
       await this.#modules.files.write(`${proxyFiles.maps}/${name}`, text);
-    await this.#writeConfig(config.text, wanted);
+    await this.#writeConfig(config.text, await this.#permitted(config.text, wanted));
     this.#servers = null;
   }
 

@@ -9,6 +9,7 @@ const silenceMs = 30_000;
 const responseBytesMax = 64 * 2 ** 20;
 /** A line of commands must fit in one of HAProxy's buffers, and contain a limited number of words. */
 const commandsPerLine = 16;
+const workerIsGone = "Can't find the target PID";
 
 export class RuntimeApi {
   readonly #directory: string;
@@ -47,6 +48,10 @@ export class RuntimeApi {
       socket.on("data", (chunk: Buffer) => {
         chunks.push(chunk);
         if (socket.bytesRead > responseBytesMax) socket.destroy(new Error("the response is too large"));
+        // HAProxy 3 ignores the rest of the line, and so its `quit`.
+        if (chunks.length > 1 || !chunk.includes(workerIsGone)) return;
+        socket.destroy();
+        resolve("");
       });
       socket.on("end", () => resolve(Buffer.concat(chunks).toString("latin1")));
       socket.on("error", (error) => {

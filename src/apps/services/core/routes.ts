@@ -12,6 +12,8 @@ import type { Cluster } from "./observe.ts";
 import { goalOf, isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
 import { hostPortsOf, publishedPortsOf } from "./template.ts";
 
+type Placed = Parameters<typeof hostPortsOf>[0];
+
 export const routesFeature: string = settingFeature("routes.host");
 
 /** The routes of the version that should run, and until its rollout has ended also those of the version that it replaces. */
@@ -71,9 +73,7 @@ export function assertRoutesFree(
 ): void {
   if (!versions.some((version) => version.spec.routes || ingressPortOf(version))) return;
   const others = otherVersions([...versions.map(({ spec }) => spec.name), ...leaving], catalog);
-  const owners = new Map(
-    others.flatMap(({ spec }) => (spec.routes ?? []).map((route) => [routeId(route), spec.name])),
-  );
+  const owners = ownersOf(others);
   const publisher = [...versions, ...others].find(ingressPortOf);
   for (const { spec } of versions)
     for (const [index, id] of (spec.routes ?? []).map(routeId).entries()) {
@@ -94,7 +94,7 @@ export function assertRoutesFree(
     throw invalid(
       publisher.spec,
       "publish",
-      `${publisher.spec.name} cannot use port ${ingressPortOf(publisher)}: it serves routes, such as ${id} of ${owner}; use Route= or another port, or remove all routes`,
+      `${publisher.spec.name} cannot use port ${ingressPortOf(publisher)}: it serves routes, such as ${id} of ${owner}; use Route= or another port, or remove all routes (for those from labels, run agent ingress set --ignore-labels and deploy again)`,
     );
 }
 
@@ -105,7 +105,14 @@ function otherVersions(except: readonly string[], catalog: Catalog): Version[] {
     .flatMap((state) => versionsInUse(state).flatMap((each) => catalog.version(state.name, each) ?? []));
 }
 
-function ingressPortOf(version: Version): string | undefined {
+/** The services by `routeId`. */
+function ownersOf(versions: readonly Placed[]): Map<string, string> {
+  return new Map(
+    versions.flatMap(({ spec }) => (spec.routes ?? []).map((route) => [routeId(route), spec.name])),
+  );
+}
+
+function ingressPortOf(version: Placed): string | undefined {
   return [...publishedPortsOf(version.spec), ...hostPortsOf(version)].find((port) =>
     ingressPorts.includes(port),
   );
@@ -120,36 +127,46 @@ export function withLabelRoutes(
 ): { readonly specs: readonly ServiceSpec[]; readonly notes: readonly string[] } {
   if (labelRoutes.length === 0 || ingressSettingsIn(cluster.catalog.registry.records)?.ignoreLabels)
     return { specs, notes: [] };
+  const { catalog } = cluster;
+  const others = otherVersions([...specs.map(({ name }) => name), ...(prune ? orphans : [])], catalog);
+  const all = [...specs.map((spec) => ({ spec, network: spec.network })), ...others];
+  const publisher = all.find(ingressPortOf);
   const obstacle = lacksClusterKey
     ? "routes need a cluster created by agent init"
-    : labelObstacle(specs, prune ? orphans : [], cluster);
-  const names = labelRoutes.map(({ service }) => fullName(localName(service), project));
-  if (obstacle)
-    return { specs, notes: [`the proxy labels of ${names.join(", ")} are not used: ${obstacle}`] };
+    : publisher && `${publisher.spec.name} publishes port 80 or 443; remove it to let Argosy route`;
+  const firstObstacle = obstacleToFirstRoute(all, cluster);
+  const owners = ownersOf(all);
+  const labelled = new Map(
+    labelRoutes.map(({ service, routes }) => [fullName(localName(service), project), routes]),
+  );
+  const unused: { name: string; reason: string }[] = [];
   const routed = specs.map((spec) => {
-    const routes = spec.routes ?? labelRoutes[names.indexOf(spec.name)]?.routes;
-    return routes && spec.mode === "service" ? { ...spec, routes } : spec;
+    const { name } = spec;
+    const routes = labelled.get(name);
+    if (!routes || spec.routes || spec.mode !== "service") return spec;
+    const taken = routes.map(routeId).find((id) => owners.has(id));
+    const reason =
+      obstacle ??
+      (taken && `the service ${owners.get(taken)} has the route ${taken}`) ??
+      // A service must not lose its routes at the next deploy.
+      (catalog.endpoints(name)?.routes ? undefined : firstObstacle);
+    if (reason) unused.push({ name, reason });
+    else for (const route of routes) owners.set(routeId(route), name);
+    return reason ? spec : { ...spec, routes };
   });
-  return { specs: routed, notes: [] };
+  const notes = Array.from(
+    Map.groupBy(unused, ({ reason }) => reason),
+    ([reason, group]) =>
+      `the proxy labels of ${group.map(({ name }) => name).join(", ")} are not used: ${reason}`,
+  );
+  return { specs: routed, notes };
 }
 
-function labelObstacle(
-  specs: readonly ServiceSpec[],
-  leaving: readonly string[],
-  { catalog, table }: Cluster,
-): string | undefined {
-  const others = otherVersions([...specs.map(({ name }) => name), ...leaving], catalog).map(
-    ({ spec }) => spec,
+function obstacleToFirstRoute(all: readonly Placed[], { table }: Cluster): string | undefined {
+  const proxy = all.find(({ spec }) =>
+    /(^|\/)(traefik|caddy-docker-proxy)([:@]|$)/.test(spec.container?.image ?? ""),
   );
-  const all = [...specs, ...others];
-  const publisher = all.find((spec) => publishedPortsOf(spec).some((port) => ingressPorts.includes(port)));
-  if (publisher) return `${publisher.name} publishes port 80 or 443; remove it to let Argosy route`;
-  // A cluster that already routes must not lose its routes at the next deploy.
-  if (catalog.states().some(({ name }) => catalog.endpoints(name)?.routes)) return undefined;
-  const proxy = all.find(({ container }) =>
-    /(^|\/)(traefik|caddy-docker-proxy)([:@]|$)/.test(container?.image ?? ""),
-  );
-  if (proxy) return `${proxy.name} is a proxy; remove it to let Argosy route`;
+  if (proxy) return `${proxy.spec.name} is a proxy; remove it to let Argosy route`;
   const old = [...table.machines.values()].find(
     ({ report }) => !report.machine.offer?.features.includes(routesFeature),
   );

@@ -128,7 +128,13 @@ export function publishedPortsOf({ publish }: ServiceSpec): string[] {
 }
 
 /** The ports that a replica with Network=host is known to listen on. */
-export function hostPortsOf({ spec, network }: Version): string[] {
+export function hostPortsOf({
+  spec,
+  network,
+}: {
+  readonly spec: ServiceSpec;
+  readonly network: ServiceSpec["network"];
+}): string[] {
   if (network !== "host") return [];
   const { health } = spec;
   const ports = publishedPortsOf(spec);

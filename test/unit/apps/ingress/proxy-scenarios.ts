@@ -249,6 +249,14 @@ test("protected routes", async (t) => {
   session.destroy();
 });
 
+test("the replicas of a route that becomes protected wait for its rules", async (t) => {
+  await world.serve([to([one], {})]);
+  const routes = [to([two], { allow: ["192.0.2.1"] })];
+  await world.apply({ routes });
+  t.match(String(await status("https://a.test/")), /^[45]03$/);
+  await until("the rules are loaded", async () => (await status("https://a.test/")) === 403);
+});
+
 test("trusted proxies", async (t) => {
   const routes = [to([one], {}), to([one], { host: "in.test", http: "allow", allow: ["192.0.2.1"] })];
   await world.serve(routes, { settings: { trustedProxies: ["127.0.0.5", "10.0.0.0/8"] } });
@@ -322,7 +330,8 @@ test("no request fails across reloads and target changes", async (t) => {
     for (; isLoading; sent++)
       await send().then(
         ({ status }) => status === 200 || failures.push(status),
-        (error) => failures.push(error),
+        // The request crossed a GOAWAY frame. Clients send it again (RFC 9113, section 8.7).
+        (error) => /REFUSED_STREAM/.test(error.message) || failures.push(error),
       );
   };
   const agent = new Agent({ keepAlive: true });

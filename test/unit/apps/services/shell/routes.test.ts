@@ -1,5 +1,6 @@
 /** How the controller lists routes, guards them, and drains the replicas behind them. */
 import { test } from "tap";
+import { routesIn } from "../../../../../src/apps/spec/endpoints.ts";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
@@ -71,6 +72,11 @@ test("labels make routes only where the ingress can run", async (t) => {
     [await servicesWorld(t, hosts), [], undefined],
     [await servicesWorld(t, hosts), [spec("edge", "good", { publish })], /edge publishes port 80 or 443/],
     [await servicesWorld(t, { ...hosts, h3: {} }), [], /h3 cannot serve routes/],
+    [
+      await servicesWorld(t, hosts),
+      [spec("old", "good", { routes: [route()] })],
+      /the service old has the route/,
+    ],
   ]) {
     if (others.length > 0) await world.deploy(...others);
     const { notes = [] } = await world.call("deploy", [spec("web")], false, {}, application);
@@ -78,6 +84,12 @@ test("labels make routes only where the ingress can run", async (t) => {
     t.match(notes[0], note);
     t.same(world.endpoints("web").routes, note ? undefined : [route()]);
   }
+});
+
+test("a route of a later release denies its requests", async (t) => {
+  const routes = [{ ...route(), path: "/admin", login: "oidc" }, { host: 1 }, null];
+  t.match(routesIn({ routes }), [{ path: "/admin", allow: { length: 0 } }]);
+  t.equal(routesIn({ routes }).length, 1);
 });
 
 test("a replica with routes stops when its requests and connections have ended", async (t) => {
