@@ -16,6 +16,7 @@ import {
 } from "./backend.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
 import type { ProxyState } from "./state.ts";
+import { openFilesMax } from "./unit.ts";
 import type { Users } from "./users.ts";
 
 export interface ConfigInput extends Pick<ProxyState, "thumbprint" | "settings" | "source"> {
@@ -124,6 +125,7 @@ function commonSections({ directory }: ConfigInput): string {
   return [
     section("global", [
       `stats socket ${directory}/${proxyFiles.workerSocket} mode 600 level admin`,
+      `fd-hard-limit ${openFilesMax}`,
       "hard-stop-after 24h",
       "mworker-max-reloads 50",
       `tune.bufsize ${bufferBytes}`,

@@ -5,6 +5,9 @@ import { proxyFiles } from "./names.ts";
 /** Also its group. Neither Debian nor systemd assigns this ID (https://systemd.io/UIDS-GIDS/), so it needs no account. */
 export const proxyUid = 65_521;
 
+/** Two for each connection. */
+export const openFilesMax = 131_072;
+
 export type ProxyProgram =
   | { readonly type: "host"; readonly path: string; readonly setpriv: string }
   | {
@@ -58,7 +61,8 @@ export function renderUnit(program: ProxyProgram, { directory, openFiles }: Unit
   const isImage = program.type === "image";
   const flags = [
     ...[`--name=${container}`, "--replace", "--stop-signal=TERM", "--sdnotify=ignore"],
-    ...[`--volume=${sockets}:${sockets}:rw,z`, `--ulimit=nofile=${openFiles}:${openFiles}`],
+    // A --ulimit would replace all of the host's default limits for containers.
+    `--volume=${sockets}:${sockets}:rw,z`,
     ...(isImage ? [`--cgroups=${program.cgroups}`] : []),
   ];
   const start = [

@@ -6,12 +6,10 @@ import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { podmanDisablesCgroups } from "../../replicas/host/programs.ts";
 import { firstError, supportedVersion } from "../core/output.ts";
-import type { ProxyProgram } from "../core/unit.ts";
+import { openFilesMax, type ProxyProgram } from "../core/unit.ts";
 import { ProxyError } from "./errors.ts";
 
 const pullMs = 600_000;
-/** Two for each connection. */
-const openFilesMax = 131_072;
 
 export async function findProgram(
   { image, driver }: { readonly image: string; readonly driver: "systemd" | "embedded" },

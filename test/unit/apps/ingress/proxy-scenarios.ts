@@ -252,9 +252,11 @@ test("protected routes", async (t) => {
 test("the replicas of a route that becomes protected wait for its rules", async (t) => {
   await world.serve([to([one], {})]);
   const routes = [to([two], { allow: ["192.0.2.1"] })];
+  const { loads } = world;
   await world.apply({ routes });
   t.match(String(await status("https://a.test/")), /^[45]03$/);
-  await until("the rules are loaded", async () => (await status("https://a.test/")) === 403);
+  await until("the rules are loaded", () => world.loads > loads);
+  t.equal(await status("https://a.test/"), 403);
 });
 
 test("trusted proxies", async (t) => {
