@@ -5,7 +5,7 @@ import { parse } from "yaml";
 import { ingressCertificateMetrics } from "../../../src/agent/certificates-of-agent.ts";
 import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
-import { backupMetrics, workloadMetrics } from "../../../src/agent/workload-metrics.ts";
+import { backupMetrics, routeMetrics, workloadMetrics } from "../../../src/agent/workload-metrics.ts";
 import { grpcMetrics } from "../../../src/api/ops/grpc-metrics.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
@@ -37,6 +37,7 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
   backupMetrics(metrics.registry, async () => null);
   certificateMetrics(metrics.registry, []);
   ingressCertificateMetrics(metrics.registry, async () => []);
+  routeMetrics(metrics.registry, async () => undefined);
 
   const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(documented)].map(([, name, type, , help]) => `${name} ${type}: ${help}`);
