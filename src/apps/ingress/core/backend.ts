@@ -88,6 +88,7 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
     !http &&
       "http-request redirect location https://%[var(txn.host)]%[pathq] code 308 if { var(txn.plain) -m found }",
     ...(context.normalizedMap ? ambiguousPathRules(route, context.normalizedMap) : []),
+    route.path !== "/" && !redirect && parentSegmentRule,
     ...networkAcl("allowed", context.client, allow ?? []),
     allow && `http-request deny${allow.length > 0 ? " unless allowed" : ""}`,
     ...(users ? authRules(name, users, context.client) : []),
@@ -117,6 +118,9 @@ function stickyLines(route: Route): string[] {
     `dynamic-cookie-key ${key}`,
   ];
 }
+
+/** A replica that resolves `..` would serve a path outside the route's prefix. Browsers resolve it before they send a request. */
+const parentSegmentRule = String.raw`http-request deny deny_status 400 if { path -m reg -i '(/|\x5c|%2f|%5c)(\.|%2e){2}($|[/\x5c;#]|%2f|%5c|%3b)' }`;
 
 /**
  * Replicas differ in how they normalize a path. The request is rejected if the most lenient reading belongs to another route, or if the

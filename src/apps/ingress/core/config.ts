@@ -136,10 +136,15 @@ function commonSections({ directory }: ConfigInput): string {
     section("defaults", [
       "mode http",
       "option idle-close-on-response",
+      "option abortonclose",
       "option dontlognull",
       "timeout http-request 10s",
       "timeout http-keep-alive 2m",
       "timeout client 5m",
+      // Older versions apply `timeout client` to the TLS handshake.
+      ".if version_atleast(2.9)",
+      "timeout client-hs 10s",
+      ".endif",
       "timeout client-fin 30s",
       "timeout connect 10s",
       "timeout server 24h",
@@ -159,6 +164,8 @@ function routeDefaults(source: string | null): string {
   return section("defaults", [
     "mode http",
     "balance roundrobin",
+    // Otherwise a replica is not told that an HTTP/1.1 client has left a silent stream, and a drain waits for it.
+    "option abortonclose",
     "retries 3",
     "option redispatch 1",
     "retry-on conn-failure empty-response",
@@ -201,7 +208,8 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     // Other characters would let the host stand in for a part of the path.
     String.raw`http-request deny deny_status 400 unless { req.fhdr(host) -m reg '^([\w.-]+|\[[\w:.]+\])(:\d*)?$' } { var(txn.path) -m beg / }`,
     "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
-    ...(name === "Http" && thumbprint && /^[\w-]+$/.test(thumbprint)
+    // Also over HTTPS, because a CDN in front may redirect the CA there.
+    ...(thumbprint && /^[\w-]+$/.test(thumbprint)
       ? [
           String.raw`acl challenge var(txn.path) -m reg '^/\.well-known/acme-challenge/[\w-]{1,256}$'`,
           `http-request set-var(txn.challenge) '${wildcard},map(${maps.challenges},answer)' if challenge`,
@@ -210,6 +218,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
         ]
       : []),
     ...(input.routes.some(({ route }) => route.maxBodyBytes) ? headSizeRules : []),
+    ...hopByHopRules,
     ...forwardingRules(name.toLowerCase(), client, hasProxies),
     name === "Http" &&
       `http-request set-var(txn.plain) bool(1)${hasProxies ? " unless { req.hdr(x-forwarded-proto,1) -i https wss }" : ""}`,
@@ -236,6 +245,16 @@ function clientRules({ trustedProxies = [] }: IngressSettings): string[] {
     ),
   ];
 }
+
+/**
+ * After an upgrade to HTTP/2, the client would send requests through a tunnel, past the rules of every route. A proxy in the replica
+ * would remove the forwarding headers that Connection names (RFC 9110, section 7.6.1).
+ */
+const hopByHopRules = [
+  "acl h2c req.hdr(upgrade) -m sub -i h2c",
+  "http-request del-header connection if h2c || { req.hdr(connection) -m beg -i x-forwarded- x-real-ip }",
+  "http-request del-header upgrade if h2c",
+];
 
 /** CGI and its successors read `_` in a header name as `-`. */
 function forwardingRules(scheme: string, client: string, hasProxies: boolean): string[] {

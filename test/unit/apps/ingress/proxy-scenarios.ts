@@ -119,6 +119,10 @@ test("routing, redirects and headers", async (t) => {
     "https://a.test/api": "2 /",
     "https://a.test/api?q": "2 /?q",
     "https://a.test/api/v1/": "2 /v1/",
+    "https://a.test/api/a%2Fb%20c/..d?x=/../": "2 /a%2Fb%20c/..d?x=/../",
+    "https://a.test/api/../x": "400",
+    "https://a.test/api/%2e%2E%2fx": "400",
+    "https://a.test/api/..;/x": "400",
     "https://a.test/apix": "1 /apix",
     "https://a.test/only?q": "2 /only?q",
     "https://a.test/only/": "1 /only/",
@@ -137,6 +141,8 @@ test("routing, redirects and headers", async (t) => {
     "https://www.test/z?q": "307 https://a.test/z?q",
     "https://query.test/?b=2": "308 https://a.test/p?a=1&b=2#top",
     [`http://a.test${challenge}a-_1`]: "200 a-_1.THUMB",
+    [`https://a.test${challenge}a`]: "200 a.THUMB",
+    [`http://www.test${challenge}a`]: "200 a.THUMB",
     [`http://unknown.test${challenge}a`]: "200 a.THUMB",
     [`http://unknown.test${challenge}<b>`]: "404",
     [`http://plain.test${challenge}a`]: `1 ${challenge}a`,
@@ -257,6 +263,46 @@ test("the replicas of a route that becomes protected wait for its rules", async 
   t.match(String(await status("https://a.test/")), /^[45]03$/);
   await until("the rules are loaded", () => world.loads > loads);
   t.equal(await status("https://a.test/"), 403);
+});
+
+test("streams, upgrades, timeouts and slow clients", async (t) => {
+  await world.serve([
+    to([one], { http: "allow" }),
+    to([two], { host: "brief.test", timeoutMs: 1000 }),
+    to([one], { host: "guarded.test", allow: [], basicAuth: "plain", usersVersion: 1 }),
+  ]);
+  const slow = raw("GET / HTTP/1.1\r\nHost: a.te");
+  t.equal(await status("http://guarded.test/.well-known/acme-challenge/a"), 200);
+  t.equal(await status("https://a.test/", { headers: { cookie: `a=${"x".repeat(15_000)}` } }), 200);
+  for (const headers of [
+    { connection: "Upgrade, HTTP2-Settings", upgrade: "other, H2C" },
+    { connection: "keep-alive, X-Real-IP" },
+  ]) {
+    const { seen } = await request("http://a.test/", { headers });
+    t.same([seen.url, seen.headers?.upgrade, seen.headers?.connection], ["/", undefined, undefined]);
+  }
+
+  const client = connect(80, "127.0.0.1");
+  client.write("GET /hold HTTP/1.1\r\nHost: a.test\r\n\r\n");
+  const events = await until(() => one.held.pop());
+  let received = "";
+  client.on("data", (chunk) => {
+    received += chunk;
+  });
+  events.write("data: first\n\n");
+  await until("an event arrives before the response ends", () => received.includes("data: first"));
+  client.end();
+  await until("the replica sees that the client has left", () => events.destroyed);
+
+  t.equal(await status("https://brief.test/hold"), 504);
+  (await until(() => two.held.pop())).destroy();
+  t.match(await slow, /^HTTP\/1.1 408/);
+});
+
+test("5,000 routes", async (t) => {
+  await world.serve(Array.from({ length: 5000 }, (_, i) => to([i % 2 ? two : one], { host: `h${i}.test` })));
+  t.equal((await request("https://h0.test/")).seen.address, one.address);
+  t.equal((await request("https://h4999.test/")).seen.address, two.address);
 });
 
 test("trusted proxies", async (t) => {
