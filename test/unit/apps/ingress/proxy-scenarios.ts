@@ -385,10 +385,15 @@ test("no request fails across reloads and target changes", async (t) => {
   const agent = new Agent({ keepAlive: true });
   let session = connectH2();
   const open = () => (session = session.closed || session.destroyed ? connectH2() : session);
+  // A stream that crosses a GOAWAY was not processed, and clients send it again (RFC 9113, section 8.7).
+  const postH2 = (path: string): ReturnType<typeof request> =>
+    requestH2(open(), { ":path": path }, "x").catch((error) =>
+      /REFUSED_STREAM/.test(error.message) ? postH2(path) : Promise.reject(error),
+    );
   const clients = [1, 2].flatMap(() => [
     client(() => request("https://a.test/", { agent, method: "POST", body: "x" })),
-    client(() => requestH2(open(), {}, "x")),
-    client(() => requestH2(open(), { ":path": "/rpc" }, "x")),
+    client(() => postH2("/")),
+    client(() => postH2("/rpc")),
   ]);
   const traffic = async (): Promise<unknown> => {
     const goal = sent + 60;
