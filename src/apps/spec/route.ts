@@ -92,6 +92,8 @@ export function routeProblem(given: Route): string | undefined {
   if (redirect && port) return problem("has both a port and a redirect; remove one");
   if (!redirect && !port) return problem(`needs the port of the replicas, as in ${routeId(given)}:8080`);
   if (temporary && !redirect) return problem("is temporary, but has no redirect");
+  if (given.h2c && given.maxBodyBytes)
+    return problem("cannot limit the body of a gRPC or h2c stream; remove max-body");
   if (stripPrefix && path === "/") return problem("has no path to strip");
   return undefined;
 }

@@ -2,11 +2,13 @@
 import { randomBytes } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { get } from "node:http";
+import { get as getSecure } from "node:https";
 import { errnoOf } from "../../../base/errors.ts";
 import { lookupProblem, type NameProblem, type Probe, probeProblem } from "../core/name-check.ts";
 
 export interface NameCheckOptions {
   readonly port?: number;
+  readonly tlsPort?: number;
   readonly timeoutMs?: number;
   readonly resolve?: (host: string) => Promise<readonly { readonly address: string }[]>;
 }
@@ -45,8 +47,10 @@ function probe(
   address: string,
   host: string,
   thumbprint: string,
-  { port = 80, timeoutMs = 5000 }: NameCheckOptions,
+  options: NameCheckOptions,
+  isSecure = false,
 ): Promise<Probe> {
+  const { port = 80, tlsPort = 443, timeoutMs = 5000 } = options;
   // No CA can reach such an address, and a cloud's metadata service has one.
   if (/^(?:(?:::ffff:)?169\.254\.|fe[89ab].:)/i.test(address))
     return Promise.resolve({ address, result: "link-local" });
@@ -56,10 +60,21 @@ function probe(
   return new Promise((resolve) => {
     const failed = (error: unknown): void =>
       resolve({ address, result: results[errnoOf(error) ?? ""] ?? "reset" });
-    const request = get(
-      { host: address, port, path, headers: { host }, agent: false, signal },
+    // A CA does not verify the certificate either.
+    const transport = isSecure ? { port: tlsPort, servername: host, rejectUnauthorized: false } : { port };
+    const request = (isSecure ? getSecure : get)(
+      { ...transport, host: address, path, headers: { host }, agent: false, signal },
       (response) => {
         const status = response.statusCode!;
+        // A CDN or a load balancer in front may redirect to HTTPS, and the CA follows.
+        if (!isSecure && response.headers.location === `https://${host}${path}`) {
+          const secure = probe(address, host, thumbprint, options, true);
+          resolve(
+            secure.then((found) => (found.result === "ok" ? found : { address, result: "foreign", status })),
+          );
+          request.destroy();
+          return;
+        }
         let body = "";
         const finish = (): void => {
           const isOurs = status === 200 && body.trimEnd() === `${token}.${thumbprint}`;

@@ -130,6 +130,7 @@ function commonSections({ directory }: ConfigInput): string {
       "mworker-max-reloads 50",
       `tune.bufsize ${bufferBytes}`,
       `tune.maxrewrite ${rewriteBytes}`,
+      "tune.http.maxhdr 256",
       ...tlsLines,
       `ssl-default-bind-ciphers ${ciphers}`,
     ]),
@@ -140,7 +141,7 @@ function commonSections({ directory }: ConfigInput): string {
       "option dontlognull",
       "timeout http-request 10s",
       "timeout http-keep-alive 2m",
-      "timeout client 5m",
+      "timeout client 1m",
       // Older versions apply `timeout client` to the TLS handshake.
       ".if version_atleast(2.9)",
       "timeout client-hs 10s",

@@ -1,14 +1,17 @@
 /** The name check against servers on loopback. */
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createServer as createSecureServer } from "node:https";
 import { test } from "tap";
 import { probeProblem } from "../../../../src/apps/certificates/core/name-check.ts";
 import { checkName } from "../../../../src/apps/certificates/shell/name-check.ts";
+import { makeCertificate } from "../../../../src/host/tls/certificate.ts";
 
 test("what the addresses respond", async (t) => {
   const server = createServer(({ headers, url }, response) => {
     const name = headers.host.split(".")[0];
     if (name === "ours") response.end(`${url.split("/").pop()}.THUMB`);
+    if (name === "cdn") response.writeHead(301, { location: `https://${headers.host}${url}` }).end();
     if (name === "other") response.writeHead(404).end("PRIVATE");
     if (name === "endless") response.write("PRIVATE".repeat(1000));
     if (name === "garbage") response.socket.end("SSH-2.0\r\n");
@@ -25,8 +28,20 @@ test("what the addresses respond", async (t) => {
   const failing = (code: string) => ({ resolve: () => Promise.reject(Object.assign(new Error(), { code })) });
 
   t.equal(await check("ours"), null);
+  const { certificatePem, keyPem } = makeCertificate({
+    commonName: "cdn",
+    notBefore: new Date(0),
+    notAfter: new Date(1000),
+  });
+  const secure = createSecureServer({ cert: certificatePem, key: keyPem }, ({ url }, response) =>
+    response.end(`${url.split("/").pop()}.THUMB`),
+  );
+  await once(secure.listen(0, "127.0.0.1"), "listening");
+  t.teardown(() => secure.close().closeAllConnections());
+  t.equal(await check("cdn", { tlsPort: secure.address().port }), null, "a redirect to HTTPS is followed");
   for (const [name, more, message] of [
     ["other", {}, /127.0.0.1, where a server other than .* \(status 404\).*--skip-name-check/],
+    ["cdn", { tlsPort: port }, /a server other than .* \(status 301\)/],
     ["endless", {}, /a server other than/],
     ["garbage", {}, /does not respond with HTTP/],
     ["silent", { timeoutMs: 50 }, /does not respond on port 80/],

@@ -268,10 +268,17 @@ test("the replicas of a route that becomes protected wait for its rules", async 
 test("streams, upgrades, timeouts and slow clients", async (t) => {
   await world.serve([
     to([one], { http: "allow" }),
-    to([two], { host: "brief.test", timeoutMs: 1000 }),
+    to([two], { host: "brief.test", timeoutMs: 1000, idleTimeoutMs: 1000 }),
     to([one], { host: "guarded.test", allow: [], basicAuth: "plain", usersVersion: 1 }),
   ]);
   const slow = raw("GET / HTTP/1.1\r\nHost: a.te");
+  const quiet = new WebSocket("wss://127.0.0.1/", {
+    servername: "a.test",
+    rejectUnauthorized: false,
+    headers: { host: "brief.test" },
+  });
+  await once(quiet, "open");
+  t.match(await once(quiet, "close"), [1006], "a silent WebSocket is closed");
   t.equal(await status("http://guarded.test/.well-known/acme-challenge/a"), 200);
   t.equal(await status("https://a.test/", { headers: { cookie: `a=${"x".repeat(15_000)}` } }), 200);
   for (const headers of [
