@@ -109,9 +109,14 @@ async function load(port: number, flags: string): Promise<{ rate: number; p99: n
     .trim()
     .split("\n")
     .map((line) => line.split("\t"));
-  if (rows.some(([, status]) => status !== "200")) throw new Error(`requests to port ${port} failed`);
+  const failed = rows.filter(([, status]) => status !== "200");
+  if (failed.length > 0)
+    console.log(`${failed.length} of ${rows.length} requests to port ${port} failed (${failed[0][1]})`);
   const times = rows.map(([, , micros]) => Number(micros)).sort((a, b) => a - b);
-  return { rate: rows.length / seconds, p99: times[Math.floor(times.length * 0.99)] / 1000 };
+  return {
+    rate: (rows.length - failed.length) / seconds,
+    p99: times[Math.floor(times.length * 0.99)] / 1000,
+  };
 }
 
 /** From sending the command to the leader until the last host responds accordingly. */

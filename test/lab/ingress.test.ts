@@ -204,6 +204,10 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
       (await replicas()).map(({ unit }) => unit),
       before.map(({ unit }) => unit),
     );
+    t.match(await attempt(h2, "echo 'ann:$apr1$a$b' | agent secret update users"), {
+      code: 1,
+      stderr: /unchanged.*htpasswd -nB/,
+    });
     t.equal(await status(h2, "https://app.example.com/admin/x"), "401");
     t.match((await curl(h2, "https://app.example.com/admin/x", "-u ann:secret")).stdout, / \/x$/);
     await run(outside, `cat >>${roots}`, `${await agent("certificate ca")}\n`);
@@ -275,12 +279,18 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
   steps.add("a worker without haproxy uses the image, if it has the metadata", async (t) => {
     await installImages([worker], ["haproxy"]);
     await worker.must("rm /usr/sbin/haproxy");
-    await agent(`ingress set --hosts edge=true`);
-    await until("no host serves", async () => (await status(h3, "http://app.example.com")) === "000");
-    t.match(await agent("route list"), /no host has the metadata/);
-    t.equal(await run(h3, "grep -rl 'PRIVATE KEY' /run/argosy* || true"), "", "the keys are deleted");
+    t.match(await attempt(h1, "agent ingress set --hosts edge=true"), {
+      code: 1,
+      stderr: /no host has the metadata/,
+    });
     await run(worker, `agent join ${await agent("token create --role worker")}`);
     await agent("machine metadata h5 edge=true");
+    await agent("ingress set --hosts edge=true");
+    await until(
+      "h3 has deleted its keys",
+      async () => (await h3.exec("grep -rq 'PRIVATE KEY' /run/argosy*")).code !== 0,
+    );
+    t.equal(await status(h3, "http://app.example.com"), "000");
     await served([worker], "https://app.example.com");
     t.match(await agent("ingress status"), /h5 +serving +.*library\/haproxy/);
     t.equal(await status(worker, "https://app.example.com/admin", "-u ann:secret"), "200");

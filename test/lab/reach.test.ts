@@ -3,7 +3,7 @@
  * hosts send requests from the second subtest to the last.
  */
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import tap, { type Test, test } from "tap";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, until } from "./hosts.ts";

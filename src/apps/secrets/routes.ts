@@ -22,6 +22,7 @@ import { changes, version } from "../services/api/schemas.ts";
 import { storeKey } from "../services/core/records.ts";
 import { ServiceError } from "../spec/errors.ts";
 import { ingressSettingsIn, ingressSettingsKey } from "../spec/ingress.ts";
+import { parseUsers } from "../spec/users.ts";
 import {
   checkedSecretName,
   type SecretUpdate,
@@ -135,11 +136,28 @@ async function assertNotForRenewals(name: string, kv: KvClient): Promise<void> {
   );
 }
 
+/** The route would respond with 503. Without a leader, the rollout that follows reports the failure. */
+async function assertUsableByRoutes(name: string, value: Uint8Array, users: SecretUsers): Promise<void> {
+  const parsed = parseUsers(Buffer.from(value).toString());
+  if (!("problem" in parsed)) return;
+  const uses = await users.usersOf(name).catch((error: unknown) => {
+    if (!(error instanceof AgentError)) throw error;
+    return [];
+  });
+  const use = uses.find(({ hasUsers }) => hasUsers);
+  if (use)
+    throw new ServiceError(
+      "services.invalid",
+      `the secret ${name} is unchanged, because a route of ${use.service} could not use the new value: ${parsed.problem}`,
+    );
+}
+
 async function updateSecret(
   name: string,
   value: Uint8Array,
   { secrets, users }: SecretRoutesModules,
 ): Promise<SecretUpdate> {
+  await assertUsableByRoutes(name, value, users);
   const view = await secrets.update(name, value);
   try {
     await secrets.prune(

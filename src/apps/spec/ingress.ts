@@ -53,7 +53,8 @@ export const ingressSettingsSchema: JsonSchema = settings.definition.schema("req
 export function readIngressSettings(json: unknown): IngressSettings {
   const input: Input = new Input(json, "ingress");
   const read = settings.definition.read(input, input);
-  if (read.proxyProtocol && !read.trustedProxies) input.fail("has the PROXY protocol but no trusted proxy");
+  if (read.proxyProtocol && !read.trustedProxies)
+    input.fail("has the PROXY protocol but no trusted proxy; add --trusted-proxies");
   if (!read.eabKeyId !== !read.eabSecret) input.fail("needs both the key ID and the secret of the binding");
   if (read.dnsSecret && !read.dnsCommand) input.fail("has a DNS secret but no DNS command");
   return read;

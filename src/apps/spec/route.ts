@@ -94,6 +94,8 @@ export function routeProblem(given: Route): string | undefined {
   if (temporary && !redirect) return problem("is temporary, but has no redirect");
   if (given.h2c && given.maxBodyBytes)
     return problem("cannot limit the body of a gRPC or h2c stream; remove max-body");
+  if (redirect?.replace(/\/$/, "") === routeUrl(given).replace(/\/$/, ""))
+    return problem("redirects to itself");
   if (stripPrefix && path === "/") return problem("has no path to strip");
   return undefined;
 }

@@ -4,7 +4,7 @@ import type { CertificateView } from "../../apps/certificates/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { failure } from "../errors.ts";
+import { failure, usageError } from "../errors.ts";
 import { show, timeText } from "../output.ts";
 import { readBounded } from "../read-bounded.ts";
 import { columns } from "../table.ts";
@@ -29,6 +29,10 @@ export const handleList: Handler = async (given, terminal) => {
 };
 
 export const handleUpload: Handler = async (given, terminal) => {
+  if (given.maybe("key") && !given.maybe("cert"))
+    throw usageError(
+      "agent certificate upload: pass the certificate's key with --key-file; --key is for connecting",
+    );
   const texts: string[] = [];
   for (const file of new Set([given.text("file"), given.maybe("key-file") ?? given.text("file")])) {
     const bytes = await readBounded(file, fileBytesMax, terminal);

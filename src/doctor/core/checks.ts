@@ -362,6 +362,14 @@ const ingress: Check = ({ ingress }, report) => {
       report.findings.push(
         findingOf(text, "see agent ingress status", `proxy on ${listOf(some.map(({ host }) => host))}: `),
       );
+  // The other checks report the problems of proxies and certificates.
+  const broken = routes.filter(
+    ({ problem, certificate }) =>
+      problem && problem !== certificate?.error && certificate?.state !== "pending",
+  );
+  if (proxies.some(({ state }) => state === "serving"))
+    for (const { id, problem } of broken.slice(0, findingsMax))
+      report.findings.push(findingOf(problem!, "see agent route list", `route ${id}: `));
   for (const { port, isOpen, holder } of ports) {
     if (!isOpen)
       report.fail(

@@ -87,6 +87,10 @@ const cases = [
   [{}, {}],
   [ingress(), {}],
   [
+    ingress({ routes: [{ id: "a.org", problem: "it broke; repair it" }] }),
+    { ingress: /route a.org: it broke => repair it/ },
+  ],
+  [
     ingress({ proxies: [{ host: "h2", problem: "it broke; repair it" }] }),
     { ingress: /h2: it broke => repair it/ },
   ],

@@ -40,8 +40,12 @@ export function parseYaml(source: Source, text: string): YamlNode {
   // The library's check for duplicate keys takes quadratic time.
   const documents = parseAllDocuments(text, { lineCounter, prettyErrors: false, uniqueKeys: false });
   for (const { errors, warnings } of documents)
-    for (const { pos, message } of [...errors, ...warnings])
-      if (!/^!(reset|override)$/.test(text.slice(...pos))) fail(lineAt(pos[0]), `invalid YAML: ${message}`);
+    for (const { pos, message, code } of [...errors, ...warnings])
+      if (!/^!(reset|override)$/.test(text.slice(...pos)))
+        fail(
+          lineAt(pos[0]),
+          `invalid YAML: ${message}${code === "BLOCK_AS_IMPLICIT_KEY" ? '; put text that contains ": " in quotes' : ""}`,
+        );
   const [first, second] = documents.filter(({ contents }) => contents && !isNull(contents));
   if (second) fail(lineAt(second.range[0]), "a Compose file must be one YAML document; remove the ---");
 
@@ -65,7 +69,11 @@ export function parseYaml(source: Source, text: string): YamlNode {
     if (node === null || isNull(node)) return null;
     if (isAlias(node)) {
       const anchor =
-        anchors.get(node.source) ?? fail(line, `the alias *${node.source} has no anchor before it`);
+        anchors.get(node.source) ??
+        fail(
+          line,
+          `the alias *${node.source} has no anchor before it; put text that starts with * in quotes`,
+        );
       count += anchor.size;
       return anchor.value;
     }

@@ -34,7 +34,7 @@ export interface Candidate {
   users?: string;
 }
 
-/** The limit of ingress/core/users.ts. */
+/** The limit of spec/users.ts. */
 const bcryptCostMax = 12;
 
 /** `users` are USER:HASH. */

@@ -1,8 +1,8 @@
 /** The configuration of one route: its backend without servers, and its users. */
 import { utf8 } from "../../../base/bytes.ts";
 import type { Route } from "../../spec/route.ts";
+import type { User } from "../../spec/users.ts";
 import { backendName, digest, protectionComment } from "./names.ts";
-import type { User } from "./users.ts";
 
 export interface PlannedRoute {
   readonly route: Route;

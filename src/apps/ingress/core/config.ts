@@ -1,6 +1,7 @@
 /** HAProxy's configuration and maps. Targets and certificates are not part of them, so any change here needs a reload. */
 import type { IngressSettings } from "../../spec/ingress.ts";
 import { type Route, routeId } from "../../spec/route.ts";
+import type { Users } from "../../spec/users.ts";
 import {
   bufferBytes,
   headerBytes,
@@ -17,7 +18,6 @@ import {
 import { backendName, digest, proxyFiles } from "./names.ts";
 import type { ProxyState } from "./state.ts";
 import { openFilesMax } from "./unit.ts";
-import type { Users } from "./users.ts";
 
 export interface ConfigInput extends Pick<ProxyState, "thumbprint" | "settings" | "source"> {
   readonly routes: readonly PlannedRoute[];

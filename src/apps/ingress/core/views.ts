@@ -98,7 +98,12 @@ export function routeListOf(
     const certificate = route.http === "only" ? null : certificateOf(route.host);
     const view = { id, url: routeUrl(route), service, route, healthyReplicas: targets.length, certificate };
     const [state, problem] = stateOf(view, problems.get(id), proxies);
-    return { ...view, state, problem, ...(counts.get(id) ?? noCounts) };
+    const own = counts.get(id) ?? noCounts;
+    const failure =
+      own.serverErrors > 0 && own.serverErrors === own.requests
+        ? `every request has failed; check that the replicas serve plain HTTP on port ${route.port}`
+        : null;
+    return { ...view, state, problem: problem ?? failure, ...own };
   });
   return { routes: views, proxies };
 }

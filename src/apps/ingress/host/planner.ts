@@ -1,11 +1,11 @@
 /** Turns a state and its secrets into a configuration and certificates that HAProxy accepts. It changes nothing that HAProxy uses. */
 import { routeId, type ServedRoute } from "../../spec/route.ts";
+import { parseUsers, type Users } from "../../spec/users.ts";
 import type { PlannedRoute } from "../core/backend.ts";
 import { certificateChanges, chooseCertificates, cleanPem, type Presented } from "../core/certificates.ts";
 import { type ProxyConfig, planRoute, renderConfig } from "../core/config.ts";
 import { secretKey } from "../core/names.ts";
 import type { ProxyState, SecretRef } from "../core/state.ts";
-import { parseUsers, type Users } from "../core/users.ts";
 import type { Checker } from "./checker.ts";
 import { hasIpv6 } from "./program.ts";
 import type { SecretCache } from "./secret-cache.ts";

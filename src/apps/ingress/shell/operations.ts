@@ -60,6 +60,15 @@ export class IngressOperations {
     const { kv, view, secrets } = this.#modules;
     const revision = view.registry.records.get(ingressSettingsKey)?.revision ?? 0;
     const settings = readIngressSettings({ ...(reset ? {} : await this.settings()), ...changes });
+    const { catalog, table } = this.#controller.cluster;
+    const hasHost = [...table.machines.values()].some(({ report }) =>
+      runsProxy(settings, catalog.registry.metadataOf(report.machine)),
+    );
+    if ("hosts" in changes && settings.hosts && !hasHost)
+      throw new ServiceError(
+        "services.invalid",
+        `no host has the metadata ${settings.hosts}, so no route would be served; run agent machine metadata first`,
+      );
     const names = [settings.eabSecret ?? [], settings.dnsSecret ?? []].flat();
     const existing = await secrets.currentVersions(names);
     const missing = names.find((name) => !existing.has(name));

@@ -4,7 +4,14 @@ import type { Application } from "../../spec/application.ts";
 import type { Endpoint } from "../../spec/endpoints.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { fullName, localName } from "../../spec/names.ts";
-import { ingressPorts, routeId, routeLimits, type ServedRoute, upstreamOf } from "../../spec/route.ts";
+import {
+  ingressPorts,
+  routeId,
+  routeLimits,
+  routeProblem,
+  type ServedRoute,
+  upstreamOf,
+} from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
@@ -147,6 +154,7 @@ export function withLabelRoutes(
     const taken = routes.map(routeId).find((id) => owners.has(id));
     const reason =
       obstacle ??
+      routes.map(routeProblem).find(Boolean) ??
       (taken && `the service ${owners.get(taken)} has the route ${taken}`) ??
       // A service must not lose its routes at the next deploy.
       (catalog.endpoints(name)?.routes ? undefined : firstObstacle);

@@ -66,6 +66,8 @@ export interface OperationPorts {
 export interface SecretUse {
   readonly service: string;
   readonly versions: readonly number[];
+  /** A route reads the secret as its users. */
+  readonly hasUsers?: boolean;
 }
 
 const attemptsMax = 40;
@@ -277,8 +279,10 @@ export class Operations {
           const pins = catalog.version(state.name, each)?.secretVersions ?? {};
           return Object.hasOwn(pins, secret) ? pins[secret]! : [];
         });
+      const routes = catalog.version(state.name, state.target.version)?.spec.routes;
+      const hasUsers = routes?.some(({ basicAuth }) => basicAuth === secret);
       return used(versionsInUse(state)).length > 0
-        ? { service: state.name, versions: used(state.versions) }
+        ? { service: state.name, versions: used(state.versions), ...(hasUsers && { hasUsers }) }
         : [];
     });
   }
