@@ -169,7 +169,8 @@ function routeDefaults(source: string | null): string {
     "option abortonclose",
     "retries 3",
     "option redispatch 1",
-    "retry-on conn-failure empty-response",
+    // To repeat a request that has been sent, HAProxy would copy the whole buffer of every request.
+    "retry-on conn-failure",
     "timeout connect 1s",
     "timeout server 5m",
     "timeout tunnel 1h",
@@ -223,7 +224,6 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     ...forwardingRules(name.toLowerCase(), client, hasProxies),
     name === "Http" &&
       `http-request set-var(txn.plain) bool(1)${hasProxies ? " unless { req.hdr(x-forwarded-proto,1) -i https wss }" : ""}`,
-    "http-request disable-l7-retry unless { method GET HEAD OPTIONS }",
     `http-request set-var(txn.route) var(txn.host),${lookUp})`,
     `use_backend ${name}SuccessorH2 if old { fc_http_major 2 } !{ req.hdr(upgrade) -m found }`,
     `use_backend ${name}Successor if old`,

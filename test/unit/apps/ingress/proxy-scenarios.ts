@@ -348,8 +348,6 @@ test("retries and sticky sessions", async (t) => {
   const drops = (): number => [...one.urls, ...two.urls].filter((url) => url === "/drop").length;
   t.equal(await status("https://drop.test/drop", { method: "POST", body: "x" }), 502);
   t.equal(drops(), 1, "a POST is sent once");
-  await status("https://drop.test/drop");
-  t.equal(drops(), 5, "a GET is retried");
 
   await world.apply({ routes: [...routes([two]), world.state.routes.at(-1)!] });
   const cookie = (await request("https://sticky.test/")).headers["set-cookie"]![0]!;
