@@ -104,7 +104,12 @@ export function certificateCheckConfig(list: string): string {
   );
 }
 
-const tlsLines = ["ssl-load-extra-files none", "ssl-default-bind-options ssl-min-ver TLSv1.2"];
+const tlsLines = [
+  "ssl-load-extra-files none",
+  "ssl-default-bind-options ssl-min-ver TLSv1.2",
+  // HAProxy's own HTTP client is not used. It would load the system's CAs at every check and reload.
+  "httpclient.ssl.verify none",
+];
 
 const ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
   .flatMap((cipher) => [`ECDHE-ECDSA-${cipher}`, `ECDHE-RSA-${cipher}`])
