@@ -25,10 +25,13 @@ export function wantedServers(routes: readonly ProxyRoute[]): WantedServers {
   );
 }
 
-/** Idle connections are closed before a replica would close them, because a POST that crosses the replica's FIN cannot be retried. */
+/**
+ * Idle connections are closed before a replica would close them, because a request that crosses the replica's FIN cannot be retried.
+ * Without `pool-max-conn`, HAProxy 2.6 reuses no connection to a server that was added at run time.
+ */
 function serverWords(name: string): string {
   const [address, port, h2c] = name.split(":");
-  return `${name} ${address}:${port} pool-purge-delay 200ms${h2c ? " proto h2" : ""}`;
+  return `${name} ${address}:${port} pool-max-conn -1 pool-purge-delay 200ms${h2c ? " proto h2" : ""}`;
 }
 
 export function withServers(config: string, wanted: WantedServers): string {

@@ -313,6 +313,16 @@ test("5,000 routes", async (t) => {
   t.equal((await request("https://h4999.test/")).seen.address, two.address);
 });
 
+test("connections to a replica that was added at run time are reused", async (t) => {
+  await world.serve([to([one], {})]);
+  await world.apply({ routes: [to([two], {}), world.state.routes.at(-1)!] });
+  const agent = new Agent({ keepAlive: true });
+  t.teardown(() => agent.destroy());
+  const ports = new Set();
+  for (let i = 0; i < 30; i++) ports.add((await request("https://a.test/", { agent })).seen.port);
+  t.ok(ports.size < 30 && !ports.has(undefined), `${ports.size} connections`);
+});
+
 test("trusted proxies", async (t) => {
   const routes = [to([one], {}), to([one], { host: "in.test", http: "allow", allow: ["192.0.2.1"] })];
   await world.serve(routes, { settings: { trustedProxies: ["127.0.0.5", "10.0.0.0/8"] } });

@@ -129,7 +129,16 @@ export async function replica(address: string): Promise<Replica> {
       else if (url === "/hold") held.push(response.setHeader("content-type", "text/event-stream"));
       else {
         response.setHeader("x-powered-by", "test");
-        response.end(JSON.stringify({ address, url, headers, bytes, from: socket.remoteAddress }));
+        response.end(
+          JSON.stringify({
+            address,
+            url,
+            headers,
+            bytes,
+            from: socket.remoteAddress,
+            port: socket.remotePort,
+          }),
+        );
       }
     });
   });
