@@ -87,6 +87,7 @@ test("volumes", { skip: (await skipReason()) ?? (await imagesSkipReason()) ?? fa
     phase: "copying" | "finishing",
     fault: () => Promise<unknown>,
     viewer = h1,
+    attempts = 3,
   ) {
     const slowDown = "tc qdisc add dev eth0 root tbf rate 8mbit burst 32k latency 20ms";
     const ballast = `${volumesDir}/db/data/ballast`;
@@ -96,7 +97,24 @@ test("volumes", { skip: (await skipReason()) ?? (await imagesSkipReason()) ?? fa
     const move = attempt(viewer, "agent volume move db/data --to h5");
     let copied = 0;
     if (phase === "finishing") {
-      copied = (await taskIs("stops the replica", (task) => task?.phase === "stopping" && task)).bytes;
+      let ended: Awaited<typeof move> | undefined;
+      void move.then((outcome) => {
+        ended = outcome;
+      });
+      const task = await taskIs(
+        "stops the replica",
+        (task) => (task?.phase === "stopping" || ended) && (task ?? {}),
+      );
+      // An election on a busy machine ends a move before the fault can be injected.
+      if (ended) {
+        const problem = `the move ended before its last pass: ${JSON.stringify(ended)}`;
+        if (attempts === 1) throw new Error(problem);
+        t.comment(problem);
+        await h4.exec("pkill -CONT -f '^postgres: checkpointer'");
+        await cluster.checkRows();
+        return interruptMove(t, phase, fault, viewer, attempts - 1);
+      }
+      copied = task.bytes;
       await h4.must(
         `head -c 64M /dev/urandom >${ballast}; ${slowDown}; pkill -CONT -f '^postgres: checkpointer'`,
       );
