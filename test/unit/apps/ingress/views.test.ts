@@ -12,7 +12,7 @@ const route = { host: "a.example.com", path: "/", port: 80 };
 const replica = (machine, last) => ({ machine, addresses: [`10.5.0.${last}`], routePorts: { 80: 81 } });
 const serving = { name: "h1", status: readHostStatus({ program: "haproxy 2.6" }) };
 
-test("the table leaves out bad records, and prefers the service with replicas", async (t) => {
+test("the table closes or leaves out bad records, and prefers the service with replicas", async (t) => {
   const table = new RouteTable("m1");
   const bad = [{ ...route, host: "b\nbind :1" }, { ...route, host: "c.example.com", later: true }, null];
   table.set("a", { routes: [route, ...bad], replicas: [] });
@@ -22,9 +22,14 @@ test("the table leaves out bad records, and prefers the service with replicas", 
     silent: [replica("m1", 1), replica("m2", 2)],
   });
   const targets = [3, 1].map((last) => ({ address: `10.5.0.${last}`, port: 81 }));
-  t.same(table.routes, [{ service: "b", route, targets }]);
+  const closed = {
+    service: "a",
+    route: { host: "c.example.com", path: "/", port: 1, allow: [] },
+    targets: [],
+  };
+  t.same(table.routes, [{ service: "b", route, targets }, closed]);
   t.same([table.set("b", undefined), table.set("c", { replicas: [] })], [true, false]);
-  t.same(table.routes, [{ service: "a", route, targets: [] }]);
+  t.same(table.routes, [{ service: "a", route, targets: [] }, closed]);
 });
 
 test("a proxy host has each key, with one of its values", async (t) => {
