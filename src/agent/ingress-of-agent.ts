@@ -129,7 +129,6 @@ async function openHost(
     {
       unit: units.ingressUnit,
       fetchSecrets,
-      changed: () => {},
       clock,
       logger: modules.logger.child({ module: "ingress" }),
     },

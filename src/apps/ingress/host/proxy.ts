@@ -6,10 +6,7 @@ import type { ProxyPort, ProxyState, ProxyStatus, RouteCounts } from "../core/st
 import { type ProxyOptions, Reconciler, type ReconcilerModules } from "./reconciler.ts";
 import { RunDirectory } from "./run-directory.ts";
 
-export interface ProxyModules extends Omit<ReconcilerModules, "report"> {
-  /** Called when `status` changes. */
-  readonly changed: () => void;
-}
+export type ProxyModules = Omit<ReconcilerModules, "report">;
 
 const stopped: ProxyStatus = { program: null, problem: null, routeProblems: new Map() };
 const removalRetryMs = 5000;
@@ -81,13 +78,9 @@ export class Proxy implements ProxyPort {
   }
 
   #report(status: ProxyStatus): void {
-    const text = ({ program, problem, routeProblems }: ProxyStatus): string =>
-      JSON.stringify([program, problem, [...routeProblems]]);
-    if (text(status) === text(this.#status)) return;
     const { problem } = status;
     if (problem && problem !== this.#status.problem)
       this.#modules.logger.warn({ problem }, "proxy is not up to date");
     this.#status = status;
-    this.#modules.changed();
   }
 }

@@ -54,7 +54,6 @@ export class World {
         unit: this.unit,
         clock,
         logger: { ...silent, info: (_, message) => this.events.push(message) },
-        changed: () => {},
         fetchSecrets: async (refs) => {
           if (!this.hasLeader) throw new Error("no leader");
           return refs
