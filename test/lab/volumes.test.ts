@@ -105,10 +105,10 @@ test("volumes", { skip: (await skipReason()) ?? (await imagesSkipReason()) ?? fa
         "stops the replica",
         (task) => (task?.phase === "stopping" || ended) && (task ?? {}),
       );
-      // An election on a busy machine ends a move before the fault can be injected.
+      // A change of leader cancels a move by design. Any other early end is a failure.
       if (ended) {
         const problem = `the move ended before its last pass: ${JSON.stringify(ended)}`;
-        if (attempts === 1) throw new Error(problem);
+        if (attempts === 1 || !/leader/.test(ended.stderr)) throw new Error(problem);
         t.comment(problem);
         await h4.exec("pkill -CONT -f '^postgres: checkpointer'");
         await cluster.checkRows();
