@@ -108,9 +108,7 @@ async function load(port: number, flags: string): Promise<{ rate: number; p99: n
     .read("/tmp/load")
     .trim()
     .split("\n")
-    .map((line) => line.split("\t"))
-    // The end of the run cuts some streams off.
-    .filter(([, status]) => status !== "0");
+    .map((line) => line.split("\t"));
   const failed = rows.filter(([, status]) => status !== "200");
   if (failed.length > 0)
     console.log(`${failed.length} of ${rows.length} requests to port ${port} failed (${failed[0][1]})`);
