@@ -17,6 +17,8 @@ const levels = [
   ["cli", "ui"],
   ["setup", "doctor"],
   ["agent"],
+  ["apps/alerts"],
+  ["apps/usage"],
   ["apps/backup", "apps/ingress"],
   ["apps/certificates"],
   [

@@ -4,6 +4,7 @@ import { callerRoutes, dashboardRoutes } from "../api/dashboard.ts";
 import { documentRoutes } from "../api/openapi/route.ts";
 import { monitoringRoutes } from "../api/ops/routes.ts";
 import { accessTable, type RouteGroup, routesWith, type SignatureOf } from "../api/route.ts";
+import { alertRoutes } from "../apps/alerts/api/routes.ts";
 import { backupHostRoutes } from "../apps/backup/api/host-routes.ts";
 import { backupRoutes } from "../apps/backup/api/routes.ts";
 import { balancerRoutes } from "../apps/balancer/routes.ts";
@@ -14,6 +15,7 @@ import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
+import { usageRoutes } from "../apps/usage/api/routes.ts";
 import { hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "../apps/volumes/api/routes.ts";
 import { patience } from "../network/api/patience.ts";
@@ -57,6 +59,8 @@ export const routeGroups = [
   ingressRoutes,
   secretRoutes,
   certificateRoutes,
+  usageRoutes,
+  alertRoutes,
   unitRoutes,
   machineRoutes,
   engineRoutes,

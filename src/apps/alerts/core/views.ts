@@ -1,0 +1,36 @@
+/** The JSON bodies of the routes of problems and alerts. Times are milliseconds since 1970. */
+
+export const problemKinds = [
+  "host-lost",
+  "store-alarm",
+  "disk-filling",
+  "service-down",
+  "service-crashing",
+  "service-degraded",
+  "rollout-failed",
+  "job-failed",
+  "backup-failed",
+  "certificate-failed",
+  "certificate-expiring",
+] as const;
+
+export type ProblemKind = (typeof problemKinds)[number];
+
+export interface ClusterProblem {
+  /** Stays the same while the problem lasts. */
+  readonly id: string;
+  readonly kind: ProblemKind;
+  /** `critical`: something is unavailable now. */
+  readonly severity: "critical" | "warning";
+  /** The name of the host, service, volume or certificate. */
+  readonly subject: string;
+  /** Null for a problem of the cluster. */
+  readonly project: string | null;
+  /** One sentence, without the output of any program. */
+  readonly message: string;
+  readonly since: number;
+  /** The command to run next. */
+  readonly command: string;
+  /** The `id` of the problem that explains this one, such as a lost host. */
+  readonly causedBy: string | null;
+}
