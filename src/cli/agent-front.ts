@@ -35,60 +35,34 @@ import { unit } from "./unit/index.ts";
 import { version } from "./version/index.ts";
 import { volume } from "./volume/index.ts";
 
-const commands: readonly Command[] = [
-  init,
-  join,
-  reset,
-  run,
-  status,
-  ui,
-  doctor,
-  deploy,
-  service,
-  events,
-  member,
-  snapshot,
-  backup,
-  logs,
-  project,
-  secret,
-  route,
-  ingress,
-  certificate,
-  image,
-  registry,
-  volume,
-  unit,
-  machine,
-  leave,
-  net,
-  token,
-  credentials,
-  ca,
-  recoveryKey,
-  gateway,
-  grpcProxy,
-  debug,
-  completion,
-  version,
-];
+/** The commands by task, in the order of `agent --help`. */
+const sections: Readonly<Record<string, readonly Command[]>> = {
+  Applications: [deploy, project, service, logs, events, secret, route, volume, image, registry],
+  Monitoring: [status, ui, doctor],
+  Hosts: [init, join, machine, leave, reset, member, run],
+  Backups: [backup, snapshot, recoveryKey],
+  "Network and HTTPS": [ingress, certificate, net],
+  Access: [credentials, token, ca],
+  "Units and the store": [unit, gateway, grpcProxy, debug],
+  Other: [completion, version],
+};
 
 /** The whole command line. */
 export const agentCommands: Group = {
   name: "agent",
-  summary: "Run and manage a cluster: key-value store, unit scheduler and overlay network.",
+  summary: "Run applications on a cluster of your own hosts.",
   examples: [
     ["init", "Create a secured cluster on this host; add hosts with agent join"],
-    ["run", "Run a one-member cluster on loopback"],
-    ["status", "Show members, machines, units and subnets"],
+    ["deploy compose.yaml", "Deploy an application, and wait until it is healthy"],
+    ["status", "Show the cluster's hosts, services and problems"],
     [
       "get greeting",
       "Read a key. All etcdctl commands are available: get, put, watch, lease, user, endpoint ...",
     ],
-    ["unit start hello.service", "Start a unit on a machine in the cluster"],
-    ["help unit start", "Show the help of a command"],
+    ["help service scale", "Show the help of a command"],
   ],
-  commands,
+  commands: Object.values(sections).flat(),
+  sections,
   otherCommands: [...storeCommandNames, "help"],
 };
 

@@ -32,6 +32,8 @@ export interface Action extends CommandCommon {
 /** A command that only has commands below it. */
 export interface Group extends CommandCommon {
   readonly commands: readonly Command[];
+  /** The same commands under headings, for a help page that is too long for one list. */
+  readonly sections?: Readonly<Record<string, readonly Command[]>>;
   /** Commands that are parsed elsewhere, for suggestions. */
   readonly otherCommands?: readonly string[];
 }

@@ -1,6 +1,6 @@
 /** Lays out the `--help` page of a command. */
 import type { Options } from "yargs";
-import type { Command, Option } from "./command.ts";
+import type { Command, Group, Option } from "./command.ts";
 
 const width = 100;
 
@@ -20,7 +20,7 @@ export function helpPage(
     ...(examples.length > 0 ? [`Examples:\n${examples.join("\n\n")}`] : []),
     ...(isGroup
       ? [
-          commandList(command.commands),
+          ...commandLists(command),
           ...flagSections({}, null),
           `Run "${path} COMMAND --help" for help on a command.`,
         ]
@@ -29,12 +29,11 @@ export function helpPage(
   return `${sections.join("\n\n")}\n`;
 }
 
-function commandList(commands: readonly Command[]): string {
+function commandLists({ commands, sections = { Commands: commands } }: Group): string[] {
   const column = Math.max(...commands.map(({ name }) => name.length)) + 4;
-  const rows = commands.map(
-    ({ name, summary }) => `  ${name}`.padEnd(column) + wrap(summary, " ".repeat(column)).trimStart(),
-  );
-  return `Commands:\n${rows.join("\n")}`;
+  const row = ({ name, summary }: Command): string =>
+    `  ${name}`.padEnd(column) + wrap(summary, " ".repeat(column)).trimStart();
+  return Object.entries(sections).map(([heading, listed]) => `${heading}:\n${listed.map(row).join("\n")}`);
 }
 
 /** One section for each group, in the order of first appearance. */

@@ -51,7 +51,9 @@ export function namesIn(help: string): string[] {
 }
 
 export function subcommandsIn(help: string, path: string[]): string[][] {
-  const list = /^Commands:\n(.*?)\n\n/ms.exec(help)?.[1] ?? "";
+  // The top page of `agent` lists its commands under several headings.
+  const list =
+    (/^Commands:\n(.*?)\n\n/ms.exec(help) ?? /^Applications:\n(.*?)\n\nFlags:/ms.exec(help))?.[1] ?? "";
   const rows = list.matchAll(/^ {2}([a-z][a-z -]*?)(?: {2}| [[<]|$)/gm);
   return [...rows].map(([, words]) =>
     words.startsWith(`${path[0]} `) ? words.split(" ") : [...path, ...words.split(" ")],
