@@ -17,6 +17,7 @@ const levels = [
   ["cli", "ui"],
   ["setup", "doctor"],
   ["agent"],
+  ["upgrade"],
   ["apps/alerts"],
   ["apps/usage"],
   ["apps/backup", "apps/ingress"],

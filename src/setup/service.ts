@@ -8,13 +8,9 @@ import { promisify } from "node:util";
 import { messageOf } from "../base/errors.ts";
 import { TrustError } from "../trust/core/errors.ts";
 import { isSystemdHost } from "../units/systemd/probe.ts";
-import { serviceMark, serviceUnit } from "./core/service-unit.ts";
+import { commandPath, copyPath, serviceMark, serviceUnit, unitPath } from "./core/service-unit.ts";
 
 const name = "argosy.service";
-const unitPath = `/etc/systemd/system/${name}`;
-/** For an executable that is run from a download or home directory. */
-const copyPath = "/usr/local/lib/argosy/agent";
-const commandPath = "/usr/local/bin/agent";
 
 /** Throws TrustError if the service cannot be installed. Changes nothing. */
 export async function assertServiceInstallable(): Promise<void> {

@@ -19,10 +19,64 @@ function forMachines(name: string, summary: string, load: Action["load"]): Actio
   };
 }
 
+/** These describe the other host, so this machine's variables must not set them. */
+const ofNewHost = { type: "string", noVariable: true } as const;
+
+const add: Action = {
+  name: "add",
+  positionals: "<destination>",
+  summary: "Install the agent on a host over ssh, and join it to the cluster",
+  options: {
+    role: {
+      ...ofNewHost,
+      choices: ["worker", "server"],
+      describe: "Role of the host",
+      defaultDescription: "worker",
+    },
+    "install-podman": {
+      type: "boolean",
+      describe: "Install podman and nftables with the host's package manager, if they are missing",
+    },
+    executable: {
+      type: "string",
+      isRepeatable: true,
+      describe: "Executable to install, which may be gzipped; repeat it to offer one per architecture",
+      defaultDescription: "this one",
+    },
+    "ssh-option": {
+      type: "string",
+      isRepeatable: true,
+      describe: "Option for ssh -o, such as Port=2222 or IdentityFile=key; repeatable",
+    },
+    name: { ...ofNewHost, describe: "Name of the host in the cluster", defaultDescription: "its host name" },
+    advertise: {
+      ...ofNewHost,
+      describe: "IPv4 address that other hosts use to reach it",
+      defaultDescription: "the one that reaches the servers",
+    },
+    "data-dir": {
+      ...ofNewHost,
+      describe: "Data directory on the host",
+      defaultDescription: "/var/lib/argosy",
+    },
+    "open-firewall": { type: "boolean", describe: "Add the cluster's rules to the host's ufw or firewalld" },
+    timeout: { type: "string", default: "60s", describe: "Time to wait for the host's agent to serve" },
+    ...connectionOptions,
+    ...outputOption,
+  },
+  examples: [
+    ["machine add root@10.0.0.2 --role server", "Add a server"],
+    ["machine add ubuntu@h4 --install-podman", "Add a worker that can run containers, using sudo"],
+    ["machine add root@pi --executable agent-arm64", "Add a host of another architecture"],
+  ],
+  load: async () => (await import("./add.ts")).handleAdd,
+};
+
 export const machine: Group = {
   name: "machine",
   summary: "Manage the machines that run units",
   examples: [
+    ["machine add root@10.0.0.2", "Install the agent on a host, and join it to the cluster"],
     ["machine list", "List the live machines and their metadata"],
     ["machine ssh hello.service", "Open a shell on the machine that runs a unit"],
     ["machine drain 3f2a", "Move a machine's units to other machines"],
@@ -77,6 +131,7 @@ export const machine: Group = {
     forMachines("undrain", "Resume scheduling units on a drained machine", async () => {
       return (await import("./drain.ts")).handleUndrain;
     }),
+    add,
     {
       name: "remove",
       positionals: "<name>",

@@ -2,6 +2,10 @@
 import { TrustError } from "../../trust/core/errors.ts";
 
 export const serviceMark = "# Written by agent init or agent join.";
+export const unitPath = "/etc/systemd/system/argosy.service";
+/** For an executable that is run from a download or home directory, or that `agent machine add` copies. */
+export const copyPath = "/usr/local/lib/argosy/agent";
+export const commandPath = "/usr/local/bin/agent";
 
 /** Whether the path means the same in a unit file, without quoting. */
 export function isPlainPath(path: string): boolean {

@@ -1,0 +1,86 @@
+/** The shell scripts that `agent machine add` runs as root on the new host, and the meaning of their output. */
+import type { Architecture } from "../../upgrade/core/executable.ts";
+import { commandPath, copyPath, unitPath } from "./service-unit.ts";
+
+export interface RemoteFacts {
+  /** As uname prints them. */
+  readonly system: string;
+  readonly machine: string;
+  readonly architecture: Architecture | undefined;
+  readonly hasSystemd: boolean;
+  readonly hasPodman: boolean;
+  readonly hasNft: boolean;
+  readonly machineId: string;
+  /** The executable of argosy.service; empty without that service. */
+  readonly serviceExecutable: string;
+  /** Of the file at `copyPath`; empty if there is none. */
+  readonly sha256: string;
+  readonly freeBytes: number;
+}
+
+export function quoted(word: string): string {
+  return `'${word.replaceAll("'", `'\\''`)}'`;
+}
+
+/** A user's startup files may print text too, so each line of a result is marked. */
+const mark = "argosy-fact";
+
+export const factsScript: string = Object.entries({
+  system: "uname -s",
+  machine: "uname -m",
+  systemd: "ls -d /run/systemd/system",
+  podman: "command -v podman",
+  nft: "command -v nft",
+  machineId: "cat /etc/machine-id",
+  service: `sed -n "s/^ExecStart=//p" ${unitPath}`,
+  sha256: `sha256sum ${copyPath}`,
+  free: "df -Pk /usr/local | awk 'END { print $4 }'",
+})
+  .map(([name, command]) => `echo "${mark} ${name} $({ ${command}; } 2>/dev/null)"`)
+  .join("; ");
+
+export function parseFacts(output: string): RemoteFacts {
+  const fact = (name: string): string => new RegExp(`${mark} ${name} (\\S*)`).exec(output)?.[1] ?? "";
+  const machine = fact("machine");
+  return {
+    system: fact("system"),
+    machine,
+    architecture: machine === "x86_64" ? "x64" : machine === "aarch64" ? "arm64" : undefined,
+    hasSystemd: fact("systemd") !== "",
+    hasPodman: fact("podman") !== "",
+    hasNft: fact("nft") !== "",
+    machineId: fact("machineId"),
+    serviceExecutable: fact("service"),
+    sha256: fact("sha256"),
+    freeBytes: fact("free") === "" ? Number.POSITIVE_INFINITY : Number(fact("free")) * 1024,
+  };
+}
+
+/** Reads the executable from standard input. It gets its name only if it has this checksum and runs. */
+export function installScript(sha256: string): string {
+  return [
+    "set -e; umask 022",
+    `mkdir -p "$(dirname ${copyPath})"`,
+    `new=${copyPath}.$$`,
+    `trap 'rm -f $new' EXIT; trap 'exit 1' HUP INT TERM PIPE`,
+    "cat >$new",
+    `echo "${sha256}  $new" | sha256sum -c >/dev/null 2>&1 || { echo the copy has a wrong SHA-256 >&2; exit 1; }`,
+    "chmod 755 $new",
+    "$new version | grep -q '^agent ' || { echo the file is not an agent that runs on this host >&2; exit 1; }",
+    `sync $new; mv -f $new ${copyPath}`,
+    // Another program of that name is left alone.
+    `ln -s ${copyPath} ${commandPath} 2>/dev/null || true`,
+  ].join("; ");
+}
+
+const installers = {
+  "apt-get":
+    "export DEBIAN_FRONTEND=noninteractive; apt-get -q update; apt-get -q -y -o DPkg::Lock::Timeout=300 install podman nftables catatonit",
+  dnf: "dnf -y install podman nftables",
+  zypper: "zypper --non-interactive install podman nftables",
+  pacman: "pacman -S --needed --noconfirm podman nftables",
+};
+
+export const podmanScript: string = `${Object.entries(installers)
+  .map(([program, command]) => `if command -v ${program} >/dev/null; then ${command}; el`)
+  .join("")}se echo found none of ${Object.keys(installers).join(", ")} >&2; exit 1; fi`;
