@@ -53,6 +53,7 @@ const terminal: Terminal = {
     return {
       hasOutput: isatty(stdout),
       hasProgress: isatty(stderr) && !out.isFIFO() && !out.isSocket(),
+      size: () => process.stderr,
       writeError: (chunk) => output.push(stderr, Buffer.from(chunk)),
     };
   },

@@ -60,7 +60,7 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
     if (modules.server) return (await images()).server!;
     throw new ServiceError(
       "services.conflict",
-      "this host is not a server; run the command on one, or pass --endpoint",
+      "this host is not a server; run the command on one, or pass --credentials or --endpoint",
     );
   };
   if (existsSync(directory)) void images();

@@ -24,9 +24,12 @@ export interface Remark {
 }
 
 /** The first words are those of etcd's log: scripts of charts wait for them. */
-const removedAdvice =
-  "the member has been permanently removed from the cluster; to rejoin, empty the data " +
-  "directory, add the member, and start it with --initial-cluster-state existing";
+function removedAdvice({ adminSocket }: AgentConfig): string {
+  const steps = adminSocket
+    ? "run agent reset, then agent join with a new token"
+    : "empty the data directory, add the member, and start it with --initial-cluster-state existing";
+  return `the member has been permanently removed from the cluster; to rejoin, ${steps}`;
+}
 
 export interface Ending {
   /** 0 after a signal. */
@@ -89,7 +92,7 @@ export async function runAgent(
   });
   // Not a failure, as in etcd: a service manager that starts what fails again would do so for ever.
   const removed = (): void => {
-    logger.warn({ path: config.dataDir }, removedAdvice);
+    logger.warn({ path: config.dataDir }, removedAdvice(config));
     end(0);
   };
   const random = new SystemRandom();

@@ -17,6 +17,7 @@ import {
 } from "../api/core/request.ts";
 import { localUrl } from "../base/address-text.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
+import { type Access, startAdvice } from "./cluster-kind.ts";
 import { CliError, usageError } from "./errors.ts";
 import { type Answer, errorOf, notAnAgent } from "./response-errors.ts";
 
@@ -71,6 +72,7 @@ export class ApiClient {
   #places: readonly Place[];
   readonly #credentials: Credentials | null;
   readonly #tls: ConnectionOptions | undefined;
+  readonly #access: Access;
   /** For `forward`: connection pools by protocol, and the auth token for the JSON gateway. */
   readonly #pools = new Map<string, Agent>();
   #token: string | undefined;
@@ -79,10 +81,16 @@ export class ApiClient {
    * `endpoints` are URLs of HTTP or unix sockets, with commas: the first agent that is there is asked. With https `tls` says what to
    * show. Throws `cli.usage` for anything else.
    */
-  constructor(endpoints: string, credentials: Credentials | null = null, tls?: ConnectionOptions) {
+  constructor(
+    endpoints: string,
+    credentials: Credentials | null = null,
+    tls?: ConnectionOptions,
+    access: Access = "flags",
+  ) {
     this.#places = endpointsOf(endpoints).map(placeOf);
     this.#credentials = credentials;
     this.#tls = tls;
+    this.#access = access;
   }
 
   /** The agent that is asked. */
@@ -146,7 +154,7 @@ export class ApiClient {
   ): Promise<void> {
     const { method, path } = requestOf(key, input);
     const response = await this.#ask(method, path, { body, signal }).catch((error: unknown) => {
-      throw error instanceof CliError ? error : unreachable(this.endpoint, error);
+      throw error instanceof CliError ? error : unreachable(this.endpoint, error, this.#access);
     });
     (await this.#accepted(key, response)).resume();
   }
@@ -158,7 +166,7 @@ export class ApiClient {
     options: Pick<RequestOptions, "body" | "headers"> = {},
   ): Promise<IncomingMessage> {
     return this.#ask(method, path, options).catch((error: unknown) => {
-      throw error instanceof AgentError ? error : unreachable(this.endpoint, error);
+      throw error instanceof AgentError ? error : unreachable(this.endpoint, error, this.#access);
     });
   }
 
@@ -198,7 +206,12 @@ export class ApiClient {
   }
 
   #error(key: RouteKey, answer: Answer): CliError {
-    return errorOf(answer, { key, endpoint: this.endpoint, user: this.#credentials?.name });
+    return errorOf(answer, {
+      key,
+      endpoint: this.endpoint,
+      user: this.#credentials?.name,
+      access: this.#access,
+    });
   }
 
   /** For `agent ui`: sends any request, over connections that stay open. Logs in first where the JSON gateway needs a token. */
@@ -248,7 +261,7 @@ export class ApiClient {
       try {
         return await attempt();
       } catch (error) {
-        if (left === 1 || !unheard.has(errnoOf(error))) throw unreachable(this.endpoint, error);
+        if (left === 1 || !unheard.has(errnoOf(error))) throw unreachable(this.endpoint, error, this.#access);
         const [away, ...others] = this.#places;
         this.#places = [...others, away!];
       }
@@ -319,7 +332,7 @@ export function endpointsOf(text: string): string[] {
 }
 
 /** The error to throw when nobody answers at `endpoint`. */
-export function unreachable(endpoint: string, cause: unknown): CliError {
+export function unreachable(endpoint: string, cause: unknown, access: Access = "flags"): CliError {
   const errno = errnoOf(cause);
   const late = cause instanceof Error && (cause.name === "AbortError" || cause.name === "TimeoutError");
   const [reason, remedy] = problemsThere[errno ?? ""] ?? [reasons[errno ?? ""], undefined];
@@ -329,11 +342,18 @@ export function unreachable(endpoint: string, cause: unknown): CliError {
   const reset = endpoint.startsWith("https:")
     ? "the server may require a client certificate; pass --cert and --key, and check that they are not expired or revoked"
     : "if the server uses TLS, use https:// in --endpoint";
-  const isRemote = /^https?:\/\/(?!127\.|localhost\b|\[::1\])/.test(endpoint);
-  const start = isRemote
-    ? "check the address, that the agent runs on that host, and that no firewall blocks the port"
-    : 'start the agent with "agent run", or check --endpoint';
-  const message = `cannot reach ${endpoint} (${why}); ${remedy ?? (certificateProblem(cause) ? "check the client and server certificates" : errno === "ECONNRESET" ? reset : start)}`;
+  const rejection =
+    remedy ??
+    (certificateProblem(cause)
+      ? "check the client and server certificates"
+      : errno === "ECONNRESET"
+        ? reset
+        : undefined);
+  const isAboutCredentials = access === "credentials" && (rejection === untrusted[1] || rejection === reset);
+  const advice = isAboutCredentials
+    ? "the credentials may be expired, revoked or from another cluster; get new ones with agent credentials create"
+    : ((access === "socket" ? undefined : rejection) ?? startAdvice(endpoint, access));
+  const message = `cannot reach ${endpoint} (${why}); ${advice}`;
   return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });
 }
 

@@ -1,6 +1,6 @@
 /** Options that several commands share. */
 import type { Options } from "yargs";
-import type { Arguments } from "./command.ts";
+import type { Arguments, Option } from "./command.ts";
 
 export const defaultEndpoint = "http://127.0.0.1:2379";
 
@@ -52,3 +52,13 @@ export const outputOption: Readonly<Record<string, Options>> = {
     describe: "Output format",
   },
 };
+
+/** For a command whose output other programs read. AGENT_OUTPUT must not change what they get. */
+export const explicitOutputOption: Readonly<Record<string, Option>> = {
+  output: { ...outputOption.output, alias: "o", noVariable: true },
+};
+
+/** For a command whose only format is JSON. */
+export function jsonOption(describe: string): Readonly<Record<string, Option>> {
+  return { output: { alias: "o", type: "string", choices: ["json"], noVariable: true, describe } };
+}

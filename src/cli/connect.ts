@@ -1,6 +1,7 @@
 /** From a command line to a client of the agent's API: where it is, and who asks. */
 import type { ConnectionOptions } from "node:tls";
 import { ApiClient, type Credentials } from "./client.ts";
+import { accessOf } from "./cluster-kind.ts";
 import type { Arguments } from "./command.ts";
 import { endpointOf } from "./common-options.ts";
 import { usageError } from "./errors.ts";
@@ -12,7 +13,12 @@ export const passwordVariable = "AGENT_PASSWORD";
 /** Asks for the password if nothing says it. Throws `cli.usage`. */
 export async function connect(given: Arguments, terminal: Terminal): Promise<ApiClient> {
   const endpoints = endpointOf(given);
-  return new ApiClient(endpoints, await credentialsOf(given, terminal), await tlsOf(endpoints, given));
+  return new ApiClient(
+    endpoints,
+    await credentialsOf(given, terminal),
+    await tlsOf(endpoints, given),
+    accessOf(given, terminal.environment),
+  );
 }
 
 /** What `--cacert`, `--cert` and `--key` say, for endpoints of which one has TLS. Throws TlsFileError. */

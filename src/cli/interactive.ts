@@ -1,7 +1,7 @@
 /** Adds colour and a progress line to a command's output when it runs on a terminal. */
 import { printable } from "../base/printable.ts";
 import { withColoredStates } from "./color.ts";
-import type { Screen, Terminal } from "./terminal.ts";
+import type { BoardLine, Screen, Terminal } from "./terminal.ts";
 
 const redrawMs = 250;
 const eraseLine = "\r\x1b[K";
@@ -14,7 +14,7 @@ export async function interactively(
 ): Promise<number> {
   const { TERM, NO_COLOR } = terminal.environment;
   if (!TERM || TERM === "dumb") return work(terminal);
-  const line = new ProgressLine(screen);
+  const line = new Progress(screen);
   const hasColor = screen.hasOutput && !NO_COLOR;
   try {
     return await work({
@@ -37,34 +37,42 @@ export async function interactively(
         return terminal.chunks();
       },
       ...(screen.hasProgress ? { progress: (text: string) => line.show(text) } : {}),
+      ...(screen.hasProgress && screen.hasOutput
+        ? { board: (lines: readonly BoardLine[]) => line.showBoard(lines) }
+        : {}),
     });
   } finally {
     line.stop();
   }
 }
 
-class ProgressLine {
+class Progress {
   readonly #screen: Screen;
   readonly #startedAt = performance.now();
-  #text = "";
-  #drawn = "";
+  #content: string | readonly BoardLine[] = "";
+  #drawn: readonly string[] = [];
   #timer: NodeJS.Timeout | undefined;
 
   constructor(screen: Screen) {
     this.#screen = screen;
   }
 
-  show(text: string): void {
-    this.#text = text;
+  show(content: string | readonly BoardLine[]): void {
+    this.#content = content;
     if (this.#timer) return;
     this.#timer = setInterval(() => this.#draw(), redrawMs).unref();
     this.#draw();
   }
 
-  /** The line returns at the next redraw. */
+  showBoard(lines: readonly BoardLine[]): void {
+    if (lines.length > 0) this.show(lines);
+    else this.stop();
+  }
+
+  /** The lines return at the next redraw. */
   erase(): void {
-    if (this.#drawn) this.#screen.writeError(eraseLine);
-    this.#drawn = "";
+    if (this.#drawn.length > 0) this.#screen.writeError(this.#erasure());
+    this.#drawn = [];
   }
 
   stop(): void {
@@ -73,11 +81,36 @@ class ProgressLine {
     this.erase();
   }
 
-  #draw(): void {
-    const seconds = Math.floor((performance.now() - this.#startedAt) / 1000);
-    const text = `[${seconds}s] ${printable(this.#text)}`;
-    // Automatic wrapping is off while drawing, because a wrapped line could not be erased.
-    if (text !== this.#drawn) this.#screen.writeError(`${eraseLine}\x1b[?7l${text}\x1b[?7h`);
-    this.#drawn = text;
+  /** The cursor is on the last line that was drawn. */
+  #erasure(): string {
+    return eraseLine + `\x1b[A${eraseLine}`.repeat(Math.max(0, this.#drawn.length - 1));
   }
+
+  #draw(): void {
+    const time = `[${Math.floor((performance.now() - this.#startedAt) / 1000)}s]`;
+    const { columns, rows } = this.#screen.size?.() ?? {};
+    const content = this.#content;
+    const texts =
+      typeof content === "string" ? [`${time} ${content}`] : boardTexts(content, time, rows || 24);
+    const lines = texts.map((text) => cut(printable(text), columns || Number.POSITIVE_INFINITY));
+    if (lines.join("\n") === this.#drawn.join("\n")) return;
+    // Automatic wrapping is off while drawing, because a wrapped line could not be erased.
+    this.#screen.writeError(`${this.#erasure()}\x1b[?7l${lines.join("\r\n")}\x1b[?7h`);
+    this.#drawn = lines;
+  }
+}
+
+/** At most `rows` lines, because those that scroll off the screen could not be erased. */
+function boardTexts(lines: readonly BoardLine[], time: string, rows: number): string[] {
+  const { done = [], pending = [] } = Object.groupBy(lines, ({ isDone }) => (isDone ? "done" : "pending"));
+  const shown = new Set([...pending, ...done].slice(0, rows - 1));
+  const hidden = lines.length > shown.size ? `, ${lines.length - shown.size} not shown` : "";
+  return [
+    ...lines.filter((line) => shown.has(line)).map(({ text }) => text),
+    `${time} ${done.length} of ${lines.length} done${hidden}`,
+  ];
+}
+
+function cut(text: string, columns: number): string {
+  return text.length > columns ? `${text.slice(0, Math.max(0, columns - 3))}...` : text;
 }

@@ -5,6 +5,7 @@ import { RemoteKv } from "../client/remote-kv.ts";
 import { systemClock } from "../host/clock.ts";
 import { type CallOptions, KvError } from "../store/kv.ts";
 import { endpointsOf, unreachable } from "./client.ts";
+import { accessOf } from "./cluster-kind.ts";
 import type { Arguments } from "./command.ts";
 import { credentialsOf, tlsOf } from "./connect.ts";
 import { CliError } from "./errors.ts";
@@ -29,6 +30,7 @@ export async function withRemote<Result>(
 ): Promise<Result> {
   const credentials = await credentialsOf(given, terminal);
   const endpoints = endpointsOf(given.text("endpoint"));
+  const access = accessOf(given, terminal.environment);
   const tls = await tlsOf(endpoints.join(), given);
   const options = { endpoints, requestTimeoutMs, ...(tls ? { tls: () => tls } : {}) };
   const remote = new RemoteKv(options, { clock: systemClock, logger: silent });
@@ -39,13 +41,17 @@ export async function withRemote<Result>(
     return await work(remote, { caller: { user: name, authRevision: 0, token } });
   } catch (error) {
     const status = error instanceof KvError ? (identityStatus[error.code] ?? 0) : 0;
-    const problem = identityProblem(status, credentials?.name);
+    const problem = identityProblem(status, credentials?.name, access);
     if (problem !== null) {
       throw new CliError(`${endpoints[0]} ${problem}`, { code: "cli.refused", status }, { cause: error });
     }
     // The servers' own `kv.unavailable` has no cause; a connection's says what the system said in its own.
     if (error instanceof KvError && error.code === "kv.unavailable" && error.cause !== undefined)
-      throw unreachable(endpoints[0]!, error.cause instanceof Error ? error.cause.cause : error.cause);
+      throw unreachable(
+        endpoints[0]!,
+        error.cause instanceof Error ? error.cause.cause : error.cause,
+        access,
+      );
     throw error;
   } finally {
     remote.close();

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RouteKey } from "../api/core/request.ts";
 import type { SpecLocation } from "../apps/spec/errors.ts";
+import type { Access } from "./cluster-kind.ts";
 import { CliError, failure } from "./errors.ts";
 
 /** What fleet's API says while the store has no majority (units/api/errors.ts); it is a riddle to those who never met fleet or etcd. */
@@ -49,7 +50,12 @@ const serviceRoutes = /\/v1\/(services|deploys|rebalance|events|volume|images|re
 
 export function errorOf(
   { status, text }: Answer,
-  { key, endpoint, user }: { key: RouteKey; endpoint: string; user: string | undefined },
+  {
+    key,
+    endpoint,
+    user,
+    access,
+  }: { key: RouteKey; endpoint: string; user: string | undefined; access?: Access },
 ): CliError {
   const advice = whenMissing.find(([routes]) => routes.test(key))?.[1];
   if (advice && status === 404 && !/"(trust|services)\.not-found"/.test(text))
@@ -67,7 +73,7 @@ export function errorOf(
   if (said !== null && serviceRoutes.test(key) && [400, 404, 409].includes(status))
     return new CliError(said, { code: "cli.refused", status, at });
   const more = said === storeAway ? "; run agent status to find the cause" : "";
-  const identity = reason === "certificate" ? null : identityProblem(status, user);
+  const identity = reason === "certificate" ? null : identityProblem(status, user, access);
   const problem = identity ?? `returned an error: ${said ?? `HTTP status ${status}`}${more}`;
   return new CliError(`${endpoint} ${problem}`, { code: "cli.refused", status });
 }
@@ -78,7 +84,12 @@ export function notAnAgent(endpoint: string): CliError {
 }
 
 /** What to do about a refusal for who one is, by its HTTP status; null for others. `user` is undefined for nobody in particular. */
-export function identityProblem(status: number, user: string | undefined): string | null {
+export function identityProblem(status: number, user: string | undefined, access?: Access): string | null {
+  if (access === "credentials" && user === undefined && (status === 401 || status === 403)) {
+    return status === 401
+      ? "rejected the credentials; get new ones with agent credentials create"
+      : "denied permission to these credentials; use ones with a higher role, from agent credentials create --role";
+  }
   if (status === 401) {
     return user === undefined
       ? "requires authentication; pass --user NAME"

@@ -21,10 +21,18 @@ export interface Terminal {
   secret(prompt: string): Promise<string | null>;
   /** Replaces the progress line. Present only where one can be drawn (interactive.ts). */
   progress?(text: string): void;
+  /** Replaces the progress line with several; none erases them. Present only if standard output is that terminal too. */
+  board?(lines: readonly BoardLine[]): void;
   /** Null if neither standard output nor standard error is a terminal. */
   screen?(): Promise<Screen | null>;
   /** Environment variables. */
   readonly environment: Readonly<Record<string, string | undefined>>;
+}
+
+export interface BoardLine {
+  readonly text: string;
+  /** Such lines are the first to be left out on a short terminal. */
+  readonly isDone: boolean;
 }
 
 /** The terminal device that a command runs on. */
@@ -33,6 +41,8 @@ export interface Screen {
   readonly hasOutput: boolean;
   /** Standard error is a terminal, and standard output is not a pipe, whose reader may be printing to the same terminal. */
   readonly hasProgress: boolean;
+  /** Of standard error, now. 0 if the terminal does not report it. */
+  size?(): { readonly columns: number; readonly rows: number };
   /** Standard error, unaltered. */
   writeError(text: string): void;
 }

@@ -1,7 +1,7 @@
 /** `agent net cni`: the plugin for container runtimes. */
 
 import type { Group } from "../command.ts";
-import { outputOption } from "../common-options.ts";
+import { jsonOption, outputOption } from "../common-options.ts";
 
 export const cni: Group = {
   name: "cni",
@@ -49,6 +49,7 @@ export const cni: Group = {
           describe: "Path to the subnet file of the overlay network to use",
           defaultDescription: "the agent's subnet file",
         },
+        ...jsonOption("Print JSON, which is the default"),
       },
       examples: [["net cni config", "Print the configuration, to save as /etc/cni/net.d/10-argosy.conflist"]],
       load: async () => (await import("./config.ts")).handleConfig,

@@ -15,6 +15,7 @@ import { usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { parse } from "../parse.ts";
 import { run } from "../run/index.ts";
+import { runOptions } from "../run/options.ts";
 
 export const handleDoctor: Handler = async (given, terminal) => {
   const user = await credentialsOf(given, terminal);
@@ -57,13 +58,13 @@ async function flagsFor({ words, environment, directory }: Invocation): Promise<
   const parsed = await parse(root, ["doctor", ...words], environment);
   if (parsed.type !== "run") throw usageError("only flags of agent run may follow --");
   const { given } = parsed;
-  const names = Object.keys(run.options);
+  const names = Object.keys(runOptions);
   const file = given.maybe("config-file");
   const filed = file ? flagsOf(readConfigFile(resolve(directory, file), new Set(names))) : {};
   const flags = names.map((name) => {
     const value = given.maybe(name) ?? filed[name] ?? (name === "data-dir" ? read({}, name) : undefined);
     if (!value) return [name, value];
-    if (run.options[name]!.type === "boolean") return [name, String(truthOf(value.toLowerCase()) ?? value)];
+    if (runOptions[name]!.type === "boolean") return [name, String(truthOf(value.toLowerCase()) ?? value)];
     return [name, /-(file|dir)$|^admin-socket$/.test(name) ? resolve(directory, value) : value];
   });
   return Object.fromEntries(flags);

@@ -8,14 +8,18 @@ const timeoutMs = 2000;
 
 /** By machine ID. Empty if the status is unavailable. */
 export async function machineNames(client: ApiClient): Promise<ReadonlyMap<string, string>> {
+  const { machines = [], hosts = [] } = await optionalStatus(client);
+  return uniqueNames([...machines, ...hosts.map(({ machineId, name }) => ({ id: machineId, name }))]);
+}
+
+/** Empty if the status is unavailable or slow. */
+export async function optionalStatus(client: ApiClient): Promise<Partial<AgentStatus>> {
   const timeout = Promise.withResolvers<Partial<AgentStatus>>();
   const timer = setTimeout(timeout.resolve, timeoutMs, {});
   try {
-    const status = client.call("GET /argosy/v1/status");
-    const { machines = [], hosts = [] } = await Promise.race([status, timeout.promise]);
-    return uniqueNames([...machines, ...hosts.map(({ machineId, name }) => ({ id: machineId, name }))]);
+    return await Promise.race([client.call("GET /argosy/v1/status"), timeout.promise]);
   } catch (error) {
-    if (error instanceof CliError) return new Map();
+    if (error instanceof CliError) return {};
     throw error;
   } finally {
     clearTimeout(timer);

@@ -5,10 +5,12 @@ import { escaping } from "../../base/printable.ts";
 import type { RemoteKv } from "../../client/remote-kv.ts";
 import { isPeerUrl } from "../../server/membership/peer-urls.ts";
 import type { CallOptions, Member } from "../../store/kv.ts";
+import { accessOf } from "../cluster-kind.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { quoted } from "../ssh/options.ts";
+import { withEtcdctlVariables } from "../store-connection.ts";
 import { askMajority } from "./ask.ts";
 
 /** Prints what the new server has to be started with. */
@@ -33,13 +35,15 @@ export const handleAdd: Handler = async (given, terminal) => {
     member.peerURLs.map((url) => `${member.ID === added.ID ? name : member.name || hex(member.ID)}=${url}`),
   );
   const json = { id: hex(added.ID), name, peerURLs, isLearner, initialCluster: cluster.join(",") };
+  const isSecured = accessOf(withEtcdctlVariables(given, terminal), terminal.environment) !== "flags";
+  const next = isSecured
+    ? `but it cannot start, because servers join this cluster with agent token create --role server and agent join; remove it with\n  agent member remove ${json.id}\n`
+    : escaping`start it with\n  agent run --name ${quoted(name)} --data-dir /var/lib/argosy --initial-cluster-state existing --initial-cluster ${quoted(json.initialCluster)}\n`;
   return show(
     given,
     terminal,
     json,
-    () =>
-      `member ${hex(added.ID)} added${added.isLearner ? " as a learner" : ""}; start it with\n` +
-      escaping`  agent run --name ${quoted(name)} --data-dir /var/lib/argosy --initial-cluster-state existing --initial-cluster ${quoted(cluster.join(","))}\n`,
+    () => `member ${json.id} added${added.isLearner ? " as a learner" : ""}${isSecured ? "," : ";"} ${next}`,
   );
 };
 

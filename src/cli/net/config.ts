@@ -57,7 +57,7 @@ export const handleConfigSet: Handler = async (given, terminal) => {
     );
   if (notes.length > 0) terminal.complain(`configuration stored; ${notes.shift()}`);
   for (const note of notes) terminal.complain(note);
-  return 0;
+  return show(given, terminal, { config: JSON.parse(text), needRestart: parted }, () => "");
 };
 
 /** Asks nobody: hosts read a configuration with this same parser. */

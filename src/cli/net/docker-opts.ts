@@ -5,6 +5,7 @@ import { replaceFile, resolveLinks } from "../../host/replace-file.ts";
 import { dockerOptions } from "../../network/core/docker-options.ts";
 import type { Handler } from "../command.ts";
 import { CliError, failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
 import { isRoutedElsewhere } from "./kernel-routes.ts";
 
 export const handleDockerOpts: Handler = async (given, terminal) => {
@@ -25,9 +26,8 @@ export const handleDockerOpts: Handler = async (given, terminal) => {
     );
   }
   const output = given.maybe("output-file");
-  if (output === undefined) terminal.out(verdict.text);
-  else await write(output, verdict.text);
-  return 0;
+  if (output !== undefined) await write(output, verdict.text);
+  return show(given, terminal, verdict.variables, () => (output === undefined ? verdict.text : ""));
 };
 
 async function readSubnetEnv(path: string): Promise<string> {

@@ -7,6 +7,7 @@ import { addressBytes, isWithin } from "../../network/core/address.ts";
 import type { Explanation } from "../../network/core/explain.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { type HostNames, hostNames } from "./host-names.ts";
 import { show } from "./output.ts";
 
 /** 1 if a packet would not arrive, as far as this host can tell. */
@@ -19,15 +20,18 @@ export const handleExplain: Handler = async (given, terminal) => {
     isAddress && !from
       ? await client.call("GET /argosy/v1/network/explain", { query: { destination } })
       : await client.call("GET /argosy/v1/network/explain-service", { query: { destination, from } });
-  show(explanation, screen, given, terminal);
+  const names = await hostNames(client);
+  show(explanation, () => screen(explanation, names), given, terminal);
   return explanation.arrives ? 0 : 1;
 };
 
-function screen(explanation: Explanation | ServiceExplanation): string {
+function screen(explanation: Explanation | ServiceExplanation, names: HostNames): string {
   const { destination, steps, advice } = explanation;
   const { lease, mtu } = "service" in explanation ? { lease: null, mtu: null } : explanation;
+  const name = lease && names.get(lease.publicIp);
   const lines = [
-    lease && `${destination} is in ${lease.subnet}, leased by ${lease.publicIp} (${lease.backend})`,
+    lease &&
+      `${destination} is in ${lease.subnet}, leased by ${name ? `${name} at ` : ""}${lease.publicIp} (${lease.backend})`,
     ...steps.map(({ wanted, state, found }) => {
       const instead = found === null ? "" : `; found: ${found}`;
       return `  ${marks[state]} ${wanted}${instead}`;

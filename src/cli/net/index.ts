@@ -2,7 +2,7 @@
 import type { Options } from "yargs";
 import { cni } from "../cni/index.ts";
 import type { Group } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import { connectionOptions, explicitOutputOption, jsonOption, outputOption } from "../common-options.ts";
 import { firewall } from "../setup/index.ts";
 import { askingOptions } from "./output.ts";
 
@@ -23,7 +23,7 @@ const config: Group = {
       name: "get",
       positionals: "",
       summary: "Print the network configuration",
-      options: { ...connectionOptions, ...networkOption },
+      options: { ...connectionOptions, ...networkOption, ...jsonOption("Print JSON, which is the default") },
       examples: [["net config get", "Print the stored JSON"]],
       load: async () => (await import("./config.ts")).handleConfigGet,
     },
@@ -34,6 +34,7 @@ const config: Group = {
       options: {
         ...connectionOptions,
         ...networkOption,
+        ...explicitOutputOption,
         yes: {
           type: "boolean",
           describe: "Store the configuration even if it excludes subnets that are in use",
@@ -149,7 +150,7 @@ export const net: Group = {
       },
       examples: [
         ["net check", "Probe all hosts, and suggest a fix for each failure"],
-        ["net check 10.5.34.7 192.168.1.12", "Probe only the hosts with these overlay or public addresses"],
+        ["net check h2 10.5.34.7", "Probe only the hosts with these names, or overlay or public addresses"],
       ],
       load: async () => (await import("./check.ts")).handleCheck,
     },
@@ -175,7 +176,7 @@ export const net: Group = {
       name: "docker-opts",
       positionals: "",
       summary: "Print Docker daemon options, like flannel's mk-docker-opts.sh",
-      options: dockerOptions,
+      options: { ...dockerOptions, ...explicitOutputOption },
       examples: [
         ["net docker-opts -c", "Print all options in one variable, DOCKER_OPTS"],
         ["net docker-opts -d /run/docker_opts.env", "Write the options to a file for EnvironmentFile="],

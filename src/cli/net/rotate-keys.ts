@@ -8,12 +8,13 @@ import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { failure } from "../errors.ts";
 import { table } from "../table.ts";
+import { hostNames } from "./host-names.ts";
 import { show } from "./output.ts";
 
 const pollMs = 250;
 
 interface HostRotation extends Omit<HostKey, "publicKey"> {
-  /** Null unless the cluster was created by `agent init`. */
+  /** Null if it is not known. */
   readonly name: string | null;
   /** `removed`: the host's lease ended, and its old key with it. */
   readonly state: "rotated" | "pending" | "removed";
@@ -26,8 +27,7 @@ export const handleRotateKeys: Handler = async (given, terminal) => {
   const { keys: before } = await client.call("POST /argosy/v1/network/rotate-keys");
   if (before.length === 0)
     throw failure("no host has published a key, so none was replaced; see agent net status on each host");
-  const status = await client.call("GET /argosy/v1/status").catch(asNull);
-  const names = new Map(status?.hosts?.map(({ address, name }) => [address, name]));
+  const names = await hostNames(client);
 
   let hosts = progressOf(before, before, names);
   const pending = (): HostRotation[] => hosts.filter(({ state }) => state === "pending");

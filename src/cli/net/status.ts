@@ -6,6 +6,7 @@ import type { PacketPath } from "../../network/core/udp-tunnel/offloads.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { table } from "../table.ts";
+import { type HostNames, hostCell, hostNames } from "./host-names.ts";
 import { show } from "./output.ts";
 
 /** 1 while something is missing or wrong, so that scripts can wait for the network. */
@@ -52,17 +53,29 @@ function describePath({ mode, offloads }: PacketPath): string {
 
 export const handleLeases: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  show(await client.call("GET /argosy/v1/network/leases"), leaseScreen, given, terminal);
+  const leases = await client.call("GET /argosy/v1/network/leases");
+  const names = await hostNames(client);
+  show(leases, () => leaseScreen(leases, names), given, terminal);
   return 0;
 };
 
-function leaseScreen(leases: readonly LeaseReport[]): string {
+function leaseScreen(leases: readonly LeaseReport[], names: HostNames): string {
   if (leases.length === 0) return "no leases\n";
   const isOne = leases.every(({ network }) => network === leases[0]!.network);
   const rows = leases.map(({ network, subnet, subnet6, publicIp, backend, self, reservation }) => {
     const remarks = [self && "this host", reservation && "reserved"].filter(Boolean);
     const both = subnet6 === null ? subnet : `${subnet} ${subnet6}`;
-    return [...(isOne ? [] : [network]), both, publicIp, backend, remarks.join(", ")];
+    return [
+      ...(isOne ? [] : [network]),
+      both,
+      publicIp,
+      backend,
+      ...hostCell(names, publicIp),
+      remarks.join(", "),
+    ];
   });
-  return table([...(isOne ? [] : ["NETWORK"]), "SUBNET", "PUBLIC IP", "BACKEND", "REMARK"], rows);
+  return table(
+    [...(isOne ? [] : ["NETWORK"]), "SUBNET", "PUBLIC IP", "BACKEND", ...hostCell(names), "REMARK"],
+    rows,
+  );
 }

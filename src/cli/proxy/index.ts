@@ -1,6 +1,7 @@
 /** `gateway start` and `grpc-proxy start`, of `agent` and of `etcd` (etcd.md 17.13). */
 import type { Options } from "yargs";
 import type { Group } from "../command.ts";
+import { jsonOption } from "../common-options.ts";
 
 const text = (describe: string, defaultDescription?: string): Options => ({
   type: "string",
@@ -16,6 +17,8 @@ const common: Readonly<Record<string, Options>> = {
   "discovery-srv-name": text("Suffix of the service name in the SRV lookup"),
   "insecure-discovery": yes("Accept SRV records of servers without TLS"),
 };
+
+const logOutput = jsonOption("Log one JSON object per line, which is the default");
 
 export const gateway: Group = {
   name: "gateway",
@@ -35,6 +38,7 @@ export const gateway: Group = {
         ...common,
         "retry-delay": text("Time before an unreachable server is tried again", "1m"),
         "trusted-ca-file": text("No effect: the gateway does not terminate TLS"),
+        ...logOutput,
       },
       examples: [
         [
@@ -105,7 +109,7 @@ export const grpcProxy: Group = {
       name: "start",
       positionals: "",
       summary: "Start the proxy; watches on the same keys share one watch on the servers",
-      options: proxyOptions,
+      options: { ...proxyOptions, ...logOutput },
       examples: [
         [
           "grpc-proxy start --endpoints 10.0.0.1:2379,10.0.0.2:2379",

@@ -14,7 +14,8 @@ import { truthOf } from "../compat/etcdctl/flags.ts";
 import { runOptions } from "./options.ts";
 
 /** Throws ConfigError for a flag that cannot stand, before anything on the machine is touched. */
-export const handleRun: Handler = async (given) => {
+export const handleRun: Handler = async (line) => {
+  const given = line.maybe("output") === "json" ? line.with({ "log-format": "json" }) : line;
   const first = readSettings(given);
   const { role, dataDir, name } = configOf(given, first, null);
   const stored = role === "server" ? await storedPeerUrls(dataDir, name) : null;

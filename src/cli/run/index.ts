@@ -1,13 +1,20 @@
 /** `agent run`: one agent of a cluster. */
 
 import type { Action } from "../command.ts";
+import { jsonOption } from "../common-options.ts";
 import { runOptions } from "./options.ts";
 
 export const run: Action = {
   name: "run",
   positionals: "",
   summary: "Run an agent in the foreground",
-  options: runOptions,
+  options: {
+    ...runOptions,
+    output: {
+      ...jsonOption("Log one JSON object per line, whatever --log-format says").output,
+      group: "Monitoring",
+    },
+  },
   examples: [
     ["run", "Run a one-member cluster on loopback, with data in ./data"],
     [

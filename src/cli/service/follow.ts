@@ -11,6 +11,7 @@ import { lastLogLines } from "../logs/last-lines.ts";
 import { show, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
+import { Board } from "./board.ts";
 import { ofService } from "./names.ts";
 import { aftermath, verdictOf } from "./verdict.ts";
 
@@ -30,17 +31,30 @@ interface Result {
   } | null;
 }
 
-export function changeText({ name, action, version, warnings = [] }: ServiceChange): string {
-  const texts = {
+interface Reporter {
+  warn(text: string): void;
+  /** A line of the log, which the board replaces on a terminal. */
+  step(text: string): void;
+  /** `lines` are the service's progress, then the problems of its replicas. */
+  status(status: ServiceStatus, lines: readonly string[]): void;
+}
+
+export function changeText(change: ServiceChange): string {
+  return escaping`${change.name}: ${actionText(change)}\n` + warningsText(change);
+}
+
+function actionText({ action, version }: ServiceChange): string {
+  return {
     create: `new service, version ${version}`,
     update: `rolling out version ${version}`,
     scale: "changing the number of replicas",
     cancel: `cancelling the rollout of version ${version}`,
     none: `no changes to version ${version}`,
-  };
-  return [texts[action], ...warnings.map((text) => `warning: ${text}`)]
-    .map((line) => escaping`${name}: ${line}\n`)
-    .join("");
+  }[action];
+}
+
+function warningsText({ name, warnings = [] }: ServiceChange): string {
+  return warnings.map((text) => escaping`${name}: warning: ${text}\n`).join("");
 }
 
 /** Returns the exit code. */
@@ -52,16 +66,29 @@ export async function followChanges(
 ): Promise<number> {
   if (given.flag("detach")) return show(given, terminal, { changes }, () => changes.map(changeText).join(""));
   const print = wantsJson(given) ? () => {} : (text: string) => terminal.out(text);
-  print(changes.map(changeText).join(""));
+  const names = changes.map(({ name }) => name);
+  const board = terminal.board && !wantsJson(given) ? new Board(names, terminal.board) : null;
+  print(changes.map(board ? warningsText : changeText).join(""));
+  for (const change of changes) board?.set(change.name, actionText(change));
   const health = new Map<string, string>();
-  const onStatus = (status: ServiceStatus): void => {
-    health.set(status.name, `${status.name}: ${status.pulls?.[0] ?? healthText(status)}`);
-    terminal.progress?.([...health.values()].join("; "));
+  const reporter: Reporter = {
+    warn: print,
+    step: board ? () => {} : print,
+    status(status, lines) {
+      const [progress, ...problems] = lines;
+      if (board) return board.set(status.name, [status.pulls?.[0] ?? progress, ...problems].join("; "));
+      health.set(status.name, `${status.name}: ${status.pulls?.[0] ?? healthText(status)}`);
+      terminal.progress?.([...health.values()].join("; "));
+    },
   };
   const results = await Promise.all(
-    changes.map((change) => follow(change, client, print, onStatus, changes.length)),
+    changes.map(async (change) => {
+      const result = await follow(change, client, reporter, changes.length);
+      board?.set(change.name, result.failure ? "failed" : outcomeText(change, result.status!), true);
+      return result;
+    }),
   );
-  show(given, terminal, { changes, results }, () => "");
+  show(given, terminal, { changes, results }, () => board?.close() ?? "");
   for (const { name, failure } of results) {
     if (!failure) continue;
     terminal.complain(`agent: ${name}: ${failure.reason}`);
@@ -74,8 +101,7 @@ export async function followChanges(
 async function follow(
   change: ServiceChange,
   client: ApiClient,
-  print: (text: string) => void,
-  onStatus: (status: ServiceStatus) => void,
+  reporter: Reporter,
   followed: number,
 ): Promise<Result> {
   const { name } = change;
@@ -96,26 +122,24 @@ async function follow(
   try {
     for (let shown = new Set<string>(); ; ) {
       status = await throughOutage(() => client.call("GET /argosy/v1/services/:name", ofService(name)));
-      onStatus(status);
+      const lines = progressLines(status, isOverdue);
+      reporter.status(status, lines);
       for (const warning of status.warnings) {
-        if (!warned.has(warning)) print(escaping`${name}: warning: ${warning}\n`);
+        if (!warned.has(warning)) reporter.warn(escaping`${name}: warning: ${warning}\n`);
         warned.add(warning);
       }
       const verdict = verdictOf(change, status);
       if (verdict.type === "failed") return await failed(verdict.reason, verdict.unit);
       if (verdict.type === "succeeded") {
-        const outcome =
-          change.action === "cancel" ? aftermath(status) : `version ${change.version} is deployed`;
-        print(escaping`${name}: ${outcome}, ${healthText(status)}${drainingText(status)}\n`);
+        reporter.step(escaping`${name}: ${outcomeText(change, status)}\n`);
         return { name, status, failure: null };
       }
-      const lines = progressLines(status, isOverdue);
-      for (const line of lines) if (!shown.has(line)) print(escaping`${name}: ${line}\n`);
+      for (const line of lines) if (!shown.has(line)) reporter.step(escaping`${name}: ${line}\n`);
       shown = new Set(lines);
 
       const pulls = status.pulls?.slice(0, 5).join("; ");
       if (pulls && pulls !== pulled.text && performance.now() > pulled.at + pullLineMs) {
-        print(escaping`${name}: ${pulls}\n`);
+        reporter.step(escaping`${name}: ${pulls}\n`);
         // A pull that makes progress does not use up the deadline.
         start = performance.now();
         pulled = { text: pulls, at: start };
@@ -152,6 +176,11 @@ export async function deadlineOf(
   const { deadlineMs, drainForMs = defaultDrainForMs } =
     versions.find((each) => each.version === version)?.spec.rollout ?? defaultRollout;
   return deadlineMs + drainForMs;
+}
+
+function outcomeText(change: ServiceChange, status: ServiceStatus): string {
+  const outcome = change.action === "cancel" ? aftermath(status) : `version ${change.version} is deployed`;
+  return `${outcome}, ${healthText(status)}${drainingText(status)}`;
 }
 
 function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {

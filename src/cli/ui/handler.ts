@@ -4,9 +4,11 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
+import { accessOf } from "../cluster-kind.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
+import { forSteps, wantsJson } from "../output.ts";
 import { Logins, linkMinutes } from "./logins.ts";
 import { DashboardProxy } from "./proxy.ts";
 
@@ -25,14 +27,18 @@ export const handleUi: Handler = async (given, terminal) => {
   server.maxConnections = connectionsMax;
   const port = await listen(server, wanted);
 
-  const printLink = (): void => terminal.out(`  http://127.0.0.1:${port}/ui/#login=${logins.newCode()}\n\n`);
-  terminal.out(
+  const printLink = (): void => {
+    const url = `http://127.0.0.1:${port}/ui/#login=${logins.newCode()}`;
+    terminal.out(wantsJson(given) ? `${JSON.stringify({ url, user, role })}\n` : `  ${url}\n\n`);
+  };
+  const steps = forSteps(given, terminal);
+  steps.out(
     escaping`Serving the dashboard as ${user === null ? role : `${user} (${role})`}. This link works once, within ${String(linkMinutes)} minutes:\n\n`,
   );
   printLink();
-  terminal.out(
-    `From another machine, first run: ssh -L ${port}:127.0.0.1:${port} THIS-HOST\nPress Enter for another link, or Ctrl-C to stop.\n`,
-  );
+  if (accessOf(given, terminal.environment) !== "credentials")
+    steps.out(`From another machine, first run: ssh -L ${port}:127.0.0.1:${port} THIS-HOST\n`);
+  steps.out("Press Enter for another link, or Ctrl-C to stop.\n");
   void (async () => {
     for await (const chunk of terminal.chunks()) if (chunk.includes(10)) printLink();
   })().catch(() => {

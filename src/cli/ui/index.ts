@@ -1,6 +1,6 @@
 /** `agent ui`. */
 import type { Action } from "../command.ts";
-import { connectionOptions } from "../common-options.ts";
+import { connectionOptions, explicitOutputOption } from "../common-options.ts";
 
 export const ui: Action = {
   name: "ui",
@@ -13,6 +13,7 @@ export const ui: Action = {
       defaultDescription: "2390, or a free port if that is in use",
     },
     ...connectionOptions,
+    ...explicitOutputOption,
   },
   examples: [
     ["ui", "Serve the dashboard as root on a server"],

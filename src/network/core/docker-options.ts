@@ -13,7 +13,7 @@ export interface DockerOptionsForm {
 }
 
 export type DockerOptionsVerdict =
-  | { readonly ok: true; readonly text: string }
+  | { readonly ok: true; readonly text: string; readonly variables: Readonly<Record<string, string>> }
   | { readonly ok: false; readonly problem: string };
 
 /** `subnetEnv` is the text of subnet.env. With neither form chosen there are both. */
@@ -28,10 +28,11 @@ export function dockerOptions(subnetEnv: string, form: DockerOptionsForm): Docke
   if (form.ipMasq && masquerades) options.push(["IPMASQ", `--ip-masq=${masquerades === "false"}`]);
   if (mtu) options.push(["MTU", `--mtu=${mtu}`]);
   const both = form.individual === form.combined;
-  const lines =
-    form.individual || both ? options.map(([name, text]) => `DOCKER_OPT_${name}="${text}"\n`) : [];
-  const all = options.map(([, text]) => ` ${text}`).join("");
-  return { ok: true, text: lines.join("") + (form.combined || both ? `${form.key}="${all}"\n` : "") };
+  const variables: [name: string, value: string][] =
+    form.individual || both ? options.map(([name, text]) => [`DOCKER_OPT_${name}`, text]) : [];
+  if (form.combined || both) variables.push([form.key, options.map(([, text]) => ` ${text}`).join("")]);
+  const text = variables.map(([name, value]) => `${name}="${value}"\n`).join("");
+  return { ok: true, text, variables: Object.fromEntries(variables) };
 }
 
 /** As a shell reads it: the last assignment counts, quotes around it do not. */

@@ -1,6 +1,7 @@
 /** What a newcomer hears when a server refuses: the next step, in the words of each program. */
 import { test } from "tap";
 import { unreachable } from "../../../src/cli/client.ts";
+import { accessOf } from "../../../src/cli/cluster-kind.ts";
 import { Arguments } from "../../../src/cli/command.ts";
 import { etcdctlFront } from "../../../src/cli/compat/etcdctl/front.ts";
 import { askMajority } from "../../../src/cli/member/ask.ts";
@@ -8,6 +9,7 @@ import type { Terminal } from "../../../src/cli/terminal.ts";
 import { KvError, type KvErrorCode } from "../../../src/store/errors.ts";
 import { AlarmAction, AlarmType } from "../../../src/store/wire/admin-messages.ts";
 import { startCluster } from "../../support/agents.ts";
+import { freePort } from "../../support/ports.ts";
 import { call } from "./fake-terminal.ts";
 
 test("members cannot be changed or shown now", async (t) => {
@@ -31,7 +33,7 @@ test("a certificate that is not trusted is no reason to start an agent", (t) => 
   for (const [code, advice] of [
     ["SELF_SIGNED_CERT_IN_CHAIN", /; pass its CA with --cacert$/],
     ["ERR_TLS_CERT_ALTNAME_INVALID", /does not match the host name\); in --endpoint, use a name or address/],
-    ["ECONNREFUSED", /; start the agent with/],
+    ["ECONNREFUSED", /; start this host's agent/],
   ] as const) {
     const cause = Object.assign(new Error("no"), { code });
     t.match(unreachable("https://127.0.0.1:2379", cause).message, advice, code);
@@ -39,6 +41,27 @@ test("a certificate that is not trusted is no reason to start an agent", (t) => 
   const refused = Object.assign(new Error("no"), { code: "ECONNREFUSED" });
   t.match(unreachable("https://192.0.2.1:2379", refused).message, /; check the address, that the agent runs/);
   t.end();
+});
+
+test("advice fits the kind of cluster", async (t) => {
+  const port = await freePort();
+  const directory = t.testdir({ "agent.sock": "" });
+  const socket = { AGENT_ADMIN_SOCKET: `${directory}/agent.sock` };
+  for (const command of ["service list", "member list"])
+    t.match(await call(command, socket), { code: 1, err: /systemctl start argosy/ }, command);
+  const refused = Object.assign(new Error("no"), { code: "ECONNREFUSED" });
+  const file = new Arguments({ cacert: "alice.credentials", key: "alice.credentials" });
+  for (const [endpoint, code, access, advice] of [
+    [`https://127.0.0.1:${port}`, "ECONNREFUSED", accessOf(file, {}), /argosy.service runs there/],
+    ["https://192.0.2.1:2379", "SELF_SIGNED_CERT_IN_CHAIN", "credentials", /from another cluster/],
+    ["https://192.0.2.1:2379", "ECONNRESET", "credentials", /expired, revoked/],
+    ["http://127.0.0.1:2379", "ECONNREFUSED", "flags", /--credentials FILE .* agent init$/],
+  ] as const) {
+    const { message } = unreachable(endpoint, Object.assign(new Error("no"), { code }), access);
+    t.match(message, advice);
+    t.notMatch(message, /agent run|--cert|--cacert/);
+  }
+  t.match(unreachable(`http://127.0.0.1:${port}`, refused).message, "agent run");
 });
 
 test("a peer port, an alarm, and auth", async (t) => {

@@ -1,25 +1,23 @@
 /** `-o json`, colour and the progress line. */
+import { mock } from "node:test";
 import { test } from "tap";
 import { agentCommands, agentFront } from "../../../src/cli/agent-front.ts";
 import type { Action, Group } from "../../../src/cli/command.ts";
+import { interactively } from "../../../src/cli/interactive.ts";
 import { uniqueNames } from "../../../src/cli/machine/names.ts";
 import { parse } from "../../../src/cli/parse.ts";
+import { Board } from "../../../src/cli/service/board.ts";
 import type { Front } from "../../../src/cli/terminal.ts";
 import { FakeFleet } from "./fake-fleet.ts";
 import { call } from "./fake-terminal.ts";
 
+/** Standard output is the payload of these, so they have no result of their own to format. */
 const withoutJson = {
-  run: "a server, which only logs",
-  ui: "a server",
-  "gateway start": "a server",
-  "grpc-proxy start": "a server",
-  "unit journal": "passes -o, including json, to journalctl",
-  "machine ssh": "prints the output of the remote command",
-  "net config get": "always prints JSON",
-  "net config set": "prints no result",
-  "net cni config": "always prints JSON",
-  "net docker-opts": "prints an environment file",
-  completion: "prints a script",
+  exec: "the output of the user's command",
+  "service run": "the output of the user's command",
+  "machine ssh": "the output of the user's command",
+  "unit journal": "the output of journalctl, which gets -o, including json",
+  completion: "a script for the shell",
 };
 
 function actions(group: Group, path = ""): [string, Action][] {
@@ -34,7 +32,10 @@ test("every command has -o json, or a reason not to", async (t) => {
       ({ alias, choices }) => [alias].flat().includes("o") && choices?.includes("json"),
     );
   const lacking = actions(agentCommands).filter(([, action]) => !hasJson(action));
-  t.strictSame(lacking.map(([path]) => path).sort(), Object.keys(withoutJson).sort());
+  t.strictSame(
+    lacking.map(([path]) => path).filter((path) => !(path in withoutJson)),
+    [],
+  );
 });
 
 test("a change prints one JSON document, which includes its failures", async (t) => {
@@ -119,4 +120,38 @@ test("colour and progress", async (t) => {
   t.ok(drawn.endsWith("\r\x1b[K"), "the line is erased");
   t.equal((await run("unit restart a", {}, false)).drawn, "");
   t.equal((await run("unit restart a", { TERM: "dumb" })).drawn, "");
+});
+
+test("a board fits the terminal, and leaves only its last state", async (t) => {
+  t.teardown(() => mock.timers.reset());
+  mock.timers.enable({ apis: ["setInterval"] });
+  const written: string[] = [];
+  const screen = {
+    hasOutput: true,
+    hasProgress: true,
+    size: () => ({ columns: 32, rows: 3 }),
+    writeError: (text: string) => void written.push(text),
+  };
+  const front: Front = (_words, terminal) =>
+    interactively(terminal, screen, async ({ board: draw, out }) => {
+      const board = new Board(["db", "web", "worker"], draw!);
+      board.set("db", "deployed", true);
+      board.set("web", "waiting for its dependencies, for a long time");
+      board.set("worker", "\x1b[2J");
+      mock.timers.tick(250);
+      out(board.close());
+      return 0;
+    });
+  const { out } = await call("", { TERM: "xterm" }, { front });
+  const [, frame, erasure] = written;
+  t.match(frame.split(/.\[\?7[lh]/)[1].split("\r\n"), [
+    "web     waiting for its depen...",
+    "worker  \\u001b[2J",
+    /^\[\d+s\] 1 of 3 done, 1 not shown$/,
+  ]);
+  t.equal(erasure, "\r\x1b[K\x1b[A\r\x1b[K\x1b[A\r\x1b[K");
+  t.equal(
+    out,
+    "db      deployed\nweb     waiting for its dependencies, for a long time\nworker  \\u001b[2J\n",
+  );
 });

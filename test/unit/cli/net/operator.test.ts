@@ -75,7 +75,10 @@ test("check", async (t) => {
     t.match(network.asked.at(-1), { subnets: ["10.5.3.0/24"], port: 22 }, who);
   }
   t.match(await net("check 10.5.9.9"), { code: 1, err: /no other host has the address 10.5.9.9/ });
-  t.match(await net("check host2"), { code: 2, err: /"host2" is not an IP address; run agent net leases/ });
+  t.match(await net("check host2"), {
+    code: 2,
+    err: /"host2" is not an IP address or the name of another host; run agent net leases/,
+  });
   t.match(await net("check --port http"), { code: 2, err: /"http" is not a port/ });
 
   network.third = { state: "tcp-silent", advice: "name a port" };
