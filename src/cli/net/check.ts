@@ -9,7 +9,7 @@ import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { table } from "../table.ts";
-import { type HostNames, hostCell, hostNames } from "./host-names.ts";
+import { type HostNames, hostNames } from "./host-names.ts";
 import { show } from "./output.ts";
 
 /** Above so many peers, those without a finding are only counted. */
@@ -88,13 +88,11 @@ function screen(checks: readonly PeerCheck[], names: HostNames): string {
     state,
     roundTripMs === null ? "" : `${roundTripMs.toFixed(2)} ms`,
     pathMtu === null ? "" : String(pathMtu),
-    ...hostCell(names, publicIp),
+    names.get(publicIp) ?? "",
   ]);
   const good = checks.length - shown.length;
   return [
-    shown.length > 0
-      ? table(["SUBNET", "PUBLIC IP", "STATE", "ROUND TRIP", "MTU", ...hostCell(names)], rows)
-      : "",
+    shown.length > 0 ? table(["SUBNET", "PUBLIC IP", "STATE", "ROUND TRIP", "MTU", "HOST"], rows) : "",
     good > 0 ? `${good} hosts are ok\n` : "",
     ...advices(shown, names),
   ].join("");

@@ -13,9 +13,3 @@ export async function hostNames(client: ApiClient): Promise<HostNames> {
   ];
   return new Map(named.filter(([, name]) => name));
 }
-
-/** The cell of the HOST column, as a list that is empty if no name is known and there is no such column. */
-export function hostCell(names: HostNames, address?: string): string[] {
-  if (names.size === 0) return [];
-  return [address === undefined ? "HOST" : (names.get(address) ?? "")];
-}

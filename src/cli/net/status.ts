@@ -6,7 +6,7 @@ import type { PacketPath } from "../../network/core/udp-tunnel/offloads.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { table } from "../table.ts";
-import { type HostNames, hostCell, hostNames } from "./host-names.ts";
+import { type HostNames, hostNames } from "./host-names.ts";
 import { show } from "./output.ts";
 
 /** 1 while something is missing or wrong, so that scripts can wait for the network. */
@@ -70,12 +70,9 @@ function leaseScreen(leases: readonly LeaseReport[], names: HostNames): string {
       both,
       publicIp,
       backend,
-      ...hostCell(names, publicIp),
+      names.get(publicIp) ?? "",
       remarks.join(", "),
     ];
   });
-  return table(
-    [...(isOne ? [] : ["NETWORK"]), "SUBNET", "PUBLIC IP", "BACKEND", ...hostCell(names), "REMARK"],
-    rows,
-  );
+  return table([...(isOne ? [] : ["NETWORK"]), "SUBNET", "PUBLIC IP", "BACKEND", "HOST", "REMARK"], rows);
 }

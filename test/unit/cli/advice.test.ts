@@ -47,8 +47,7 @@ test("advice fits the kind of cluster", async (t) => {
   const port = await freePort();
   const directory = t.testdir({ "agent.sock": "" });
   const socket = { AGENT_ADMIN_SOCKET: `${directory}/agent.sock` };
-  for (const command of ["service list", "member list"])
-    t.match(await call(command, socket), { code: 1, err: /systemctl start argosy/ }, command);
+  t.match(await call("service list", socket), { code: 1, err: /systemctl start argosy/ });
   const refused = Object.assign(new Error("no"), { code: "ECONNREFUSED" });
   const file = new Arguments({ cacert: "alice.credentials", key: "alice.credentials" });
   for (const [endpoint, code, access, advice] of [

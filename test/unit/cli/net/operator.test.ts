@@ -43,9 +43,9 @@ peers      2
   });
   const leases = (await net("leases")).out.split("\n");
   t.same(leases.slice(1, 4), [
-    "10.5.1.0/24  192.168.0.1  vxlan    this host",
-    "10.5.2.0/24  192.168.0.2  vxlan    -",
-    "10.5.3.0/24  192.168.0.3  vxlan    reserved",
+    "10.5.1.0/24  192.168.0.1  vxlan    -     this host",
+    "10.5.2.0/24  192.168.0.2  vxlan    -     -",
+    "10.5.3.0/24  192.168.0.3  vxlan    -     reserved",
   ]);
 });
 
@@ -68,7 +68,7 @@ do this
 
 test("check", async (t) => {
   const { network, net } = await setUp(t);
-  t.match(await net("check"), { code: 0, out: /^10.5.3.0\/24 +192.168.0.3 +ok +1.25 ms +1450$/m });
+  t.match(await net("check"), { code: 0, out: /^10.5.3.0\/24 +192.168.0.3 +ok +1.25 ms +1450 +-$/m });
   t.same(network.asked.at(-1)?.subnets, ["10.5.2.0/24", "10.5.3.0/24"], "the others, not itself");
   for (const who of ["10.5.3.7", "192.168.0.3"]) {
     await net(`check ${who} --port 22`);
