@@ -29,6 +29,7 @@ const levels = [
     "apps/balancer",
     "apps/isolation",
     "apps/logs",
+    "apps/exec",
     "apps/secrets",
     "trust",
   ],

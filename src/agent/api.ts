@@ -9,6 +9,7 @@ import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
 import { opsPlugin } from "../api/ops/plugin.ts";
 import { serveRoutes, unknownRoutes } from "../api/serve-routes.ts";
 import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
+import { routeUpgrades } from "../api/upgrades.ts";
 import { gateElsewhere } from "../api/v3/gate.ts";
 import { Health } from "../api/v3/health.ts";
 import { v3Methods } from "../api/v3/methods.ts";
@@ -84,6 +85,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     );
   }
   const access = accessOf(config);
+  routeUpgrades(http, { hasGateway: config.gateway.enabled });
   const gateway = await registerGateway(http, config, { methods, access, observer, clock, turn, logger });
   if (!security) {
     const guard = server?.httpAuthority ?? new RemoteAuthority({ ...modules, uncertified });

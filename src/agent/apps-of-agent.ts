@@ -37,6 +37,7 @@ import type { LogsModules } from "./log-streams.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import { openSecrets } from "./secrets-of-agent.ts";
 import { openServices } from "./services-of-agent.ts";
+import { openSessions } from "./sessions-of-agent.ts";
 import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
 import { openVolumeHosts } from "./volume-hosts-of-agent.ts";
 import { backupMetrics, workloadMetrics } from "./workload-metrics.ts";
@@ -69,7 +70,7 @@ export interface AppsOfAgent {
   readonly routes: readonly FastifyPluginAsync[];
   /** Call it once, when the network has started. */
   useOverlay(attacher: OverlayAttacher | null, network: NetworkModule): void;
-  /** Ends the requests that wait for events, which would delay a shutdown. */
+  /** Ends the sessions and the requests that wait for events, which would delay a shutdown. */
   endWaits(): void;
 }
 
@@ -143,6 +144,10 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     { ...config, machineId },
     { units: units.module, security, pass: storePass, tls, scope, clock },
   );
+  const sessions = openSessions(
+    { ...config, machineId },
+    { units, services, security, pass: storePass, tls, clock, logger },
+  );
   const volumeHosts = openVolumeHosts(
     { name: config.name, machineId },
     { units, security, images: pinnedImages, pass: storePass, tls, scope, clock, logger },
@@ -186,6 +191,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       serveRoutes(volumeRoutes, { volumes }),
       serveRoutes(uploadRoutes, { volumes }),
       volumeHosts.routes,
+      sessions.routes,
       ingress.routes,
       ...backups.routes,
       ...images.routes,
@@ -208,7 +214,10 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       ingress.useOverlay(attacher);
       dns.useOverlay({ attacher, directory, network, units: units.module, balancer });
     },
-    endWaits: () => events.release(),
+    endWaits() {
+      events.release();
+      sessions.close();
+    },
   };
 }
 

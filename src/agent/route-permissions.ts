@@ -4,6 +4,7 @@ import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from "fa
 import { isReading } from "../api/core/access.ts";
 import type { Caller } from "../api/dashboard.ts";
 import type { HttpGuard, HttpKeys, HttpNeed, HttpVerdict } from "../api/http-guard.ts";
+import { recheckWith } from "../api/upgrades.ts";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
 import { networkConfigKey } from "../network/api/network-config.ts";
 import { relayedHeader } from "../store/kv.ts";
@@ -24,7 +25,11 @@ export function guardHttp(options: GuardOptions, guard: HttpGuard): onRequestAsy
     const need = needOf(request.method, request.routeOptions.url);
     if (need === null) return;
     const verdict = await authorize(need, request, options, guard);
-    if (!verdict.ok) await refuse(request, reply, verdict);
+    if (!verdict.ok) return refuse(request, reply, verdict);
+    recheckWith(request.raw, async () => {
+      const later = await authorize(need, request, options, guard);
+      return later.ok || later.status === 503;
+    });
   };
 }
 

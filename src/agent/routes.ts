@@ -9,6 +9,7 @@ import { backupHostRoutes } from "../apps/backup/api/host-routes.ts";
 import { backupRoutes } from "../apps/backup/api/routes.ts";
 import { balancerRoutes } from "../apps/balancer/routes.ts";
 import { certificateRoutes } from "../apps/certificates/api/routes.ts";
+import { sessionRoutes } from "../apps/exec/routes.ts";
 import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import { ingressRoutes } from "../apps/ingress/api/routes.ts";
@@ -55,6 +56,7 @@ export const routeGroups = [
   hostImageRoutes,
   hostImageUploadRoutes,
   logRoutes,
+  sessionRoutes,
   balancerRoutes,
   ingressRoutes,
   secretRoutes,

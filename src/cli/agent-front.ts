@@ -12,6 +12,7 @@ import { withDefaultConnection } from "./default-connection.ts";
 import { deploy } from "./deploy/index.ts";
 import { doctor } from "./doctor/index.ts";
 import { events } from "./events/index.ts";
+import { exec, portForward } from "./exec/index.ts";
 import { image, registry } from "./image/index.ts";
 import { ingress, route } from "./ingress/index.ts";
 import { leave } from "./leave/index.ts";
@@ -37,7 +38,20 @@ import { volume } from "./volume/index.ts";
 
 /** The commands by task, in the order of `agent --help`. */
 const sections: Readonly<Record<string, readonly Command[]>> = {
-  Applications: [deploy, project, service, logs, events, secret, route, volume, image, registry],
+  Applications: [
+    deploy,
+    project,
+    service,
+    logs,
+    exec,
+    portForward,
+    events,
+    secret,
+    route,
+    volume,
+    image,
+    registry,
+  ],
   Monitoring: [status, ui, doctor],
   Hosts: [init, join, machine, leave, reset, member, run],
   Backups: [backup, snapshot, recoveryKey],

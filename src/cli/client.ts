@@ -159,6 +159,23 @@ export class ApiClient {
     (await this.#accepted(key, response)).resume();
   }
 
+  /** Opens a WebSocket with `dial`, which resolves with an Answer if the agent rejects it. */
+  async upgrade<Key extends keyof Api, Opened extends object>(
+    key: Key,
+    input: { readonly params: ParamsOf<Key> },
+    dial: (
+      destination: Place & { tls: ConnectionOptions | undefined; authorization?: string },
+    ) => Promise<Opened | Answer>,
+  ): Promise<Opened> {
+    const result = await this.#firstReachable(() => {
+      const place = this.#places[0]!;
+      const url = new URL(requestOf(key, input).path, place.url);
+      return dial({ ...place, url, tls: this.#tls, ...authorizationOf(this.#credentials) });
+    });
+    if ("status" in result) throw this.#error(key, result);
+    return result;
+  }
+
   /** For the OCI distribution protocol: any request to the agent that was last reached, without a time limit. */
   request(
     method: string,

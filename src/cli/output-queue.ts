@@ -18,18 +18,24 @@ const retryMs = 2;
 export class OutputQueue {
   readonly #onError: (descriptor: number, error: unknown) => void;
   /** Consecutive chunks for one descriptor leave in one write. */
-  readonly #batches: { readonly descriptor: number; readonly chunks: Uint8Array[] }[] = [];
+  readonly #batches: {
+    readonly descriptor: number;
+    readonly chunks: Uint8Array[];
+    readonly callbacks: (() => void)[];
+  }[] = [];
   #writing: Promise<void> | null = null;
 
   constructor(onError: (descriptor: number, error: unknown) => void) {
     this.#onError = onError;
   }
 
-  push(descriptor: number, chunk: Uint8Array): void {
+  /** `written` is called when the kernel has taken the chunk, or the write has failed. */
+  push(descriptor: number, chunk: Uint8Array, written?: () => void): void {
     if (chunk.length === 0) return;
     const last = this.#batches.at(-1);
     if (last?.descriptor === descriptor) last.chunks.push(chunk);
-    else this.#batches.push({ descriptor, chunks: [chunk] });
+    else this.#batches.push({ descriptor, chunks: [chunk], callbacks: [] });
+    if (written) this.#batches.at(-1)!.callbacks.push(written);
     this.#writing ??= this.#writeBatches();
   }
 
@@ -40,9 +46,10 @@ export class OutputQueue {
 
   async #writeBatches(): Promise<void> {
     for (let batch = this.#batches.shift(); batch; batch = this.#batches.shift()) {
-      const { descriptor, chunks } = batch;
+      const { descriptor, chunks, callbacks } = batch;
       const bytes = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
       await writeAll(descriptor, bytes).catch((error: unknown) => this.#onError(descriptor, error));
+      for (const written of callbacks) written();
     }
     this.#writing = null;
   }

@@ -33,6 +33,7 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
     /\/v1\/(images|registries)/,
     (endpoint) => `the agent at ${endpoint} is too old to manage images; upgrade it`,
   ],
+  [/\/(session|runs)$/, (endpoint) => `the agent at ${endpoint} is too old for this command; upgrade it`],
   [/\/v1\/logs/, (endpoint) => `the agent at ${endpoint} is too old to serve logs; upgrade it`],
   [
     /\/rotate-keys$/,

@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { FastifyInstance, FastifyPluginAsync } from "fastify";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
+import { isOwnRoute } from "../upgrades.ts";
 import type { Access } from "./access.ts";
 import type { Gateway } from "./gateway.ts";
 import { HttpCarrier } from "./http-carrier.ts";
@@ -33,7 +34,10 @@ export function gatewayPlugin(gateway: Gateway, access: Access): FastifyPluginAs
     const sockets = new WebSocketCalls({ gateway, access });
     // A client that vanished without a word would otherwise keep its watch for good.
     root.server.on("connection", (socket) => socket.setKeepAlive(true, keepAliveMs));
-    root.server.on("upgrade", (request, socket, head) => sockets.upgrade(request, socket, head));
+    root.server.on(
+      "upgrade",
+      (request, socket, head) => isOwnRoute(request) || sockets.upgrade(request, socket, head),
+    );
     for (const prefix of prefixes) {
       await root.register(async (api) => calls(api, gateway), { prefix });
     }

@@ -7,6 +7,9 @@ import type { UnitOption } from "../../units/core/unit-file.ts";
 import { filesSecret } from "./names.ts";
 import type { SecretUse, ServiceSpec } from "./spec.ts";
 
+/** Offered by releases that can run one-off replicas. */
+export const oneOffFeature = "one-off";
+
 /** What a host needs to run a replica, beside the unit's systemd options. */
 export interface ReplicaSettings
   extends Pick<
@@ -35,6 +38,8 @@ export interface ReplicaSettings
   readonly runtime?: 2;
   /** A job that succeeds as soon as the image is on the host. */
   readonly pullOnly?: true;
+  /** A job whose main process only waits, while a session runs a command in it. */
+  readonly oneOff?: true;
   readonly secrets: readonly (SecretUse & { readonly version: number })[];
 }
 

@@ -1,6 +1,7 @@
 /** `agent service`: inspect and change deployed services. */
 import type { Action, Group } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { serviceRun } from "../exec/index.ts";
 
 const options: Action["options"] = { ...outputOption, ...connectionOptions };
 
@@ -45,6 +46,7 @@ export const service: Group = {
       ],
       load: async () => (await import("./inspect.ts")).handleStatus,
     },
+    serviceRun,
     {
       name: "scale",
       positionals: "<service> <replicas>",

@@ -24,6 +24,7 @@ export const handleUi: Handler = async (given, terminal) => {
   const logins = new Logins(() => performance.now());
   const proxy = new DashboardProxy(client, logins);
   const server = createServer((request, response) => void proxy.handle(request, response));
+  server.on("upgrade", (request, socket, head) => void proxy.upgrade(request, socket, head));
   server.maxConnections = connectionsMax;
   const port = await listen(server, wanted);
 

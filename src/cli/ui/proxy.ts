@@ -5,8 +5,10 @@
  * header, which a cross-site request cannot set. A cookie would also be sent to every other port of this host.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { securityHeaders, sendDashboardFile, sendText } from "../../api/dashboard.ts";
+import { tokenProtocolPrefix } from "../../apps/exec/core/protocol.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { ApiClient } from "../client.ts";
 import type { Logins } from "./logins.ts";
@@ -33,6 +35,17 @@ export class DashboardProxy {
       if (response.headersSent) response.destroy();
       else sendError(response, 502, "ui.unreachable", messageOf(error));
     }
+  }
+
+  /** For a WebSocket, which browsers let any site open. */
+  async upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+    socket.on("error", () => {}); // `close` follows
+    const { host = "", origin, "sec-websocket-protocol": protocols = "" } = request.headers;
+    const offered = protocols.split(/\s*,\s*/).find((each) => each.startsWith(tokenProtocolPrefix)) ?? "";
+    const isOwnPage = loopbackHost.test(host) && origin === `http://${host}`;
+    if (!isOwnPage || !this.#logins.isSession(offered.slice(tokenProtocolPrefix.length)))
+      return void socket.end("HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+    await (await import("./terminal-proxy.ts")).forwardTerminal(request, socket, head, this.#client);
   }
 
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {

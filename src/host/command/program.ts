@@ -55,7 +55,8 @@ export async function startProgram(request: Request, calls: ChildCalls): Promise
   };
   if (signal.aborted) stop();
   else signal.addEventListener("abort", stop);
-  const ended = exitOf(pid, calls).then(async (status) => {
+  const ended = waitStatusOf(pid, calls).then(async (wait) => {
+    const status = (wait & 0x7f) === 0 ? (wait >> 8) & 0xff : null;
     signal.removeEventListener("abort", stop);
     clearTimeout(timer);
     stdin.destroy();
@@ -99,14 +100,15 @@ async function spawn(
   }
 }
 
-function exitOf(pid: number, calls: ChildCalls): Promise<number | null> {
+/** Reaps the child. See waitpid(2). */
+export function waitStatusOf(pid: number, calls: ChildCalls): Promise<number> {
   return new Promise((resolve) => {
     const look = (): void => {
       const status = calls.reap(pid);
       if (status === null) return;
       watched?.close();
       clearInterval(poll);
-      resolve((status & 0x7f) === 0 ? (status >> 8) & 0xff : null);
+      resolve(status);
     };
     const watched = calls.onEnd(pid, look);
     const poll = setInterval(look, watched ? keepAliveMs : pollMs);

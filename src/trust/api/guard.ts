@@ -2,6 +2,7 @@
 
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { Access, AccessOf } from "../../api/core/access.ts";
+import { recheckWith } from "../../api/upgrades.ts";
 import type { Gate } from "../../api/v3/gate.ts";
 import { assert } from "../../base/assert.ts";
 import type { Logger } from "../../base/ports.ts";
@@ -33,7 +34,9 @@ export function guardRoutes(
     const { url } = request.routeOptions;
     // Without a route the response is 404.
     if (url === undefined) return;
-    const problem = await check(callerOf(request), request, accessOf(request.method, url)!);
+    const problemNow = async () => check(callerOf(request), request, accessOf(request.method, url)!);
+    const problem = await problemNow();
+    recheckWith(request.raw, async () => (await problemNow()) === null);
     // Fleet's errors have numeric codes.
     if (problem !== null)
       return send(reply, 403, url.startsWith("/argosy/") ? "auth.permission-denied" : 403, problem);

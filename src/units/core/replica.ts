@@ -23,6 +23,8 @@ export interface ReplicaNeeds {
   readonly once: boolean;
   /** The unit only fetches an image, and is not one of the service's replicas. */
   readonly pullOnly: boolean;
+  /** The unit is for one command, and is not one of the service's replicas. A `writer` has the service's volumes to itself. */
+  readonly oneOff?: "plain" | "writer";
 }
 
 /** What a host offers to replicas. Hosts of older releases report none, and get no replicas. */
@@ -67,6 +69,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
   const count = (key: string): number => Math.max(0, Number(all(key)[0]) || 0);
   const [service] = all("Service");
   if (service === undefined) return null;
+  const [oneOff] = all("OneOff");
   return {
     service,
     version: count("Version"),
@@ -80,6 +83,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     avoid: all("Avoid"),
     once: all("Once")[0] === "true",
     pullOnly: all("PullOnly")[0] === "true",
+    ...(oneOff && { oneOff: oneOff === "plain" ? oneOff : "writer" }),
   };
 }
 
@@ -97,6 +101,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ...needs.avoid.map((machine) => ["Avoid", machine] as const),
     ["Once", needs.once ? "true" : null],
     ["PullOnly", needs.pullOnly ? "true" : null],
+    ["OneOff", needs.oneOff ?? null],
   ];
   return entries.flatMap(([name, value]) =>
     value ? [{ section: replicaSection, name, value: `${value}` }] : [],

@@ -4,8 +4,7 @@ import type { Logger } from "../../../base/ports.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
 import { killChecks } from "../../replicas/host/checks.ts";
-import { processSettingsOf } from "../../replicas/host/process-settings.ts";
-import { mustRun } from "../../replicas/host/programs.ts";
+import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
 import { unavailable } from "./restic-process.ts";
 
 export interface DumpHost {
@@ -18,7 +17,6 @@ export interface DumpHost {
 
 /** `killChecks` finds processes by this variable. */
 const markVariable = "ARGOSY_HEALTH_CHECK";
-const nobody = { uid: 65534, gid: 65534 };
 
 /** The command's standard output. It throws at the end unless the command has succeeded, and kills the command if it is left early. */
 export async function* dumpOf(
@@ -30,7 +28,7 @@ export async function* dumpOf(
   const mark = `${host.runDirectory}/${randomUUID()}`;
   const { words, environment } = unit.settings.container
     ? { words: ["podman", "exec", `--env=${markVariable}=${mark}`, "--", containerNameOf(unit.name)] }
-    : await likeUnit(unit, mark, host);
+    : await inProgram(unit, mark, host);
   const [program, ...args] = [...words, ...command];
   const { stdin, stdout, ended } = await host.commands.start(program!, args, {
     signal,
@@ -55,28 +53,14 @@ export async function* dumpOf(
   }
 }
 
-/** The words that run a command with a program's user, environment, network and volumes. */
-async function likeUnit(
+async function inProgram(
   unit: ReplicaUnit,
   mark: string,
   { commands, groupName }: DumpHost,
 ): Promise<{ words: string[]; environment?: Record<string, string> }> {
-  const { name, settings, files } = unit;
-  const { owner, environment, workingDirectory } = await processSettingsOf(unit);
-  const { uid, gid } = owner ?? nobody;
-  const words = ["nsenter", `--setuid=${uid}`, `--setgid=${gid}`];
-  if (settings.network === "overlay") words.push(`--net=${files.namespace}`);
-  if (groupName === null) {
-    const pid = await mustRun(commands, "systemctl", ["show", "--value", "--property=MainPID", name]);
-    words.push(`--mount=/proc/${Number(pid)}/ns/mnt`);
-  }
-  const credentials = groupName === null ? `/run/credentials/${name}` : files.secrets;
-  return {
-    words: [...words, "--", "sh", "-c", 'cd "$0" && exec "$@"', workingDirectory],
-    environment: {
-      ...environment,
-      ...(settings.secrets.length > 0 && { CREDENTIALS_DIRECTORY: credentials }),
-      [markVariable]: mark,
-    },
-  };
+  const mainPid = groupName === null ? await mainPidOf(unit, commands) : null;
+  const { words, environment } = await likeUnit(unit, groupName === null ? "systemd" : "embedded", {
+    mainPid,
+  });
+  return { words, environment: { ...environment, [markVariable]: mark } };
 }

@@ -35,6 +35,9 @@ const setSysctls = `for each; do echo "\${each#*=}" >"/proc/sys/$(echo "\${each%
 /** Mounts an empty tmpfs with the options $1 on $0. */
 const mountTmpfs = 'umount -l "$0" 2>/dev/null; mkdir -p "$0" && mount -t tmpfs -o "$1" tmpfs "$0"';
 
+/** The main process of a one-off replica is catatonit in its pause mode, which needs nothing from the image. */
+const waiting = { entrypoint: ["/run/argosy-pause", "-P"], command: [], init: false } as const;
+
 /** The fields that are a flag of `podman run`, which is repeated for a list. */
 const plainFlags = {
   capAdd: "cap-add",
@@ -59,7 +62,7 @@ const plainFlags = {
 /** podman stays in the foreground, so the container's output and exit status are the unit's. */
 export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): Line[] {
   const name = containerNameOf(unit.name);
-  const graceSeconds = Math.ceil(container.stopGraceMs / 1000);
+  const graceSeconds = unit.settings.oneOff ? 0 : Math.ceil(container.stopGraceMs / 1000);
   const enter = startsInNamespace(unit, container)
     ? `nsenter ${argument(`--net=${unit.files.namespace}`)} `
     : "";
@@ -95,7 +98,8 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
 
 function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): string[] {
   const { name, settings, files } = unit;
-  const { entrypoint, user, workingDirectory, hostNamespaces = [] } = container;
+  const { user, workingDirectory, hostNamespaces = [] } = container;
+  const { entrypoint, command, init } = settings.oneOff ? waiting : container;
   const isOverlay = settings.network === "overlay";
   const isInside = startsInNamespace(unit, container);
   const words = [
@@ -139,7 +143,8 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     ),
     settings.secrets.some(({ variable }) => variable) && `--env-file=${files.secretVariables}`,
     ...mountArguments(unit, container, host),
-    ...(container.init ? ["--init", host.initPath !== null && `--init-path=${host.initPath}`] : []),
+    settings.oneOff === true && `--volume=${host.initPath}:${waiting.entrypoint[0]}:ro`,
+    ...(init ? ["--init", host.initPath !== null && `--init-path=${host.initPath}`] : []),
     ...container.environment.map(({ name, value }) => `--env=${name}=${value}`),
     entrypoint !== null && `--entrypoint=${entrypoint.length > 0 ? JSON.stringify(entrypoint) : ""}`,
     user !== null && `--user=${user}`,
@@ -147,7 +152,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     container.readOnly && "--read-only",
     "--",
     host.image ?? container.image,
-    ...(container.command ?? []),
+    ...(command ?? []),
   ];
   return words.filter((word) => word !== false);
 }

@@ -149,6 +149,7 @@ export function containerHostName(
 /** The names that a container resolves to its own address, so that it can check and bind them before it is healthy. */
 export function ownNames(settings: ReplicaSettings): string[] {
   const { service, aliases = [], networks = [], health } = settings;
+  if (settings.oneOff) return [];
   const name = localName(service);
   const isChecked =
     health?.probe.type === "exec" &&

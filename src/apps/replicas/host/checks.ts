@@ -9,13 +9,12 @@ import type { CommandResult } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
 import { containerNameOf, type ReplicaUnit } from "../core/unit.ts";
-import { processSettingsOf } from "./process-settings.ts";
-import { mustRun, podman } from "./programs.ts";
+import { likeUnit, mainPidOf } from "./like-unit.ts";
+import { podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
 /** Marks the processes of one exec check, so that all of them can be found after a timeout. */
 const markVariable = "ARGOSY_HEALTH_CHECK";
-const nobody = { uid: 65534, gid: 65534 };
 /** Levels of processes that are killed one after the other, and the time that their parents get to reap them. */
 const reaping = { rounds: 5, ms: 100 } as const;
 const responseBytesMax = 64 * 1024;
@@ -130,25 +129,12 @@ async function runLikeUnit(
   { mark, timeoutMs }: { mark: string; timeoutMs: number },
   { commands, driver }: ReplicaHost,
 ): Promise<CommandResult> {
-  const { name, settings, files } = unit;
-  const { owner, environment, workingDirectory } = await processSettingsOf(unit);
-  const { uid, gid } = owner ?? nobody;
-  const entering = settings.network === "overlay" ? [`--net=${files.namespace}`] : [];
-  if (uid !== process.getuid!()) entering.push(`--setuid=${uid}`, `--setgid=${gid}`);
-  if (driver === "systemd" && settings.volumes.length + settings.secrets.length > 0) {
-    const pid = await mustRun(commands, "systemctl", ["show", "--value", "--property=MainPID", name]);
-    entering.push(`--mount=/proc/${Number(pid)}/ns/mnt`);
-  }
-  const credentials = driver === "systemd" ? `/run/credentials/${name}` : files.secrets;
-  const variables = {
-    ...environment,
-    ...(settings.secrets.length > 0 && { CREDENTIALS_DIRECTORY: credentials }),
-    [markVariable]: mark,
-  };
-  const inDirectory =
-    workingDirectory === process.cwd() ? [] : ["sh", "-c", 'cd "$0" && exec "$@"', workingDirectory];
-  const words = [...(entering.length > 0 ? ["nsenter", ...entering, "--"] : []), ...inDirectory, ...command];
-  return commands.run(words[0]!, words.slice(1), { environment: variables, timeoutMs });
+  const { volumes, secrets } = unit.settings;
+  const hasMounts = driver === "systemd" && volumes.length + secrets.length > 0;
+  const mainPid = hasMounts ? await mainPidOf(unit, commands) : null;
+  const { words, environment } = await likeUnit(unit, driver, { mainPid });
+  const [program, ...args] = [...words, ...command];
+  return commands.run(program!, args, { environment: { ...environment, [markVariable]: mark }, timeoutMs });
 }
 
 /** Killing `podman exec` or a shell does not end the processes that it started. A mark begins with the run directory. */

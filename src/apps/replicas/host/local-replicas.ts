@@ -1,4 +1,5 @@
 /** The replicas of this host and their volumes, as other subsystems see them. It outlasts a driver that is lost and opened again. */
+import type { FoundUnit } from "../../../units/core/driver.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../../spec/volumes.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
@@ -6,12 +7,15 @@ import type { VolumeDirectories } from "./volume-directories.ts";
 
 export interface LocalReplica {
   readonly unit: ReplicaUnit;
+  readonly found: FoundUnit;
   /** True from the start of a launch until the service manager confirms that the unit's last process has ended. */
   readonly mayRun: boolean;
   /** Whether the other replicas of its pod may start. */
   readonly isReady: boolean;
   /** Stops and launches it again, unless it is stopped or has finished. */
   relaunch(): void;
+  /** Stops a one-off replica for good. */
+  end(): void;
   /** Holds back the agent's health checks and restarts until the returned function is called. An order to stop still applies. */
   suspend(): () => void;
 }
@@ -20,6 +24,8 @@ type Replicas = ReadonlyMap<string, LocalReplica>;
 
 export class LocalReplicas {
   readonly root: string;
+  /** The one-off replicas that have a session. */
+  readonly attached = new Set<LocalReplica>();
   readonly #listeners = new Set<() => void>();
   #replicas: Replicas | null = null;
   #directories: Promise<VolumeDirectories> | null = null;

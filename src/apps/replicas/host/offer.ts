@@ -7,6 +7,7 @@ import { Commands } from "../../../host/command/commands.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
+import { oneOffFeature } from "../../spec/replica-unit.ts";
 import { settingFeatures } from "../../spec/settings.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
 import { missingFeatures } from "../core/requirements.ts";
@@ -79,6 +80,7 @@ function offerOf(driver: ReplicaHostOptions["driver"], attacher: OverlayAttacher
       ...(canPrepare ? [volumesFeature] : []),
       ...settingFeatures,
       imagesFeature,
+      oneOffFeature,
       architectureFeature(hostArchitecture),
     ],
   };

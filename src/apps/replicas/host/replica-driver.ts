@@ -1,7 +1,7 @@
 /** A UnitDriver that runs replicas on top of another driver, and passes plain units through. See DESIGN.md. */
 import { join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
-import type { Instant } from "../../../base/ids.ts";
+import { Instant } from "../../../base/ids.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import type { DriverEvent, FoundUnit, UnitDriver } from "../../../units/core/driver.ts";
 import { type DriverStep, UnitsError } from "../../../units/core/errors.ts";
@@ -20,6 +20,7 @@ import type { ReplicaHost, ReplicaHostModules, ReplicaHostOptions } from "./repl
 
 const hourMs = 3_600_000;
 const jobRecordMs = 7 * 24 * hourMs;
+const attachMs = 20_000;
 const emptyCluster: ClusterView = {
   machine: "",
   registry: { revision: 1, records: new Map(), units: new Map() },
@@ -36,6 +37,7 @@ export class ReplicaDriver implements UnitDriver {
   /** Events that arrive during the inventory, which may be newer than its result. */
   #deferred: DriverEvent[] | null = null;
   #pruneAt = 0;
+  #isClosed = false;
   #stopWatchingLinks: (() => void) | null = null;
 
   constructor(options: ReplicaHostOptions, modules: ReplicaHostModules & { inner: UnitDriver }) {
@@ -124,6 +126,7 @@ export class ReplicaDriver implements UnitDriver {
   close(): Promise<void> {
     for (const replica of this.#replicas.values()) replica.close();
     this.#stopCollecting();
+    this.#isClosed = true;
     this.#stopWatchingLinks?.();
     this.#host.local.forget(this.#replicas);
     return this.#inner.close();
@@ -140,7 +143,18 @@ export class ReplicaDriver implements UnitDriver {
     const replica = new Replica({ name, options, settings, files }, this.#host);
     this.#replicas.set(name, replica);
     if (settings.network === "overlay") this.#stopWatchingLinks ??= this.#watchLinks();
+    if (settings.oneOff) this.#endUnattached(replica);
     return replica;
+  }
+
+  /** Its session may never arrive, or may have ended with an earlier agent. */
+  #endUnattached(replica: Replica): void {
+    const { clock, local } = this.#host;
+    clock.at(Instant(clock.now() + attachMs), () => {
+      if (this.#isClosed || this.#replicas.get(replica.unit.name) !== replica) return;
+      if (!local.attached.has(replica)) replica.end();
+      this.#endUnattached(replica);
+    });
   }
 
   #watchLinks(): () => void {

@@ -97,6 +97,12 @@ export class Replica implements LocalReplica {
     this.#advance();
   }
 
+  end(): void {
+    if (this.#monitor.isStopped || this.#monitor.result) return;
+    this.#monitor.finish({ health: "succeeded" });
+    this.#advance();
+  }
+
   get hasExecCheck(): boolean {
     return this.#health?.probe.type === "exec";
   }

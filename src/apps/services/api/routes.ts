@@ -157,6 +157,14 @@ export const serviceRoutes = {
       dashboard: {},
       handle: ({ params }, { leader }) => leader.call("restart", params.name),
     }),
+    route("POST /argosy/v1/services/:name/runs", {
+      summary: "Run a job now",
+      description: "Returns when the run has been created. The schedule stays as it is.",
+      roles: operators,
+      response: object({ name, unit: schemas.unit }),
+      errors: conflict,
+      handle: ({ params }, { leader }) => leader.call("runJob", params.name),
+    }),
     route("POST /argosy/v1/services/:name/rollback", {
       summary: "Return to an earlier version",
       description:

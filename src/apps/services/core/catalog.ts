@@ -147,10 +147,16 @@ export class Catalog {
   }
 
   replicasOf(service: string): Unit[] {
-    return this.unitsOf(service).filter(({ requirements }) => !requirements.replica!.pullOnly);
+    return this.unitsOf(service).filter(
+      ({ requirements: { replica } }) => !replica!.pullOnly && !replica!.oneOff,
+    );
   }
 
-  /** The replicas, and the units that fetch an image. */
+  oneOffsOf(service: string): Unit[] {
+    return this.unitsOf(service).filter(({ requirements }) => requirements.replica!.oneOff);
+  }
+
+  /** The replicas, the one-off replicas, and the units that fetch an image. */
   unitsOf(service: string): Unit[] {
     return [...this.#replicas.get(service)].map((name) => this.registry.units.get(name)!);
   }

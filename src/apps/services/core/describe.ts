@@ -20,6 +20,7 @@ import {
   replicasOf,
   stoppingProblem,
 } from "./observe.ts";
+import { oneOffWriter } from "./one-off.ts";
 import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { trialUnit } from "./template.ts";
@@ -123,6 +124,7 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...awaitedOutages(state, cluster).map(({ problem }) => `the rollout waits, because ${problem}`),
       ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
       ...imageVolumeWarnings(replicas),
+      ...oneOffWarnings(state.name, cluster),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],
     waitingFor: awaitedServices(state, cluster),
@@ -146,6 +148,13 @@ function pullsOf(service: string, cluster: Cluster): string[] {
     ];
   });
   return [...new Map(lines).values()].sort().slice(0, warningsMax);
+}
+
+function oneOffWarnings(service: string, cluster: Cluster): string[] {
+  const writer = oneOffWriter(cluster.catalog.oneOffsOf(service).map((unit) => observe(unit, cluster)));
+  return writer
+    ? [`the one-off replica ${writer.name} has the volumes; nothing else starts until it ends`]
+    : [];
 }
 
 function stoppingWarnings(
@@ -237,7 +246,15 @@ export function replicasOn(machine: string, cluster: Cluster): MachineReplica[] 
   return [...services].sort().flatMap((service) => {
     const state = catalog.state(service);
     const here = replicasOf(service, cluster).filter((replica) => replica.machine === machine);
-    return state ? here.map((replica) => ({ service, ...viewOf(replica, state, cluster) })) : [];
+    if (!state) return [];
+    const oneOffs = catalog.oneOffsOf(service).filter(({ target }) => target === machine);
+    return [
+      ...here.map((replica) => ({ service, ...viewOf(replica, state, cluster) })),
+      ...oneOffs.map((unit) => ({
+        ...{ service, ...viewOf(observe(unit, cluster), state, cluster) },
+        tiedBy: "a one-off replica runs to its end on its host",
+      })),
+    ];
   });
 }
 

@@ -9,12 +9,14 @@ import { shortDurationText } from "../../../base/duration.ts";
 import { parseCalendar } from "../../../supervisor/core/directives/calendar.ts";
 import { nextElapse } from "../../../supervisor/core/directives/calendar-next.ts";
 import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
+import { ServiceError } from "../../spec/errors.ts";
 import { keepsData } from "../../spec/mounts.ts";
+import { unknownSettingsOf } from "../../spec/settings.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { avoidedHosts, avoidHost, isCrashing } from "./moves.ts";
 import { hostName, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import type { Plan } from "./plan.ts";
-import type { Version } from "./records.ts";
+import { isInProgress, type Version } from "./records.ts";
 import type { JobRun } from "./views.ts";
 import { heldHosts, placeVolumes } from "./volume-hosts.ts";
 
@@ -74,6 +76,23 @@ export function runJob(plan: Plan, version: Version | null): void {
   }
   if (schedule !== null)
     claimTick(plan, version, schedule, isBusy(plan.state.runs[0], version) ? stillActive : null);
+}
+
+/** For `agent service run`. The run belongs to the present time, and the schedule stays as it is. Returns its unit. Throws ServiceError. */
+export function runJobNow(plan: Plan): string {
+  const { name, runs, rollout } = plan.state;
+  const version = plan.cluster.catalog.goalVersion(plan.state);
+  const refuse = (problem: string): never => {
+    throw new ServiceError("services.conflict", `cannot run ${name} now: ${problem}`);
+  };
+  if (version?.spec.mode !== "job") return refuse("it is not a deployed job");
+  if (isInProgress(rollout.phase) || rollout.phase === "paused") refuse("its rollout has not finished");
+  if (isBusy(runs[0], version) || plan.hasStopping) refuse(stillActive);
+  const hasWriter = plan.oneOffs.some(({ unit }) => unit.requirements.replica!.oneOff === "writer");
+  if (hasWriter || heldHosts(plan, version.spec).length > 0) refuse("its volume is in use");
+  if (unknownSettingsOf(version.spec).length > 0) refuse("the leader runs an older release; upgrade it");
+  startRun(plan, version, { tick: plan.cluster.wallMs, attempt: 1 });
+  return plan.state.runs[0]!.unit;
 }
 
 /** With an `obstacle`, a tick that is due is skipped. */

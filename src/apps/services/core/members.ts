@@ -17,6 +17,10 @@ export function updateMembership(plan: Plan): void {
     ...[...plan.replicas, ...plan.withdrawn].flatMap(
       (replica) => memberOf(replica, known.get(replica.name), plan) ?? [],
     ),
+    ...plan.oneOffs.flatMap((replica) => {
+      const member = memberOf(replica, known.get(replica.name), plan);
+      return member ? { ...member, ports: [] } : [];
+    }),
     // A replica may need its database while it shuts down.
     ...catalog.stopping(name).flatMap((unit) => known.get(unit) ?? []),
   ];

@@ -24,6 +24,7 @@ export class Plan {
   readonly withdrawn: readonly Replica[];
   /** The units that fetch an image. */
   readonly pulls: readonly Replica[];
+  readonly oneOffs: readonly Replica[];
   readonly actions: Action[] = [];
   readonly events: string[] = [];
   readonly volumes: VolumeRecords;
@@ -50,6 +51,7 @@ export class Plan {
       .unitsOf(state.name)
       .filter(({ requirements }) => requirements.replica!.pullOnly);
     this.pulls = pulls.map((unit) => observe(unit, cluster));
+    this.oneOffs = cluster.catalog.oneOffsOf(state.name).map((unit) => observe(unit, cluster));
     this.#timeline = timeline;
     timeline.advance();
   }
@@ -120,7 +122,7 @@ export class Plan {
     const isTaken = (name: string): boolean => units.has(name) || releases.has(name);
     while (isTaken(replicaName(this.state.name, serial))) serial++;
     const name = replicaName(this.state.name, serial);
-    const launched = position.pullOnly || !isTiedOncePlaced(version.spec);
+    const launched = position.pullOnly || position.oneOff !== undefined || !isTiedOncePlaced(version.spec);
     this.set({ nextSerial: serial + 1 });
     this.actions.push({ type: "create", name, text: this.#textOf(version, position), launched });
     this.events.push(`created ${name} (version ${version.version}): ${reason}`);

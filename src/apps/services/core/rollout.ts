@@ -15,6 +15,7 @@ import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
 import { updateMembership } from "./members.ts";
 import { isCrashing } from "./moves.ts";
 import { type Cluster, hostName, problemOf, type Replica, stoppingProblem } from "./observe.ts";
+import { oneOffWriter, removeEndedOneOffs } from "./one-off.ts";
 import { Plan } from "./plan.ts";
 import { recordProblems } from "./problem-events.ts";
 import { pullImages, pullProgress } from "./pull.ts";
@@ -41,6 +42,8 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
 
 function planReplicas(plan: Plan): void {
   const { state } = plan;
+  removeEndedOneOffs(plan);
+  if (!plan.isEmpty) return;
   if (!state.removing) followPeers(plan);
   const goal = goalOf(state);
   const version = plan.cluster.catalog.goalVersion(state);
@@ -53,6 +56,7 @@ function planReplicas(plan: Plan): void {
   if (!plan.isEmpty || awaitsImage(plan, version)) return;
   for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
   if (!plan.isEmpty || (state.rollout.phase === "paused" && !state.removing)) return;
+  if (goal !== null && oneOffWriter(plan.oneOffs)) return;
   if (goal === null) clear(plan);
   else if (version?.spec.mode === "job") stepJob(plan, version);
   else if (version) {

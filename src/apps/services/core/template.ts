@@ -12,7 +12,7 @@ import type { LostMode } from "../../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { keepsData, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
-import { replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
+import { oneOffFeature, replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
 import { unitVersionOf, type Version } from "./records.ts";
@@ -23,6 +23,8 @@ export interface Position {
   readonly avoid?: readonly string[] | undefined;
   /** The unit only fetches the image (pull.ts). */
   readonly pullOnly?: true;
+  /** The unit is a one-off replica (one-off.ts). */
+  readonly oneOff?: NonNullable<ReplicaNeeds["oneOff"]>;
 }
 
 export const stopFirstAdvice = "if the old replicas hold the room, set Order=stop-first";
@@ -50,11 +52,12 @@ export function trialUnit(version: Version, index: number, position: Position = 
   };
 }
 
-function replicaOptions(version: Version, { machine, avoid, pullOnly }: Position): UnitOption[] {
+function replicaOptions(version: Version, { machine, avoid, pullOnly, oneOff }: Position): UnitOption[] {
   const { spec, network, secretVersions } = version;
   const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
   const { project, networks, aliases, pod, files, mayComplete } = spec;
   const secrets = spec.secrets.map((use) => ({ ...use, version: secretVersions[use.name] ?? 0 }));
+  const needs = needsOf(version);
   const fleet = (name: string, value: string): UnitOption => ({ section: "X-Fleet", name, value });
   return [
     ...spec.unit.filter(({ section }) => section !== "X-Fleet"),
@@ -62,8 +65,13 @@ function replicaOptions(version: Version, { machine, avoid, pullOnly }: Position
     // The first MachineID= and the last Lost= count.
     ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
     ...spec.unit.filter(({ section }) => section === "X-Fleet"),
-    ...(isTiedOncePlaced(spec) ? [fleet("Lost", "wait")] : []),
-    ...replicaNeedsOptions({ ...needsOf(version), avoid: avoid ?? [], pullOnly: pullOnly === true }),
+    ...(oneOff || isTiedOncePlaced(spec) ? [fleet("Lost", "wait")] : []),
+    ...replicaNeedsOptions({
+      ...needs,
+      ...{ avoid: avoid ?? [], pullOnly: pullOnly === true },
+      ...(oneOff && { oneOff, once: false, features: [...needs.features, oneOffFeature] }),
+      ...(oneOff && container && { uses: [...needs.uses, "init"] }),
+    }),
     ...settingsOptions({
       ...{ service, mode, network, container, health, cpuMillis, memoryBytes, volumes, publish, secrets },
       healthyForMs: spec.rollout.healthyForMs,
@@ -76,6 +84,7 @@ function replicaOptions(version: Version, { machine, avoid, pullOnly }: Position
       ...(files && { files }),
       ...(mayComplete && { mayComplete }),
       ...(pullOnly && { mode: "job", pullOnly }),
+      ...(oneOff && { mode: "job", oneOff: true }),
     }),
   ];
 }

@@ -41,7 +41,7 @@ export class Write {
 
   plan(plan: Plan): this {
     const { state, isFinal, events, actions } = plan;
-    const replicas = [...plan.replicas, ...plan.withdrawn, ...plan.pulls];
+    const replicas = [...plan.replicas, ...plan.withdrawn, ...plan.pulls, ...plan.oneOffs];
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
     if (isFinal) {
       const homes = state.stable ? state.homes : (this.#catalog.remains(state.name)?.homes ?? []);

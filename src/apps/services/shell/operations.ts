@@ -8,6 +8,7 @@ import { ServiceError } from "../../spec/errors.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, resolveName } from "../../spec/names.ts";
+import { serviceOfName } from "../../spec/replica-unit.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import {
@@ -25,10 +26,14 @@ import { type DeployFacts, decideDeploy, type Outcome } from "../core/deploy.ts"
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
 import { assertPortsFree, assertSettingsSupported } from "../core/guards.ts";
 import type { ImageLookup } from "../core/image-choice.ts";
+import { runJobNow } from "../core/job.ts";
 import type { Cluster } from "../core/observe.ts";
+import { type OneOffRequest, startOneOff } from "../core/one-off.ts";
+import { Plan } from "../core/plan.ts";
 import { planProject } from "../core/projects.ts";
 import { versionsInUse } from "../core/records.ts";
 import { withLabelRoutes } from "../core/routes.ts";
+import { Timeline } from "../core/timeline.ts";
 import type {
   DeployResponse,
   MachineReplica,
@@ -255,6 +260,23 @@ export class Operations {
     return { name };
   }
 
+  startOneOff(name: string, request: OneOffRequest): Promise<{ unit: string }> {
+    return this.#plan(this.#resolve(name), (plan) => ({
+      unit: startOneOff(plan, request, this.#ports.serverNames()),
+    }));
+  }
+
+  stopOneOff(unit: string): Promise<null> {
+    return this.#plan(serviceOfName(unit) ?? "", (plan) => {
+      for (const each of plan.oneOffs) if (each.name === unit) plan.removeNow(each, "its session failed");
+      return null;
+    });
+  }
+
+  runJob(name: string): Promise<{ name: string; unit: string }> {
+    return this.#plan(this.#resolve(name), (plan) => ({ name: plan.state.name, unit: runJobNow(plan) }));
+  }
+
   async rebalance(names: readonly string[]): Promise<RebalanceResponse> {
     const { catalog } = this.#controller.cluster;
     const states =
@@ -392,6 +414,15 @@ export class Operations {
       if (!(error instanceof ServiceError)) throw error;
       const service = specs.find((spec) => secretNamesOf(spec).length > 0)!.name;
       throw new ServiceError(error.detail.code, error.message, { service, field: "secrets" });
+    });
+  }
+
+  #plan<Result>(name: string, decide: (plan: Plan) => Result): Promise<Result> {
+    return this.#controller.change((cluster, write) => {
+      const plan = new Plan(stateOf(name, cluster.catalog), cluster, new Timeline());
+      const result = decide(plan);
+      if (!plan.isEmpty) write.plan(plan);
+      return result;
     });
   }
 

@@ -6,7 +6,7 @@
  *
  * Only `commit` changes which data a volume has, so a task that fails at any point leaves the old data in use.
  */
-import { type Cluster, hostName, replicasOf } from "../../services/core/observe.ts";
+import { type Cluster, hostName, observe, replicasOf } from "../../services/core/observe.ts";
 import type { VolumeRecords } from "../../services/core/volume-records.ts";
 import type { Write } from "../../services/core/writes.ts";
 import {
@@ -112,7 +112,11 @@ export function areStopped(volumes: readonly Volume[], cluster: Cluster): boolea
   const { catalog } = cluster;
   return volumes.every((volume) =>
     [...new Set([volume.owner, ...volume.services])].every((service) => {
-      const here = replicasOf(service, cluster).filter(
+      const pinned = catalog
+        .oneOffsOf(service)
+        .map((unit) => observe(unit, cluster))
+        .filter(({ pin }) => pin);
+      const here = [...replicasOf(service, cluster), ...pinned].filter(
         ({ machine, pin }) => (machine ?? pin) === volume.machine,
       );
       const specs = here.flatMap(({ version }) => catalog.version(service, version)?.spec ?? []);

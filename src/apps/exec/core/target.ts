@@ -1,0 +1,34 @@
+/** Chooses the replica for a session. It needs only this server's copy of the registry, so sessions work without a leader. */
+import type { Catalog } from "../../services/core/catalog.ts";
+import { stateOf } from "../../services/core/commands.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { resolveName } from "../../spec/names.ts";
+
+export interface Target {
+  readonly unit: string;
+  readonly machine: string;
+}
+
+/** `name` is a service, or one of its replicas, as in `web@3`. The oldest healthy replica comes first. */
+export function targetOf(name: string, catalog: Catalog): Target {
+  const [, typed = name, serial] = /^([^@]+)@(\d+)$/.exec(name) ?? [];
+  const { name: service } = stateOf(resolveName(typed, catalog.names), catalog);
+  const healthy = new Set(catalog.endpoints(service)?.replicas.map(({ unit }) => unit));
+  const units =
+    serial === undefined
+      ? catalog.replicasOf(service)
+      : catalog.unitsOf(service).filter((unit) => unit.name === `${service}@${serial}.service`);
+  const [first] = units
+    .filter(({ target }) => target !== null)
+    .sort(
+      (a, b) =>
+        Number(healthy.has(b.name)) - Number(healthy.has(a.name)) ||
+        a.name.localeCompare(b.name, "en", { numeric: true }),
+    );
+  if (first) return { unit: first.name, machine: first.target! };
+  const problem =
+    serial === undefined
+      ? `${service} has no running replica; see agent service status ${service}, or start one with agent service run ${service} -- COMMAND`
+      : `${service}@${serial} is not running; see agent service status ${service}`;
+  throw new ServiceError("services.conflict", problem);
+}

@@ -1,0 +1,109 @@
+/** Runs the command of a session, and connects it to the link. */
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { setTimeout as delay, setImmediate as nextIteration } from "node:timers/promises";
+import type { ChildCalls } from "../../../host/command/child-calls.ts";
+import type { ReplicaUnit } from "../../replicas/core/unit.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { type CommandStart, type Message, Stream } from "../core/protocol.ts";
+import type { Link } from "../shell/link.ts";
+import { receive, Sender } from "../shell/streams.ts";
+import { type Child, startChild } from "./child.ts";
+import { type CommandFiles, type LaunchHost, launchOf } from "./launches.ts";
+import { endProcesses, kill, markVariable } from "./processes.ts";
+
+export interface CommandHost extends LaunchHost {
+  /** Holds the files of the commands that run. */
+  readonly directory: string;
+  readonly calls: ChildCalls;
+}
+
+/** After the command's end, output is awaited this long from processes that it left in the background. */
+const lingerMs = 500;
+const pidPollMs = 2;
+/** A shell's status for a command that it cannot find. */
+const notFoundStatus = 127;
+
+/** Resolves with the exit status, or with null if the replica has no process. If the link ends first, the command is ended. */
+export async function runCommand(
+  link: Link,
+  { unit, start, ready }: { unit: ReplicaUnit; start: CommandStart; ready: Message },
+  host: CommandHost,
+): Promise<number | null> {
+  const setsid = host.commands.find("setsid");
+  if (!setsid) throw new ServiceError("services.unavailable", "the host lacks setsid; install util-linux");
+  const id = randomUUID();
+  const files = { process: `${host.directory}/${id}.json`, pid: `${host.directory}/${id}.pid` };
+  await mkdir(host.directory, { recursive: true, mode: 0o700 });
+  try {
+    // The next agent finds the command by this file.
+    await writeFile(files.process, "", { mode: 0o600 });
+    const environment = [...(start.environment ?? []), `${markVariable}=${id}`];
+    const launch = await launchOf(unit, { ...start, environment }, files, host);
+    if (launch === null || link.ended.aborted) return null;
+    const child = await startChild(launch, start.terminal, { calls: host.calls, setsid });
+    try {
+      const pid = unit.settings.container ? await pidInContainer(child, files, link) : child.pid;
+      const hasEnded = await attend(link, child, { pid, ready, hasTerminal: start.terminal !== undefined });
+      if (hasEnded) return pid === null ? notFoundStatus : await child.status;
+      const isRunning = (await Promise.race([child.status, nextIteration(null)])) === null;
+      // The runtime ends with its command. If it were killed first, nothing in the container would reap the command.
+      await endProcesses(id, isRunning ? [pid ?? child.pid] : []);
+      return null;
+    } finally {
+      for (const stream of [child.input, ...child.outputs]) stream.destroy();
+    }
+  } finally {
+    await Promise.all(Object.values(files).map((path) => rm(path, { force: true })));
+  }
+}
+
+/** Null if the runtime ends without starting the command. */
+async function pidInContainer(child: Child, files: CommandFiles, link: Link): Promise<number | null> {
+  let hasEnded = false;
+  void child.status.then(() => {
+    hasEnded = true;
+  });
+  for (; ; await delay(pidPollMs)) {
+    try {
+      return Number(readFileSync(files.pid, "utf8")) || null;
+    } catch {
+      if (hasEnded || link.ended.aborted) return null;
+    }
+  }
+}
+
+/** True when the command has ended and its output is sent. False if the link ended first. */
+async function attend(
+  link: Link,
+  child: Child,
+  { pid, ready, hasTerminal }: { pid: number | null; ready: Message; hasTerminal: boolean },
+): Promise<boolean> {
+  let isRunning = true;
+  link.send(ready);
+  receive(link, (bytes, _stream, done) => child.input.write(bytes, done));
+  link.listen((message) => {
+    if (message.type === "resize") child.resize(message);
+    else if (message.type === "signal" && isRunning && pid !== null) kill(-pid, message.name);
+    // A terminal has no end of input, except the character that stands for it.
+    else if (message.type === "end") hasTerminal ? child.input.write("\x04") : child.input.end();
+  });
+  const sender = new Sender(link);
+  const sent = Promise.all(
+    child.outputs.map((output, at) => sender.send(output, at === 0 ? Stream.output : Stream.errors)),
+  );
+  const gone = new Promise((resolve) => link.onEnd(resolve));
+  await Promise.race([child.status, gone]);
+  isRunning = false;
+  let isSent = false;
+  const over = Promise.race([sent, gone]).then(() => {
+    isSent = true;
+  });
+  while (!isSent) {
+    const [before, wasBlocked] = [sender.sentBytes, sender.isBlocked];
+    await Promise.race([over, delay(lingerMs).then(() => nextIteration())]);
+    if (!wasBlocked && sender.sentBytes === before) break;
+  }
+  return !link.ended.aborted;
+}

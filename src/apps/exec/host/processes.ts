@@ -1,0 +1,83 @@
+/** Ends the processes of a command. Killing the OCI runtime, or a shell, would leave them running. */
+import { readdir, readFile, rm } from "node:fs/promises";
+import { setTimeout as delay } from "node:timers/promises";
+
+/** Inherited by the command's descendants, including those that leave its session and lose their parent. */
+export const markVariable = "ARGOSY_SESSION";
+
+/** Each signal, and how long the processes get after it. */
+const escalation = [
+  ["SIGHUP", 1000],
+  ["SIGTERM", 10_000],
+  ["SIGKILL", 1000],
+  ["SIGKILL", 0],
+] as const;
+const pollMs = 50;
+
+interface Process {
+  readonly pid: number;
+  readonly parent: number;
+  readonly session: number;
+  /** With the PID, it tells a process from a later one. */
+  readonly startedAt: string;
+}
+
+/** `roots` are processes of the command that are known to be alive. */
+export async function endProcesses(id: string, roots: readonly number[] = []): Promise<void> {
+  let known = (await Promise.all(roots.map(processOf))).filter((each) => each !== null);
+  for (const [signal, graceMs] of escalation) {
+    known = await findProcesses(id, known);
+    if (known.length === 0) return;
+    for (const { pid } of known) for (const each of [signal, "SIGCONT"] as const) kill(pid, each);
+    for (const end = performance.now() + graceMs; performance.now() < end; await delay(pollMs))
+      if ((await stillAlive(known)).length === 0) break;
+  }
+}
+
+/** For the start of the agent. `directory` has a file for each command that an earlier agent has not seen end. */
+export async function endLeftovers(directory: string, names: readonly string[]): Promise<void> {
+  await Promise.all([...new Set(names.map((name) => name.split(".")[0]!))].map((id) => endProcesses(id)));
+  for (const name of names) await rm(`${directory}/${name}`, { force: true });
+}
+
+export function kill(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch {
+    // The process has ended.
+  }
+}
+
+/** The known and the marked processes, with their children and the members of the sessions that they lead. */
+async function findProcesses(id: string, known: readonly Process[]): Promise<Process[]> {
+  const found = new Map((await stillAlive(known)).map((each) => [each.pid, each]));
+  const all: Process[] = [];
+  for (const name of (await readdir("/proc")).filter((each) => /^\d+$/.test(each))) {
+    const each = await processOf(Number(name));
+    if (each === null) continue;
+    all.push(each);
+    if (`\0${await procFile(each.pid, "environ")}`.includes(`\0${markVariable}=${id}\0`))
+      found.set(each.pid, each);
+  }
+  for (const pid of found.keys())
+    for (const each of all) if (each.parent === pid || each.session === pid) found.set(each.pid, each);
+  return [...found.values()];
+}
+
+async function stillAlive(known: readonly Process[]): Promise<Process[]> {
+  const now = await Promise.all(known.map(({ pid }) => processOf(pid)));
+  return known.filter(({ startedAt }, at) => now[at]?.startedAt === startedAt);
+}
+
+/** Null if it has ended. See proc_pid_stat(5). */
+export async function processOf(pid: number): Promise<Process | null> {
+  const stat = await procFile(pid, "stat");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  if (stat === "" || fields[0] === "Z") return null;
+  return { pid, parent: Number(fields[1]), session: Number(fields[3]), startedAt: fields[19]! };
+}
+
+/** Empty if the process has ended. */
+export function procFile(pid: number, name: string): Promise<string> {
+  return readFile(`/proc/${pid}/${name}`, "utf8").catch(() => "");
+}

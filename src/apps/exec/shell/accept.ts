@@ -1,0 +1,105 @@
+/** Turns an authorized request into the link of a session, and ends it when its caller may no longer have one. */
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import { WebSocketServer } from "ws";
+import { claimOf } from "../../../api/http-memory.ts";
+import { isStillAuthorized, upgradeHeadOf } from "../../../api/upgrades.ts";
+import { AgentError } from "../../../base/errors.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { isStart, type Start, sessionLimits, sessionProtocol } from "../core/protocol.ts";
+import { heartbeatMs, Link, type LinkOptions, socketOptions } from "./link.ts";
+
+/** Long enough for a laptop to change its network, or for a short Ctrl-Z. */
+const clientSilenceMs = 60_000;
+const startMs = 10_000;
+const farewellMs = 1000;
+
+/** Null if the handshake was malformed, or the client has left. */
+export function acceptLink(
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+  options: Pick<LinkOptions, "unsent"> = {},
+): Link | null {
+  const server = new WebSocketServer({
+    ...socketOptions,
+    noServer: true,
+    clientTracking: false,
+    // A chunk full of tiny messages would be handled in one iteration of the event loop.
+    allowSynchronousEvents: false,
+    handleProtocols: (offered) => offered.has(sessionProtocol) && sessionProtocol,
+  });
+  let link: Link | null = null;
+  server.handleUpgrade(request, socket, head, (opened) => {
+    link = new Link(opened, { ...options, silenceMs: clientSilenceMs });
+  });
+  return link;
+}
+
+/** Null if the link ends first. */
+export function startOf(link: Link): Promise<Start | null> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => link.abort(), startMs);
+    const stop = link.listen((message) => {
+      clearTimeout(timer);
+      stop();
+      if (isStart(message)) resolve(message);
+      else link.fail("the first message must be exec, run or connect");
+    });
+    link.onEnd(() => {
+      clearTimeout(timer);
+      resolve(null);
+    });
+  });
+}
+
+/** The sessions of one route. */
+export class Acceptor {
+  readonly #links = new Set<Link>();
+
+  /** An AgentError from `serve` is sent to the client. Throws ServiceError before the handshake. */
+  async accept(
+    { raw }: FastifyRequest,
+    reply: FastifyReply,
+    serve: (link: Link, start: Start) => Promise<void>,
+  ): Promise<void> {
+    const [head, { socket }] = [upgradeHeadOf(raw), raw];
+    if (!head) throw new ServiceError("services.invalid", "this route needs a WebSocket; use agent exec");
+    if (this.#links.size >= sessionLimits.sessions)
+      throw new ServiceError(
+        "services.busy",
+        `the agent already has ${sessionLimits.sessions} sessions; close one and try again`,
+      );
+    reply.hijack();
+    const memory = claimOf(raw);
+    const link = acceptLink(raw, socket, head, { unsent: (bytes) => memory.holdUnsent(bytes) });
+    if (!link) return;
+    // The window limits what is kept of the input.
+    socket.on("data", (chunk: Buffer) => memory.consumed(chunk.length));
+    this.#links.add(link);
+    const recheck = setInterval(async () => {
+      if (!(await isStillAuthorized(raw))) close(link, "the credentials no longer allow this session");
+    }, heartbeatMs);
+    socket.once("close", () => {
+      clearInterval(recheck);
+      this.#links.delete(link);
+    });
+    const start = await startOf(link);
+    try {
+      if (start) await serve(link, start);
+    } catch (error) {
+      link.fail(error instanceof AgentError ? error.message : "internal error; see the agent's log");
+      if (!(error instanceof AgentError)) throw error;
+    }
+  }
+
+  closeAll(reason: string): void {
+    for (const link of this.#links) close(link, reason);
+  }
+}
+
+function close(link: Link, reason: string): void {
+  link.fail(reason);
+  setTimeout(() => link.abort(), farewellMs).unref();
+}

@@ -1,0 +1,157 @@
+/**
+ * One-off replicas, for `agent service run`. Each is a unit of its service that gets no traffic and counts towards nothing. Its main
+ * process only waits, and the session runs the command in it. Its host ends it with the session, and the controller then removes it.
+ */
+import type { UnitOption } from "../../../units/core/unit-file.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { dataMountsOf, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { oneOffFeature } from "../../spec/replica-unit.ts";
+import { unknownSettingsOf } from "../../spec/settings.ts";
+import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
+import { isRunning, volumeId } from "../../spec/volumes.ts";
+import { isBusy } from "./job.ts";
+import { obstaclesText, type Replica } from "./observe.ts";
+import type { Plan } from "./plan.ts";
+import { isInProgress, type Version, withReplicas } from "./records.ts";
+import { type Position, trialUnit } from "./template.ts";
+import { isOnHeldHost, volumeHostsOf } from "./volume-hosts.ts";
+
+export interface OneOffRequest {
+  readonly hasCommand: boolean;
+  readonly withoutVolumes: boolean;
+}
+
+const oneOffsMax = 20;
+/** The client has given up by then. */
+const placementMs = 30_000;
+
+/** Returns the unit's name. Throws ServiceError. */
+export function startOneOff(plan: Plan, request: OneOffRequest, serverNames: readonly string[]): string {
+  const { state, cluster } = plan;
+  const { name, target } = state;
+  const attempted = plan.version(target.version);
+  const found = cluster.catalog.goalVersion(state) ?? (attempted && withReplicas(attempted, target.replicas));
+  if (!found || state.removing) throw conflict(`${name} is being removed`);
+  if (found.spec.pod)
+    throw conflict(`${name} shares a network namespace with other services; use agent exec`);
+  if (!found.spec.container && !request.hasCommand)
+    throw conflict(`${name} is a program; give the command to run after --`);
+  if (plan.oneOffs.length >= oneOffsMax)
+    throw conflict(`${name} already has ${oneOffsMax} one-off replicas; wait until one has ended`);
+  // An earlier release would take the unit for a replica, and send it traffic.
+  const isOld = [...cluster.table.machines.values()].some(
+    ({ report: { machine } }) =>
+      serverNames.includes(machine.name) && machine.offer?.features.includes(oneOffFeature) === false,
+  );
+  if (isOld || unknownSettingsOf(found.spec).length > 0)
+    throw conflict("a server runs a release without agent service run; upgrade all servers");
+
+  const version = { ...found, spec: oneOffSpec(found.spec, request.withoutVolumes) };
+  const data = dataOf(version.spec);
+  const isWriter = data.some(({ readOnly }) => !readOnly) || (data.length > 0 && !sharesVolume(version.spec));
+  if (isWriter) assertNoWriter(plan, found, data[0]!);
+  const position: Position = {
+    machine: hostWithData(plan, version.spec),
+    oneOff: isWriter ? "writer" : "plain",
+  };
+  const [trial] = cluster.engine.tryPlacing({ units: [trialUnit(version, 0, position)], withVerdicts: true });
+  if (trial!.machine === null)
+    throw conflict(`cannot run ${name}: ${obstaclesText(trial!.verdicts, cluster)}`);
+  return plan.create(version, position, "one-off replica")!;
+}
+
+export function removeEndedOneOffs(plan: Plan): void {
+  for (const replica of plan.oneOffs) {
+    const reason = reasonToRemove(plan, replica);
+    if (reason) plan.removeNow(replica, reason);
+  }
+}
+
+/** The one-off replica that has the service's volumes. No replica or run may start meanwhile. */
+export function oneOffWriter(oneOffs: readonly Replica[]): Replica | undefined {
+  return oneOffs.find(({ unit }) => unit.requirements.replica!.oneOff === "writer");
+}
+
+function reasonToRemove(plan: Plan, replica: Replica): string | null {
+  const { name, unit, machine, pin, condition, report } = replica;
+  if (plan.state.removing) return "the service was removed";
+  if (report?.health === "succeeded") return "its command has ended";
+  if (report?.health === "failed" || unit.desired !== "launched") return "it has stopped";
+  if (condition === "gone") return "its host is down or has left";
+  if (pin !== null && isOnHeldHost(plan, replica)) return "a task needs its volume";
+  return machine === null && plan.hasLasted(`placement ${name}`, "", placementMs)
+    ? "it was not placed"
+    : null;
+}
+
+function dataOf(spec: ServiceSpec): VolumeSpec[] {
+  return [...spec.volumes.filter(isNamedVolume), ...writtenPathsOf(spec)];
+}
+
+function assertNoWriter(plan: Plan, version: Version, { source }: VolumeSpec): void {
+  const { name, rollout, runs } = plan.state;
+  const { mode, replicas } = version.spec;
+  const other = plan.replicas[0] ?? plan.withdrawn[0] ?? oneOffWriter(plan.oneOffs);
+  const isWanted = mode === "job" ? isBusy(runs[0], version) : replicas !== 0;
+  if (!other && !isWanted && !isInProgress(rollout.phase)) return;
+  const stop =
+    mode === "job" || replicas === 0
+      ? "wait until it has ended"
+      : `stop it with agent service scale ${name} 0`;
+  throw conflict(
+    `${other?.name ?? name} uses the volume ${source}, which can have only one writer; use agent exec ${name}, pass --no-volumes, or ${stop}`,
+  );
+}
+
+/** A one-off replica never creates a volume, because the first replica decides where that is. */
+function hostWithData(plan: Plan, spec: ServiceSpec): string | undefined {
+  const mounts = dataMountsOf(spec);
+  if (mounts.length === 0) return undefined;
+  const [machine = null] = volumeHostsOf(plan.state, spec, plan.volumes, plan.cluster.catalog);
+  for (const mount of mounts) {
+    const volume = plan.volumes.on(machine, mount);
+    if (!volume?.hasData)
+      throw conflict(
+        `the volume ${volumeId(mount)} has not been used yet; start ${spec.name} once, or pass --no-volumes`,
+      );
+    if (isRunning(volume.task))
+      throw conflict(`the volume ${volumeId(mount)} has a task in progress; see agent volume list`);
+  }
+  return machine!;
+}
+
+/** Keeps what gives a command its surroundings, and drops what makes a replica serve. */
+function oneOffSpec(spec: ServiceSpec, withoutVolumes: boolean): ServiceSpec {
+  const {
+    routes: _routes,
+    aliases: _aliases,
+    replicasPerHost: _perHost,
+    mayComplete: _mayComplete,
+    ...rest
+  } = spec;
+  const dropped = withoutVolumes ? dataOf(spec) : [];
+  const waiting = (name: string, value: string): UnitOption => ({ section: "Service", name, value });
+  return {
+    ...rest,
+    health: null,
+    publish: [],
+    volumes: spec.volumes.filter((mount) => !dropped.includes(mount)),
+    // The name of the running replica would lead to the one-off itself.
+    container: spec.container && (({ hostName: _hostName, ...container }) => container)(spec.container),
+    unit: [
+      ...spec.unit.filter(({ name }) => !servingOptions.test(name)),
+      ...(spec.container ? [] : [waiting("ExecStart", "sleep infinity")]),
+      // systemd would delete the directory that the service's replicas use too.
+      ...(spec.unit.some(({ name }) => name === "RuntimeDirectory")
+        ? [waiting("RuntimeDirectoryPreserve", "yes")]
+        : []),
+    ],
+  };
+}
+
+const servingOptions =
+  /^(Exec(Condition|Start|Stop|Reload).*|Type|PIDFile|BusName|WatchdogSec|Sockets|Conflicts|On(Failure|Success))$/;
+
+function conflict(message: string): ServiceError {
+  return new ServiceError("services.conflict", message);
+}
