@@ -34,6 +34,7 @@ import { probeServer } from "./plain-hosts.ts";
 import { statusRoutes } from "./routes.ts";
 import { openAddressesOf, StatusGatherer } from "./status.ts";
 import { openLeaderLocator, openStore } from "./store-of-agent.ts";
+import { openUpgrades } from "./upgrade-of-agent.ts";
 
 /** A running agent. */
 export interface Agent {
@@ -138,6 +139,15 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     serveRoutes(statusRoutes, { status }),
     serveRoutes(networkRoutes, { kv, network: network.operator, networkPrefix: places[0].prefix, networks }),
     ...apps.routes,
+    ...openUpgrades(config, {
+      ...base,
+      kv,
+      server,
+      security,
+      units,
+      network: network.operator,
+      tls: servers,
+    }),
   ];
   const api = await openApi(config, { ...ports, routes, servers, turn });
   scope.defer(() => api.close(drainMs));

@@ -26,6 +26,7 @@ import { credentialRoutes } from "../trust/api/routes.ts";
 import { fleetRoutes } from "../units/api/fleet-routes.ts";
 import { engineRoutes } from "../units/api/peer.ts";
 import { machineRoutes, unitRoutes } from "../units/api/routes.ts";
+import { upgradeRoutes, upgradeUploadRoutes } from "../upgrade/api/routes.ts";
 import type { StatusSource } from "./status-document.ts";
 import { status as statusSchema } from "./status-schema.ts";
 
@@ -72,6 +73,8 @@ export const routeGroups = [
   joinRoutes,
   announceRoutes,
   statusRoutes,
+  upgradeRoutes,
+  upgradeUploadRoutes,
   callerRoutes,
   documentRoutes,
   monitoringRoutes,

@@ -33,6 +33,7 @@ import { storeCommandNames, storeLine } from "./store-commands.ts";
 import type { Front, Terminal } from "./terminal.ts";
 import { ui } from "./ui/index.ts";
 import { unit } from "./unit/index.ts";
+import { upgrade } from "./upgrade/index.ts";
 import { version } from "./version/index.ts";
 import { volume } from "./volume/index.ts";
 
@@ -53,7 +54,7 @@ const sections: Readonly<Record<string, readonly Command[]>> = {
     registry,
   ],
   Monitoring: [status, ui, doctor],
-  Hosts: [init, join, machine, leave, reset, member, run],
+  Hosts: [init, join, machine, leave, upgrade, reset, member, run],
   Backups: [backup, snapshot, recoveryKey],
   "Network and HTTPS": [ingress, certificate, net],
   Access: [credentials, token, ca],

@@ -34,6 +34,11 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
     (endpoint) => `the agent at ${endpoint} is too old to manage images; upgrade it`,
   ],
   [/\/(session|runs)$/, (endpoint) => `the agent at ${endpoint} is too old for this command; upgrade it`],
+  [
+    /\/v1\/upgrade/,
+    (endpoint) =>
+      `the agent at ${endpoint} runs a release without agent upgrade, such as 85aac275; on one host after the other, replace the executable by hand and run systemctl restart argosy`,
+  ],
   [/\/v1\/logs/, (endpoint) => `the agent at ${endpoint} is too old to serve logs; upgrade it`],
   [
     /\/rotate-keys$/,
@@ -47,7 +52,7 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
 ];
 
 /** Their errors about a request are printed without the endpoint. */
-const serviceRoutes = /\/v1\/(services|deploys|rebalance|events|volume|images|registries)/;
+const serviceRoutes = /\/v1\/(services|deploys|rebalance|upgrade|events|volume|images|registries)/;
 
 export function errorOf(
   { status, text }: Answer,

@@ -6,12 +6,13 @@ import { emptyBytes, utf8 } from "../base/bytes.ts";
 import { hex, type MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { within } from "../base/within.ts";
+import type { FormatGate } from "../host/format-gate.ts";
 import { KvError } from "../store/errors.ts";
 import { decodeAnswer, encodeResult } from "./forward/peer-calls.ts";
 import type { CallPeer } from "./maintenance/peer-hash.ts";
 
 /** The names are part of the peer protocol (docs/internals/format-peer.md). */
-const features = [
+export const features = [
   "auth-enable-keeps-revision",
   "large-requests",
   "snapshot-stream",
@@ -23,8 +24,10 @@ const method = "features";
 const answerTimeoutMs = 1000;
 
 /** Null for any other method. */
-export function answerFeatures(called: string): Promise<Uint8Array> | null {
-  return called === method ? Promise.resolve(encodeResult(utf8.encode(features.join("\n")))) : null;
+export function answerFeatures(called: string, gate?: () => FormatGate): Promise<Uint8Array> | null {
+  if (called !== method) return null;
+  const allowed = gate ? features.filter(gate()) : features;
+  return Promise.resolve(encodeResult(utf8.encode(allowed.join("\n"))));
 }
 
 export interface FeaturesModules {
@@ -32,6 +35,8 @@ export interface FeaturesModules {
   readonly peers: () => readonly MemberId[];
   readonly call: CallPeer;
   readonly clock: Clock;
+  /** Makes this member count as lacking a feature while an upgrade holds it back. */
+  readonly own?: { readonly id: MemberId; readonly gate: (() => FormatGate) | undefined };
 }
 
 export class Features {
@@ -47,7 +52,9 @@ export class Features {
   async lacking(feature: Feature): Promise<MemberId[]> {
     const peers = this.#modules.peers();
     await Promise.all(peers.map((peer) => this.#ask(peer)));
-    return peers.filter((peer) => !this.#known.get(peer)?.includes(feature));
+    const { own } = this.#modules;
+    const held = own?.gate?.()(feature) === false ? [own.id] : [];
+    return [...held, ...peers.filter((peer) => !this.#known.get(peer)?.includes(feature))];
   }
 
   async #ask(peer: MemberId): Promise<void> {

@@ -105,6 +105,7 @@ function ownPaths({ settingsPath, clusterKeyPath, tlsDirectory, dataDir }: HostF
     "unit-logs",
     "unit-timers",
     "machine-id",
+    "upgrade",
     restoreDirectory,
   ];
   return [settingsPath, clusterKeyPath, tlsDirectory, ...ofAgent.map((name) => join(dataDir, name))];

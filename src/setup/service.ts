@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { messageOf } from "../base/errors.ts";
 import { TrustError } from "../trust/core/errors.ts";
 import { isSystemdHost } from "../units/systemd/probe.ts";
+import { removeUpgradeFiles, upgradeFiles } from "../upgrade/host/files.ts";
 import { commandPath, copyPath, serviceMark, serviceUnit, unitPath } from "./core/service-unit.ts";
 
 const name = "argosy.service";
@@ -56,6 +57,9 @@ export async function startService(dataDir: string): Promise<void> {
 
 export async function removeService(dataDir: string): Promise<void> {
   if (!isServiceInstalled(dataDir)) return;
+  // First, because the watchdog of an upgrade would start the service again.
+  const executable = /^ExecStart=(\S+)/m.exec(readFileSync(unitPath, "utf8"))?.[1];
+  await removeUpgradeFiles(upgradeFiles(dataDir, executable));
   await systemctl("disable", "--now", name);
   await rm(unitPath);
   await systemctl("daemon-reload");

@@ -5,5 +5,8 @@ import type { Handler } from "../command.ts";
 import { show } from "../output.ts";
 
 export const handleVersion: Handler = async (given, terminal) => {
-  return show(given, terminal, { version: agentVersion }, () => `agent ${agentVersion}\n`);
+  const line = `agent ${agentVersion}\n`;
+  if (!given.flag("formats")) return show(given, terminal, { version: agentVersion }, () => line);
+  const { supportedFormats: formats } = await import("../../upgrade/formats.ts");
+  return show(given, terminal, { version: agentVersion, formats }, () => `${line}${formats.join("\n")}\n`);
 };

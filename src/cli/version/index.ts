@@ -7,7 +7,14 @@ export const version: Action = {
   name: "version",
   positionals: "",
   summary: "Print the version",
-  options: outputOption,
+  options: {
+    formats: {
+      type: "boolean",
+      noVariable: true,
+      describe: "Also list the data formats that it supports, which agent upgrade compares",
+    },
+    ...outputOption,
+  },
   examples: [["version", "Print the agent's version"]],
   load: async () => (await import("./handler.ts")).handleVersion,
 };

@@ -69,7 +69,7 @@ async function startLeasesOnceConfirmed(
 }
 
 export function peerHandlers(
-  { identity, etcdVersion, clock }: ServerContext,
+  { identity, etcdVersion, clock, formatGate }: ServerContext,
   server: Forward<Components>,
 ): PeerNetworkHandlers {
   return {
@@ -83,7 +83,7 @@ export function peerHandlers(
     call(_from, method, payload) {
       const { maintenance, membership, kv } = server.get();
       return (
-        answerFeatures(method) ??
+        answerFeatures(method, formatGate) ??
         maintenance.answerPeer(method, payload) ??
         membership.answerPeer(method, payload) ??
         answerPeer(kv.leaderAnswers, method, payload)

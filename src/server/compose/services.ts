@@ -57,7 +57,18 @@ export function leasesChanged({ expiry, checkpoints }: Services): void {
 
 /** The other services propose through `kv`, and `kv` consults them through `later` while it serves a request. */
 function createKv(
-  { options, parts, identity, clock, turn, logger, etcdVersion, timeoutMs, memory }: ServerContext,
+  {
+    options,
+    parts,
+    identity,
+    clock,
+    turn,
+    logger,
+    etcdVersion,
+    timeoutMs,
+    memory,
+    formatGate,
+  }: ServerContext,
   { store, pump, shell, transport, pending, timeouts, snapshots }: State & Replication,
   later: Forward<Services>,
 ): Pick<Services, "features" | "kv" | "v2"> {
@@ -84,6 +95,7 @@ function createKv(
     peers: () => store.members.list().flatMap(({ ID }) => (ID === identity.memberId ? [] : [ID as MemberId])),
     call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
     clock,
+    own: { id: identity.memberId, gate: formatGate },
   });
   const kv = new Member(
     {

@@ -4,6 +4,7 @@ import { availableParallelism, totalmem } from "node:os";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
 import { Commands } from "../../../host/command/commands.ts";
+import { formatGate } from "../../../host/format-gate.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
@@ -45,7 +46,7 @@ export function watchOffer(
     // An agent that serves only the store runs no programs for this.
     const mayGetReplicas = attacher?.hasSubnet() || (cluster?.registry.records.size ?? 0) > 0;
     if (mayGetReplicas && clock.now() >= inspectAt) void inspect();
-    const offer = { ...offerOf(options.driver, attacher), ...(missing.length > 0 && { missing }) };
+    const offer = { ...offerOf(options, attacher), ...(missing.length > 0 && { missing }) };
     if (JSON.stringify(offer) !== last) changed(offer);
     last = JSON.stringify(offer);
     const awaitsSubnet = attacher?.hasSubnet() === false && clock.now() < startedAt + startingMs;
@@ -63,7 +64,7 @@ export function watchOffer(
   };
 }
 
-function offerOf(driver: ReplicaHostOptions["driver"], attacher: OverlayAttacher | null): HostOffer {
+function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttacher | null): HostOffer {
   const commands = new Commands();
   const has = (program: string): boolean => commands.find(program) !== null;
   const canPrepare = process.geteuid?.() === 0 && (driver === "embedded" || sharesMountsWithSystemd());
@@ -78,7 +79,7 @@ function offerOf(driver: ReplicaHostOptions["driver"], attacher: OverlayAttacher
     features: [
       ...Object.entries(features).flatMap(([name, isOffered]) => (isOffered ? [name] : [])),
       ...(canPrepare ? [volumesFeature] : []),
-      ...settingFeatures,
+      ...settingFeatures.filter(formatGate(dataDir)),
       imagesFeature,
       oneOffFeature,
       architectureFeature(hostArchitecture),

@@ -1,0 +1,40 @@
+/** `agent upgrade`. */
+import type { Action } from "../command.ts";
+import { connectionOptions, outputOption } from "../common-options.ts";
+
+const mode = { type: "boolean", noVariable: true } as const;
+
+export const upgrade: Action = {
+  name: "upgrade",
+  positionals: "[file..]",
+  summary: "Upgrade all hosts to a new executable, one at a time",
+  options: {
+    "dry-run": { type: "boolean", describe: "Check the files and the hosts, and change nothing" },
+    detach: { type: "boolean", describe: "Return at once; the cluster continues by itself" },
+    skip: {
+      type: "string",
+      isRepeatable: true,
+      noVariable: true,
+      describe: "Leave this host as it is; repeatable",
+    },
+    timeout: {
+      type: "string",
+      noVariable: true,
+      describe: "Time for a restarted agent to become healthy before its host reverts",
+      defaultDescription: "60s",
+    },
+    status: { ...mode, describe: "Show the latest upgrade" },
+    follow: { ...mode, describe: "Wait for the latest upgrade, and print its progress" },
+    continue: { ...mode, describe: "Continue a stopped upgrade" },
+    cancel: { ...mode, describe: "Return the hosts of an unfinished upgrade to their original executables" },
+    ...connectionOptions,
+    ...outputOption,
+  },
+  examples: [
+    ["upgrade agent-0.3.0-linux-x64.gz", "Upgrade the cluster"],
+    ["upgrade dist/agent dist/agent-arm64", "Upgrade a cluster with hosts of both architectures"],
+    ["upgrade --status", "Show each host's state, and why the upgrade stopped"],
+    ["upgrade --cancel", "Undo an upgrade that is running or has stopped"],
+  ],
+  load: async () => (await import("./handler.ts")).handleUpgrade,
+};

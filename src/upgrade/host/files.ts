@@ -1,0 +1,56 @@
+/** Where an upgrade keeps its files on a host (docs/internals/format-upgrade.md). */
+import { existsSync } from "node:fs";
+import { rm, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { capacityText } from "../../base/size-text.ts";
+import { heldFormatsPath } from "../../host/format-gate.ts";
+import { UpgradeError } from "../core/errors.ts";
+import { watchdogUnit } from "../core/watchdog.ts";
+import { run } from "./programs.ts";
+
+export const watchdogUnitPath: string = `/etc/systemd/system/${watchdogUnit}`;
+/** The store rejects writes when less than 256 MiB is free. */
+const spareBytes = 320 * 1024 * 1024;
+
+export type UpgradeFiles = Readonly<
+  Record<
+    "data" | "id" | "heldFormats" | "trial" | "uploads" | "snapshot" | "executables" | "staged" | "original",
+    string
+  >
+>;
+
+export function upgradeFiles(dataDir: string, executable: string = process.execPath): UpgradeFiles {
+  const data = join(dataDir, "upgrade");
+  // Beside the executable, because a rename and a hard link cannot leave its file system.
+  const executables = join(dirname(executable), ".argosy-upgrade");
+  return {
+    data,
+    id: join(data, "id"),
+    heldFormats: heldFormatsPath(dataDir),
+    trial: join(data, "trial"),
+    uploads: join(data, "uploads"),
+    snapshot: join(data, "snapshot.db"),
+    executables,
+    staged: join(executables, "staged"),
+    original: join(executables, "original"),
+  };
+}
+
+/** Removes all but the uploads and the snapshot. The ID goes last, so that an agent repeats this if it is interrupted. */
+export async function removeUpgradeFiles(files: UpgradeFiles): Promise<void> {
+  if (!existsSync(files.id)) return;
+  if (existsSync(watchdogUnitPath)) {
+    await run("systemctl", "disable", "--now", "--no-reload", watchdogUnit);
+    await rm(watchdogUnitPath);
+  }
+  for (const path of [files.trial, files.executables, files.heldFormats, files.id])
+    await rm(path, { recursive: true, force: true });
+}
+
+/** Throws UpgradeError. */
+export async function assertSpace(directory: string, bytes: number): Promise<void> {
+  const { bavail, bsize } = await statfs(directory);
+  if (bavail * bsize >= bytes + spareBytes) return;
+  const sizes = `${capacityText(bavail * bsize)} free, and the upgrade needs ${capacityText(bytes + spareBytes)}`;
+  throw new UpgradeError("upgrade.conflict", `${directory} has ${sizes}; free some space`);
+}

@@ -1,0 +1,81 @@
+/** A server's requests to the hosts of its cluster. */
+import { AgentError } from "../../base/errors.ts";
+import { MemberId } from "../../base/ids.ts";
+import { readText, send } from "../../host/agent-client.ts";
+import type { Server } from "../../server/server-types.ts";
+import { AlarmAction } from "../../store/wire/admin-messages.ts";
+import type { HostAddress, Security } from "../../trust/security.ts";
+import type { MachineView } from "../../units/core/service.ts";
+import type { Cluster, Response } from "../core/cluster.ts";
+import { type Action, parseReport } from "../core/records.ts";
+
+export interface HostsModules {
+  readonly server: Server;
+  readonly security: Pick<Security, "hostAddresses" | "status">;
+  machines(): Promise<readonly MachineView[]>;
+}
+
+const requestsMax = 32;
+/** The first report of an agent includes the checksum of its executable. */
+const timeoutMs = 10_000;
+const reportBytesMax = 16 * 1024;
+
+/** Asks the named hosts, or all of them. Throws AgentError. */
+export async function observe(modules: HostsModules, names?: readonly string[]): Promise<Cluster> {
+  const { server, security } = modules;
+  const responses = new Map<string, Response>();
+  await forEach(modules, names, async (host) => void responses.set(host.name, await call(host)));
+  const { hosts } = await security.status();
+  const machines = await modules.machines().catch((error: unknown) => {
+    if (error instanceof AgentError) return [];
+    throw error;
+  });
+  const reportedMs = new Map(machines.map(({ id, lastReportMs }) => [id, lastReportMs]));
+  const voters = server.store.members.list().filter(({ isLearner }) => !isLearner);
+  const isConnected = (id: bigint): boolean =>
+    id === server.identity.memberId || server.transport.active().has(MemberId(id));
+  const { alarms } = await server.admin.call("Alarm", { action: AlarmAction.GET, memberID: 0n, alarm: 0 });
+  return {
+    responses,
+    hosts: hosts.map((host) => ({
+      ...host,
+      isVoter: voters.some(({ name }) => name === host.name),
+      lastReportMs: reportedMs.get(host.machineId) ?? null,
+    })),
+    absentVoters: voters
+      .filter(({ ID, name }) => !isConnected(ID) || !hosts.some((host) => host.name === name))
+      .map(({ name }) => name),
+    hasAlarm: alarms.length > 0,
+  };
+}
+
+/** The outcome shows in the hosts' later reports. */
+export function order(modules: HostsModules, action: Action, names?: readonly string[]): Promise<void> {
+  return forEach(modules, names, async (host) => void (await call(host, action)));
+}
+
+async function forEach(
+  { security }: HostsModules,
+  names: readonly string[] | undefined,
+  work: (host: HostAddress) => Promise<void>,
+): Promise<void> {
+  const queue = (await security.hostAddresses()).filter(({ name }) => names?.includes(name) ?? true).values();
+  const worker = async (): Promise<void> => {
+    for (const host of queue) await work(host);
+  };
+  await Promise.all(Array.from({ length: requestsMax }, worker));
+}
+
+async function call({ url, tls }: HostAddress, action?: Action): Promise<Response> {
+  const path = `/argosy/v1/host-upgrade${action ? `/${action}` : ""}`;
+  try {
+    const signal = AbortSignal.timeout(timeoutMs);
+    const response = await send(url, { method: action ? "POST" : "GET", path, tls, signal });
+    const text = await readText(response, reportBytesMax);
+    if (response.statusCode === 404) return "unsupported";
+    return parseReport(JSON.parse(text)) ?? "unreachable";
+  } catch (error) {
+    if (error instanceof AgentError || error instanceof SyntaxError) return "unreachable";
+    throw error;
+  }
+}

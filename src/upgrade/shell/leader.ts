@@ -1,0 +1,87 @@
+/** Performs the steps of core/plan.ts while this server leads. */
+import { AgentError, messageOf } from "../../base/errors.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import { replaceFile } from "../../host/replace-file.ts";
+import { KvError } from "../../store/kv.ts";
+import { hostsToAsk, nextStep, progressOf, type Step, stop } from "../core/plan.ts";
+import { isUnfinished, needsLeader, type Upgrade } from "../core/records.ts";
+import { assertSpace, upgradeFiles } from "../host/files.ts";
+import { type HostsModules, observe, order } from "./hosts.ts";
+import { readUpgrade, writeUpgrade } from "./store.ts";
+
+export interface LeaderModules extends HostsModules {
+  readonly name: string;
+  readonly dataDir: string;
+  readonly signal: AbortSignal;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const pauseMs = { running: 500, stopped: 3000 } as const;
+
+/** Resolves when the upgrade needs no leader, or this server no longer is one. */
+export async function leadUpgrade(modules: LeaderModules): Promise<void> {
+  const { server, name, signal, clock, logger } = modules;
+  let progress = { of: "", at: clock.now() };
+  while (!signal.aborted && server.shell.role === "leader") {
+    try {
+      const { upgrade, revision } = await readUpgrade(server, "linearizable");
+      if (!upgrade || !needsLeader(upgrade)) return;
+      if (progress.of !== progressOf(upgrade)) progress = { of: progressOf(upgrade), at: clock.now() };
+      const cluster = await observe(modules, hostsToAsk(upgrade, name));
+      if (server.shell.role !== "leader") return;
+      const step = nextStep(upgrade, { ...cluster, leader: name, waitedMs: clock.now() - progress.at });
+      await perform(
+        step.type === "snapshot" ? await takeSnapshot(upgrade, modules) : step,
+        revision,
+        modules,
+      );
+      if (step.type !== "write")
+        await sleep(clock, upgrade.state === "running" ? pauseMs.running : pauseMs.stopped, signal);
+    } catch (error) {
+      if (!(error instanceof AgentError)) throw error;
+      logger.debug({ error }, "upgrade step failed; will retry");
+      await sleep(clock, pauseMs.running, signal);
+    }
+  }
+}
+
+async function perform(step: Step, revision: number, modules: LeaderModules): Promise<void> {
+  const { server, logger } = modules;
+  if (step.type === "order") return order(modules, step.action, step.hosts);
+  if (step.type === "hand-over") {
+    const successor = server.store.members.list().find(({ name }) => name === step.to);
+    logger.info({ to: step.to }, "handing over leadership for the upgrade");
+    if (successor) await server.admin.call("MoveLeader", { targetID: successor.ID });
+  }
+  if (step.type !== "write" || !(await writeUpgrade(server, step.upgrade, revision))) return;
+  const { id, state } = step.upgrade;
+  logger[state === "stopped" ? "warn" : "info"](
+    { upgrade: id, state, step: step.reason },
+    "upgrade progressed",
+  );
+  if (!isUnfinished(step.upgrade)) await order(modules, "finish");
+}
+
+async function takeSnapshot(
+  upgrade: Upgrade,
+  { server, name, dataDir, signal }: LeaderModules,
+): Promise<Step> {
+  const path = upgradeFiles(dataDir).snapshot;
+  try {
+    await assertSpace(dataDir, server.store.bytesTotal);
+    await replaceFile(
+      path,
+      async (file) => {
+        for await (const { blob } of server.admin.snapshot({ signal })) await file.writeFile(blob);
+      },
+      { mode: 0o600, directoryMode: 0o700 },
+    );
+  } catch (error) {
+    if (error instanceof KvError) throw error;
+    return stop(upgrade, `cannot save a snapshot on ${name}: ${messageOf(error)}`);
+  }
+  const saved = { ...upgrade, snapshot: { host: name, path }, problem: null };
+  return { type: "write", upgrade: saved, reason: `saved a snapshot as ${path}` };
+}
