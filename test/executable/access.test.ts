@@ -97,6 +97,9 @@ const routes = [
   ["AO", "", "", /^\/argosy\/v1\/logs\/:name$/],
   ["A", "", "server", /^\/argosy\/v1\/host-logs\/:name$/],
   ["", "", "server", /^\/argosy\/v1\/announce$/],
+  ["A", "A", "", /^\/argosy\/v1\/upgrade(\/(continue|cancel))?$/],
+  ["AW", "A", "", /^\/argosy\/v1\/(upgrade\/files\/:sha256|self\/upgrade)$/],
+  ["A", "A", "server", /^\/argosy\/v1\/host-upgrade(\/:action)?$/],
 ];
 
 /** Every declared route but those of the anonymous server, and the aliases of the compatible APIs. */

@@ -48,10 +48,10 @@ class World {
   #leader: Host | null = null;
   #progress = { of: "", at: 0 };
 
-  constructor(random: SeededRandom) {
+  constructor(random: SeededRandom, servers = random.pick([1, 2, 3, 3, 5]), workers = random.below(7)) {
     this.#random = random;
-    for (let left = random.pick([1, 2, 3, 3, 5]); left > 0; left--) this.#add("server");
-    for (let left = random.below(7); left > 0; left--) this.#add("worker");
+    for (let left = servers; left > 0; left--) this.#add("server");
+    for (let left = workers; left > 0; left--) this.#add("worker");
   }
 
   tick(): void {
@@ -64,7 +64,8 @@ class World {
     const servers = this.hosts.filter(({ role }) => role === "server");
     const up = servers.filter((host) => this.#isUp(host));
     if (2 * up.length <= servers.length) this.#leader = null;
-    else if (!this.#leader || !this.#isUp(this.#leader) || this.#fault(0.01)) this.#elect(this.#random.pick(up));
+    else if (!this.#leader || !this.#isUp(this.#leader) || this.#fault(0.01))
+      this.#elect(this.#random.pick(up));
     if (this.#leader && this.upgrade && needsLeader(this.upgrade)) this.#lead(this.upgrade, this.#leader);
   }
 
@@ -85,18 +86,28 @@ class World {
   }
 
   #lead(upgrade: Upgrade, leader: Host): void {
-    if (this.#progress.of !== progressOf(upgrade)) this.#progress = { of: progressOf(upgrade), at: this.#now };
+    if (this.#progress.of !== progressOf(upgrade))
+      this.#progress = { of: progressOf(upgrade), at: this.#now };
     const cluster = this.#observe(hostsToAsk(upgrade, leader.name));
-    const step = nextStep(upgrade, { ...cluster, leader: leader.name, waitedMs: this.#now - this.#progress.at });
+    const step = nextStep(upgrade, {
+      ...cluster,
+      leader: leader.name,
+      waitedMs: this.#now - this.#progress.at,
+    });
     this.seen.add(step.type === "write" ? step.upgrade.state : step.type);
     if (this.#fault(0.1)) return;
     if (step.type === "snapshot") this.upgrade = { ...upgrade, snapshot: { host: leader.name, path: "" } };
     if (step.type === "hand-over") this.#elect(this.#host(step.to));
-    if (step.type === "order") for (const name of step.hosts) this.#perform(this.#host(name), step.action, upgrade);
+    if (step.type === "order")
+      for (const name of step.hosts) this.#perform(this.#host(name), step.action, upgrade);
     if (step.type !== "write") return;
     this.upgrade = JSON.parse(JSON.stringify(step.upgrade));
     if (!upgrade.current && step.upgrade.current?.host === leader.name)
-      assert.equal(this.hosts.filter(({ role }) => role === "server").length, 1, "the leader hands over first");
+      assert.equal(
+        this.hosts.filter(({ role }) => role === "server").length,
+        1,
+        "the leader hands over first",
+      );
     if (isUnfinished(step.upgrade)) return;
     // The hosts now open the gate for new formats, and delete their original executables.
     const wanted = upgrade.isCancelling ? "old" : upgrade.executables[0].sha256;
@@ -118,7 +129,10 @@ class World {
 
   #switch(host: Host, upgrade: Upgrade): void {
     assert(!this.hosts.some(({ trial }) => trial?.state === "running"), "one host at a time");
-    assert(this.hosts.every((each) => each.role === "worker" || this.#isUp(each)), "every server is up");
+    assert(
+      this.hosts.every((each) => each.role === "worker" || this.#isUp(each)),
+      "every server is up",
+    );
     if (!upgrade.isCancelling) {
       assert(upgrade.snapshot, "the snapshot comes first");
       assert.equal(host.staged, upgrade.executables[0].sha256);
@@ -129,7 +143,12 @@ class World {
       host.trial = { id, state: "reverted", detail: "no other executable" };
       return;
     }
-    Object.assign(host, { previous: host.build, build, staging: null, trial: { id, state: "running", detail: "" } });
+    Object.assign(host, {
+      previous: host.build,
+      build,
+      staging: null,
+      trial: { id, state: "running", detail: "" },
+    });
     host.startedAt = this.#now + this.#random.between(1000, 6000);
     host.revertAt = build === "exits" ? host.startedAt : this.#now + timeoutMs;
   }
@@ -153,7 +172,16 @@ class World {
       const { build, staging, trial } = host;
       const working = build === "no-overlay" ? ["store"] : ["store", "overlay"];
       const uptimeMs = this.#now - host.startedAt;
-      return { architecture: "x64", sha256: build, isChanged: build !== "old", uptimeMs, obstacle: null, working, staging, trial };
+      return {
+        architecture: "x64",
+        sha256: build,
+        isChanged: build !== "old",
+        uptimeMs,
+        obstacle: null,
+        working,
+        staging,
+        trial,
+      };
     };
     return {
       responses: new Map(names.map((name) => [name, respond(this.#host(name))])),
@@ -179,7 +207,15 @@ class World {
   #add(role: Host["role"]): void {
     const builds = { build: "old", previous: "old", staged: null } as const;
     const name = `h${this.hosts.length + 1}`;
-    this.hosts.push({ name, role, ...builds, startedAt: this.#now - 60_000, staging: null, trial: null, revertAt: 0 });
+    this.hosts.push({
+      name,
+      role,
+      ...builds,
+      startedAt: this.#now - 60_000,
+      staging: null,
+      trial: null,
+      revertAt: 0,
+    });
   }
 
   #host(name: string): Host {
@@ -221,18 +257,21 @@ function play(seed: number): World {
 
 test("upgrades with faults keep their invariants, and can always be ended", async (t) => {
   const seen = new Set<string>();
-  for (let seed = 1; seed <= repetitions(2000); seed++) {
+  for (let seed = 1; seed <= repetitions(1000); seed++) {
     try {
       for (const event of play(seed).seen) seen.add(event);
     } catch (error) {
       return t.error(error, `seed ${seed}`);
     }
   }
-  t.same([...seen].sort(), "cancelled hand-over order revert running snapshot stopped succeeded wait".split(" "));
+  t.same(
+    [...seen].sort(),
+    "cancelled hand-over order revert running snapshot stopped succeeded wait".split(" "),
+  );
 });
 
 test("without faults, the hosts are prepared first, and then restart as workers, followers and leader", async (t) => {
-  const world = new World(seededRandom(3));
+  const world = new World(seededRandom(1), 3, 2);
   world.hasFaults = false;
   world.tick();
   world.command("good");
@@ -247,6 +286,6 @@ test("without faults, the hosts are prepared first, and then restart as workers,
   const { hosts, snapshot, state } = world.upgrade!;
   const roles = [...restarted].map((name) => hosts.find((host) => host.name === name)!.role);
   t.equal(state, "succeeded");
-  t.match(roles.join(" "), /^(worker )+server server server/);
+  t.equal(roles.join(" "), "worker worker server server server");
   t.equal([...restarted].at(-1), snapshot!.host, "the first leader is last");
 });

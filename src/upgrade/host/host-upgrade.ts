@@ -121,7 +121,7 @@ export class HostUpgrade {
   /** Returns the executable's version. */
   async #prepare(mandate: Mandate): Promise<string> {
     const files = this.#files;
-    const { obstacle } = await this.report();
+    const { obstacle, isChanged } = await this.report();
     if (obstacle) throw new UpgradeError("upgrade.conflict", obstacle);
     const executable = executableOf(mandate);
     if (isUndecided(await readTrial(files)))
@@ -134,7 +134,9 @@ export class HostUpgrade {
     if (!existsSync(files.original)) await link(process.execPath, files.original);
     if (!(await this.#isStaged(executable))) {
       await rm(files.staged, { force: true });
-      if (executable.sha256 === (await sha256Of(files.original))) await link(files.original, files.staged);
+      // As a link, the original executable is recognized as unchanged when it runs again.
+      if (isChanged && executable.sha256 === (await sha256Of(files.original)))
+        await link(files.original, files.staged);
       else await this.#download(executable);
     }
     return tryExecutable(files.staged, formats);

@@ -74,5 +74,8 @@ test("the list has the version of each file format", async (t) => {
     `member-file:${versionIn("data-dir/member-file.ts")}`,
     ...Object.values(metaRowVersions).map((version) => `database:${version}`),
   ];
-  t.same(formats.filter((format) => !supportedFormats.includes(format)), []);
+  t.same(
+    formats.filter((format) => !supportedFormats.includes(format)),
+    [],
+  );
 });

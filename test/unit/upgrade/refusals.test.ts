@@ -50,7 +50,8 @@ test("files", async (t) => {
 
 test("a received file is kept only if it is whole and has the checksum", async (t) => {
   const directory = t.testdir();
-  const save = (chunks: Iterable<Buffer>) => saveExecutable(join(directory, "agent"), sha256, Readable.from(chunks));
+  const save = (chunks: Iterable<Buffer>) =>
+    saveExecutable(join(directory, "agent"), sha256, Readable.from(chunks));
   function* broken() {
     yield x64.subarray(0, 10);
     throw new Error("aborted");
@@ -70,7 +71,10 @@ test("the trial run", async (t) => {
     return tryExecutable(path, ["wal:1", "wal:2"]);
   };
   t.equal(await attempt(`echo '{"version":"3.0","formats":["wal:1","wal:2","wal:3"]}'`), "3.0");
-  await t.rejects(attempt(`echo '{"version":"1.0","formats":["wal:1"]}'`), /1.0 is an unsafe downgrade.* wal:2;/);
+  await t.rejects(
+    attempt(`echo '{"version":"1.0","formats":["wal:1"]}'`),
+    /1.0 is an unsafe downgrade.* wal:2;/,
+  );
   await t.rejects(attempt(`[ -z "$3" ] || exit 2; echo '{"version":"0.1.0"}'`), /older than agent upgrade/);
   await t.rejects(attempt("echo GLIBC_9 not found >&2; exit 1"), /not an agent that runs.*GLIBC_9 not found/);
   await t.rejects(attempt("echo hello"), /not an agent/);
@@ -88,7 +92,11 @@ const report: HostReport = {
 };
 
 /** The server s, and a host h that differs as given. */
-function clusterWith(host: Partial<HostFacts>, response: Response = report, rest: Partial<Cluster> = {}): Cluster {
+function clusterWith(
+  host: Partial<HostFacts>,
+  response: Response = report,
+  rest: Partial<Cluster> = {},
+): Cluster {
   const up = { state: "up", lastContactMs: 1, lastReportMs: 1, isVoter: false } as const;
   return {
     hosts: [
@@ -106,7 +114,15 @@ function clusterWith(host: Partial<HostFacts>, response: Response = report, rest
 }
 
 const executables = [{ architecture: "x64", sha256, bytes: 1000 }] as const;
-const request = { id: "u", storeId: "1", startedBy: "a", startedAt: 0, timeoutMs: 60_000, executables, skip: [] };
+const request = {
+  id: "u",
+  storeId: "1",
+  startedBy: "a",
+  startedAt: 0,
+  timeoutMs: 60_000,
+  executables,
+  skip: [],
+};
 
 test("clusters", async (t) => {
   const packaged = { ...report, obstacle: "was installed from a Debian package" };
@@ -132,14 +148,19 @@ test("clusters", async (t) => {
   const running = start(null, request, clusterWith({}));
   t.throws(() => start(running, request, clusterWith({})), /an upgrade is running/);
   for (const command of [resume, cancel])
-    t.throws(() => command({ ...running, state: "succeeded" }, { skip: [] }), /no upgrade is running or stopped/);
+    t.throws(
+      () => command({ ...running, state: "succeeded" }, { skip: [] }),
+      /no upgrade is running or stopped/,
+    );
 });
 
 test("a host acts only as the record permits", async (t) => {
   const running = start(null, request, clusterWith({}));
   const turn = { ...running, current: { host: "h", working: [] } };
   const permitted = (upgrade: typeof running | null, host = "h") =>
-    (["stage", "switch", "accept", "finish"] as const).filter((action) => permits(upgrade, host, action)).join(" ");
+    (["stage", "switch", "accept", "finish"] as const)
+      .filter((action) => permits(upgrade, host, action))
+      .join(" ");
   t.equal(permitted(null), "finish");
   t.equal(permitted(running), "stage");
   t.equal(permitted(turn), "stage switch accept");
