@@ -94,6 +94,7 @@ export type Tag =
   | "Units"
   | "Network"
   | "Security"
+  | "Upgrades"
   | "Agent"
   | "Monitoring"
   | "Dashboard"

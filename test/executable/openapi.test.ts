@@ -202,7 +202,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
   };
   for (const { key, method, path, tags, "x-internal": isInternal } of api.operations) {
     const needsInit =
-      ["Security", "Volumes", "Images"].includes(tags[0]) ||
+      ["Security", "Upgrades", "Volumes", "Images"].includes(tags[0]) ||
       /secrets|certificates\/ca|rotate-keys/.test(path);
     if (method !== "GET" || isInternal || needsInit) continue;
     const filled = key.replace(/(\w+)\/\{\w+\}/, (_, kind) => `${kind}/${values[kind]}`);
@@ -250,6 +250,15 @@ async function securedCluster(t): Promise<DocumentedApi> {
     [{ role: "worker", ttlMs: 1 }, "the TTL must be between 1s and 8760h"],
   ])
     t.match((await call(`POST ${v1}/tokens`, body, 400)).body.error, { code: "trust.invalid", message });
+
+  const executables = [{ architecture: "x64", sha256: "0".repeat(64), bytes: 1 }];
+  const hostIsUp = async () => (await call(`GET ${v1}/hosts`)).body.hosts[0].state === "up";
+  await until("the server is up", hostIsUp);
+  await call(`GET ${v1}/upgrade`);
+  await call(`POST ${v1}/upgrade`, { executables, dryRun: true, skip: ["s1"] });
+  const { error } = (await call(`POST ${v1}/upgrade`, { executables }, 409)).body;
+  t.match(error.message, /s1 runs in a container, or without argosy.service/);
+  for (const command of ["continue", "cancel"]) await call(`POST ${v1}/upgrade/${command}`, {}, 409);
 
   const { id, secret } = parseToken((await call(`POST ${v1}/tokens`, { role: "worker" })).body.token);
   await anonymous(`GET ${v1}/join`);
@@ -313,10 +322,11 @@ test("the OpenAPI document", { skip, timeout: 300_000 }, async (t) => {
     "every documented route is registered, except those of the anonymous server and of workers",
   );
   // The routes of volumes need several hosts, so test/lab/volume-routes.ts calls them. Those of images need a registry or a push.
+  // An upgrade needs systemd, so test/lab/upgrade.test.ts runs one.
   const isOwn = (each) =>
     /^\/(argosy|fleet)\//.test(each.path) &&
     !each["x-internal"] &&
-    !["Volumes", "Images"].includes(each.tags[0]);
+    !["Upgrades", "Volumes", "Images"].includes(each.tags[0]);
   t.strictSame(
     keysOf((each) => isOwn(each) && !plain.succeeded.has(each.key) && !secured.succeeded.has(each.key)),
     [],

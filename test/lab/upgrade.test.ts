@@ -1,5 +1,6 @@
 /** Upgrades that fail, on a server and a worker. */
 import tap, { test } from "tap";
+import { installScript } from "../../src/setup/core/remote-scripts.ts";
 import { builtVersion, writeNextRelease } from "../support/next-release.ts";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
@@ -38,6 +39,12 @@ test("failed upgrades", { skip: (await skipReason()) ?? false }, async (t) => {
       `[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID=${worker.machineId}\n`,
     );
     await run(server, "agent unit start hello.service");
+  });
+
+  steps.add("agent machine add keeps no damaged copy", async (t) => {
+    const { code, stderr } = await worker.exec(installScript("0".repeat(64)), { input: "damaged" });
+    t.same([code, stderr], [1, "the copy has a wrong SHA-256\n"]);
+    t.equal(await run(worker, "ls /usr/local/lib/argosy"), "agent");
   });
 
   steps.add("a host does nothing that the store does not permit", async (t) => {

@@ -18,6 +18,7 @@ const tags: Readonly<Record<Tag, Pick<Section, "description"> & Partial<Section>
     description:
       "Hosts, join tokens, credentials and the CA. Only on servers of a cluster created by `agent init`.",
   },
+  Upgrades: { description: "Upgrades of a whole cluster created by `agent init`." },
   Agent: { description: "The state of the cluster as this agent sees it." },
   Monitoring: {
     description: "Health checks, version and metrics, as in etcd.",

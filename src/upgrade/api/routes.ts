@@ -19,7 +19,7 @@ interface Modules {
 
 const route = routesWith<Modules>();
 const group = {
-  tag: "Agent",
+  tag: "Upgrades",
   onError(reply: FastifyReply, error: unknown): FastifyReply {
     if (!(error instanceof UpgradeError)) return replyWithError(reply, error);
     return reply.code(httpStatusOf[error.code]).send({ error: { code: error.code, message: error.message } });

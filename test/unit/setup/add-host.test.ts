@@ -1,0 +1,88 @@
+/** What `agent machine add` does and refuses, by what it finds on the host. */
+import { test } from "tap";
+import { type AddOptions, addHost } from "../../../src/setup/add-host.ts";
+import { factsScript, podmanScript } from "../../../src/setup/core/remote-scripts.ts";
+import { RemoteShell } from "../../../src/setup/remote-shell.ts";
+
+const file = { path: "/unread", architecture: "x64", sha256: "ab", bytes: 2 ** 27 } as const;
+const fresh = { system: "Linux", machine: "x86_64", systemd: "/run", machineId: "m2", free: "1000000" };
+const member = {
+  name: "h2",
+  role: "server",
+  address: "10.0.0.2",
+  machineId: "m2",
+  version: "1",
+  state: "up",
+};
+
+/** The steps that ran, followed by the error or by whether the cluster changed. */
+async function add(
+  facts: object,
+  options: Partial<AddOptions> = {},
+  { isMember = false, failing = "" } = {},
+) {
+  const steps: string[] = [];
+  const lines = Object.entries({ ...fresh, ...facts }).map(([name, value]) => `argosy-fact ${name} ${value}`);
+  const run = async (script: string, input: unknown) => {
+    if (script === factsScript) return { code: 0, stdout: `Welcome!\n${lines.join("\n")}\n`, stderr: "" };
+    const step = script === podmanScript ? "podman" : script.includes("'join'") ? "join" : "copy";
+    const hasTokenOnlyAsInput = !script.includes("TOKEN") && String(input) === "TOKEN";
+    steps.push(step === "join" && !hasTokenOnlyAsInput ? "leak" : step);
+    if (step === failing) return { code: 1, stdout: "", stderr: "agent: it broke\n" };
+    isMember ||= step === "join";
+    return { code: 0, stdout: '{\n"name": "h2",\n"changed": true\n}', stderr: "" };
+  };
+  const defaults = {
+    destination: "u@h2",
+    role: undefined,
+    executables: [file],
+    installsPodman: false,
+    joinFlags: [],
+  };
+  const outcome = await addHost(
+    { ...defaults, ...options },
+    {
+      shell: { run },
+      progress: { working() {}, note() {} },
+      hosts: async () => (isMember ? [member] : []),
+      withToken: (_role, use) => use("TOKEN"),
+    },
+  ).then(
+    ({ changed }) => (changed ? "joined" : "unchanged"),
+    (error) => error.message,
+  );
+  return [...steps, outcome].join(", ");
+}
+
+test("steps", async (t) => {
+  const service = { service: "/usr/bin/agent" };
+  t.equal(await add({}), "copy, join, joined");
+  t.equal(await add({}, { installsPodman: true }), "copy, podman, join, joined");
+  t.equal(await add({ sha256: "ab", podman: "/p", nft: "/n" }, { installsPodman: true }), "join, joined");
+  t.equal(await add(service), "join, joined", "the executable of a service is never replaced");
+  t.equal(await add(service, {}, { isMember: true }), "unchanged");
+  t.equal(await add(service, { installsPodman: true }, { isMember: true }), "podman, unchanged");
+  t.match(await add(service, { role: "worker" }, { isMember: true }), /^u@h2 is already server h2/);
+});
+
+test("failures", async (t) => {
+  t.match(await add({ machine: "aarch64" }), /^u@h2 is an arm64 host, but the executable is for x64/);
+  t.match(await add({ machine: "riscv64" }), /^u@h2 runs Linux on riscv64/);
+  t.match(await add({ systemd: "" }), /^u@h2 does not run systemd/);
+  t.match(await add({ free: "1024" }), /^u@h2 has 1 MiB free/);
+  t.match(await add({}, {}, { failing: "copy" }), /^copy, cannot install .* it broke$/);
+  t.match(
+    await add({}, { installsPodman: true }, { failing: "podman" }),
+    /^copy, podman, cannot install podman/,
+  );
+  t.equal(await add({}, {}, { failing: "join" }), "copy, join, u@h2 failed to join: it broke");
+});
+
+test("a destination cannot be an option of ssh", async (t) => {
+  const { signal } = new AbortController();
+  for (const destination of ["-V", "a b", ""])
+    await t.rejects(
+      RemoteShell.open({ destination, sshOptions: [], signal }, async () => null),
+      /is not an ssh destination/,
+    );
+});
