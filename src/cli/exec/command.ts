@@ -1,4 +1,5 @@
 /** Connects this process's input, output, terminal and signals to a command in a replica. */
+import { spawnSync } from "node:child_process";
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import {
@@ -26,6 +27,8 @@ import { lostText, openSession, serviceOf } from "./session.ts";
 const failedStatus = 125;
 /** A signal that is repeated within this time ends the session, in case the command ignores it. */
 const repeatMs = 2000;
+/** timeout(1) signals both its child and their process group. */
+const duplicateMs = 100;
 
 export const handleExec: Handler = (given, terminal) =>
   orFailedStatus(terminal, async () => {
@@ -93,7 +96,7 @@ export async function runRemotely(
   const afterOutput = (settle: () => void): void =>
     void output.flushed().then(() => hasFailedWrite || settle());
   link.listen((message) => {
-    if (message.type === "note") terminal.complain(`agent: ${message.text}`);
+    if (message.type === "note" && !isReady) terminal.complain(`agent: ${message.text}`);
     else if (message.type === "ready" && !isReady) {
       isReady = true;
       sendInput(link, start, given).catch(result.reject);
@@ -108,7 +111,9 @@ export async function runRemotely(
   let lastSignalAt = Number.NEGATIVE_INFINITY;
   for (const name of forwardedSignals)
     process.on(name, () => {
-      const isRepeated = performance.now() < lastSignalAt + repeatMs;
+      const gapMs = performance.now() - lastSignalAt;
+      if (gapMs < duplicateMs) return;
+      const isRepeated = gapMs < repeatMs;
       lastSignalAt = performance.now();
       if (isReady && !isRepeated && !link.ended.aborted && name !== "SIGHUP")
         link.send({ type: "signal", name });
@@ -130,11 +135,17 @@ async function sendInput(link: Link, { terminal }: CommandStart, given: Argument
     process.stdout.on("resize", resize);
   }
   if (!given.flag("no-input")) {
-    if (terminal && isatty(0)) process.stdin.setRawMode(true);
+    if (terminal && isatty(0)) enterRawMode();
     const error = await new Sender(link).send(process.stdin, Stream.input);
     if (error) throw failure(`cannot read standard input: ${error.message}`);
   }
   link.send({ type: "end" });
+}
+
+function enterRawMode(): void {
+  process.stdin.setRawMode(true);
+  // Node's raw mode still adds a carriage return to each line feed, which garbles full-screen programs. Leaving it restores this too.
+  spawnSync("stty", ["-opost"], { stdio: ["inherit", "ignore", "ignore"] });
 }
 
 function terminalSize(): Size {

@@ -11,7 +11,8 @@ import type { Link } from "../shell/link.ts";
 import { receive, Sender } from "../shell/streams.ts";
 import { type Child, startChild } from "./child.ts";
 import { type CommandFiles, type LaunchHost, launchOf } from "./launches.ts";
-import { endProcesses, kill, markVariable } from "./processes.ts";
+import { endProcesses, markVariable, signalGroup } from "./processes.ts";
+import { setSizeInContainer } from "./terminal.ts";
 
 export interface CommandHost extends LaunchHost {
   /** Holds the files of the commands that run. */
@@ -84,8 +85,10 @@ async function attend(
   link.send(ready);
   receive(link, (bytes, _stream, done) => child.input.write(bytes, done));
   link.listen((message) => {
-    if (message.type === "resize") child.resize(message);
-    else if (message.type === "signal" && isRunning && pid !== null) kill(-pid, message.name);
+    if (message.type === "resize") {
+      child.resize(message);
+      if (hasTerminal && isRunning && pid !== null && pid !== child.pid) setSizeInContainer(pid, message);
+    } else if (message.type === "signal" && isRunning && pid !== null) void signalGroup(pid, message.name);
     // A terminal has no end of input, except the character that stands for it.
     else if (message.type === "end") hasTerminal ? child.input.write("\x04") : child.input.end();
   });

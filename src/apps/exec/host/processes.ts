@@ -17,6 +17,7 @@ const pollMs = 50;
 interface Process {
   readonly pid: number;
   readonly parent: number;
+  readonly group: number;
   readonly session: number;
   /** With the PID, it tells a process from a later one. */
   readonly startedAt: string;
@@ -40,7 +41,13 @@ export async function endLeftovers(directory: string, names: readonly string[]):
   for (const name of names) await rm(`${directory}/${name}`, { force: true });
 }
 
-export function kill(pid: number, signal: NodeJS.Signals): void {
+/** Signals the command's process group, as a terminal does. crun leaves the command in a group that it does not lead. */
+export async function signalGroup(pid: number, signal: NodeJS.Signals): Promise<void> {
+  const [command, own] = await Promise.all([processOf(pid), processOf(process.pid)]);
+  if (command) kill(command.group > 1 && command.group !== own?.group ? -command.group : pid, signal);
+}
+
+function kill(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {
@@ -48,7 +55,7 @@ export function kill(pid: number, signal: NodeJS.Signals): void {
   }
 }
 
-/** The known and the marked processes, with their children and the members of the sessions that they lead. */
+/** The known and the marked processes, with their children and the other members of their sessions. */
 async function findProcesses(id: string, known: readonly Process[]): Promise<Process[]> {
   const found = new Map((await stillAlive(known)).map((each) => [each.pid, each]));
   const all: Process[] = [];
@@ -59,8 +66,11 @@ async function findProcesses(id: string, known: readonly Process[]): Promise<Pro
     if (`\0${await procFile(each.pid, "environ")}`.includes(`\0${markVariable}=${id}\0`))
       found.set(each.pid, each);
   }
-  for (const pid of found.keys())
-    for (const each of all) if (each.parent === pid || each.session === pid) found.set(each.pid, each);
+  // A child that has just been started is still in the agent's session.
+  const own = (await processOf(process.pid))?.session;
+  for (const { pid, session } of found.values())
+    for (const each of all)
+      if (each.parent === pid || (each.session === session && session !== own)) found.set(each.pid, each);
   return [...found.values()];
 }
 
@@ -74,7 +84,7 @@ export async function processOf(pid: number): Promise<Process | null> {
   const stat = await procFile(pid, "stat");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   if (stat === "" || fields[0] === "Z") return null;
-  return { pid, parent: Number(fields[1]), session: Number(fields[3]), startedAt: fields[19]! };
+  return { pid, parent: Number(fields[1]), group: Number(fields[2]), session: Number(fields[3]), startedAt: fields[19]! };
 }
 
 /** Empty if the process has ended. */

@@ -1,5 +1,5 @@
 /** Pseudo-terminals. See ioctl_tty(2); the numbers are the same on x64 and arm64. */
-import { closeSync, constants, openSync, writeSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { type Readable, Writable } from "node:stream";
 import { ReadStream } from "node:tty";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
@@ -11,6 +11,8 @@ const TIOCSPTLCK = 0x40045431;
 const TIOCGPTPEER = 0x5441;
 const TIOCSWINSZ = 0x5414;
 const O_CLOEXEC = 0o2000000;
+const O_PATH = 0o10000000;
+const terminalMajors = { first: 136, last: 143 } as const;
 const retryMs = 10;
 
 const ioctlWithData = libc.func("int ioctl(int, unsigned long, void *)");
@@ -48,7 +50,25 @@ export function openTerminal(size: Size): Terminal {
   };
 }
 
-export function setSize(descriptor: number, { rows, columns }: Size): void {
+/** Sizes the terminal that a container's process has. Older versions of crun do not pass a new size on to it. */
+export function setSizeInContainer(pid: number, size: Size): void {
+  const opened: number[] = [];
+  try {
+    // The container decides where the link leads, so it is opened only once it is known to be a terminal.
+    opened.push(openSync(`/proc/${pid}/fd/0`, O_PATH));
+    const stat = fstatSync(opened[0]!);
+    const major = (stat.rdev >> 8) & 0xfff;
+    if (!stat.isCharacterDevice() || major < terminalMajors.first || major > terminalMajors.last) return;
+    opened.push(openSync(`/proc/self/fd/${opened[0]}`, constants.O_NOCTTY | constants.O_NONBLOCK));
+    setSize(opened[1]!, size);
+  } catch {
+    // The process has ended, or has closed its input.
+  } finally {
+    for (const descriptor of opened) closeSync(descriptor);
+  }
+}
+
+function setSize(descriptor: number, { rows, columns }: Size): void {
   ioctlWithData(descriptor, TIOCSWINSZ, Uint16Array.of(rows, columns, 0, 0));
 }
 

@@ -32,6 +32,8 @@ export function dial(
       ...(tls as object),
       ...socketOptions,
       ...(socketPath && { createConnection: () => connect(socketPath) }),
+      // A mask protects proxies from a web page's chosen bytes (RFC 6455, 10.3). With zeros, both ends skip the work.
+      generateMask: (mask) => void mask.fill(0),
       headers: authorization ? { authorization } : {},
     });
     const timer = setTimeout(() => {

@@ -1,5 +1,6 @@
 /** One WebSocket of a session: its messages, its heartbeat and its end. */
 import type { RawData, WebSocket } from "ws";
+import { GarbageMeter } from "../../../host/garbage-meter.ts";
 import { decode, encode, type Message, sessionLimits } from "../core/protocol.ts";
 
 export const heartbeatMs = 5000;
@@ -21,6 +22,7 @@ export class Link {
   readonly #socket: WebSocket;
   readonly #options: LinkOptions;
   readonly #ended = new AbortController();
+  readonly #garbage = new GarbageMeter();
   readonly #listeners = new Set<(message: Message) => void>();
 
   constructor(socket: WebSocket, options: LinkOptions) {
@@ -70,7 +72,9 @@ export class Link {
 
   send(message: Message): void {
     if (this.ended.aborted) return;
-    this.#socket.send(encode(message), () => this.#checkUnsent());
+    const frame = encode(message);
+    this.#socket.send(frame, () => this.#checkUnsent());
+    this.#garbage.add(frame.length);
     this.#checkUnsent();
   }
 
@@ -91,6 +95,7 @@ export class Link {
 
   #receive(data: RawData, isBinary: boolean): void {
     if (this.ended.aborted) return;
+    this.#garbage.add((data as Buffer).length);
     const message = decode(isBinary ? (data as Buffer) : data.toString());
     if (message === null) this.fail("malformed message; see docs/reference/sessions.md");
     else for (const listener of [...this.#listeners]) listener(message);
