@@ -29,6 +29,7 @@ import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { Security } from "../trust/security.ts";
 import type { FindHost, LeaderLocator, PassHolder } from "../units/shell/ports.ts";
+import { openAlerts } from "./alerts-of-agent.ts";
 import { type BackupsOfAgent, openBackups } from "./backup-of-agent.ts";
 import { openCertificates } from "./certificates-of-agent.ts";
 import { type ImagesOfAgent, openImagesOfAgent } from "./images-of-agent.ts";
@@ -39,6 +40,7 @@ import { openSecrets } from "./secrets-of-agent.ts";
 import { openServices } from "./services-of-agent.ts";
 import { openSessions } from "./sessions-of-agent.ts";
 import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
+import { openUsage } from "./usage-of-agent.ts";
 import { openVolumeHosts } from "./volume-hosts-of-agent.ts";
 import { backupMetrics, workloadMetrics } from "./workload-metrics.ts";
 
@@ -203,6 +205,19 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
         clock,
         logger,
       }),
+      openUsage(
+        { ...config, machineId },
+        {
+          ...shell,
+          units,
+          services,
+          security,
+          routes: ingress.traffic,
+          pass: storePass,
+          registry: metrics.registry,
+        },
+      ),
+      openAlerts({ kv, server, security, secrets, services, units: units.module, clock, logger }),
       serveRoutes(secretRoutes, { kv, secrets, users, machineOf }),
       serveRoutes(balancerRoutes, { balancer, network: modules.network }),
       serveRoutes(logRoutes, { streams }),

@@ -40,6 +40,7 @@ interface IngressModules {
 
 export interface IngressOfAgent {
   readonly routes: FastifyPluginAsync;
+  readonly traffic: HostIngress["traffic"];
   /** Call it once, when the network has started. No proxy starts before. */
   useOverlay(attacher: OverlayAttacher | null): void;
 }
@@ -95,6 +96,7 @@ export function openIngress(config: IngressConfig, modules: IngressModules): Ing
         return delivery.encodedForHost(await delivery.readProxySecrets(wanted.secrets, sources));
       },
     }),
+    traffic: async () => (await opened)?.traffic() ?? new Map(),
     useOverlay(attacher) {
       overlay.resolve(attacher);
       // The previous agent's proxy may have to stop.

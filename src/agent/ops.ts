@@ -19,6 +19,10 @@ const alarmNames: ReadonlyMap<number, AlarmName> = new Map([
   [AlarmType.CORRUPT, "CORRUPT"],
 ]);
 
+export function alarmsOf(server: Server | null): AlarmName[] {
+  return (server?.store.alarms.list() ?? []).flatMap(({ alarm }) => alarmNames.get(alarm) ?? []);
+}
+
 /** An agent without a raft member knows no alarms and no leader: a read at its server tells of both. */
 export function opsOf(modules: {
   readonly kv: KvClient;
@@ -27,12 +31,10 @@ export function opsOf(modules: {
   readonly clock: Clock;
 }): OpsModules {
   const { kv, server, metrics, clock } = modules;
-  const alarms = (): AlarmName[] =>
-    (server?.store.alarms.list() ?? []).flatMap(({ alarm }) => alarmNames.get(alarm) ?? []);
   return {
     kv,
     clock,
-    alarms,
+    alarms: () => alarmsOf(server),
     registry: metrics.registry,
     observer: metrics.health,
     hasLeader: () => server === null || server.shell.leader !== null,

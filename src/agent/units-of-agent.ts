@@ -74,6 +74,8 @@ export interface UnitsOfAgent {
   start(): Promise<void>;
   /** Units are there without an engine too; then no machines are. Rejects with AgentError while the store does not answer. */
   status(): Promise<UnitsStatus>;
+  /** See UnitDriver. Undefined under systemd. */
+  shimsOf(unit: string): readonly number[] | undefined;
   /** Only the units that this host has loaded. */
   localStatus(): UnitStatus[];
 }
@@ -135,9 +137,11 @@ export async function openUnits(
     ...(checks && { checks }),
   };
   const ingressUnit = new IngressUnit();
+  let manager: UnitDriver | undefined;
   const openDriver = async (isFirst: boolean): Promise<DriverProbe> => {
     const opened = await openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });
     if (!opened.driver) return opened;
+    manager = opened.driver;
     return {
       driver: new ReplicaDriver(replicas, { ...replicaModules, inner: ingressUnit.share(opened.driver) }),
     };
@@ -197,6 +201,7 @@ export async function openUnits(
       units.describe({ primaryIp: addressOf(next), metadata: next.metadata });
     },
     start: () => units.start(),
+    shimsOf: (unit) => manager?.shimsOf?.(unit),
     localStatus: () =>
       units.localUnits().map(({ name, launched, active, sub, ...rest }) => {
         const state = launched ? "launched" : "loaded";

@@ -2,6 +2,7 @@
 
 import { AgentError, isUsageError } from "../base/errors.ts";
 import { ca, credentials, recoveryKey, token } from "./access/index.ts";
+import { alert } from "./alert/index.ts";
 import { backup } from "./backup/index.ts";
 import { certificate } from "./certificate/index.ts";
 import type { Command, Group } from "./command.ts";
@@ -31,6 +32,7 @@ import { snapshot } from "./snapshot/index.ts";
 import { status } from "./status/index.ts";
 import { storeCommandNames, storeLine } from "./store-commands.ts";
 import type { Front, Terminal } from "./terminal.ts";
+import { top } from "./top/index.ts";
 import { ui } from "./ui/index.ts";
 import { unit } from "./unit/index.ts";
 import { upgrade } from "./upgrade/index.ts";
@@ -53,7 +55,7 @@ const sections: Readonly<Record<string, readonly Command[]>> = {
     image,
     registry,
   ],
-  Monitoring: [status, ui, doctor],
+  Monitoring: [status, top, alert, ui, doctor],
   Hosts: [init, join, machine, leave, upgrade, reset, member, run],
   Backups: [backup, snapshot, recoveryKey],
   "Network and HTTPS": [ingress, certificate, net],

@@ -104,6 +104,7 @@ function ownPaths({ settingsPath, clusterKeyPath, tlsDirectory, dataDir }: HostF
     "run",
     "unit-logs",
     "unit-timers",
+    "usage",
     "machine-id",
     "upgrade",
     restoreDirectory,

@@ -15,6 +15,8 @@ npm run bench -- scale [services]
     Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd (docs/performance.md).
 npm run bench -- dns [SECONDS]
     Compare the DNS server with the cache of dnsmasq. Requires the packages dnsmasq-base and dnsperf.
+npm run bench -- usage [REPLICAS] [SECONDS]
+    Measure the CPU time of collecting the usage of 200 replicas. Requires root.
 npm run bench -- dashboard
     Measure the dashboard with 1,000 machines, 10,000 units and a million keys. Requires Chromium.
 npm run bench -- secured
@@ -41,6 +43,10 @@ await runTask(usage, async () => {
   }
   if (process.argv[2] === "dns") {
     await import("../bench/dns.ts");
+    return;
+  }
+  if (process.argv[2] === "usage") {
+    await import("../bench/usage.ts");
     return;
   }
   await bringUpToDate();

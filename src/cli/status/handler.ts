@@ -1,14 +1,46 @@
+import type { AgentStatus } from "../../agent/status-document.ts";
+import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
+import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { screen } from "./screen.ts";
+import { CliError } from "../errors.ts";
+import { show } from "../output.ts";
+import { problemLines, screen } from "./screen.ts";
+
+/** A leader that has just been lost must not delay the rest of the status for long. */
+const problemsTimeoutMs = 5000;
 
 export const handleStatus: Handler = async (given, terminal) => {
-  const status = await (await connect(given, terminal)).call("GET /argosy/v1/status");
-  terminal.out(given.text("output") === "json" ? `${JSON.stringify(status, null, 2)}\n` : screen(status));
-  if (!given.flag("check")) return 0;
+  const client = await connect(given, terminal);
+  const status = await client.call("GET /argosy/v1/status");
+  const found = await clusterProblems(client, status);
+  const listed = typeof found === "string" ? undefined : found;
+  show(given, terminal, { ...status, clusterProblems: listed }, () => screen(status, listed));
+  const checksAll = given.flag("check-all");
+  if (!checksAll && !given.flag("check")) return 0;
   const down =
     status.hosts?.filter(({ state }) => state === "down").map(({ name }) => `host ${name} is down`) ?? [];
-  const failures = [...(status.cluster.leader === null ? ["the cluster has no leader"] : []), ...down];
+  const failures = new Set([
+    ...(status.cluster.leader === null ? ["the cluster has no leader"] : []),
+    ...down,
+    ...(checksAll ? problemLines(status, listed ?? []) : []),
+    ...(checksAll && typeof found === "string" ? [`cannot list the problems of services: ${found}`] : []),
+  ]);
   for (const failure of failures) terminal.complain(`check failed: ${failure}`);
-  return failures.length > 0 ? 1 : 0;
+  return failures.size > 0 ? 1 : 0;
 };
+
+/** A string says why there is no list. */
+async function clusterProblems(
+  client: ApiClient,
+  status: AgentStatus,
+): Promise<readonly ClusterProblem[] | string> {
+  if (status.isOwnHostOnly) return "this host is a worker; run the command on a server";
+  if (status.cluster.leader === null) return "only the leader knows them";
+  try {
+    return (await client.call("GET /argosy/v1/problems", { timeoutMs: problemsTimeoutMs })).problems;
+  } catch (error) {
+    if (error instanceof CliError) return error.message;
+    throw error;
+  }
+}

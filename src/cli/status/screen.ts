@@ -1,14 +1,15 @@
 /** The status as tables for people. */
 
 import type { AgentStatus, SubnetStatus } from "../../agent/status-document.ts";
+import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
 import { metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
 import { historyCells, historyHeader } from "../unit/history.ts";
 
 /** A paragraph about the cluster, then one table each; a part that has nothing says so in one line. */
-export function screen(status: AgentStatus): string {
-  const { self, cluster, problems } = status;
+export function screen(status: AgentStatus, found: readonly ClusterProblem[] = []): string {
+  const { self, cluster } = status;
   const leader = status.members.find((member) => member.leader);
   const leads = leader ? leader.name || leader.id : (cluster.leader ?? "none");
   const head = [
@@ -18,7 +19,7 @@ export function screen(status: AgentStatus): string {
       ? "cluster status unavailable"
       : `cluster ${cluster.id}, leader ${leads}, term ${cluster.term}, revision ${cluster.revision}`,
     ...memoryLine(status),
-    ...problems.map((problem) => `problem: ${problem}`),
+    ...problemLines(status, found).map((problem) => `problem: ${problem}`),
   ]
     .map(printable)
     .join("\n");
@@ -30,6 +31,16 @@ export function screen(status: AgentStatus): string {
     units(status),
     subnetTable(status.subnets),
   ].join("\n");
+}
+
+/** The agent's own list has the store's alarms too, and the first few failed backups. */
+export function problemLines({ problems }: AgentStatus, found: readonly ClusterProblem[]): string[] {
+  const isListed = ({ kind, message }: ClusterProblem): boolean =>
+    problems.some((line) => (kind === "store-alarm" ? line.includes("alarm:") : line.startsWith(message)));
+  const others = found.filter((problem) => !isListed(problem));
+  const advice = ({ command }: ClusterProblem): string =>
+    command === "agent status" ? "" : `; run ${command}`;
+  return [...problems, ...others.map((problem) => problem.message + advice(problem))];
 }
 
 function memoryLine({ memory }: AgentStatus): string[] {

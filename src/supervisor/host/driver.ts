@@ -63,6 +63,10 @@ export class EmbeddedDriver implements UnitDriver {
     );
   }
 
+  shimsOf(unit: string): readonly number[] {
+    return this.supervisor.unit(unit)?.runner?.shims ?? [];
+  }
+
   listen(listener: (event: DriverEvent) => void): void {
     this.#listener = listener;
   }

@@ -101,6 +101,10 @@ export class ServiceRunner implements UnitRunner {
     return this.#context.settings.commands.reload.length > 0 && this.#service.data.phase === "running";
   }
 
+  get shims(): number[] {
+    return this.#modules.launches.keepersOf(this.#launches.values());
+  }
+
   /** For whoever shows the unit. */
   get details(): Pick<ServiceLife, "data" | "invocation"> {
     return { data: this.#service.data, invocation: this.#invocation };

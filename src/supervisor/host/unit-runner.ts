@@ -4,6 +4,8 @@ import type { SystemdState } from "../../units/core/state.ts";
 export interface UnitRunner {
   /** In systemd's words; `load` is the supervisor's matter. */
   readonly state: Omit<SystemdState, "load">;
+  /** The processes from which all of a service's descend. */
+  readonly shims?: readonly number[];
   /** A start that it is told while it stops waits for the end of that. */
   start(): void;
   stop(): void;

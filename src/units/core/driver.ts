@@ -54,6 +54,8 @@ export interface UnitDriver {
    * itself was late: that is why it takes an instant and not a duration.
    */
   arm(until: Instant): Promise<void>;
+  /** The processes from which all of the unit's descend. Only the embedded driver has them. */
+  shimsOf?(unit: string): readonly number[];
   /** Calls `listener` for every event from now on. One listener. */
   listen(listener: (event: DriverEvent) => void): void;
   /** Lets go. Units go on running, the fence stays armed. */

@@ -48,6 +48,7 @@ export interface ValidReport {
 
 /** Lengths are in UTF-16 code units. */
 export const reportLimits = {
+  disks: 8,
   /** Incarnations, versions, hashes, systemd's states and features. */
   word: 128,
   name: 255,
@@ -125,7 +126,7 @@ function unitFilter(
 }
 
 function validMachine(given: MachineDescription, { registry, host }: ReportContext): MachineDescription {
-  const { id, draining, version, memberId, clientUrl, offer, balancer, ingress } = given;
+  const { id, draining, version, memberId, clientUrl, offer, balancer, ingress, fullDisks } = given;
   const reported = {
     name: line(given.name, reportLimits.name),
     primaryIp: line(given.primaryIp, reportLimits.name),
@@ -150,6 +151,12 @@ function validMachine(given: MachineDescription, { registry, host }: ReportConte
     ...(offer && { offer: validOffer(offer, host, identity) }),
     ...(balancer && { balancer: validBalancer(balancer, registry) }),
     ...(ingress && { ingress: validIngress(ingress, registry) }),
+    ...(fullDisks && {
+      fullDisks: fullDisks.slice(0, reportLimits.disks).map(({ path, percent }) => ({
+        path: line(path, reportLimits.name),
+        percent: Math.min(percent, 100),
+      })),
+    }),
   };
 }
 

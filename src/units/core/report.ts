@@ -24,7 +24,11 @@ export interface MachineDescription {
   readonly balancer?: BalancerReport;
   /** Absent until the cluster has a route. */
   readonly ingress?: IngressReport;
+  /** The file systems that are at least `reportedDiskPercent` full. Absent until the agent has looked, and in older releases. */
+  readonly fullDisks?: readonly { readonly path: string; readonly percent: number }[];
 }
+
+export const reportedDiskPercent = 85;
 
 export interface IngressReport {
   /** The host's proxy, if it has one, uses the endpoints of this registry revision, or later ones. */
@@ -182,6 +186,7 @@ export function readReport(json: unknown): MachineReport | undefined {
   }
   if (machine.balancer !== undefined && !isBalancerReport(machine.balancer)) return undefined;
   if (machine.ingress !== undefined && !isIngressReport(machine.ingress)) return undefined;
+  if (machine.fullDisks !== undefined && !isDiskList(machine.fullDisks)) return undefined;
   if (machine.offer !== undefined && !isOffer(machine.offer)) return undefined;
   const whole = { ...json, machine: { ...machine, draining }, challenged, session, sequence, since, gone };
   return whole as unknown as MachineReport;
@@ -197,6 +202,13 @@ function isIngressReport(report: unknown): boolean {
     Array.isArray(list) && list.every((each) => typeof each === "string");
   return (
     isRecord(report) && isCount(report.revision) && isTexts(report.requests) && isTexts(report.connections)
+  );
+}
+
+function isDiskList(disks: unknown): boolean {
+  return (
+    Array.isArray(disks) &&
+    disks.every((disk) => isRecord(disk) && hasTexts(disk, ["path"]) && isCount(disk.percent))
   );
 }
 

@@ -37,7 +37,10 @@ import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
 
 export interface UnitsOptions
-  extends Pick<MachineDescription, "version" | "memberId" | "clientUrl" | "offer" | "balancer" | "ingress"> {
+  extends Pick<
+    MachineDescription,
+    "version" | "memberId" | "clientUrl" | "offer" | "balancer" | "ingress" | "fullDisks"
+  > {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
   readonly incarnation: string;
@@ -132,7 +135,9 @@ export class UnitsModule implements UnitsService {
 
   /** What can change while the agent runs. */
   describe(
-    description: Partial<Pick<UnitsOptions, "primaryIp" | "metadata" | "offer" | "balancer" | "ingress">>,
+    description: Partial<
+      Pick<UnitsOptions, "primaryIp" | "metadata" | "offer" | "balancer" | "ingress" | "fullDisks">
+    >,
   ): void {
     this.#options = { ...this.#options, ...description };
     this.#machine?.describe(this.#description());
@@ -155,6 +160,7 @@ export class UnitsModule implements UnitsService {
       offer,
       balancer,
       ingress,
+      fullDisks,
     } = this.#options;
     const agent = {
       ...(version !== undefined && { version }),
@@ -171,6 +177,7 @@ export class UnitsModule implements UnitsService {
       ...(offer && { offer }),
       ...(balancer && { balancer }),
       ...(ingress && { ingress }),
+      ...(fullDisks && { fullDisks }),
     };
   }
 

@@ -7,6 +7,7 @@ import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
 import { backupMetrics, routeMetrics, workloadMetrics } from "../../../src/agent/workload-metrics.ts";
 import { grpcMetrics } from "../../../src/api/ops/grpc-metrics.ts";
+import { usageMetrics } from "../../../src/apps/usage/metrics.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
 import { systemClock } from "../../../src/host/clock.ts";
@@ -38,6 +39,7 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
   certificateMetrics(metrics.registry, []);
   ingressCertificateMetrics(metrics.registry, async () => []);
   routeMetrics(metrics.registry, async () => undefined);
+  usageMetrics(metrics.registry, async () => null);
 
   const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(documented)].map(([, name, type, , help]) => `${name} ${type}: ${help}`);

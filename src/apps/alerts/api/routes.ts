@@ -1,17 +1,31 @@
 /** The API of problems and alerts. */
-import { readsUnits, viewers } from "../../../api/core/access.ts";
-import { choice, list, nullable, object, text, time, view } from "../../../api/openapi/schema.ts";
+import { admins, operators, readsUnits, viewers } from "../../../api/core/access.ts";
+import {
+  choice,
+  integer,
+  list,
+  nullable,
+  object,
+  optional,
+  text,
+  time,
+  view,
+} from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
-import { type ClusterProblem, problemKinds } from "../core/views.ts";
+import { forwardingRoute } from "../../services/api/forwarding.ts";
+import { closed } from "../../services/api/schemas.ts";
+import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
+import { type AlertView, alertFormats, type ClusterProblem, problemKinds } from "../core/views.ts";
+import type { AlertOperations } from "../shell/operations.ts";
 
 export interface AlertModules {
-  readonly problems: () => Promise<ClusterProblem[]>;
+  readonly leader: LeaderCommands<AlertOperations>;
 }
 
 const route = routesWith<AlertModules>();
 
-export const problemSchema = view<ClusterProblem>("Problem", {
+const problemSchema = view<ClusterProblem>("Problem", {
   id: text("service:web.shop", "Stays the same while the problem lasts"),
   kind: choice(...problemKinds),
   severity: choice("critical", "warning"),
@@ -23,8 +37,21 @@ export const problemSchema = view<ClusterProblem>("Problem", {
   causedBy: nullable(text("host:h2", "The ID of the problem that explains this one")),
 });
 
+const alert = view<AlertView>("Alert", {
+  name: text("slack"),
+  format: choice(...alertFormats),
+  origin: text("https://hooks.slack.com", "The rest of the URL is secret"),
+  createdAt: time,
+  lastSentAt: nullable(time),
+  lastError: nullable(text("status 503", "Null once a request has succeeded again")),
+  pending: integer(0, "Messages that wait for delivery"),
+});
+
+const bodyLimit = 16 * 1024;
+const missing = { 404: "There is no such alert" };
+
 export const alertRoutes = {
-  tag: "Monitoring",
+  tag: "Services",
   ...serviceErrors,
   routes: [
     route("GET /argosy/v1/problems", {
@@ -33,7 +60,52 @@ export const alertRoutes = {
       permission: readsUnits,
       dashboard: {},
       response: object({ problems: list(problemSchema) }),
-      handle: async (_request, { problems }) => ({ problems: await problems() }),
+      handle: async (_request, { leader }) => ({ problems: await leader.call("problems") }),
+    }),
+    route("GET /argosy/v1/alerts", {
+      summary: "List the webhooks that receive alerts, without their secret parts",
+      roles: operators,
+      response: object({ alerts: list(alert) }),
+      handle: async (_request, { leader }) => ({ alerts: await leader.call("list") }),
+    }),
+    route("POST /argosy/v1/alerts", {
+      summary: "Add a webhook that receives alerts or heartbeats",
+      roles: admins,
+      bodyLimit,
+      body: closed(
+        {
+          url: text("https://ntfy.sh/my-topic"),
+          name: optional(text("phone", "Default: the format")),
+          format: optional(choice(...alertFormats)),
+        },
+        { url: "https://ntfy.sh/my-topic" },
+      ),
+      response: alert,
+      errors: { 409: "The name or the URL is in use, or there are too many alerts" },
+      handle: ({ body }, { leader }) => leader.call("add", body),
+    }),
+    route("DELETE /argosy/v1/alerts/:name", {
+      summary: "Remove a webhook",
+      roles: admins,
+      response: object({ name: text("slack") }),
+      errors: missing,
+      async handle({ params: { name } }, { leader }) {
+        await leader.call("remove", { name });
+        return { name };
+      },
+    }),
+    route("POST /argosy/v1/alerts/:name/test", {
+      summary: "Send a test message to a webhook",
+      description: "The response's `lastError` is null if the webhook accepted it.",
+      roles: admins,
+      response: alert,
+      errors: missing,
+      handle: ({ params: { name } }, { leader }) => leader.call("test", { name }),
+    }),
+    forwardingRoute("alerts", {
+      reading: ["problems", "list"],
+      bodyLimit,
+      commands: ({ leader }: AlertModules) => leader,
     }),
   ],
 } satisfies RouteGroup<AlertModules>;

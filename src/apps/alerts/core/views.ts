@@ -34,3 +34,28 @@ export interface ClusterProblem {
   /** The `id` of the problem that explains this one, such as a lost host. */
   readonly causedBy: string | null;
 }
+
+/** A `heartbeat` gets no messages, only a request every minute. */
+export const alertFormats = ["json", "slack", "discord", "ntfy", "heartbeat"] as const;
+
+export type AlertFormat = (typeof alertFormats)[number];
+
+export interface AlertView {
+  readonly name: string;
+  readonly format: AlertFormat;
+  /** The scheme, host and port of the URL. The rest is secret. */
+  readonly origin: string;
+  readonly createdAt: number;
+  readonly lastSentAt: number | null;
+  /** Null once a request has succeeded again. */
+  readonly lastError: string | null;
+  /** Messages that wait for delivery. */
+  readonly pending: number;
+}
+
+/** POST /alerts. */
+export interface NewAlert {
+  readonly url: string;
+  readonly name?: string | undefined;
+  readonly format?: AlertFormat | undefined;
+}

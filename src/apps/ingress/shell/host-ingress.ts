@@ -8,6 +8,7 @@ import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { certificatesPrefix, servedCertificates, thumbprintIn } from "../../certificates/core/served.ts";
 import type { Directory, DirectoryChange } from "../../services/shell/directory.ts";
 import { ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
+import { routeId } from "../../spec/route.ts";
 import type { ProxyPort, ProxyState } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
 import type { HostStatus } from "../core/views.ts";
@@ -78,6 +79,19 @@ export class HostIngress {
       ? null
       : "it cannot read the ingress settings, and ignores all changes; upgrade it, or run agent ingress set";
     return { program, problem: unreadable ?? problem, routeProblems: [...routeProblems], counts };
+  }
+
+  /** By route ID, the counts of the routes that the proxy knows. */
+  async traffic(): Promise<Map<string, { service: string; requests: number; errors: number }>> {
+    const counts = await this.#modules.proxy.counts();
+    return new Map(
+      this.table.routes.flatMap(({ service, route }) => {
+        const own = counts.get(routeId(route));
+        return own
+          ? [[routeId(route), { service, requests: own.requests, errors: own.serverErrors }] as const]
+          : [];
+      }),
+    );
   }
 
   async close(): Promise<void> {

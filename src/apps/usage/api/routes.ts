@@ -1,5 +1,5 @@
 /** The API of measured usage. */
-import { readsUnits, viewers } from "../../../api/core/access.ts";
+import { admins, readsUnits, viewers } from "../../../api/core/access.ts";
 import {
   integer,
   list,
@@ -10,14 +10,17 @@ import {
   optional,
   text,
   time,
+  undescribed,
   view,
   where,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import type { Series } from "../core/history.ts";
+import type { HostReport } from "../core/samples.ts";
 import {
   type DiskUsage,
-  type HistoryQuery,
   type HostUsage,
   historyLimits,
   type ReplicaUsage,
@@ -26,12 +29,12 @@ import {
   type Usage,
   type UsageHistory,
 } from "../core/views.ts";
+import type { ClusterUsage, HostUsageSource } from "../shell/cluster-usage.ts";
 
 export interface UsageModules {
-  readonly cluster: () => Promise<{
-    current(): Promise<Usage>;
-    history(query: HistoryQuery): Promise<UsageHistory>;
-  }>;
+  readonly machineId: string;
+  readonly own: () => Promise<HostUsageSource>;
+  readonly cluster: () => Promise<ClusterUsage>;
 }
 
 const route = routesWith<UsageModules>();
@@ -124,8 +127,22 @@ function upTo(maximum: number, name: string, example: number, description: strin
   });
 }
 
+const betweenAgents = { internal: true, roles: admins, onWorker: "server", permission: "agent" } as const;
+
+/** Hosts that advertise a loopback address would otherwise be counted twice. */
+function ownHost(
+  query: Readonly<Record<string, unknown>>,
+  { machineId, own }: UsageModules,
+): Promise<HostUsageSource> {
+  if ((query.machine ?? machineId) === machineId) return own();
+  throw new ServiceError(
+    "services.conflict",
+    "the request is for another host; check --advertise-client-urls",
+  );
+}
+
 export const usageRoutes = {
-  tag: "Monitoring",
+  tag: "Services",
   ...serviceErrors,
   routes: [
     route("GET /argosy/v1/usage", {
@@ -154,6 +171,30 @@ export const usageRoutes = {
           rangeMs: Number(range) * 1000,
           points: Number(points),
         }),
+    }),
+    route("GET /argosy/v1/host-usage", {
+      summary: "Get the current usage of one host",
+      ...betweenAgents,
+      response: undescribed<HostReport>(),
+      handle: async ({ query }, modules) => (await ownHost(query, modules)).current(),
+    }),
+    route("GET /argosy/v1/host-usage/history", {
+      summary: "Get the recent usage of one host",
+      ...betweenAgents,
+      response: undescribed<Series>(),
+      async handle({ query }, modules) {
+        const [first = 0, stepMinutes = 0, steps = 0] = [query.first, query.stepMinutes, query.steps].map(
+          Number,
+        );
+        const isValid = [first, stepMinutes, steps].every((each) => Number.isSafeInteger(each) && each > 0);
+        if (!isValid || stepMinutes * steps * 60 > 2 * historyLimits.rangeSeconds)
+          throw new ServiceError(
+            "services.invalid",
+            '"first", "stepMinutes" and "steps" must span up to two days',
+          );
+        const subject = { project: query.project?.toString(), service: query.service?.toString() };
+        return (await ownHost(query, modules)).history(subject, { first, stepMinutes, steps });
+      },
     }),
   ],
 } satisfies RouteGroup<UsageModules>;

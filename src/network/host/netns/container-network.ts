@@ -2,7 +2,7 @@
  * Attaches containers to the bridge of their network and takes them off again: the work of the standard plugins bridge and host-local in one
  * go (flannel.md 6.3). Synchronous: it runs on a thread of its own (thread.ts), or in a process that does nothing else.
  */
-import { hash, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { errno } from "../../../host/errno.ts";
 import { prefixParts } from "../../core/address.ts";
 import { AddressRange } from "../../core/cni/address-range.ts";
@@ -18,6 +18,7 @@ import type { NamespaceCalls } from "./calls.ts";
 import { configureInterface, defaultRoutes, type GivenAddress, routesOf } from "./container-interface.ts";
 import type { ContainerLink } from "./container-link.ts";
 import { forgetFlows } from "./flows.ts";
+import { fixedLinkName } from "./link-name.ts";
 import { Links } from "./links.ts";
 import type { Namespace, Namespaces } from "./namespaces.ts";
 import { connectRouted, neighbourRoutes } from "./routed-link.ts";
@@ -58,9 +59,7 @@ export class ContainerNetwork {
     return this.#inside(place, (namespace, inside) => {
       const { ifname } = place.attachment;
       // The previous namespace may still exist, and must not answer for the address.
-      const fixedName = network.reattaches
-        ? `veth${hash("sha256", place.attachment.containerId).slice(0, 11)}`
-        : null;
+      const fixedName = network.reattaches ? fixedLinkName(place.attachment.containerId) : null;
       if (fixedName) {
         deleteOnce(this.#host, this.#host.find(fixedName));
         deleteOnce(inside, inside.find(ifname));

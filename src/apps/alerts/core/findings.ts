@@ -1,0 +1,19 @@
+/** The result of looking at the cluster once. */
+import type { ClusterProblem } from "./views.ts";
+
+export interface Finding extends Omit<ClusterProblem, "since"> {
+  /** Absent unless the cluster has a record of it. */
+  readonly since?: number;
+  /** How long it must last before it is worth a message. */
+  readonly holdMs: number;
+}
+
+export interface Observation {
+  readonly findings: readonly Finding[];
+  /** The IDs of problems that can be neither confirmed nor ruled out now, such as an outage during a rollout. They stay as they were. */
+  readonly undecided: ReadonlySet<string>;
+}
+
+export function hostProblemId(host: string): string {
+  return `host:${host}`;
+}

@@ -1,0 +1,149 @@
+/** Derives the problems of a cluster from what its leader knows. `agent status`, the dashboard and the alerts all show this one list. */
+import { printable } from "../../../base/printable.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { HostView } from "../../../trust/core/messages.ts";
+import { drainingKey } from "../../../units/core/report.ts";
+import { nameOf, statusOf } from "../../backup/core/status.ts";
+import { certificateViews } from "../../certificates/core/views.ts";
+import type { Cluster } from "../../services/core/observe.ts";
+import { routesIn } from "../../spec/endpoints.ts";
+import { projectOf } from "../../spec/names.ts";
+import { volumeId } from "../../spec/volumes.ts";
+import { type Finding, hostProblemId, type Observation } from "./findings.ts";
+import type { RestartLog } from "./restarts.ts";
+import { serviceFindings } from "./services.ts";
+
+export interface Facts {
+  readonly cluster: Cluster;
+  readonly hosts: readonly Pick<HostView, "name" | "machineId" | "state" | "lastContactMs">[];
+  /** The names of the store's active alarms, such as NOSPACE. */
+  readonly alarms: readonly string[];
+}
+
+const minuteMs = 60_000;
+const dayMs = 86_400_000;
+/** Longer than the restart of an agent, as in an upgrade. A drained host is probably being rebooted. */
+const hostHoldMs = { usual: 45_000, drained: 30 * minuteMs } as const;
+const diskPercent = { warning: 90, critical: 97 } as const;
+const expiryWarningMs = 14 * dayMs;
+const messageLengthMax = 400;
+
+/** The cluster may change between steps. Each service is read in one step, and the next observation corrects the rest. */
+export function* observe(facts: Facts, restarts: RestartLog): Steps<Observation> {
+  const { cluster } = facts;
+  const lost = new Map(
+    facts.hosts.flatMap(({ name, machineId, state }) =>
+      state === "down" ? [[machineId, hostProblemId(name)]] : [],
+    ),
+  );
+  const all = [...hostFindings(facts), ...alarmFindings(facts)];
+  const routedHosts: string[] = [];
+  for (const name of [...cluster.catalog.names]) {
+    const state = cluster.catalog.state(name);
+    if (state && !state.removing) all.push(...serviceFindings(state, { cluster, lost, restarts }));
+    const endpoints = cluster.catalog.endpoints(name);
+    for (const { host, http } of endpoints ? routesIn(endpoints) : [])
+      if (http !== "only") routedHosts.push(host);
+    yield;
+  }
+  restarts.forgetOthers();
+  all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, routedHosts));
+  return {
+    findings: all.flatMap((each) =>
+      typeof each === "string" ? [] : { ...each, message: clipped(each.message) },
+    ),
+    undecided: new Set(all.filter((each) => typeof each === "string")),
+  };
+}
+
+function clipped(message: string): string {
+  const line = printable(message);
+  return line.length > messageLengthMax ? `${line.slice(0, messageLengthMax - 3).toWellFormed()}...` : line;
+}
+
+function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
+  const { catalog, table, wallMs } = cluster;
+  for (const { name, machineId, state, lastContactMs } of hosts) {
+    const machine = table.machines.get(machineId)?.report.machine;
+    const ofHost = { subject: name, project: null, causedBy: null };
+    if (state === "unknown") yield hostProblemId(name);
+    if (state === "down") {
+      const isDrained = catalog.registry.metadataOf({ id: machineId, metadata: {} })[drainingKey] === "true";
+      yield {
+        ...{ ...ofHost, id: hostProblemId(name), kind: "host-lost", command: "agent status" },
+        severity: isDrained ? "warning" : "critical",
+        message: `${isDrained ? "drained host" : "host"} ${name} is down`,
+        since: wallMs - (lastContactMs ?? 0),
+        holdMs: isDrained ? hostHoldMs.drained : hostHoldMs.usual,
+      };
+    }
+    const id = `disk:${name}`;
+    const [fullest] = (machine?.fullDisks ?? []).toSorted((a, b) => b.percent - a.percent);
+    if (fullest && fullest.percent >= diskPercent.warning)
+      yield {
+        ...{ ...ofHost, id, kind: "disk-filling", command: "agent top hosts", holdMs: minuteMs },
+        severity: fullest.percent >= diskPercent.critical ? "critical" : "warning",
+        message: `the file system of ${fullest.path} on ${name} is ${fullest.percent}% full`,
+      };
+    // Between the reported percentage and the warning, a problem neither starts nor ends.
+    else if (fullest || !machine?.fullDisks) yield id;
+  }
+}
+
+function alarmFindings({ alarms }: Facts): Finding[] {
+  return [...new Set(alarms)].map((alarm) => ({
+    ...{ id: `store:${alarm}`, kind: "store-alarm", severity: "critical", subject: "store", project: null },
+    message: `the store has the alarm ${alarm} and rejects writes`,
+    ...{ command: "agent alarm list", causedBy: null, holdMs: 0 },
+  }));
+}
+
+function backupFindings({ catalog, wallMs }: Cluster, lost: ReadonlyMap<string, string>): Finding[] {
+  const { subjects, problems } = statusOf(catalog, wallMs);
+  const volumes = new Map(
+    problems.length > 0 ? catalog.allVolumes().map((each) => [volumeId(each), each]) : [],
+  );
+  const failing = subjects.filter(({ problem }) => problem !== null);
+  // The problems of the subjects come first, in their order. The others concern the whole repository.
+  return problems.map((message, index) => {
+    const subject = failing[index]?.id;
+    const volume = subject === undefined ? undefined : volumes.get(subject);
+    return {
+      id: `backup:${subject ?? message.split(":")[0]}`,
+      ...{ kind: "backup-failed", severity: "warning", message, command: "agent backup status", holdMs: 0 },
+      subject: subject === undefined ? "the backup repository" : nameOf(subject),
+      project: volume ? projectOf(volume.owner) : null,
+      causedBy: (volume && lost.get(volume.machine)) ?? null,
+    };
+  });
+}
+
+function* certificateFindings(
+  { catalog, wallMs }: Cluster,
+  hosts: readonly string[],
+): Generator<Finding | string> {
+  const views = hosts.length > 0 ? certificateViews(catalog.registry.records, hosts, wallMs) : [];
+  for (const { names, source, state, expiresAt, renewAt, error } of views) {
+    if (state === "unused") continue;
+    const subject = names[0]!;
+    const id = `certificate:${source === "uploaded" ? "uploaded:" : ""}${subject}`;
+    const common = { id, subject, project: null, causedBy: null, command: "agent certificate list" };
+    const name = `the certificate of ${subject}`;
+    const leftMs = (expiresAt ?? Number.POSITIVE_INFINITY) - wallMs;
+    const isRenewed = renewAt !== null && renewAt > wallMs - 60 * minuteMs;
+    if (state === "expired" || error !== null) {
+      const verb =
+        state === "expired" ? "has expired" : state === "valid" ? "cannot be renewed" : "cannot be obtained";
+      yield {
+        ...{ ...common, kind: "certificate-failed", message: `${name} ${verb}${error ? `: ${error}` : ""}` },
+        severity: state === "valid" ? "warning" : "critical",
+        // A CA's brief outage passes with the first retries.
+        holdMs: state === "valid" ? 60 * minuteMs : 5 * minuteMs,
+      };
+    } else if (leftMs < expiryWarningMs && !isRenewed) {
+      const message = `${name} expires at ${new Date(expiresAt!).toISOString().slice(0, 16)}Z`;
+      const severity = leftMs < 2 * dayMs ? "critical" : "warning";
+      yield { ...common, kind: "certificate-expiring", severity, message, holdMs: minuteMs };
+    } else if (state === "pending") yield id;
+  }
+}

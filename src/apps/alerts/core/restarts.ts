@@ -1,0 +1,32 @@
+/** Recent restarts. A replica that is healthy between its crashes shows them only as a rising count. */
+
+const windowMs = 10 * 60_000;
+export const crashLoopRestarts = 3;
+
+interface Entry {
+  readonly firstSeenAt: number;
+  readonly count: number;
+  /** Of the latest restarts. */
+  readonly times: readonly number[];
+}
+
+export class RestartLog {
+  #before = new Map<string, Entry>();
+  #seen = new Map<string, Entry>();
+
+  /** `unknown`: the replica has restarted often, but has not been watched long enough to tell when. */
+  observe(unit: string, reported: number | undefined, now: number): "looping" | "calm" | "unknown" {
+    const last = this.#before.get(unit) ?? { firstSeenAt: now, count: reported ?? 0, times: [] };
+    const count = reported ?? last.count;
+    const added = Array.from({ length: Math.min(crashLoopRestarts, count - last.count) }, () => now);
+    const times = [...last.times, ...added].filter((time) => now - time < windowMs).slice(-crashLoopRestarts);
+    this.#seen.set(unit, { firstSeenAt: last.firstSeenAt, count, times });
+    if (times.length === crashLoopRestarts) return "looping";
+    return count >= crashLoopRestarts && now - last.firstSeenAt < windowMs ? "unknown" : "calm";
+  }
+
+  /** Ends a round, and drops the units that it has not seen. */
+  forgetOthers(): void {
+    [this.#before, this.#seen] = [this.#seen, new Map()];
+  }
+}

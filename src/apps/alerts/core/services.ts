@@ -1,0 +1,131 @@
+/** The problems of one service or job. A string in place of a finding is the ID of an undecided problem. */
+import { withoutProgramOutput } from "../../../units/core/program-output.ts";
+import { summaryOf } from "../../services/core/describe.ts";
+import { isBusy } from "../../services/core/job.ts";
+import { type Cluster, problemOf, type Replica, replicasOf } from "../../services/core/observe.ts";
+import { goalOf, type ServiceState } from "../../services/core/records.ts";
+import { redactedState } from "../../services/core/redact.ts";
+import { projectOf } from "../../spec/names.ts";
+import { nameOfMount } from "../../spec/volumes.ts";
+import type { Finding } from "./findings.ts";
+import { crashLoopRestarts, type RestartLog } from "./restarts.ts";
+
+interface Context {
+  readonly cluster: Cluster;
+  /** By machine, the problem ID of each lost host. */
+  readonly lost: ReadonlyMap<string, string>;
+  readonly restarts: RestartLog;
+}
+
+/** `slow` is for what also happens without a fault: replicas that start after a drain or a move, and one that is missing among several. */
+const holdMs = { usual: 30_000, slow: 300_000 } as const;
+/** The previous version runs after a rollback, so the failure does not stay a problem until the next deploy. */
+const rolledBackMs = 86_400_000;
+
+export function serviceFindings(stored: ServiceState, context: Context): (Finding | string)[] {
+  const state = redactedState(stored);
+  const version = context.cluster.catalog.goalVersion(state);
+  const own = version?.spec.mode === "job" ? jobFinding(state, context) : healthFinding(state, context);
+  return [own, rolloutFinding(state, context.cluster)].filter((each) => each !== null);
+}
+
+function about(name: string): Pick<Finding, "subject" | "project" | "command" | "causedBy"> {
+  return { subject: name, project: projectOf(name), command: `agent service status ${name}`, causedBy: null };
+}
+
+function isRolling({ rollout: { phase } }: ServiceState): boolean {
+  return phase === "rolling" || phase === "ready";
+}
+
+function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | string | null {
+  const { name, stable, target, rollout } = state;
+  const id = `rollout:${name}`;
+  if (rollout.failure === null) return rollout.phase === "deployed" ? null : id;
+  if (rollout.failure.reason.startsWith("cancelled by ")) return null;
+  const isRolledBack = rollout.phase === "rolled-back" && stable !== null;
+  if (isRolledBack && wallMs - rollout.startedAt > rolledBackMs) return null;
+  const outcome =
+    rollout.phase === "paused" ? " and is paused" : stable ? `, and version ${stable.version} stays` : "";
+  return {
+    ...{
+      ...about(name),
+      id,
+      kind: "rollout-failed",
+      severity: "warning",
+      since: rollout.startedAt,
+      holdMs: 0,
+    },
+    message: `the rollout of version ${target.version} of ${name} failed${outcome}: ${rollout.failure.reason}`,
+  };
+}
+
+function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | string | null {
+  const { name, runs } = state;
+  const id = `job:${name}`;
+  const [run] = runs;
+  if (!run || run.state === "succeeded") return null;
+  if (run.state === "cancelled" || isBusy(run, cluster.catalog.goalVersion(state)!)) return id;
+  return {
+    ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: 0 },
+    message: `the last run of the job ${name} ${run.state === "lost" ? "was lost" : "failed"}${run.problem ? `: ${run.problem}` : ""}`,
+    since: run.finishedAt ?? run.startedAt,
+    command: `agent logs ${name}`,
+    causedBy: run.state === "lost" ? (lost.values().next().value ?? null) : null,
+  };
+}
+
+function healthFinding(state: ServiceState, { cluster, lost, restarts }: Context): Finding | string | null {
+  const { name } = state;
+  const id = `service:${name}`;
+  const replicas = replicasOf(name, cluster);
+  const trends = replicas.map(({ name, report }) =>
+    restarts.observe(name, report && (report.restarts ?? 0), cluster.now),
+  );
+  // A rollout and a move have their own deadlines, and may stop the only replica.
+  if (isRolling(state) || isMoving(state, cluster)) return id;
+  const { wanted, healthy } = summaryOf(state, cluster, replicas);
+  const crashing = replicas.find(
+    ({ health, report, version }, index) =>
+      version === goalOf(state)?.version &&
+      (trends[index] === "looping" ||
+        (health === "unhealthy" && (report?.restarts ?? 0) >= crashLoopRestarts)),
+  );
+  if (wanted === 0 || (healthy >= wanted && !crashing)) return trends.includes("unknown") ? id : null;
+  const failing = replicas.filter(({ health }) => !["healthy", "stable", "draining"].includes(health));
+  const cause = (crashing ? [crashing] : failing).map((replica) => problemOf(replica, cluster)).find(Boolean);
+  const counts = `${healthy} of ${wanted} replicas ${wanted === 1 ? "is" : "are"} healthy`;
+  const [kind, text] = crashing
+    ? (["service-crashing", `keeps crashing (${crashing.report?.restarts ?? 0} restarts)`] as const)
+    : healthy === 0
+      ? (["service-down", "is down"] as const)
+      : (["service-degraded", `is degraded (${counts})`] as const);
+  return {
+    ...{ ...about(name), id, kind, severity: healthy === 0 ? "critical" : "warning" },
+    message: `${name} ${text}${cause ? `: ${withoutProgramOutput(cause)}` : ""}`,
+    ...(crashing && { command: `agent logs ${name}` }),
+    causedBy: crashing ? null : (failing.map((replica) => lostHostOf(replica, lost)).find(Boolean) ?? null),
+    holdMs: crashing || (healthy === 0 && !failing.every(isStarting)) ? holdMs.usual : holdMs.slow,
+  };
+}
+
+function isStarting({ health, report }: Replica): boolean {
+  return health === "starting" && !report?.restarts && !report?.cannotStart;
+}
+
+function isMoving(state: ServiceState, { catalog }: Cluster): boolean {
+  const mounts = catalog.goalVersion(state)?.spec.volumes ?? [];
+  return mounts.some((mount) =>
+    catalog
+      .volumes(nameOfMount(state.name, mount).owner)
+      ?.volumes.some(
+        ({ task, services }) =>
+          (task?.phase === "stopping" || task?.phase === "finishing") && services.includes(state.name),
+      ),
+  );
+}
+
+/** A replica that fits nowhere may have fitted on any of the lost hosts. */
+function lostHostOf({ machine, pin }: Replica, lost: Context["lost"]): string | undefined {
+  const host = machine ?? pin;
+  return host === null ? lost.values().next().value : lost.get(host);
+}

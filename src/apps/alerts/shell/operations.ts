@@ -1,0 +1,195 @@
+/** The leader's watch over problems, and the commands about alerts as the leader performs them. */
+import { utf8 } from "../../../base/bytes.ts";
+import { AgentError, messageOf } from "../../../base/errors.ts";
+import { SharedRun } from "../../../base/shared-run.ts";
+import { sleep } from "../../../base/sleep.ts";
+import { runSliced } from "../../../base/time-slice.ts";
+import type { KvClient } from "../../../store/kv.ts";
+import type { Secrets } from "../../secrets/shell/store.ts";
+import type { Controller } from "../../services/shell/controller.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { type Facts, observe } from "../core/problems.ts";
+import { RestartLog } from "../core/restarts.ts";
+import {
+  type AlertState,
+  freeName,
+  receiversOf,
+  secretOf,
+  type Target,
+  targetNamed,
+  withChange,
+  withoutTarget,
+  withTarget,
+} from "../core/state.ts";
+import { type Change, Tracker } from "../core/tracker.ts";
+import type { AlertView, ClusterProblem, NewAlert } from "../core/views.ts";
+import { guessFormat, parseWebhookUrl } from "../core/webhooks.ts";
+import { Sender, type SenderModules } from "./sender.ts";
+import { AlertStore } from "./store.ts";
+
+export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "signal"> {
+  readonly kv: KvClient;
+  /** Null on a cluster that cannot encrypt the URLs. */
+  readonly secrets: Pick<Secrets, "readInternal" | "writeInternal" | "prune"> | null;
+  /** Rejects with AgentError. */
+  readonly hosts: () => Promise<Facts["hosts"]>;
+  readonly alarms: () => Facts["alarms"];
+}
+
+/** Without alerts, the watch only dates the problems and counts restarts. */
+const periodMs = { alerting: 5000, idle: 30_000 } as const;
+const sliceMs = 3;
+
+export class AlertOperations {
+  readonly #controller: Pick<Controller, "cluster" | "signal">;
+  readonly #modules: AlertOperationModules;
+  readonly #store: AlertStore;
+  readonly #sender: Sender | null;
+  readonly #tracker = new Tracker();
+  readonly #restarts = new RestartLog();
+  readonly #observing = new SharedRun(() => this.#observe());
+  #isLoaded = false;
+  #wake = new AbortController();
+
+  /** Watches until the controller's signal aborts. */
+  constructor(controller: Pick<Controller, "cluster" | "signal">, modules: AlertOperationModules) {
+    const { kv, secrets } = modules;
+    this.#controller = controller;
+    this.#modules = modules;
+    this.#store = new AlertStore(kv);
+    this.#sender = secrets && new Sender(this.#store, { ...modules, secrets, signal: controller.signal });
+    controller.signal.addEventListener("abort", () => this.#wake.abort());
+    void this.#watch();
+  }
+
+  async problems(): Promise<ClusterProblem[]> {
+    await this.#observing.run();
+    return this.#tracker.problems;
+  }
+
+  async list(): Promise<AlertView[]> {
+    const state = await this.#store.refresh();
+    return state.targets.map((target) => this.#viewOf(target, state));
+  }
+
+  async add(alert: NewAlert): Promise<AlertView> {
+    const { secrets, clock } = this.#modules;
+    if (!secrets)
+      throw new ServiceError(
+        "services.invalid",
+        "alerts need a cluster created by agent init, because their URLs are encrypted with its cluster key; use agent status --check-all instead",
+      );
+    const url = parseWebhookUrl(alert.url);
+    const format = alert.format ?? guessFormat(url);
+    const state = await this.#store.refresh();
+    const name = freeName(state, alert.name, format);
+    for (const { name, secretVersion } of state.targets.filter(({ origin }) => origin === url.origin)) {
+      const stored = await secrets.readInternal(secretOf(name), secretVersion).catch(() => null);
+      if (stored && utf8.decode(stored) === url.href)
+        throw new ServiceError(
+          "services.conflict",
+          `the alert ${name} already has this URL; see agent alert list`,
+        );
+    }
+    const secretVersion = await secrets.writeInternal(secretOf(name), utf8.encode(url.href));
+    const createdAt = Math.floor(clock.wallMs());
+    const target = {
+      name,
+      format,
+      origin: url.origin,
+      createdAt,
+      secretVersion,
+      lastSentAt: null,
+      lastError: null,
+    };
+    try {
+      await this.#store.update((state) => withTarget(state, target, createdAt));
+    } catch (error) {
+      // After any other error, the target may have been stored.
+      if (error instanceof ServiceError) await this.#deleteUrl(target);
+      throw error;
+    }
+    this.#wake.abort();
+    return this.#viewOf(target, this.#store.state);
+  }
+
+  async remove({ name }: { readonly name: string }): Promise<null> {
+    const target = targetNamed(await this.#store.refresh(), name);
+    await this.#store.update((state) => withoutTarget(state, name));
+    await this.#deleteUrl(target);
+    return null;
+  }
+
+  /** The view's `lastError` is the result. */
+  async test({ name }: { readonly name: string }): Promise<AlertView> {
+    const target = targetNamed(await this.#store.refresh(), name);
+    const lastError = (await this.#sender?.test(target)) ?? null;
+    return { ...this.#viewOf(targetNamed(this.#store.state, name), this.#store.state), lastError };
+  }
+
+  async #deleteUrl({ name, secretVersion }: Target): Promise<void> {
+    const inUse = this.#store.state.targets.map((target) => target.secretVersion);
+    await this.#modules.secrets?.prune({ name: secretOf(name), version: secretVersion + 1 }, inUse);
+  }
+
+  #viewOf(target: Target, { outbox }: AlertState): AlertView {
+    const { name, format, origin, createdAt, lastError } = target;
+    const pending = outbox.filter(({ to }) => to.includes(name)).length;
+    const lastSentAt = this.#sender?.lastSentAt(target) ?? null;
+    return { name, format, origin, createdAt, lastSentAt, lastError, pending };
+  }
+
+  async #watch(): Promise<void> {
+    const { signal } = this.#controller;
+    const { clock, logger } = this.#modules;
+    let isFailing = false;
+    while (!signal.aborted) {
+      this.#wake = new AbortController();
+      try {
+        await this.#observing.run();
+        if (this.#sender) await this.#announce();
+        isFailing = false;
+      } catch (error) {
+        if (!(error instanceof AgentError)) throw error;
+        if (!isFailing && !signal.aborted)
+          logger.warn({ problem: messageOf(error) }, "failed to update alerts");
+        isFailing = true;
+      }
+      if (!signal.aborted) this.#sender?.advance();
+      const isAlerting = isFailing || this.#store.state.targets.length > 0;
+      await sleep(clock, isAlerting ? periodMs.alerting : periodMs.idle, this.#wake.signal);
+    }
+  }
+
+  async #observe(): Promise<void> {
+    const { hosts, alarms, clock } = this.#modules;
+    // The problems are listed also if the record cannot be read. `#announce` reports that.
+    if (this.#sender && !this.#isLoaded)
+      this.#isLoaded = await this.#store.refresh().then(
+        () => true,
+        () => false,
+      );
+    const facts = { hosts: await hosts(), alarms: alarms(), cluster: this.#controller.cluster };
+    const observation = await runSliced(observe(facts, this.#restarts), sliceMs, clock);
+    this.#tracker.observe(observation, this.#store.state.announced, facts.cluster);
+  }
+
+  async #announce(): Promise<void> {
+    const { signal } = this.#controller;
+    const { clock } = this.#modules;
+    const changeOf = (state: AlertState): Change | null =>
+      receiversOf(state).length > 0 && !signal.aborted
+        ? this.#tracker.change(state.announced, clock.now())
+        : null;
+    if (this.#isLoaded && !changeOf(this.#store.state)) return;
+    let change: Change | null = null;
+    await this.#store.update(
+      (state) => {
+        change = changeOf(state);
+        return change ? withChange(state, change, Math.floor(clock.wallMs())) : state;
+      },
+      { survivesFullStore: true },
+    );
+    if (change) this.#tracker.announced(change, clock.now());
+  }
+}

@@ -1,0 +1,90 @@
+/** Samples this host once a minute for its history, and more often only while a client asks. */
+import { messageOf } from "../../../base/errors.ts";
+import type { Clock, Logger } from "../../../base/ports.ts";
+import { SharedRun } from "../../../base/shared-run.ts";
+import { sleep } from "../../../base/sleep.ts";
+import { minuteMs, pointsOf } from "../core/history.ts";
+import { type HostReport, reportOf, type Sample } from "../core/samples.ts";
+import type { HistoryFiles } from "../host/history-files.ts";
+
+export interface CollectorModules {
+  readonly sample: () => Promise<Sample>;
+  readonly history: HistoryFiles;
+  readonly signal: AbortSignal;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A sample is reused for this many times as long as it took, so that clients cannot raise the cost above 0.5 % of a core. */
+const reuseFactor = 200;
+const reuseMs = { min: 1000, max: 30_000 } as const;
+/** The current figures are means over at most this time beyond the reuse, and at least the shortest interval. */
+const intervalMs = { min: 500, max: 10_000 } as const;
+const pruneEveryMinutes = 60;
+
+export class Collector {
+  readonly #modules: CollectorModules;
+  readonly #sampling = new SharedRun(() => this.#sample());
+  readonly #reporting = new SharedRun(() => this.#report());
+  #latest: Sample | null = null;
+  #current: { readonly at: number; readonly report: HostReport } | null = null;
+  #reuseMs: number = reuseMs.min;
+
+  constructor(modules: CollectorModules) {
+    this.#modules = modules;
+  }
+
+  /** For metrics. */
+  async counters(): Promise<Sample> {
+    return this.#latest && this.#ageOf(this.#latest) < this.#reuseMs ? this.#latest : this.#sampling.run();
+  }
+
+  current(): Promise<HostReport> {
+    return this.#reporting.run();
+  }
+
+  /** Records until the signal aborts, and passes each sample to `sampled`. */
+  async record(sampled: (sample: Sample) => void): Promise<void> {
+    const { history, signal, clock, logger } = this.#modules;
+    let before = await this.#sampling.run();
+    let isFailing = false;
+    for (let round = 0; !signal.aborted; round++) {
+      sampled(before);
+      // A timer that fires just before the full minute must not cause a second record.
+      await sleep(clock, minuteMs + 1000 - ((clock.wallMs() + 1000) % minuteMs), signal);
+      if (signal.aborted) return;
+      const minute = Math.round(clock.wallMs() / minuteMs) - 1;
+      const after = await this.#sampling.run();
+      try {
+        await history.write(minute, pointsOf(reportOf(before, after)));
+        if (round % pruneEveryMinutes === 0) await history.prune(clock.wallMs());
+        isFailing = false;
+      } catch (error) {
+        if (!isFailing) logger.warn({ problem: messageOf(error) }, "failed to record usage");
+        isFailing = true;
+      }
+      before = after;
+    }
+  }
+
+  async #report(): Promise<HostReport> {
+    const { signal, clock } = this.#modules;
+    if (this.#current && this.#ageOf(this.#current) < this.#reuseMs) return this.#current.report;
+    const isRecent = this.#latest && this.#ageOf(this.#latest) < this.#reuseMs + intervalMs.max;
+    const before = (isRecent && this.#latest) || (await this.#sampling.run());
+    await sleep(clock, Math.max(0, intervalMs.min - this.#ageOf(before)), signal);
+    const after = await this.#sampling.run();
+    this.#current = { at: after.at, report: reportOf(before, after) };
+    return this.#current.report;
+  }
+
+  async #sample(): Promise<Sample> {
+    this.#latest = await this.#modules.sample();
+    this.#reuseMs = Math.min(reuseMs.max, Math.max(reuseMs.min, reuseFactor * this.#ageOf(this.#latest)));
+    return this.#latest;
+  }
+
+  #ageOf({ at }: { readonly at: number }): number {
+    return this.#modules.clock.now() - at;
+  }
+}

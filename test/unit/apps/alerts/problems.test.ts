@@ -1,0 +1,164 @@
+/** Problems and messages of a cluster with the real engine and controller, on a virtual clock. */
+import { test } from "tap";
+import { observe } from "../../../../src/apps/alerts/core/problems.ts";
+import { RestartLog } from "../../../../src/apps/alerts/core/restarts.ts";
+import { Tracker } from "../../../../src/apps/alerts/core/tracker.ts";
+import { backupKeys } from "../../../../src/apps/backup/core/records.ts";
+import { storeKey } from "../../../../src/apps/services/core/records.ts";
+import { finish } from "../../../../src/base/steps.ts";
+import { put } from "../../../../src/units/core/registry-writes.ts";
+import { servicesWorld, spec } from "../../../support/services-world.ts";
+
+async function watched(t) {
+  const world = await servicesWorld(t);
+  const [tracker, restarts, down, alarms] = [new Tracker(), new RestartLog(), new Set(), []];
+  let announced = [];
+  const look = (aheadMs = 0) => {
+    const hosts = ["h1", "h2", "h3"].map((name) => ({
+      name,
+      machineId: name,
+      state: down.has(name) ? "down" : "up",
+    }));
+    const cluster = { ...world.cluster(), wallMs: world.cluster().wallMs + aheadMs };
+    tracker.observe(finish(observe({ cluster, hosts, alarms }, restarts)), announced, cluster);
+    return tracker.problems;
+  };
+  /** Returns the messages of that time, each as the IDs of its problems. */
+  async function watch(seconds) {
+    const messages = [];
+    for (let passed = 0; passed < seconds; passed += 5) {
+      look();
+      const change = tracker.change(announced, world.cluster().now);
+      if (change) {
+        announced = [...announced.filter((each) => !change.resolved.includes(each)), ...change.firing];
+        tracker.announced(change, world.cluster().now);
+        messages.push(
+          [...change.firing.map(({ id }) => `+${id}`), ...change.resolved.map(({ id }) => `-${id}`)].join(
+            " ",
+          ),
+        );
+      }
+      await world.pass(5000);
+    }
+    return messages;
+  }
+  const setState = (name, state) => {
+    for (const [unit, { set }] of world.running) if (unit.startsWith(`${name}@`)) set(state);
+    return world.pass(500);
+  };
+  return { ...world, down, alarms, look, watch, setState };
+}
+
+test("a lost host is one message with its consequences, and so is its return", async (t) => {
+  const world = await watched(t);
+  const volumes = [{ source: "data", target: "/data", readOnly: false }];
+  await world.deploy(spec("db", "good", { volumes }), spec("web", "good", { replicas: 3 }));
+  const host = world.hostsOf("db");
+  world.powerOff(host);
+  world.down.add(host);
+  t.strictSame(await world.watch(120), [`+host:${host} +service:db`]);
+  t.match(world.look(), [
+    { kind: "host-lost", message: `host ${host} is down` },
+    {
+      kind: "service-down",
+      project: "default",
+      causedBy: `host:${host}`,
+      message: /^db is down: its host h\d is down/,
+    },
+  ]);
+  world.down.clear();
+  await world.addHost(host);
+  t.strictSame(await world.watch(100), [`-host:${host} -service:db`]);
+});
+
+test("a slow rollout, a drain and a restart of an agent send nothing", async (t) => {
+  const world = await watched(t);
+  const volumes = [{ source: "data", target: "/data", readOnly: false }];
+  await world.deploy(spec("db", "good", { volumes }), spec("web", "good", { replicas: 2 }));
+  await world.deploy(spec("db", "hang", { volumes, rollout: { deadlineMs: 600_000 } }));
+  await world.drain(
+    world
+      .hostsOf("web")
+      .split(" ")
+      .find((host) => host !== world.hostsOf("db")),
+  );
+  world.down.add("h3");
+  t.strictSame(await world.watch(20), []);
+  world.down.clear();
+  t.strictSame(await world.watch(60), []);
+  t.strictSame(world.look(), []);
+});
+
+test("crashes, failed rollouts and failed jobs", async (t) => {
+  const world = await watched(t);
+  await world.deploy(spec("web"), spec("api"), spec("flaky"));
+  await world.deploy(spec("api", "leak"));
+  await world.deploy(spec("report", "succeed", { mode: "job", schedule: "minutely" }));
+  for (const restarts of [0, 1, 2, 3]) {
+    await world.setState("flaky", { health: "healthy", restarts });
+    world.look();
+  }
+  await world.setState("web", {
+    health: "unhealthy",
+    problem: "exec health check failed: exited with status 1: PRIVATE",
+  });
+  const byId = () => Object.fromEntries(world.look().map((problem) => [problem.id, problem]));
+  t.match(byId(), {
+    "service:web": { kind: "service-down", severity: "critical" },
+    "service:flaky": { kind: "service-crashing", severity: "warning", command: "agent logs flaky" },
+    "rollout:api": { message: /^the rollout of version 2 of api failed, and version 1 stays: / },
+  });
+  t.notMatch(JSON.stringify(byId()), /PRIVATE/);
+  t.notOk(
+    world.look(2 * 86_400_000).some(({ id }) => id === "rollout:api"),
+    "a rollback is forgotten after a day",
+  );
+  for (const host of ["h1", "h2", "h3"])
+    world.faults.set(host, { health: "failed", exitStatus: 3, problem: "exited with status 3" });
+  await world.pass(60_000);
+  t.match(byId()["job:report"], { message: "the last run of the job report failed: exited with status 3" });
+});
+
+test("disks, alarms and backups", async (t) => {
+  const world = await watched(t);
+  const fill = async (...percents) => {
+    const { report } = world.cluster().table.machines.get("h1");
+    report.machine.fullDisks = percents.map((percent) => ({ path: "/data", percent }));
+    return world.look().map(({ severity, message }) => `${severity}: ${message}`);
+  };
+  t.strictSame(await fill(87), []);
+  t.strictSame(await fill(87, 91), ["warning: the file system of /data on h1 is 91% full"]);
+  t.equal((await fill(87)).length, 1, "it stays until the disk is clearly emptier");
+  t.match(await fill(99), [/^critical/]);
+  t.strictSame(await fill(), []);
+  world.alarms.push("NOSPACE", "NOSPACE");
+  const settings = {
+    format: 1,
+    repository: "/backups",
+    schedule: "daily",
+    keep: {},
+    freezeLimitMs: 1,
+    since: 0,
+  };
+  const state = {
+    format: 1,
+    run: null,
+    pauses: {},
+    storeBackupAt: 1,
+    storeProblem: "disk full",
+    retentionProblem: "locked",
+  };
+  await world.kv.txn({
+    success: Object.entries({ settings, state }).map(([name, value]) =>
+      put(storeKey(backupKeys[name]), JSON.stringify(value)),
+    ),
+  });
+  await world.pass(100);
+  t.strictSame(
+    world
+      .look()
+      .map(({ kind, subject }) => `${kind} ${subject}`)
+      .sort(),
+    ["backup-failed the backup repository", "backup-failed the store", "store-alarm store"],
+  );
+});
