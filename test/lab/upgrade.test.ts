@@ -62,7 +62,7 @@ test("failed upgrades", { skip: (await skipReason()) ?? false }, async (t) => {
       t.equal(code, 1);
       t.match(
         stderr,
-        /stopped: h2 returned to its previous executable: the new agent exited.*\n0 of 2 hosts/,
+        /stopped: h2 returned to its previous executable: the new agent exited: .*--data-dir.*\n0 of 2 hosts/,
       );
       t.equal(Number(await mainPid("hello")), unit);
       t.match(await run(server, `agent snapshot status ${dataDir}/upgrade/snapshot.db`), /kB/);

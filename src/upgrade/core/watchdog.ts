@@ -27,20 +27,22 @@ export function watchdogScript(plan: WatchdogPlan): string {
   const { executable, candidate, previous, directory, permit } = plan;
   const seconds = Math.ceil(plan.timeoutMs / 1000);
   return `cd ${directory} || exit 0
-main_pid() { systemctl show --value --property=MainPID argosy.service; }
+property() { systemctl show --value --property="$1" argosy.service; }
 put() { mv -f "$1" ${executable} && sync "$(dirname ${executable})"; }
 
 try() {
   reason="cannot replace ${executable}"
   put ${candidate} || return
-  started=$(date +%s)
   systemctl restart argosy.service
-  pid=$(main_pid)
+  pid=$(property MainPID)
+  invocation=$(property InvocationID)
   reason="the new agent did not become healthy within ${seconds} s"
   left=${seconds}
   while [ -e running ] && [ $left -gt 0 ]; do
     if [ "\${pid:-0}" = 0 ] || ! kill -0 "$pid" 2>/dev/null; then
-      reason="the new agent exited: $(journalctl -q -u argosy.service -t argosy --since "@$started" -n 1 -o cat | cut -c -400)"
+      timeout 5 journalctl --sync
+      said=$(journalctl -q -n 1 -o cat "_SYSTEMD_INVOCATION_ID=$invocation" | cut -c -400)
+      reason="the new agent exited\${said:+: $said}"
       return
     fi
     sleep 1
@@ -54,7 +56,7 @@ revert() {
   if ! [ ${previous} -ef ${executable} ]; then
     ln -f ${previous} ${candidate} && put ${candidate} || exit 1
   fi
-  pid=$(main_pid)
+  pid=$(property MainPID)
   if ! [ "/proc/$pid/exe" -ef ${executable} ]; then
     # An agent that hangs would ignore SIGTERM. Its units keep running.
     [ "\${pid:-0}" = 0 ] || kill -KILL "$pid"
