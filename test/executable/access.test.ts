@@ -329,11 +329,13 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
         "GET /argosy/v1/host-images/content/:digest",
         "GET /argosy/v1/host-logs/:name",
         "GET /argosy/v1/host-proxy",
+        "GET /argosy/v1/host-upgrade",
         "GET /argosy/v1/host-usage",
         "GET /argosy/v1/host-usage/history",
         "POST /argosy/v1/announce",
         "POST /argosy/v1/host-backup",
         "POST /argosy/v1/host-images/:operation",
+        "POST /argosy/v1/host-upgrade/:action",
         "POST /argosy/v1/host-volumes/:operation",
         "PUT /argosy/v1/host-images/content/:digest",
       ]);
