@@ -1,8 +1,9 @@
 /** `agent top`. */
 import type { Action } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import type { SortKey } from "./tables.ts";
 
-export const sortKeys = ["cpu", "memory", "disk", "network", "name"] as const;
+const sortKeys: readonly SortKey[] = ["cpu", "memory", "disk", "network", "name"];
 
 export const top: Action = {
   name: "top",

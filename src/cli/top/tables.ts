@@ -3,11 +3,10 @@ import { percentFull } from "../../apps/usage/core/samples.ts";
 import type { Figures, HostUsage, Limits, Usage } from "../../apps/usage/core/views.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { columns } from "../table.ts";
-import type { sortKeys } from "./index.ts";
 
 export const views = ["hosts", "services", "replicas"] as const;
 export type View = (typeof views)[number];
-export type SortKey = (typeof sortKeys)[number];
+export type SortKey = "cpu" | "memory" | "disk" | "network" | "name";
 
 const weights: Readonly<Record<SortKey, (figures: Figures) => number>> = {
   cpu: ({ cpuMillis }) => Math.round((cpuMillis ?? 0) / 10),

@@ -102,7 +102,8 @@ function linesOf({ firing, resolved, omitted }: Omit<Message, "to">): string[] {
   const more = omitted.firing + omitted.resolved;
   const lines = [
     ...firing.map(started),
-    ...resolved.map(({ message }) => `RESOLVED: ${message}`),
+    // The cause and the advice after the colon no longer apply.
+    ...resolved.map(({ message }) => `RESOLVED: ${message.split(": ")[0]}`),
     ...(more > 0 ? [`and ${more} more; run agent status`] : []),
   ];
   return lines.length > 0 ? lines : ["Alerts from this cluster arrive here."];
