@@ -33,7 +33,7 @@ export function openUsage(
   }
   usageMetrics(registry, async () => (collects ? (await usage()).counters() : null));
   return serveRoutes(usageRoutes, {
-    machineId: config.machineId,
+    machineId: modules.security ? null : config.machineId,
     own: async () => (await usage()).own,
     cluster: async () => (await usage()).cluster,
   });

@@ -8,7 +8,7 @@ import { initializedCluster } from "../support/initialized.ts";
 import { until } from "../support/until.ts";
 
 test("usage, problems and alerts", { skip: notBuilt, timeout: 300_000 }, async (t) => {
-  const { agent, must, enter, server } = await initializedCluster(t);
+  const { agent, must, enter, run, server } = await initializedCluster(t);
   const received = [];
   const receiver = createServer(async (request, response) => {
     received.push(await text(request));
@@ -37,6 +37,13 @@ test("usage, problems and alerts", { skip: notBuilt, timeout: 300_000 }, async (
   );
 
   await enter("w1", 2, await must("token create --role worker"));
+  const worker = await run("w1");
+  await until("the worker is up", async () => /^w1 .* up /m.test(await must("status")));
+  t.match(JSON.parse(await must("top -o json")), {
+    hosts: [{ name: "s1" }, { name: "w1" }],
+    unreachable: { length: 0 },
+  });
+  await worker.stop();
   t.match(await agent("top"), {
     code: 0,
     stdout: /^HOST +REPLICAS +CPUS +MEMORY .*\ns1 +0 +[\d.]+\/\d+ \(\d+%\) +[\d.]+[MG]\/.*\n\nno services\n$/,

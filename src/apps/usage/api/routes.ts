@@ -32,7 +32,8 @@ import {
 import type { ClusterUsage, HostUsageSource } from "../shell/cluster-usage.ts";
 
 export interface UsageModules {
-  readonly machineId: string;
+  /** Null where certificates identify the hosts. */
+  readonly machineId: string | null;
   readonly own: () => Promise<HostUsageSource>;
   readonly cluster: () => Promise<ClusterUsage>;
 }
@@ -134,7 +135,7 @@ function ownHost(
   query: Readonly<Record<string, unknown>>,
   { machineId, own }: UsageModules,
 ): Promise<HostUsageSource> {
-  if ((query.machine ?? machineId) === machineId) return own();
+  if (machineId === null || (query.machine ?? machineId) === machineId) return own();
   throw new ServiceError(
     "services.conflict",
     "the request is for another host; check --advertise-client-urls",

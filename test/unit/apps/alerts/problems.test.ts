@@ -4,6 +4,7 @@ import { observe } from "../../../../src/apps/alerts/core/problems.ts";
 import { RestartLog } from "../../../../src/apps/alerts/core/restarts.ts";
 import { Tracker } from "../../../../src/apps/alerts/core/tracker.ts";
 import { backupKeys } from "../../../../src/apps/backup/core/records.ts";
+import { certificateKeys } from "../../../../src/apps/certificates/core/records.ts";
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
 import { finish } from "../../../../src/base/steps.ts";
 import { put } from "../../../../src/units/core/registry-writes.ts";
@@ -161,4 +162,28 @@ test("disks, alarms and backups", async (t) => {
       .sort(),
     ["backup-failed the backup repository", "backup-failed the store", "store-alarm store"],
   );
+});
+
+test("an uploaded certificate expires", async (t) => {
+  const world = await watched(t);
+  await world.deploy(spec("web"));
+  const dayMs = 86_400_000;
+  const upload = { names: ["a.example.com"], version: 1, notBefore: 0, notAfter: 30 * dayMs, issuer: "CA" };
+  const endpoints = { ...world.endpoints("web"), routes: [{ host: "a.example.com", path: "/", port: 80 }] };
+  world.cluster().catalog.endpoints = () => endpoints;
+  await world.kv.txn({
+    success: [put(storeKey(certificateKeys.uploads), JSON.stringify({ format: 1, uploads: [upload] }))],
+  });
+  await world.pass(100);
+  for (const [days, expected] of [
+    [15, []],
+    [17, ["warning certificate-expiring"]],
+    [29, ["critical certificate-expiring"]],
+    [31, ["critical certificate-failed"]],
+  ])
+    t.strictSame(
+      world.look(days * dayMs).map(({ severity, kind }) => `${severity} ${kind}`),
+      expected,
+      `day ${days}`,
+    );
 });
