@@ -27,6 +27,7 @@ import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
+import { callerOf } from "../trust/api/respond.ts";
 import type { Security } from "../trust/security.ts";
 import type { FindHost, LeaderLocator, PassHolder } from "../units/shell/ports.ts";
 import { openAlerts } from "./alerts-of-agent.ts";
@@ -189,7 +190,11 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     images,
     routes: [
       ...units.routes,
-      serveRoutes(serviceRoutes, { leader: services, events }),
+      serveRoutes(serviceRoutes, {
+        leader: services,
+        events,
+        userOf: (request) => (security ? callerOf(request) : undefined),
+      }),
       serveRoutes(volumeRoutes, { volumes }),
       serveRoutes(uploadRoutes, { volumes }),
       volumeHosts.routes,

@@ -43,7 +43,7 @@ export const logRoutes = {
       description: "Each line is one JSON record. Empty lines are heartbeats.",
       // Programs print secrets and personal data, so viewers may not read logs.
       roles: operators,
-      dashboard: { fields: ["follow", "lines"] },
+      dashboard: { fields: ["follow", "lines", "since"] },
       query: {
         lines: where(optional(integer(defaultLines, "Number of earlier lines")), {
           minimum: 0,

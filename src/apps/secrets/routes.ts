@@ -65,6 +65,7 @@ export const secretRoutes = {
     route("GET /argosy/v1/secrets", {
       summary: "List secrets, without their values",
       roles: viewers,
+      dashboard: {},
       ...pageOf("secrets", secret, ({ name }) => name),
       handle: async (_request, { secrets }) => ({ secrets: await secrets.list() }),
     }),

@@ -101,7 +101,7 @@ export const handleHistory: Handler = reading(
       VERSION: ({ version }) => version,
       CREATED: ({ createdAt }) => timeText(createdAt),
       OUTCOME: ({ outcome }) => outcome,
-      CAUSE: ({ cause }) => cause,
+      CAUSE: ({ cause, deployedBy }) => (deployedBy ? `${cause} by ${deployedBy}` : cause),
       "IMAGE OR COMMAND": ({ spec, imageDigest }) =>
         (imageDigest && `${spec.container?.image} (${shortDigest(imageDigest)})`) ??
         spec.container?.image ??

@@ -40,6 +40,7 @@ export const backupRoutes = {
     route("GET /argosy/v1/backup", {
       summary: "Get the backup settings and the state of each volume's backups",
       ...reading,
+      dashboard: {},
       response: schemas.status,
       handle: (_request, { leader }) => leader.call("status"),
     }),
@@ -63,6 +64,7 @@ export const backupRoutes = {
     route("GET /argosy/v1/backup/jobs/:id", {
       summary: "Get the progress and result of a backup job",
       ...reading,
+      dashboard: {},
       response: schemas.job,
       errors: { 404: "The leader has changed, or the job ended long ago" },
       handle: ({ params }, { leader }) => leader.call("job", params.id),
@@ -71,6 +73,7 @@ export const backupRoutes = {
       summary: "Start listing the backups in the repository",
       ...starting,
       audit: () => false,
+      dashboard: { fields: ["volume"] },
       body: closed({ volume: optional(text("db/data")) }, {}),
       handle: ({ body }, { leader }) => leader.call("list", body.volume ?? null),
     }),

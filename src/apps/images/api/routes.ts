@@ -60,6 +60,7 @@ export const imageRoutes = {
       summary: "List the images of kept versions, and the pushed images",
       roles: viewers,
       permission: readsUnits,
+      dashboard: {},
       response: view<ImageList>("ImageList", {
         images: list(
           view<ImageView>("Image", {

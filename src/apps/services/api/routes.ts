@@ -1,4 +1,5 @@
 /** The routes of services and their events. */
+import type { FastifyRequest } from "fastify";
 import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
 import {
@@ -32,6 +33,8 @@ import * as schemas from "./schemas.ts";
 interface Modules {
   readonly leader: LeaderAccess;
   readonly events: EventFeed;
+  /** Undefined unless the cluster was created by `agent init`. */
+  readonly userOf: (request: FastifyRequest) => string | undefined;
 }
 
 const route = routesWith<Modules>();
@@ -90,11 +93,13 @@ export const serviceRoutes = {
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),
       errors: { 409: conflict[409] },
-      handle({ body: { services, dryRun = false, pull = {}, application } }, { leader }) {
-        if (application === undefined) return leader.call("deploy", services, dryRun, pull);
-        // A leader of an earlier release ignores the last argument of `deploy`, and rejects the other command.
+      handle(request, { leader, userOf }) {
+        const { services, dryRun = false, pull = {}, application } = request.body;
+        const user = userOf(request);
+        if (application === undefined) return leader.call("deploy", services, dryRun, pull, undefined, user);
+        // A leader of an earlier release ignores the last arguments of `deploy`, and rejects the other command.
         const operation = needsProjects(readApplication(application)) ? "deployApplication" : "deploy";
-        return leader.call(operation, services, dryRun, pull, application);
+        return leader.call(operation, services, dryRun, pull, application, user);
       },
     }),
     route("GET /argosy/v1/services", {
@@ -155,7 +160,7 @@ export const serviceRoutes = {
       summary: "Replace all replicas in a rollout",
       ...changing,
       dashboard: {},
-      handle: ({ params }, { leader }) => leader.call("restart", params.name),
+      handle: (request, { leader, userOf }) => leader.call("restart", request.params.name, userOf(request)),
     }),
     route("POST /argosy/v1/services/:name/runs", {
       summary: "Run a job now",

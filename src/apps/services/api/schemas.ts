@@ -1,6 +1,7 @@
 /** The schemas of the types in core/views.ts. */
 import {
   choice,
+  flag,
   integer,
   list,
   machineId,
@@ -113,6 +114,8 @@ export const versionView = view<views.VersionView>("ServiceVersion", {
   version,
   createdAt: time,
   cause: text("deploy"),
+  deployedBy: optional(text("alice", "Only on a cluster created by `agent init`")),
+  compose: optional(flag(true, "The service was last deployed from a Compose file")),
   outcome: choice("current", "deploying", "superseded", "failed"),
   spec,
   imageDigest,

@@ -46,6 +46,7 @@ import type { Edit } from "./writes.ts";
 /** What the shell has looked up for a deploy. */
 export interface DeployFacts {
   readonly cause: string;
+  readonly user?: string | undefined;
   /** The current version of each secret that exists. */
   readonly secretVersions: ReadonlyMap<string, number>;
   readonly hasOverlay: boolean;
@@ -203,6 +204,7 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
     version: (before?.versions.at(-1) ?? 0) + 1,
     createdAt: wallMs,
     cause: facts.cause,
+    ...(facts.user && { deployedBy: facts.user }),
     spec,
     network: spec.network ?? (keepsNetwork ? running.network : facts.hasOverlay ? "overlay" : "host"),
     secretVersions: Object.fromEntries(

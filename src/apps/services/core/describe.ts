@@ -259,7 +259,7 @@ export function replicasOn(machine: string, cluster: Cluster): MachineReplica[] 
 }
 
 export function historyOf(
-  { name, versions, stable, target, rollout, failed }: ServiceState,
+  { name, versions, stable, target, rollout, failed, provenance }: ServiceState,
   catalog: Catalog,
 ): VersionView[] {
   const outcomeOf = (version: number): VersionView["outcome"] => {
@@ -269,12 +269,14 @@ export function historyOf(
     return failed.includes(version) ? "failed" : "superseded";
   };
   const kept = versions.flatMap((version) => catalog.version(name, version) ?? []).reverse();
-  return kept.map(({ version, createdAt, cause, spec, image }) => ({
+  return kept.map(({ version, createdAt, cause, deployedBy, spec, image }) => ({
     version,
     createdAt,
     cause,
+    ...(deployedBy && { deployedBy }),
     outcome: outcomeOf(version),
     spec,
+    ...(provenance?.id !== undefined && { compose: true }),
     ...(image && { imageDigest: image.digest }),
   }));
 }

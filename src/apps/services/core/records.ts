@@ -33,6 +33,8 @@ export interface Version {
   readonly version: number;
   readonly createdAt: number;
   readonly cause: string;
+  /** The user whose command created it. Only clusters created by `agent init` record it. */
+  readonly deployedBy?: string;
   readonly spec: ServiceSpec;
   /** `spec.network` with the cluster's default applied. */
   readonly network: "overlay" | "host";

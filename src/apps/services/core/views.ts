@@ -108,6 +108,10 @@ export interface VersionView {
   readonly createdAt: number;
   /** Such as "deploy", "restart" or "rollback to version 2". */
   readonly cause: string;
+  /** Absent if no user caused it, or the cluster has no users, or an earlier release stored it. */
+  readonly deployedBy?: string | undefined;
+  /** The service was last deployed from a Compose file. */
+  readonly compose?: boolean | undefined;
   readonly outcome: "current" | "deploying" | "superseded" | "failed";
   readonly spec: ServiceSpec;
   readonly imageDigest?: string | undefined;

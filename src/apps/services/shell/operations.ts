@@ -79,6 +79,13 @@ const attemptsMax = 40;
 const retryMs = 50;
 const sliceMs = 4;
 
+const userLengthMax = 128;
+
+/** An agent of an earlier release forwards no user. */
+function userName(given: unknown): string | undefined {
+  return typeof given === "string" ? given.slice(0, userLengthMax) : undefined;
+}
+
 export class Operations {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
@@ -126,12 +133,14 @@ export class Operations {
     dryRun: boolean,
     policies?: Readonly<Record<string, PullPolicy>>,
     application?: unknown,
+    user?: unknown,
   ): Promise<DeployResponse> {
-    if (application) return this.deployApplication(services, dryRun, policies, application);
+    if (application) return this.deployApplication(services, dryRun, policies, application, user);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
     return this.#deploy(() => specs, {
       cause: "deploy",
+      user: userName(user),
       dryRun,
       pull,
       images: await this.#lookUpImages(specs, pull, dryRun),
@@ -143,6 +152,7 @@ export class Operations {
     dryRun: boolean,
     policies?: Readonly<Record<string, PullPolicy>>,
     json?: unknown,
+    user?: unknown,
   ): Promise<DeployResponse> {
     const [given, application] = [checkedSpecs(services), readApplication(json)];
     const pull = new Map(Object.entries(policies ?? {}));
@@ -157,6 +167,7 @@ export class Operations {
         new Map([...map].map(([name, value]) => [fullName(name, project), value]));
       const how = {
         cause: "deploy",
+        user: userName(user),
         pull: renamed(pull),
         images: renamed(images),
         provenance,
@@ -191,9 +202,10 @@ export class Operations {
     return null;
   }
 
-  restart(name: string): Promise<DeployResponse> {
+  restart(name: string, user?: unknown): Promise<DeployResponse> {
     return this.#deploy((cluster) => [deployedSpec(this.#resolve(name), cluster)], {
       cause: "restart",
+      user: userName(user),
       force: true,
     });
   }
@@ -349,7 +361,10 @@ export class Operations {
 
   async #deploy(
     specsOf: (cluster: Cluster) => readonly ServiceSpec[],
-    how: Pick<DeployFacts, "cause" | "force" | "dryRun" | "images" | "pull" | "provenance" | "pruned">,
+    how: Pick<
+      DeployFacts,
+      "cause" | "user" | "force" | "dryRun" | "images" | "pull" | "provenance" | "pruned"
+    >,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {
     const { cluster } = this.#controller;
