@@ -18,6 +18,7 @@ export interface Caller {
 const types: ReadonlyMap<string, string> = new Map([
   ["index.html", "text/html; charset=utf-8"],
   ["app.js", "text/javascript; charset=utf-8"],
+  ["terminal.js", "text/javascript; charset=utf-8"],
   ["app.css", "text/css; charset=utf-8"],
   ["icon.svg", "image/svg+xml"],
 ]);
@@ -73,7 +74,8 @@ export const dashboardRoutes = {
     }),
     fileRoute("GET /ui/:file", {
       summary: "Get a file of the dashboard",
-      description: "`/ui/` is `index.html`. `app.js`, `app.css` and `icon.svg` have their own content types.",
+      description:
+        "`/ui/` is `index.html`. `app.js`, `terminal.js`, `app.css` and `icon.svg` have their own content types.",
       ...open,
       response: text("<!doctype html>"),
       responseType: "text/html",

@@ -4,6 +4,10 @@ import { type InputArguments, requestOf } from "../api/core/request.ts";
 
 const tokenKey = "argosy.token";
 
+export function sessionToken(): string | null {
+  return localStorage.getItem(tokenKey);
+}
+
 export class ApiError extends Error {
   /** 0 if there was no response. */
   readonly status: number;
@@ -34,7 +38,7 @@ async function request(path: string, options: Options = {}): Promise<Response> {
     body,
     method = body === undefined ? "GET" : "POST",
     signal = null,
-    token = localStorage.getItem(tokenKey),
+    token = sessionToken(),
   } = options;
   const headers = {
     ...(token && { "x-argosy-token": token }),

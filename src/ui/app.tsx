@@ -8,28 +8,42 @@ import { Icon, type IconName } from "./components/icon.tsx";
 import { Empty, Loaded, Notice, Page } from "./components/layout.tsx";
 import { usePoll } from "./live.ts";
 import { sentence } from "./model/text.ts";
+import { Images } from "./views/images.tsx";
 import { Keys } from "./views/keys.tsx";
 import { Logs } from "./views/logs.tsx";
 import { Machine, Machines } from "./views/machines.tsx";
 import { Network } from "./views/network.tsx";
 import { Overview } from "./views/overview.tsx";
+import { Project } from "./views/project.tsx";
+import { Raft } from "./views/raft.tsx";
 import { Routes } from "./views/routes.tsx";
+import { Secrets } from "./views/secrets.tsx";
 import { Service } from "./views/service.tsx";
 import { Services } from "./views/services.tsx";
+import { Terminal } from "./views/terminal.tsx";
 import { Unit, Units } from "./views/units.tsx";
-import { Volumes } from "./views/volumes.tsx";
+import { Volume, Volumes } from "./views/volumes.tsx";
 
-const sections: readonly (readonly [path: string, title: string, icon: IconName])[] = [
+type Entry = readonly [path: string, title: string, icon: IconName];
+
+const applications: readonly Entry[] = [
   ["", "Overview", "overview"],
   ["services", "Services", "services"],
   ["routes", "Routes", "routes"],
   ["volumes", "Volumes", "volumes"],
-  ["units", "Units", "units"],
+  ["images", "Images", "images"],
+  ["secrets", "Secrets", "secrets"],
   ["logs", "Logs", "logs"],
+];
+const infrastructure: readonly Entry[] = [
   ["machines", "Machines", "machines"],
   ["network", "Network", "network"],
+  ["units", "Units", "units"],
+  ["raft", "Raft", "raft"],
   ["keys", "Keys", "keys"],
 ];
+/** Pages without a menu entry of their own. */
+const parents: Readonly<Record<string, string>> = { projects: "", terminal: "services" };
 
 export function App({ loginProblem }: { loginProblem: string | null }): JSX.Element {
   const { section, name } = parseLink(useHash());
@@ -67,16 +81,7 @@ export function App({ loginProblem }: { loginProblem: string | null }): JSX.Elem
           <img src="icon.svg" alt="" width="28" height="28" />
           Argosy
         </a>
-        <nav aria-label="Sections">
-          {sections
-            .filter(([path]) => mayOperate || path !== "logs")
-            .map(([path, title, icon]) => (
-              <a key={path} href={`#/${path}`} aria-current={path === section ? "page" : undefined}>
-                <Icon name={icon} />
-                {title}
-              </a>
-            ))}
-        </nav>
+        <Menu section={parents[section] ?? section} mayOperate={mayOperate} />
         <div class="session">
           {data && (
             <p>
@@ -111,6 +116,27 @@ export function App({ loginProblem }: { loginProblem: string | null }): JSX.Elem
   );
 }
 
+function Menu({ section, mayOperate }: { section: string; mayOperate: boolean }): JSX.Element {
+  const menu = useRef<HTMLElement>(null);
+  // On a phone, the menu scrolls sideways.
+  useEffect(() => {
+    menu.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+  }, [section]);
+  const link = ([path, title, icon]: Entry): JSX.Element => (
+    <a key={path} href={`#/${path}`} aria-current={path === section ? "page" : undefined}>
+      <Icon name={icon} />
+      {title}
+    </a>
+  );
+  return (
+    <nav ref={menu} aria-label="Sections">
+      {applications.filter(([path]) => mayOperate || path !== "logs").map(link)}
+      <small>Cluster</small>
+      {infrastructure.map(link)}
+    </nav>
+  );
+}
+
 function View({
   section,
   name,
@@ -128,7 +154,17 @@ function View({
     case "routes":
       return <Routes />;
     case "volumes":
-      return <Volumes />;
+      return name === null ? <Volumes /> : <Volume {...cluster} id={name} />;
+    case "projects":
+      return <Project {...cluster} name={name ?? ""} />;
+    case "terminal":
+      return <Terminal {...cluster} name={name ?? ""} />;
+    case "images":
+      return <Images />;
+    case "secrets":
+      return <Secrets {...cluster} />;
+    case "raft":
+      return <Raft {...cluster} />;
     case "units":
       return name === null ? <Units {...cluster} /> : <Unit {...cluster} name={name} />;
     case "logs":

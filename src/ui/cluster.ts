@@ -12,7 +12,17 @@ export interface Cluster {
   readonly services: Live<readonly ServiceSummary[]>;
 }
 
-export type Section = "services" | "units" | "logs" | "machines" | "network" | "keys";
+export type Section =
+  | "projects"
+  | "services"
+  | "routes"
+  | "volumes"
+  | "terminal"
+  | "units"
+  | "logs"
+  | "machines"
+  | "network"
+  | "keys";
 
 export function linkTo(section: Section, name?: string): string {
   return name === undefined ? `#/${section}` : `#/${section}/${encodeURIComponent(name)}`;

@@ -47,7 +47,7 @@ test("the dashboard's servers", { skip: notBuilt }, async (t) => {
 
   await t.test("the agent serves the page", async (t) => {
     let total = 0;
-    for (const file of ["", "app.js", "app.css", "icon.svg"]) {
+    for (const file of ["", "app.js", "terminal.js", "app.css", "icon.svg"]) {
       const { status, headers, bytes } = await send(agent.endpoint, `/ui/${file}`, {
         "accept-encoding": "gzip",
       });
@@ -100,6 +100,10 @@ test("the dashboard's servers", { skip: notBuilt }, async (t) => {
       code: 1,
       stderr: /choose another port with --port/,
     });
+    const json = await agent.shell(
+      "agent ui --port 0 -o json > link & until [ -s link ]; do sleep 0.05; done; kill $!; cat link",
+    );
+    t.match(JSON.parse(json.stdout), { url: /#login=/, role: "admin" });
     t.match(await agent.shell("agent ui --port http"), { code: 2, stderr: /not a port number/ });
     child.kill("SIGINT");
     t.same(await once(child, "exit"), [0, null]);

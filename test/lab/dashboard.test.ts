@@ -1,13 +1,15 @@
 /**
  * Chromium against `agent ui` on a secured cluster: every view and action, as admin and as viewer.
- * Set DASHBOARD_SCREENSHOTS to a directory to get a picture of each checked view.
+ * Set DASHBOARD_SCREENSHOTS to a directory to get pictures of each checked view, in both themes and at both widths.
  */
 
 import tap, { test } from "tap";
-import { accessibilityProblems, noBrowser, openPage } from "../support/browser.ts";
+import { accessibilityProblems, noBrowser, openPage, saveScreenshots } from "../support/browser.ts";
 import { skipReason } from "./cluster.ts";
 import { browserOn, deploy, formCluster, startUi, webService } from "./dashboard-cluster.ts";
+import { sharedPath } from "./host-script.ts";
 import { Lab } from "./hosts.ts";
+import { installImage, podmanSkipReason } from "./podman.ts";
 import { attempt, eventually, run } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
@@ -17,7 +19,20 @@ const markup = "<img src=x onerror=alert(1)>";
 const hostileKey = `/app/${markup}#?%2F\u202egnp.`;
 const hostileUnit = "a:b@..\\x2f.service";
 
-test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => {
+const shop = `name: shop
+services:
+  storefront:
+    image: localhost/box
+    command: [httpd, -f, -p, "8080"]
+    environment: {TOKEN: swordfish}
+    volumes: [uploads:/uploads]
+    stop_grace_period: 1s
+    deploy: {placement: {constraints: [node.hostname == h1]}}
+    x-argosy: {Route: "shop.example.test:8080", HealthyFor: 200ms}
+volumes: {uploads: }
+`;
+
+test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBrowser }, async (t) => {
   await using lab = await Lab.up(2);
   const [h1, h2] = lab.hosts;
   await formCluster(lab, ["worker"]);
@@ -46,10 +61,15 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
   const check = async (t, name: string) => {
     await page.getByLabel("Loading").first().waitFor({ state: "detached" });
     if (process.env.DASHBOARD_SCREENSHOTS)
-      await page.screenshot({ path: `${process.env.DASHBOARD_SCREENSHOTS}/${name}.png`, fullPage: true });
+      await saveScreenshots(page, `${process.env.DASHBOARD_SCREENSHOTS}/${name}`);
     t.same(await accessibilityProblems(page), [], `${name} is accessible`);
     t.equal(await page.locator("main img[src=x]").count(), 0, "markup stays text");
   };
+  const request = (name: string) =>
+    eventually("the proxy responds", async () => {
+      const { code } = await attempt(h1, `curl -sk --resolve ${name}:443:127.0.0.1 https://${name}/absent`);
+      return code === 0;
+    });
   const steps = new Steps();
   const inBrowser = (body) => async (t) => {
     await body(t).catch(async (error) =>
@@ -63,6 +83,7 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
   setup("the link logs in once, and an empty cluster says what to do", async (t) => {
     await page.goto(link);
     await see("Everything is healthy");
+    await see("No applications yet");
     t.notMatch(page.url(), "login", "the code leaves the address bar");
     await go("Services");
     await see("No services yet");
@@ -101,6 +122,12 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await act("Restart");
     await settled(3);
     await page.locator(".version", { hasText: "Version 3" }).getByText("current", { exact: true }).waitFor();
+    await page.locator(".version", { hasText: "restart by root" }).waitFor();
+    t.match(
+      await page.locator(".settings").textContent(),
+      /\[X-Deploy\]\nReplicas=3\nHealth=tcp 8080\nCPU=0.25\n/,
+    );
+    await row("web@", /MiB of 64/).waitFor();
     await check(t, "service");
   });
 
@@ -109,16 +136,119 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await see("No routes yet");
     await deploy(h1, "site", webService("Route=x.test:8080\nRoute=www.x.test redirect=https://x.test"));
     await row("https://www.x.test", "Redirects to https://x.test", "ready").waitFor();
-    await eventually("the proxy responds", () =>
-      run(h1, "curl -sk --resolve x.test:443:127.0.0.1 https://x.test/absent"),
-    );
+    await request("x.test");
     await row("site", "ready", "private CA, expires in", / ms/).waitFor();
+    await page.getByRole("table", { name: "certificates" }).getByText("valid").first().waitFor();
     await check(t, "routes");
     await click("link", "site");
     await page.getByRole("heading", { level: 2, name: "Routes" }).waitFor();
     t.match(await attempt(h1, "agent doctor"), {
       stdout: /passed +ingress .*\npassed +names .*\npassed +https /,
     });
+  });
+
+  const project = step(
+    "a Compose project: URL, usage, settings, volume, backup, image and secret",
+    async (t) => {
+      await installImage(h1);
+      await agent("image push localhost/box");
+      await agent("credentials create olga --role operator");
+      await agent("secret create stripe-key", "sk_hunter2");
+      h1.write("/root/compose.yaml", shop);
+      const drawn = await run(
+        h1,
+        "TERM=xterm script -qec 'agent deploy --credentials olga.credentials' /dev/null",
+      );
+      t.match(
+        drawn,
+        /0 of 1 done.*\[Kstorefront.shop {2}version 1 is deployed, 1 of 1 replicas healthy\r\n/s,
+        "a terminal gets a board",
+      );
+      await go("Overview");
+      const card = page.locator(".project", { hasText: "storefront" });
+      await card.getByRole("link", { name: "https://shop.example.test" }).waitFor();
+      await card.getByText(/CPUs .* [KM]iB/).waitFor();
+      await page.getByLabel("Time range").selectOption("Last 10 min");
+      await page
+        .locator(".chart", { hasText: "Memory" })
+        .getByText(/^ of .*iB$/)
+        .waitFor();
+      await click("link", "shop");
+      await row("storefront.shop/uploads", "in use").waitFor();
+      await request("shop.example.test");
+      await see("Requests per second");
+      await check(t, "project");
+      await click("link", "storefront.shop");
+      await see("deploy by olga");
+      t.match(
+        await page.locator(".settings").textContent(),
+        /^storefront:\n {2}image: .*environment:\n {4}- TOKEN=swordfish/s,
+      );
+      await check(t, "compose-service");
+
+      await go("Volumes");
+      await see("Backups are not set up");
+      h1.write("/root/restic.txt", "battery staple");
+      await run(
+        h1,
+        `mkdir ${sharedPath}/backups; agent backup setup ${sharedPath}/backups --password-file restic.txt`,
+      );
+      await agent("volume backup storefront.shop/uploads");
+      await see("Next run");
+      await row("uploads", /\d+s ago/).waitFor();
+      await check(t, "volumes");
+      await click("link", "storefront.shop/uploads");
+      await page.getByRole("table", { name: "backups" }).getByText("files").first().waitFor();
+      await check(t, "volume");
+      await go("Images");
+      await row("box:latest", "pushed", "in use", "storefront.shop").waitFor();
+      await check(t, "images");
+      await go("Secrets");
+      await row("stripe-key").waitFor();
+      t.notMatch(await page.content(), "hunter2");
+      await check(t, "secrets");
+    },
+  );
+
+  step("terminal: loaded on demand, typing, colours, resizing and exit", { needs: [project] }, async (t) => {
+    const isLoaded = () => page.evaluate("customElements.get('adopted-style') !== undefined");
+    t.notOk(await isLoaded());
+    await go("Services");
+    await click("link", "storefront.shop");
+    await click("link", "Terminal");
+    await see(/^connected$/);
+    const screen = page.locator(".xterm-rows");
+    const enter = (line: string) => page.keyboard.type(`${line}\n`);
+    await enter(`echo -e "\\e[38;2;255;200;0m$TOKEN\\e[0m \u00e4 ${markup}"`);
+    const colored = screen.getByText("swordfish", { exact: true });
+    t.equal(
+      await colored.evaluate((span) => getComputedStyle(span).color),
+      "rgb(255, 200, 0)",
+      "the policy blocks no style",
+    );
+    await check(t, "terminal");
+    await page.setViewportSize({ width: 390, height: 760 });
+    await enter("while sleep 0.2; do busybox stty size; done");
+    await screen
+      .getByText(/^\d\d 4\d\s*$/)
+      .first()
+      .waitFor();
+    await page.keyboard.press("Control+c");
+    await screen.getByText("^C").waitFor();
+    await page.setViewportSize({ width: 1280, height: 800 });
+    await enter("exit 3");
+    await see("The shell exited with status 3.");
+    await click("button", "Reconnect");
+    await see(/^connected$/);
+    await enter("sleep 4321");
+    const isRunning = async () => (await attempt(h1, "pgrep -fx 'sleep 4321'")).code === 0;
+    await eventually("the command runs", isRunning);
+    await page.keyboard.press("Shift+Tab");
+    t.equal(await page.locator("textarea:focus").count(), 0, "the keyboard is not trapped");
+    await go("Services");
+    await eventually("leaving the page ends it", async () => !(await isRunning()));
+    await page.goto(link.replace(/#.*/, "#/terminal/absent"));
+    await page.getByRole("alert").getByText('"absent" not found').waitFor();
   });
 
   const failing = step(
@@ -152,10 +282,12 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
       await check(t, "services");
       await click("link", "broken");
       await see("Version 1 failed");
+      await page.getByRole("log", { name: "Last log lines" }).getByText(markup).waitFor();
+      await check(t, "failing");
       await row("broken@")
         .getByRole("link", { name: /^Logs of/ })
         .click();
-      const lines = page.getByRole("log").locator("div");
+      const lines = page.getByRole("log", { name: "Log lines", exact: true }).locator("div");
       await lines
         .filter({ hasText: `${markup} \\u001b[31m` })
         .first()
@@ -199,14 +331,18 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await check(t, "unit");
     await go("Overview");
     await see("Unit picky.service is not placed");
-    await see("Service broken is paused");
+    await page
+      .locator(".verdict")
+      .getByRole("link", { name: /broken/ })
+      .first()
+      .waitFor();
     await check(t, "overview");
   });
 
   step("machines: capacity, drain and undrain", { needs: [web] }, async (t) => {
     await agent(`machine metadata h2 'note=${markup}'`);
     await go("Machines");
-    await row("h2", /0\.\d+ of \d/, "MiB of").waitFor();
+    await row("h2", /\d of \d/, "iB of").waitFor();
     await check(t, "machines");
     await act("Drain", row("h2"));
     await row("h2", "draining").waitFor();
@@ -215,7 +351,11 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await see(`note=${markup}`);
     await act("Undrain");
     await see(/^up$/);
+    await see("CPUs reserved");
     await check(t, "machine");
+    await go("Raft");
+    await row("h1", "leader").waitFor();
+    await check(t, "raft");
   });
 
   step("network: round trip, loss and path MTU", async (t) => {
@@ -224,6 +364,8 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     await click("button", "Check path MTU");
     await row("h2", "1450", "measured").waitFor();
     await check(t, "network");
+    t.match(await agent("net leases"), /vxlan +h2 /);
+    t.match(await agent("net check h2"), / ok .* h2$/);
   });
 
   step("keys: create, edit, history, conflict, search, lease, secrets and delete", async (t) => {
@@ -278,7 +420,7 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
 
   step(
     "a viewer, on a phone and in the dark, sees the cluster and is offered no change",
-    { needs: [units, routes] },
+    { needs: [units, routes, project] },
     async (t) => {
       await agent("credentials create vera --role viewer");
       const viewer = await openPage(browser, { viewport: { width: 390, height: 760 }, colorScheme: "dark" });
@@ -289,7 +431,15 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
         ["Overview"],
         ["Services"],
         ["Services", "web"],
+        ["Overview", "shop"],
+        ["Services", "storefront.shop"],
+        ["Services", "broken"],
         ["Routes"],
+        ["Volumes"],
+        ["Volumes", "storefront.shop/uploads"],
+        ["Images"],
+        ["Secrets"],
+        ["Raft"],
         ["Units", "picky.service"],
         ["Machines"],
         ["Machines", "h1"],
@@ -305,13 +455,19 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
           await click("link", "config");
           await see('"Network"');
         }
-        await check(t, `phone-${section}-${name ?? "list"}`);
+        await check(t, `phone-${section}-${name?.replace("/", "-") ?? "list"}`);
+        t.notMatch(await page.content(), "swordfish", "no variable's value");
+        t.equal(await page.getByText("Cannot load this data").count(), 0);
         t.equal(
-          await page.locator("main button:not([aria-expanded]), a[href^='#/logs']").count(),
+          await page
+            .locator("main button:not([aria-expanded]), a[href^='#/logs'], a[href^='#/terminal'], .log")
+            .count(),
           0,
-          "no actions, no logs",
+          "no actions, logs or terminal",
         );
       }
+      await page.goto(page.url().replace(/#.*/, "#/terminal/web"));
+      await see("Your role may not open a terminal");
       await click("button", "Use the light theme");
       t.equal(await page.evaluate("getComputedStyle(document.documentElement).colorScheme"), "light");
       const token = await page.evaluate("localStorage['argosy.token']");
@@ -325,7 +481,7 @@ test("the dashboard", { skip: (await skipReason()) ?? noBrowser }, async (t) => 
     ({ page, errors } = admin);
     await h2.powerOff();
     await go("Overview");
-    await see(/h2 (is down|has stopped reporting)/);
+    await page.locator(".verdict").getByRole("link", { name: /h2/ }).first().waitFor();
     await attempt(h1, "systemctl stop argosy");
     await see("Disconnected");
     await check(t, "disconnected");

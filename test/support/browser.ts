@@ -51,6 +51,20 @@ export async function openPage(browser, options = {}) {
   return { page, errors };
 }
 
+/** Writes PREFIX-light-1280.png and the like, in both themes and at the widths of a laptop and of a phone. */
+export async function saveScreenshots(page, prefix: string) {
+  const size = page.viewportSize();
+  const wasDark = await page.evaluate("matchMedia('(prefers-color-scheme: dark)').matches");
+  for (const width of [1280, 390])
+    for (const colorScheme of ["light", "dark"]) {
+      await page.setViewportSize({ width, height: size.height });
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: `${prefix}-${colorScheme}-${width}.png`, fullPage: true });
+    }
+  await page.setViewportSize(size);
+  await page.emulateMedia({ colorScheme: wasDark ? "dark" : "light" });
+}
+
 /** What axe-core finds on the page as it is now, and whether anything is cut off at the side. */
 export async function accessibilityProblems(page) {
   if (!(await page.evaluate("'axe' in window")))

@@ -29,7 +29,9 @@ export function Page({ title, parent, state, actions, children }: PageProps): JS
             {parent[0]}
           </a>
         )}
-        <h1>{visible(title)}</h1>
+        <h1>
+          <Name text={title} />
+        </h1>
         {state && <Badge {...state} />}
         <div class="actions">{actions}</div>
       </div>
@@ -48,6 +50,12 @@ export function Card({ title, actions, children }: Titled & { actions?: Componen
       {children}
     </section>
   );
+}
+
+/** A name that wraps after its punctuation, and within a word only if that would not fit a phone's column. */
+export function Name({ text }: { text: string }): JSX.Element {
+  const parts = visible(text).match(/[^./:@_ -]{1,16}[./:@_ -]*|[./:@_ -]+/gu) ?? [];
+  return <>{parts.flatMap((part, at) => (at === 0 ? part : [<wbr key={at} />, part]))}</>;
 }
 
 export function Badge({ label, tone }: State): JSX.Element {

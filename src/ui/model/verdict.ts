@@ -1,10 +1,13 @@
 /** The overview's verdict: what is wrong with the cluster, and what to do about it. */
 import type { AgentStatus } from "../../agent/status-document.ts";
+import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";
 import { linkTo } from "../cluster.ts";
 import { hostsOf, plainUnits, serviceState, type Tone, unitState, worstFirst } from "./states.ts";
 import { plural, sentence } from "./text.ts";
+
+const affectedMax = 5;
 
 export interface Finding {
   readonly tone: Tone;
@@ -19,23 +22,30 @@ export interface Verdict {
   readonly findings: readonly Finding[];
 }
 
-/** `services` is the reason if they cannot be listed. */
+/**
+ * `services` is the reason if they cannot be listed. `reported` are the problems that cause alerts. The page adds what it sees itself,
+ * because an older leader reports none, and a rollout that stalls is no reason for an alert.
+ */
 export function verdictOf(
   status: AgentStatus,
   services: readonly ServiceSummary[] | string,
   now: number,
+  reported: readonly ClusterProblem[] = [],
 ): Verdict {
   const known = typeof services === "string" ? [] : services;
   const { problems, warnings } = status.findings ?? {
     problems: status.problems.map(problemOfText),
     warnings: status.warnings.map(problemOfText),
   };
+  const covered = new Set(reported.map((problem) => linkOf(problem, status)));
+  const isNew = ({ link }: Finding): boolean => !covered.has(link ?? "");
   const all = [
     ...problems.map((problem) => findingOf("bad", problem)),
-    ...hostFindings(status),
+    ...reportedFindings(reported, status),
+    ...hostFindings(status).filter(isNew),
     ...(typeof services === "string"
       ? [findingOf("warn", problemOfText(`services cannot be listed: ${services}`))]
-      : known.flatMap((service) => serviceFinding(service, now))),
+      : known.flatMap((service) => serviceFinding(service, now)).filter(isNew)),
     ...plainUnits(status, known).flatMap(unitFinding),
     ...warnings.map((warning) => findingOf("warn", warning)),
   ];
@@ -53,6 +63,38 @@ function findingOf(tone: Tone, { problem, advice }: Problem): Finding {
     problem: sentence(problem),
     advice: sentence(advice) || "Run `agent doctor` on the connected server.",
   };
+}
+
+/** A problem that another one explains is listed with that one. The status has the store's alarms, with their remedy. */
+function reportedFindings(reported: readonly ClusterProblem[], status: AgentStatus): Finding[] {
+  const ids = new Set(reported.map(({ id }) => id));
+  const byCause = Map.groupBy(reported, ({ causedBy }) =>
+    causedBy !== null && ids.has(causedBy) ? causedBy : null,
+  );
+  return (byCause.get(null) ?? [])
+    .filter(({ kind }) => kind !== "store-alarm")
+    .map((problem) => {
+      const affected = [...new Set(byCause.get(problem.id)?.map(({ subject }) => subject))];
+      const more = affected.length > affectedMax ? ` and ${affected.length - affectedMax} more` : "";
+      const effects =
+        affected.length > 0 ? `This affects ${affected.slice(0, affectedMax).join(", ")}${more}. ` : "";
+      return {
+        tone: problem.severity === "critical" ? "bad" : "warn",
+        problem: problem.message.startsWith(problem.subject) ? problem.message : sentence(problem.message),
+        advice: `${effects}Open it, or run \`${problem.command}\`.`,
+        link: linkOf(problem, status),
+      };
+    });
+}
+
+function linkOf({ kind, subject }: ClusterProblem, status: AgentStatus): string {
+  if (kind === "host-lost" || kind === "disk-filling") {
+    const id = hostsOf(status).find(({ name }) => name === subject)?.id;
+    return linkTo("machines", id);
+  }
+  if (kind.startsWith("certificate")) return linkTo("routes");
+  if (kind === "backup-failed") return linkTo("volumes");
+  return linkTo("services", subject);
 }
 
 function hostFindings(status: AgentStatus): Finding[] {

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import type { EventPage } from "../../apps/services/core/views.ts";
 import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
-import { Card, Empty, Loaded } from "../components/layout.tsx";
+import { Card, Empty, Loaded, Name } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
 import { ago, visible } from "../model/text.ts";
 
@@ -25,7 +25,11 @@ export function Events({ service }: { service?: string }): JSX.Element {
             <ul class="feed">
               {events.toReversed().map((event, at) => (
                 <li key={at}>
-                  {!service && <a href={linkTo("services", event.service)}>{event.service}</a>}
+                  {!service && (
+                    <a href={linkTo("services", event.service)}>
+                      <Name text={event.service} />
+                    </a>
+                  )}
                   <span>{visible(event.message)}</span>
                   <time class="muted" title={new Date(event.time).toLocaleString()}>
                     {ago(event.time, Date.now())}

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../apps/logs/core/records.ts";
 import { stream } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Empty, Notice, Page } from "../components/layout.tsx";
+import { Empty, Name, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { sleep, useStream } from "../live.ts";
 import { plainUnits } from "../model/states.ts";
@@ -46,7 +46,14 @@ export function Logs({ name, status, services, mayOperate }: Cluster & { name: s
           textOf={({ name }) => name}
           empty={<Empty title="Nothing runs yet">The logs of services and units appear here.</Empty>}
           columns={[
-            { title: "Name", cell: ({ name }) => <a href={linkTo("logs", name)}>{visible(name)}</a> },
+            {
+              title: "Name",
+              cell: ({ name }) => (
+                <a href={linkTo("logs", name)}>
+                  <Name text={name} />
+                </a>
+              ),
+            },
             { title: "Kind", cell: ({ kind }) => kind },
           ]}
         />

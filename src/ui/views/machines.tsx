@@ -1,18 +1,20 @@
-/** What runs where, against each machine's capacity. */
+/** What runs where, and what each machine uses and has reserved. */
 import type { JSX } from "preact";
 import type { Resources } from "../../agent/status-document.ts";
-import { binarySizeText } from "../../base/size-text.ts";
+import type { HostUsage } from "../../apps/usage/core/views.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Facts, Meter, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Facts, Name, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Host, hostsOf, worstFirst } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
 import { UnitTable } from "./units.tsx";
+import { Amount, Cpu, cpuText, Memory, sizeText, UsageCharts, useUsage } from "./usage.tsx";
 
 export function Machines({ status, mayOperate }: Cluster): JSX.Element {
+  const measured = new Map(useUsage()?.hosts.map((host) => [host.machineId, host]));
   return (
     <Page title="Machines">
       <div class="card">
@@ -29,17 +31,20 @@ export function Machines({ status, mayOperate }: Cluster): JSX.Element {
               title: "Name",
               cell: ({ id, name, role, address }) => (
                 <>
-                  <a href={linkTo("machines", id)}>{visible(name)}</a>
+                  <a href={linkTo("machines", id)}>
+                    <Name text={name} />
+                  </a>
                   <small>
-                    {role}, {visible(address)}
+                    {role}, <span class="amount">{visible(address)}</span>
                   </small>
                 </>
               ),
             },
             { title: "Status", cell: ({ state }) => <Badge {...state} /> },
-            { title: "CPUs reserved", kind: "optional", cell: (host) => usage(host, "cpuMillis") },
-            { title: "Memory reserved", kind: "optional", cell: (host) => usage(host, "memoryBytes") },
-            { title: "Units", cell: ({ machine }) => machine && count(machine.units) },
+            { title: "CPUs used", cell: ({ id }) => <Cpu of={measured.get(id)} /> },
+            { title: "Memory used", kind: "optional", cell: ({ id }) => <Memory of={measured.get(id)} /> },
+            { title: "Fullest disk", kind: "optional", cell: ({ id }) => fullestDisk(measured.get(id)) },
+            { title: "Units", kind: "optional", cell: ({ machine }) => machine && count(machine.units) },
             mayOperate && { title: "Actions", kind: "end", cell: (host) => <Drain {...host} /> },
           ]}
         />
@@ -51,6 +56,7 @@ export function Machines({ status, mayOperate }: Cluster): JSX.Element {
 export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Element {
   const parent = ["Machines", linkTo("machines")] as const;
   const host = hostsOf(cluster.status).find((each) => each.id === id);
+  const measured = useUsage()?.hosts.find(({ machineId }) => machineId === id);
   if (!host)
     return (
       <Page title="Not found" parent={parent}>
@@ -69,10 +75,12 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
           ["Role", host.role],
           ["Address", visible(host.address)],
           ["Version", visible(host.version) || null],
-          ["CPUs reserved", usage(host, "cpuMillis")],
-          ["Memory reserved", usage(host, "memoryBytes")],
+          ["CPUs reserved", reserved(host, "cpuMillis")],
+          ["Memory reserved", reserved(host, "memoryBytes")],
+          ["Fullest disk", fullestDisk(measured)],
         ]}
       />
+      {host.machine && <UsageCharts of={{ host: id }} limits={measured} />}
       <Card title="Units and replicas">
         <UnitTable
           {...cluster}
@@ -93,15 +101,16 @@ function metadataOf({ machine }: Host): string {
     .join("\n");
 }
 
-function usage({ machine }: Host, resource: keyof Resources): JSX.Element | null {
+function reserved({ machine }: Host, resource: keyof Resources): JSX.Element | null {
   if (!machine?.capacity) return null;
-  const [used, total] = [machine.reserved?.[resource] ?? 0, machine.capacity[resource]];
-  const text = resource === "cpuMillis" ? (millis: number) => count(millis / 1000) : binarySizeText;
-  return (
-    <Meter share={used / total} tone={used > 0.9 * total ? "warn" : "busy"}>
-      {text(used)} of {text(total)}
-    </Meter>
-  );
+  const text = resource === "cpuMillis" ? cpuText : sizeText;
+  return <Amount used={machine.reserved?.[resource] ?? 0} limit={machine.capacity[resource]} text={text} />;
+}
+
+function fullestDisk(host: HostUsage | undefined): JSX.Element | null {
+  const [disk] =
+    host?.disks.toSorted((a, b) => b.usedBytes / b.totalBytes - a.usedBytes / a.totalBytes) ?? [];
+  return disk ? <Amount used={disk.usedBytes} limit={disk.totalBytes} text={sizeText} /> : null;
 }
 
 function Drain({ id, name, machine }: Host): JSX.Element | null {

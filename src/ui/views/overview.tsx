@@ -1,166 +1,100 @@
+/** The first page: what needs attention, the projects with their URLs, and the cluster's usage. */
 import type { JSX } from "preact";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Icon } from "../components/icon.tsx";
-import { Advice, Badge, Card, Empty, Facts, Loaded, Page } from "../components/layout.tsx";
-import { Table } from "../components/table.tsx";
+import { Advice, Empty, Loaded, Page } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
-import { type RequestCounts, ratesOf, requestCounts } from "../model/metrics.ts";
-import { hostsOf, plainUnits, type State, serviceState, stateOf, unitState } from "../model/states.ts";
+import { projectsOf, total } from "../model/projects.ts";
+import { hostsOf } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
-import { verdictOf } from "../model/verdict.ts";
+import { type Finding, verdictOf } from "../model/verdict.ts";
 import { Events } from "./events.tsx";
+import { ProjectCard } from "./project.tsx";
+import { useRoutes } from "./routes.tsx";
+import { UsageCharts, useUsage } from "./usage.tsx";
 
 const findingsMax = 8;
-const ratePoints = 60;
+const projectsMax = 12;
 
 export function Overview({ status, services }: Cluster): JSX.Element {
-  // Without a leader the list of services only times out, and the verdict must not wait for that.
-  if (!services.data && !services.error && status.cluster.leader !== null)
-    return <Loaded live={services}>{() => null}</Loaded>;
+  const problems = usePoll("problems", 2000, (signal) => call("GET /argosy/v1/problems", { signal }));
+  const routes = useRoutes().data?.routes;
+  const usage = useUsage();
+  // Without a leader these lists only time out, and the verdict must not wait for that.
+  if (status.cluster.leader !== null && [services, problems].some(({ data, error }) => !data && !error))
+    return <Loaded live={{}}>{() => null}</Loaded>;
   const { tone, headline, findings } = verdictOf(
     status,
     services.error && !services.error.isDisconnected ? services.error.message : (services.data ?? []),
     Date.now(),
+    problems.error ? [] : problems.data?.problems,
   );
-  const alarms = status.problems.filter((text) => text.includes("alarm:")).length;
-  const leader = status.members.find((member) => member.leader);
+  const projects = projectsOf(services.data ?? [], routes);
+  const hosts = hostsOf(status);
+  const limits = usage && {
+    cpuLimitMillis: total(usage.hosts, (host) => host.cpuLimitMillis),
+    memoryLimitBytes: total(usage.hosts, (host) => host.memoryLimitBytes),
+  };
   return (
-    <Page title="Overview">
+    <Page
+      title="Overview"
+      actions={
+        <a href={linkTo("machines")}>
+          {count(hosts.filter(({ state }) => state.tone !== "bad" && state.tone !== "warn").length)} of{" "}
+          {plural(hosts.length, "machine")} up
+        </a>
+      }
+    >
       <section class={`card verdict ${tone}`}>
         <h2 aria-live="polite">
           <Icon name={tone} />
           {headline}
         </h2>
-        {findings.length > 0 && (
-          <ul>
-            {findings.slice(0, findingsMax).map(({ tone, problem, advice, link }) => (
-              <li key={problem} class={tone}>
-                {link ? <a href={link}>{visible(problem)}</a> : <strong>{visible(problem)}</strong>}
-                <p>
-                  <Advice text={advice} />
-                </p>
-              </li>
-            ))}
-            {findings.length > findingsMax && (
-              <li class="idle">
-                And {count(findings.length - findingsMax)} more. The lists of services, units and machines
-                show problems first.
-              </li>
-            )}
-          </ul>
-        )}
+        {findings.length > 0 && <Findings findings={findings} />}
       </section>
-      <Facts
-        facts={[
-          [
-            "Machines",
-            tally(
-              linkTo("machines"),
-              hostsOf(status).map(({ state }) => state),
-            ),
-          ],
-          [
-            "Services",
-            services.data ? tally(linkTo("services"), services.data.map(serviceState)) : "unknown",
-          ],
-          [
-            "Units",
-            status.unavailable?.includes("units")
-              ? "unknown"
-              : tally(linkTo("units"), plainUnits(status, services.data).map(unitState)),
-          ],
-          ["Leader", leader ? visible(leader.name) : "none"],
-          ["Alarms", alarms || "none"],
-        ]}
-      />
-      <div class="columns">
-        <Card
-          title="Members"
-          actions={
-            <span class="muted">
-              term {status.cluster.term}, revision {count(status.cluster.revision)}
-            </span>
-          }
-        >
-          <Table
-            label="members"
-            rows={status.members}
-            keyOf={({ id }) => id}
-            empty={<Empty title="No members are known" />}
-            columns={[
-              { title: "Name", cell: ({ name, id }) => <strong>{visible(name) || id}</strong> },
-              {
-                title: "Status",
-                cell: ({ reachable }) => (
-                  <Badge {...stateOf(reachable === null ? "unknown" : reachable ? "up" : "down")} />
-                ),
-              },
-              {
-                title: "Role",
-                cell: ({ leader, isLearner }) => (leader ? "leader" : isLearner ? "learner" : "follower"),
-              },
-              {
-                title: "Address",
-                kind: "optional",
-                cell: ({ clientURLs }) => (
-                  <span class="mono">{visible(clientURLs[0]?.replace(/^\w+:\/\//, "") ?? "")}</span>
-                ),
-              },
-            ]}
-          />
-        </Card>
-        <Rates server={status.self.name} />
-      </div>
+      {services.data?.length === 0 && (
+        <div class="card">
+          <Empty title="No applications yet">
+            Deploy a Compose, Quadlet or unit file with <code>agent deploy FILE</code>.
+          </Empty>
+        </div>
+      )}
+      {projects.length > 0 && (
+        <div class="projects">
+          {projects.slice(0, projectsMax).map((project) => (
+            <ProjectCard key={project.name} project={project} usage={usage} />
+          ))}
+        </div>
+      )}
+      {projects.length > projectsMax && (
+        <p>
+          <a href={linkTo("services")}>And {plural(projects.length - projectsMax, "more project")}</a>
+        </p>
+      )}
+      <UsageCharts title="Usage of all machines" of={{}} limits={limits} />
       <Events />
     </Page>
   );
 }
 
-function tally(link: string, states: readonly State[]): JSX.Element {
-  const troubled = states.filter(({ tone }) => tone === "bad" || tone === "warn").length;
+function Findings({ findings }: { findings: readonly Finding[] }): JSX.Element {
   return (
-    <a href={link}>
-      {count(states.length)} {troubled > 0 && <Badge label={plural(troubled, "problem")} tone="warn" />}
-    </a>
-  );
-}
-
-function Rates({ server }: { server: string }): JSX.Element {
-  const live = usePoll<RequestCounts[]>("rates", 2000, async (signal, previous = []) => {
-    const text = await call("GET /metrics", { signal });
-    return [...previous.slice(-ratePoints), requestCounts(text, performance.now())];
-  });
-  return (
-    <Card title="Requests per second" actions={<span class="muted">v3 API of {visible(server)}</span>}>
-      <Loaded live={live}>
-        {(counts) => (
-          <div class="rates">
-            {(["reads", "writes", "errors"] as const).map((kind) => (
-              <Rate key={kind} kind={kind} rates={ratesOf(counts, kind)} />
-            ))}
-          </div>
-        )}
-      </Loaded>
-    </Card>
-  );
-}
-
-function Rate({ kind, rates }: { kind: string; rates: readonly number[] }): JSX.Element {
-  const peak = Math.max(1, ...rates);
-  const values = rates.length > 1 ? rates : [rates[0] ?? 0, rates[0] ?? 0];
-  const line = values
-    .map((rate, at) => `${(100 * at) / (values.length - 1)},${29 - (26 * rate) / peak}`)
-    .join(" ");
-  const last = rates.at(-1);
-  return (
-    <div class={kind === "errors" ? (peak > 1 || last ? "bad" : "idle") : "busy"}>
-      <span>{kind}</span>
-      <svg viewBox="0 0 100 30" preserveAspectRatio="none" aria-hidden="true">
-        <polygon points={`0,30 ${line} 100,30`} />
-        <polyline points={line} />
-      </svg>
-      <strong>{last === undefined ? "\u2026" : count(Number(last.toFixed(last < 10 ? 1 : 0)))}</strong>
-    </div>
+    <ul>
+      {findings.slice(0, findingsMax).map(({ tone, problem, advice, link }) => (
+        <li key={problem} class={tone}>
+          {link ? <a href={link}>{visible(problem)}</a> : <strong>{visible(problem)}</strong>}
+          <p>
+            <Advice text={advice} />
+          </p>
+        </li>
+      ))}
+      {findings.length > findingsMax && (
+        <li class="idle">
+          And {count(findings.length - findingsMax)} more. The lists of services, units and machines show
+          problems first.
+        </li>
+      )}
+    </ul>
   );
 }

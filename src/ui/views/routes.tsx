@@ -1,13 +1,14 @@
 /** The HTTP routes of the cluster or of one service, and the proxies that serve them. */
 import type { JSX } from "preact";
-import type { ProxyView, RouteView } from "../../apps/ingress/core/views.ts";
+import type { ProxyView, RouteList, RouteView } from "../../apps/ingress/core/views.ts";
 import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Loaded, Notice, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { usePoll } from "../live.ts";
+import { type Live, usePoll } from "../live.ts";
 import { type State, type Tone, worstFirst } from "../model/states.ts";
-import { ago, count, duration, plural, sentence, visible } from "../model/text.ts";
+import { count, plural, sentence, visible } from "../model/text.ts";
+import { Certificates, certificateText } from "./certificates.tsx";
 
 const periodMs = 3000;
 const noticesMax = 5;
@@ -17,14 +18,17 @@ const tones: Readonly<Record<RouteView["state"], Tone>> = {
   down: "bad",
   failed: "bad",
 };
-const sources = { acme: "ACME", private: "private CA", uploaded: "uploaded" } as const;
 
-function routeState({ state, problem }: RouteView): State {
+export function routeState({ state, problem }: RouteView): State {
   return { label: state, tone: state === "ready" && problem ? "warn" : tones[state] };
 }
 
+export function useRoutes(): Live<RouteList> {
+  return usePoll("routes", periodMs, (signal) => call("GET /argosy/v1/routes", { signal }));
+}
+
 export function Routes(): JSX.Element {
-  const live = usePoll("routes", periodMs, (signal) => call("GET /argosy/v1/routes", { signal }));
+  const live = useRoutes();
   return (
     <Page title="Routes">
       <Loaded live={live}>
@@ -34,6 +38,7 @@ export function Routes(): JSX.Element {
             <div class="card">
               <RouteTable routes={routes} showsService />
             </div>
+            {routes.length > 0 && <Certificates />}
           </>
         )}
       </Loaded>
@@ -81,7 +86,7 @@ function ProxyProblems({ proxies }: { proxies: readonly ProxyView[] }): JSX.Elem
   );
 }
 
-function RouteTable({
+export function RouteTable({
   routes,
   showsService = false,
 }: {
@@ -105,10 +110,14 @@ function RouteTable({
         { title: "URL", cell: (view) => <Address {...view} /> },
         showsService && {
           title: "Service",
-          cell: ({ service }) => <a href={linkTo("services", service)}>{service}</a>,
+          cell: ({ service }) => (
+            <a href={linkTo("services", service)}>
+              <Name text={service} />
+            </a>
+          ),
         },
         { title: "State", cell: (view) => <Badge {...routeState(view)} /> },
-        { title: "Certificate", kind: "optional", cell: certificateText },
+        { title: "Certificate", kind: "optional", cell: ({ certificate }) => certificateText(certificate) },
         { title: "Requests", kind: "optional", cell: ({ requests }) => count(requests) },
         { title: "4xx", kind: "optional", cell: ({ clientErrors }) => count(clientErrors) },
         { title: "5xx", kind: "optional", cell: ({ serverErrors }) => count(serverErrors) },
@@ -122,32 +131,27 @@ function RouteTable({
   );
 }
 
+export function RouteLink({ url, route }: RouteView): JSX.Element {
+  if (route.host.startsWith("*")) return <Name text={url} />;
+  return (
+    <a href={url} target="_blank" rel="noreferrer">
+      <Name text={url} />
+    </a>
+  );
+}
+
 function Address(view: RouteView): JSX.Element {
-  const { url, route, problem, certificate, requests, serverErrors } = view;
+  const { route, problem, certificate, requests, serverErrors } = view;
   const details = new Set([route.redirect && `redirects to ${route.redirect}`, problem, certificate?.error]);
   return (
     <div class="address">
-      {route.host.startsWith("*") ? (
-        visible(url)
-      ) : (
-        <a href={url} target="_blank" rel="noreferrer">
-          {visible(url)}
-        </a>
-      )}
+      <RouteLink {...view} />
       {route.exact && " (exact)"}
       {[...details].map((text) => text && <p key={text}>{visible(sentence(text))}</p>)}
       <p class="phone-only">
-        Certificate: {certificateText(view)}. {plural(requests, "request")},{" "}
+        Certificate: {certificateText(certificate)}. {plural(requests, "request")},{" "}
         {plural(serverErrors, "server error")}.
       </p>
     </div>
   );
-}
-
-function certificateText({ certificate }: RouteView): string {
-  if (certificate === null) return "none";
-  const { source, state, expiresAt } = certificate;
-  const now = Date.now();
-  if (expiresAt === null) return `${sources[source]}, ${state}`;
-  return `${sources[source]}, ${expiresAt > now ? `expires in ${duration(expiresAt - now).split(" ")[0]}` : `expired ${ago(expiresAt, now)}`}`;
 }

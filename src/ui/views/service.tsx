@@ -1,20 +1,25 @@
 /** One service: its rollout replica by replica, its placement, its versions, and the actions on it. */
 import type { JSX } from "preact";
 import type { ServiceStatus } from "../../apps/services/core/views.ts";
-import { diffOf } from "../../apps/spec/diff.ts";
 import { serviceDomain } from "../../apps/spec/endpoints.ts";
 import { serviceLimits } from "../../apps/spec/spec.ts";
+import type { Usage } from "../../apps/usage/core/views.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Diff, Empty, Facts, Loaded, Meter, Notice, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Facts, Loaded, Meter, Name, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { usePoll } from "../live.ts";
+import { failureOf } from "../model/failure.ts";
 import { serviceState, stateOf, worstFirst } from "../model/states.ts";
 import { ago, duration, sentence, visible } from "../model/text.ts";
 import { Events } from "./events.tsx";
+import { FailureReport } from "./failure.tsx";
 import { Placement } from "./placement.tsx";
 import { ServiceRoutes } from "./routes.tsx";
+import { Cpu, Memory, UsageCharts, useUsage } from "./usage.tsx";
+import { Versions } from "./versions.tsx";
+import { VolumesOf } from "./volumes.tsx";
 
 interface Props {
   readonly service: ServiceStatus;
@@ -29,13 +34,14 @@ function scale(name: string, replicas: number): Promise<unknown> {
   return call("POST /argosy/v1/services/:name/scale", { params: { name }, body: { replicas } });
 }
 
-function rollBack(name: string, body: { version: number } | { abort: number }): Promise<unknown> {
-  return call("POST /argosy/v1/services/:name/rollback", { params: { name }, body });
+function abort(name: string, version: number): Promise<unknown> {
+  return call("POST /argosy/v1/services/:name/rollback", { params: { name }, body: { abort: version } });
 }
 
 export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.Element {
   const params = { name };
   const live = usePoll(name, 1000, (signal) => call("GET /argosy/v1/services/:name", { params, signal }));
+  const usage = useUsage();
   const current = live.error?.status === 404 ? undefined : live.data;
   const isWaiting = current?.replicas.some(({ host }) => host === null);
   const explanation = usePoll(isWaiting ? name : null, 2000, (signal) =>
@@ -63,16 +69,15 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
                 ],
                 ["Next run", service.nextRunAt && `in ${duration(service.nextRunAt - Date.now())}`],
                 ["Restarts", service.restarts],
-                ["DNS name", service.address && `${name}.${serviceDomain}`],
+                ["DNS name", service.address && <Name key="name" text={`${name}.${serviceDomain}`} />],
                 ["Virtual IP", service.address],
                 ["Published", service.ports.join(", ") || null],
-                ["Image", service.image && visible(service.image)],
               ]}
             />
             {service.mode === "job" ? (
               <Runs service={service} mayOperate={mayOperate} />
             ) : (
-              <Rollout service={service} mayOperate={mayOperate} />
+              <Rollout service={service} usage={usage} mayOperate={mayOperate} />
             )}
             {isWaiting && (
               <Placement
@@ -82,6 +87,11 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
               />
             )}
             {service.mode !== "job" && <ServiceRoutes service={name} />}
+            <UsageCharts
+              of={{ service: service.name }}
+              limits={usage?.services.find((each) => each.name === service.name)}
+            />
+            <VolumesOf includes={({ services }) => services.includes(service.name)} />
             <Versions service={service} mayOperate={mayOperate} />
             <Events service={name} />
           </>
@@ -91,18 +101,23 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
   );
 }
 
-function Actions({ name, mode, wanted, nextRunAt, rollout, version }: ServiceStatus): JSX.Element {
+function Actions({ name, mode, wanted, nextRunAt, rollout, version, replicas }: ServiceStatus): JSX.Element {
   return (
     <>
       <a class="button" href={linkTo("logs", name)}>
         Logs
       </a>
+      {replicas.some(({ host }) => host !== null) && (
+        <a class="button" href={linkTo("terminal", name)}>
+          Terminal
+        </a>
+      )}
       {["waiting", "rolling", "ready", "paused"].includes(rollout.phase) && (
         <Action
           label="Abort rollout"
           question={`Abort the rollout of ${name}?`}
           look="danger"
-          run={() => rollBack(name, { abort: rollout.version })}
+          run={() => abort(name, rollout.version)}
         >
           <p>All services of this deploy return to their previous version. A new service stops.</p>
         </Action>
@@ -143,17 +158,12 @@ function Actions({ name, mode, wanted, nextRunAt, rollout, version }: ServiceSta
   );
 }
 
-function Problems({ service: { rollout, warnings }, mayOperate }: Props): JSX.Element {
-  const { failure } = rollout;
+function Problems({ service, mayOperate }: Props): JSX.Element {
+  const failure = failureOf(service);
   return (
     <>
-      {failure && (
-        <Notice tone="bad" title={`Version ${rollout.version} failed (${rollout.phase.replace("-", " ")})`}>
-          {visible(sentence(failure.reason))}.{" "}
-          {mayOperate && failure.unit && <a href={linkTo("logs", failure.unit)}>Logs of {failure.unit}</a>}
-        </Notice>
-      )}
-      {warnings.map((text) => (
+      {failure && <FailureReport {...failure} mayOperate={mayOperate} />}
+      {service.warnings.map((text) => (
         <Notice key={text} tone="warn" title={sentence(text)} />
       ))}
     </>
@@ -162,8 +172,10 @@ function Problems({ service: { rollout, warnings }, mayOperate }: Props): JSX.El
 
 function Rollout({
   service: { replicas, rollout, version, updated, wanted },
+  usage,
   mayOperate,
-}: Props): JSX.Element {
+}: Props & { usage: Usage | undefined }): JSX.Element {
+  const measured = new Map(usage?.replicas.map((each) => [each.unit, each]));
   const isMoving = !["deployed", "rolled-back", "paused"].includes(rollout.phase);
   const state = ({ health }: { health: string }): ReturnType<typeof stateOf> =>
     stateOf(health === "stable" ? "healthy" : health);
@@ -188,7 +200,9 @@ function Rollout({
             title: "Replica",
             cell: ({ unit, problem }) => (
               <>
-                <strong>{unit}</strong>
+                <strong>
+                  <Name text={unit} />
+                </strong>
                 {problem && <small>{visible(problem)}</small>}
               </>
             ),
@@ -205,15 +219,34 @@ function Rollout({
           {
             title: "Machine",
             kind: "optional",
-            cell: ({ host, machineId }) =>
-              machineId && <a href={linkTo("machines", machineId)}>{visible(host ?? machineId)}</a>,
+            cell: ({ host, machineId, address }) =>
+              machineId && (
+                <>
+                  <a href={linkTo("machines", machineId)}>
+                    <Name text={host ?? machineId} />
+                  </a>
+                  <small class="amount">{address}</small>
+                </>
+              ),
           },
-          { title: "Address", kind: "optional", cell: ({ address }) => <span class="mono">{address}</span> },
+          { title: "CPUs", kind: "optional", cell: ({ unit }) => <Cpu of={measured.get(unit)} /> },
+          { title: "Memory", kind: "optional", cell: ({ unit }) => <Memory of={measured.get(unit)} /> },
           { title: "Restarts", kind: "optional", cell: ({ restarts }) => restarts },
           mayOperate && {
-            title: "Logs",
+            title: "Logs and terminal",
             kind: "end",
-            cell: ({ unit, host }) => host !== null && <LogsLink unit={unit} />,
+            cell: ({ unit, host }) =>
+              host !== null && (
+                <>
+                  <LogsLink unit={unit} />{" "}
+                  <a
+                    href={linkTo("terminal", unit.replace(/\.service$/, ""))}
+                    aria-label={`Terminal in ${unit}`}
+                  >
+                    Terminal
+                  </a>
+                </>
+              ),
           },
         ]}
       />
@@ -234,7 +267,9 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
             title: "Run",
             cell: ({ unit, problem }) => (
               <>
-                <strong>{unit}</strong>
+                <strong>
+                  <Name text={unit} />
+                </strong>
                 {problem && <small>{visible(problem)}</small>}
               </>
             ),
@@ -259,59 +294,5 @@ function LogsLink({ unit }: { unit: string }): JSX.Element {
     <a href={linkTo("logs", unit)} aria-label={`Logs of ${unit}`}>
       Logs
     </a>
-  );
-}
-
-function Versions({ service: { name }, mayOperate }: Props): JSX.Element {
-  const live = usePoll(name, 2000, (signal) =>
-    call("GET /argosy/v1/services/:name/history", { params: { name }, signal }),
-  );
-  return (
-    <Card title="Versions">
-      <Loaded live={live}>
-        {({ versions }) =>
-          versions.map(({ version, cause, createdAt, outcome, spec }, at) => {
-            const changes = diffOf(versions[at + 1]?.spec, spec);
-            const running = versions.find((other) => other.outcome === "current")?.spec;
-            return (
-              <div key={version} class="version">
-                <div class="toolbar">
-                  <strong>Version {version}</strong>
-                  <Badge {...stateOf(outcome)} />
-                  <span class="muted">
-                    {cause}, {ago(createdAt, Date.now())}
-                  </span>
-                  {mayOperate && outcome === "superseded" && (
-                    <div class="actions">
-                      <Action
-                        label="Roll back"
-                        question={`Roll ${name} back to version ${version}?`}
-                        look="danger"
-                        run={() => rollBack(name, { version })}
-                      >
-                        <p>All replicas are replaced. The number of replicas stays as it is.</p>
-                        <Diff
-                          lines={diffOf(running, { ...spec, replicas: running?.replicas ?? spec.replicas })}
-                        />
-                      </Action>
-                    </div>
-                  )}
-                </div>
-                {changes.length > 0 && (
-                  <details open={at === 0}>
-                    <summary>
-                      {at + 1 < versions.length
-                        ? `Changes from version ${versions[at + 1]!.version}`
-                        : "Settings"}
-                    </summary>
-                    <Diff lines={changes} />
-                  </details>
-                )}
-              </div>
-            );
-          })
-        }
-      </Loaded>
-    </Card>
   );
 }

@@ -1,44 +1,66 @@
 import type { JSX } from "preact";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Badge, Empty, Loaded, Meter, Page } from "../components/layout.tsx";
+import { Badge, Empty, Loaded, Meter, Name, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { serviceState, worstFirst } from "../model/states.ts";
-import { visible } from "../model/text.ts";
+import { Cpu, Memory, useUsage } from "./usage.tsx";
 
 export function Services({ services }: Cluster): JSX.Element {
   return (
     <Page title="Services">
       <div class="card">
-        <Loaded live={services}>
-          {(list) => (
-            <Table
-              label="services"
-              rows={worstFirst(list, serviceState)}
-              keyOf={({ name }) => name}
-              textOf={({ name, status, image }) => `${name} ${status} ${image ?? ""}`}
-              empty={
-                <Empty title="No services yet">
-                  Deploy a unit, Quadlet or Compose file with <code>agent deploy FILE</code>.
-                </Empty>
-              }
-              columns={[
-                { title: "Name", cell: ({ name }) => <a href={linkTo("services", name)}>{name}</a> },
-                { title: "Status", cell: (service) => <Badge {...serviceState(service)} /> },
-                { title: "Healthy replicas", cell: (service) => <Replicas {...service} /> },
-                { title: "Version", kind: "optional", cell: ({ version }) => version ?? "none" },
-                { title: "Restarts", kind: "optional", cell: ({ restarts }) => restarts },
-                {
-                  title: "Image",
-                  kind: "optional",
-                  cell: ({ image }) => <span class="mono">{visible(image ?? "")}</span>,
-                },
-              ]}
-            />
-          )}
-        </Loaded>
+        <Loaded live={services}>{(list) => <ServiceTable services={list} hasFilter />}</Loaded>
       </div>
     </Page>
+  );
+}
+
+export function ServiceTable({
+  services,
+  hasFilter,
+}: {
+  services: readonly ServiceSummary[];
+  hasFilter?: boolean;
+}): JSX.Element {
+  const usage = new Map(useUsage()?.services.map((each) => [each.name, each]));
+  return (
+    <Table
+      label="services"
+      rows={worstFirst(services, serviceState)}
+      keyOf={({ name }) => name}
+      {...(hasFilter && {
+        textOf: ({ name, status, image }: ServiceSummary) => `${name} ${status} ${image ?? ""}`,
+      })}
+      empty={
+        <Empty title="No services yet">
+          Deploy a unit, Quadlet or Compose file with <code>agent deploy FILE</code>.
+        </Empty>
+      }
+      columns={[
+        {
+          title: "Name",
+          cell: ({ name, image }) => (
+            <>
+              <a href={linkTo("services", name)}>
+                <Name text={name} />
+              </a>
+              {image && (
+                <small class="optional">
+                  <Name text={image} />
+                </small>
+              )}
+            </>
+          ),
+        },
+        { title: "Status", cell: (service) => <Badge {...serviceState(service)} /> },
+        { title: "Healthy replicas", cell: (service) => <Replicas {...service} /> },
+        { title: "CPUs", kind: "optional", cell: ({ name }) => <Cpu of={usage.get(name)} /> },
+        { title: "Memory", kind: "optional", cell: ({ name }) => <Memory of={usage.get(name)} /> },
+        { title: "Version", kind: "optional", cell: ({ version }) => version ?? "none" },
+        { title: "Restarts", kind: "optional", cell: ({ restarts }) => restarts },
+      ]}
+    />
   );
 }
 

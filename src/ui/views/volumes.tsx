@@ -1,12 +1,16 @@
+/** Volumes: the list, and one volume with its backups. */
 import type { JSX } from "preact";
+import type { BackupStatus } from "../../apps/backup/core/views.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
-import { binarySizeText } from "../../base/size-text.ts";
 import { call } from "../api.ts";
-import { Badge, Empty, Loaded, Page } from "../components/layout.tsx";
+import { type Cluster, linkTo } from "../cluster.ts";
+import { Badge, Card, Empty, Facts, Loaded, Name, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { usePoll } from "../live.ts";
+import { type Live, usePoll } from "../live.ts";
 import { type State, type Tone, worstFirst } from "../model/states.ts";
-import { ago, visible } from "../model/text.ts";
+import { ago, sentence, visible } from "../model/text.ts";
+import { BackupSettings, BackupState, Backups, useBackupStatus } from "./backups.tsx";
+import { sizeText } from "./usage.tsx";
 
 const tones: Readonly<Record<VolumeView["state"], Tone>> = {
   "in use": "good",
@@ -19,43 +23,129 @@ function volumeState({ state, problems }: VolumeView): State {
   return { label: state, tone: problems.length > 0 && state !== "unavailable" ? "warn" : tones[state] };
 }
 
+function useVolumes(): Live<readonly VolumeView[]> {
+  return usePoll(
+    "volumes",
+    2000,
+    async (signal) => (await call("GET /argosy/v1/volumes", { signal })).volumes,
+  );
+}
+
 export function Volumes(): JSX.Element {
-  const volumes = usePoll("volumes", 2000, (signal) => call("GET /argosy/v1/volumes", { signal }));
+  const volumes = useVolumes();
+  const backups = useBackupStatus();
   return (
     <Page title="Volumes">
       <div class="card">
         <Loaded live={volumes}>
-          {({ volumes: list }) => (
-            <Table
-              label="volumes"
-              rows={worstFirst(list, volumeState)}
-              keyOf={({ id }) => id}
-              textOf={({ id, host, state, services }) => `${id} ${host} ${state} ${services.join(" ")}`}
-              empty={
-                <Empty title="No volumes yet">
-                  A volume is created with the first replica that mounts it.
-                </Empty>
-              }
-              columns={[
-                { title: "Volume", cell: ({ id }) => <span class="mono">{visible(id)}</span> },
-                { title: "State", cell: (volume) => <Badge {...volumeState(volume)} /> },
-                { title: "Host", cell: ({ host }) => visible(host) },
-                {
-                  title: "Size",
-                  kind: "optional",
-                  cell: ({ sizeBytes }) => (sizeBytes === null ? "" : binarySizeText(sizeBytes)),
-                },
-                {
-                  title: "Last backup",
-                  cell: ({ lastBackupAt }) =>
-                    lastBackupAt === null ? "never" : ago(lastBackupAt, Date.now()),
-                },
-                { title: "Problems", kind: "optional", cell: ({ problems }) => visible(problems.join(". ")) },
-              ]}
-            />
-          )}
+          {(list) => <VolumeTable volumes={list} backups={backups.data} hasFilter />}
         </Loaded>
       </div>
+      <BackupSettings live={backups} />
+    </Page>
+  );
+}
+
+/** Renders nothing if no volume is included. */
+export function VolumesOf({ includes }: { includes: (volume: VolumeView) => boolean }): JSX.Element | null {
+  const volumes = useVolumes().data?.filter(includes) ?? [];
+  const backups = useBackupStatus(volumes.length > 0);
+  if (volumes.length === 0) return null;
+  return (
+    <Card title="Volumes">
+      <VolumeTable volumes={volumes} backups={backups.data} />
+    </Card>
+  );
+}
+
+function VolumeTable({
+  volumes,
+  backups,
+  hasFilter,
+}: {
+  volumes: readonly VolumeView[];
+  backups: BackupStatus | undefined;
+  hasFilter?: boolean;
+}): JSX.Element {
+  return (
+    <Table
+      label="volumes"
+      rows={worstFirst(volumes, volumeState)}
+      keyOf={({ id }) => id}
+      {...(hasFilter && {
+        textOf: ({ id, host, state, services }: VolumeView) => `${id} ${host} ${state} ${services.join(" ")}`,
+      })}
+      empty={<Empty title="No volumes yet">A volume is created with the first replica that mounts it.</Empty>}
+      columns={[
+        {
+          title: "Volume",
+          cell: ({ id, problems }) => (
+            <>
+              <a href={linkTo("volumes", id)}>
+                <Name text={id} />
+              </a>
+              {problems[0] && <small>{visible(problems[0])}</small>}
+            </>
+          ),
+        },
+        { title: "State", cell: (volume) => <Badge {...volumeState(volume)} /> },
+        { title: "Machine", kind: "optional", cell: ({ host }) => <Name text={host} /> },
+        {
+          title: "Size",
+          kind: "optional",
+          cell: ({ sizeBytes }) => sizeBytes !== null && sizeText(sizeBytes),
+        },
+        { title: "Last backup", cell: (volume) => <BackupState volume={volume} status={backups} /> },
+      ]}
+    />
+  );
+}
+
+export function Volume({ id, mayOperate }: Cluster & { id: string }): JSX.Element {
+  const volumes = useVolumes();
+  const backups = useBackupStatus();
+  const volume = volumes.data?.find((each) => each.id === id);
+  const backupProblem = backups.data?.subjects.find((subject) => subject.id === id)?.problem;
+  return (
+    <Page title={id} parent={["Volumes", linkTo("volumes")]} state={volume && volumeState(volume)}>
+      <Loaded live={volumes}>
+        {() =>
+          volume ? (
+            <>
+              {[...new Set([...volume.problems, ...(backupProblem ? [backupProblem] : [])])].map((text) => (
+                <Notice key={text} tone="warn" title={sentence(text)} />
+              ))}
+              <Facts
+                facts={[
+                  ["Used by", volume.services.join(", ") || "no service"],
+                  ["Machine", visible(volume.host)],
+                  ["Size", volume.sizeBytes === null ? null : sizeText(volume.sizeBytes)],
+                  ["Last backup", <BackupState key="state" volume={volume} status={backups.data} />],
+                  ["Task", volume.task && `${volume.task.kind}, ${volume.task.phase}`],
+                ]}
+              />
+              <Loaded live={backups}>{(status) => <Backups {...{ volume, status, mayOperate }} />}</Loaded>
+              <Card title="Directories">
+                <ul class="feed">
+                  <li>
+                    <span class="mono">
+                      <Name text={`${volume.host}:${volume.path}`} />
+                    </span>
+                  </li>
+                  {volume.copies.map(({ id, host, cause, keptAt }) => (
+                    <li key={id}>
+                      <span>{visible(`Copy ${id} on ${host}: ${cause}`)}</span>
+                      <time class="muted">{ago(keptAt, Date.now())}</time>
+                    </li>
+                  ))}
+                </ul>
+              </Card>
+            </>
+          ) : (
+            <Empty title="The cluster has no such volume" />
+          )
+        }
+      </Loaded>
     </Page>
   );
 }

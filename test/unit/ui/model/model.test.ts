@@ -1,11 +1,15 @@
 /** The dashboard's decisions that need no browser. */
 import fc from "fast-check";
 import { test } from "tap";
+import { readSpec } from "../../../../src/apps/spec/spec.ts";
 import { binarySizeText } from "../../../../src/base/size-text.ts";
 import { linkTo, parseLink } from "../../../../src/ui/cluster.ts";
+import { axisTop, pathsOf } from "../../../../src/ui/model/chart.ts";
+import { failureOf } from "../../../../src/ui/model/failure.ts";
 import { bytesOf, entryOf, keyText, prefixEnd, showValue } from "../../../../src/ui/model/keys.ts";
 import { lineDiff } from "../../../../src/ui/model/line-diff.ts";
 import { ratesOf, requestCounts } from "../../../../src/ui/model/metrics.ts";
+import { settingChanges } from "../../../../src/ui/model/settings.ts";
 import { unitState } from "../../../../src/ui/model/states.ts";
 import { duration } from "../../../../src/ui/model/text.ts";
 import { tunnelsOf } from "../../../../src/ui/model/tunnels.ts";
@@ -182,4 +186,62 @@ test("figures from the metrics", async (t) => {
   );
   t.same([0, 59_000, 3_661_000].map(duration), ["0s", "59s", "1h 1m"]);
   t.same([0, 1536].map(binarySizeText), ["0 B", "1.5 KiB"]);
+});
+
+test("a reported problem replaces the page's own, and lists those that it causes", async (t) => {
+  const problem = (id: string, kind: string, causedBy: string | null) => {
+    return {
+      id,
+      kind,
+      causedBy,
+      subject: id,
+      severity: "critical",
+      message: `${id} is down`,
+      command: "agent status",
+    };
+  };
+  const down = [{ ...service, status: "down", healthy: 0 }];
+  const reported = [problem("h9", "host-lost", null), problem(service.name, "service-down", "h9")];
+  t.match(verdictOf(healthy, down, 0, reported), {
+    headline: "1 problem needs attention",
+    findings: [{ problem: "h9 is down", advice: `This affects ${service.name}.` }],
+  });
+});
+
+test("the failure of a service", async (t) => {
+  const replica = { unit: "web@2.service", health: "unhealthy", problem: "exited", host: "h1" };
+  const undone = { version: 2, phase: "rolled-back", failure: { reason: "too slow", unit: "web@1.service" } };
+  const run = { unit: "web@3.service", state: "failed", problem: "status 1" };
+  for (const [changes, expected] of [
+    [{}, null],
+    [{ status: "deploying", replicas: [{ ...replica, health: "starting" }] }, null],
+    [{ rollout: undone }, "too slow web@1.service"],
+    [{ rollout: undone, replicas: [replica] }, "exited web@2.service"],
+    [{ status: "down", replicas: [{ ...replica, health: "pending", host: null }] }, "exited null"],
+    [{ status: "last run failed", runs: [{ state: "running" }, run] }, "status 1 web@3.service"],
+  ] as const) {
+    const failure = failureOf({ ...service, replicas: [], runs: [], ...changes });
+    t.equal(failure && `${failure.cause} ${failure.unit}`, expected);
+  }
+});
+
+test("a viewer sees that a variable changed, but not its values", async (t) => {
+  const version = (value: string) => ({
+    compose: true,
+    spec: readSpec({ name: "web", container: { image: "app", environment: [{ name: "A", value }] } }, "web"),
+  });
+  const changes = (showsValues: boolean) =>
+    settingChanges(version("old"), version("new\nline"), showsValues).slice(-2);
+  t.same(changes(true), ["-     - A=old", '+     - "A=new\\nline"']);
+  t.same(changes(false), ['-     - "A=(hidden)"', '+     - "A=(hidden)"']);
+  t.same(settingChanges(version("a"), version("a"), true), []);
+});
+
+test("a chart has a round axis, and gaps where values are missing", async (t) => {
+  t.same(
+    [axisTop([null], 100), axisTop([130], 1), axisTop([501], 1), axisTop([3000], 1, true)],
+    [100, 200, 1000, 4096],
+  );
+  t.equal(pathsOf([0, 10, null, 5, null], 10).line, "M0.00 100.00L25.00 0.00h0M75.00 50.00h0");
+  t.same(pathsOf([], 1), { line: "", area: "" });
 });

@@ -1,0 +1,144 @@
+/** The backup settings, and the backups of a volume. */
+import type { JSX } from "preact";
+import type { BackupStatus, JobView, SubjectStatus } from "../../apps/backup/core/views.ts";
+import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import { call } from "../api.ts";
+import { Badge, Card, Empty, Facts, Loaded, Name, Notice } from "../components/layout.tsx";
+import { Table } from "../components/table.tsx";
+import { type Live, usePoll } from "../live.ts";
+import type { Tone } from "../model/states.ts";
+import { ago, duration, sentence, visible } from "../model/text.ts";
+
+const tones: Partial<Record<SubjectStatus["state"], Tone>> = { failed: "bad", overdue: "warn", off: "idle" };
+
+export function useBackupStatus(isWanted = true): Live<BackupStatus> {
+  return usePoll(isWanted ? "backup" : null, 5000, (signal) => call("GET /argosy/v1/backup", { signal }));
+}
+
+export function BackupState({
+  volume: { id, lastBackupAt },
+  status,
+}: {
+  volume: VolumeView;
+  status: BackupStatus | undefined;
+}): JSX.Element {
+  const label = status?.subjects.find((subject) => subject.id === id)?.state;
+  const tone = label && tones[label];
+  return (
+    <>
+      <span class="amount">{lastBackupAt === null ? "never" : ago(lastBackupAt, Date.now())}</span>{" "}
+      {tone && <Badge label={label} tone={tone} />}
+    </>
+  );
+}
+
+function NotSetUp(): JSX.Element {
+  return (
+    <Empty title="Backups are not set up">
+      A lost machine takes its volumes with it. Run <code>agent backup setup REPOSITORY</code>.
+    </Empty>
+  );
+}
+
+export function BackupSettings({ live }: { live: Live<BackupStatus> }): JSX.Element {
+  return (
+    <Card title="Backups">
+      <Loaded live={live}>
+        {({ repository, schedule, nextRunAt, keep, problems }) =>
+          repository === null ? (
+            <NotSetUp />
+          ) : (
+            <>
+              {problems.slice(0, 5).map((text) => (
+                <Notice key={text} tone="warn" title={sentence(text)} />
+              ))}
+              <Facts
+                facts={[
+                  ["Repository", <Name key="name" text={repository} />],
+                  ["Schedule", visible(schedule ?? "disabled")],
+                  ["Next run", nextRunAt && `in ${duration(nextRunAt - Date.now())}`],
+                  [
+                    "Kept",
+                    keep &&
+                      Object.entries(keep)
+                        .flatMap(([rule, kept]) => (kept ? `${kept} ${rule}` : []))
+                        .join(", "),
+                  ],
+                ]}
+              />
+            </>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}
+
+export function Backups({
+  volume,
+  status,
+  mayOperate,
+}: {
+  volume: VolumeView;
+  status: BackupStatus;
+  mayOperate: boolean;
+}): JSX.Element {
+  return (
+    <Card title="Backups">
+      {status.repository === null ? (
+        <NotSetUp />
+      ) : mayOperate ? (
+        <BackupList {...volume} />
+      ) : (
+        <Empty title="Your role may not list backups">
+          That opens the repository, and needs the operator or admin role.
+        </Empty>
+      )}
+    </Card>
+  );
+}
+
+/** Listing runs restic against the repository, so it is repeated only after a new backup. */
+function BackupList({ id, lastBackupAt }: VolumeView): JSX.Element {
+  const live = usePoll<JobView>(`${id} ${lastBackupAt}`, 1000, async (signal, job) => {
+    if (!job) return call("POST /argosy/v1/backup/list", { body: { volume: id }, signal });
+    return job.isDone ? job : call("GET /argosy/v1/backup/jobs/:id", { params: { id: job.id }, signal });
+  });
+  return (
+    <Loaded live={{ data: live.data?.isDone ? live.data : undefined, error: live.error }}>
+      {({ backups, problems }) =>
+        problems.length > 0 ? (
+          <Notice tone="bad" title={sentence(problems[0]!)} />
+        ) : (
+          <Table
+            label="backups"
+            rows={backups.toSorted((a, b) => b.time - a.time)}
+            keyOf={({ snapshot }) => snapshot}
+            empty={
+              <Empty title="No backups yet">
+                Make one now with <code>agent backup run</code>.
+              </Empty>
+            }
+            columns={[
+              {
+                title: "Time",
+                cell: ({ time }) => (
+                  <>
+                    {new Date(time).toLocaleString()}
+                    <small>{ago(time, Date.now())}</small>
+                  </>
+                ),
+              },
+              { title: "Kind", cell: ({ kind }) => kind },
+              { title: "Machine", kind: "optional", cell: ({ host }) => <Name text={host} /> },
+              {
+                title: "Snapshot",
+                cell: ({ snapshot }) => <span class="mono">{visible(snapshot.slice(0, 8))}</span>,
+              },
+            ]}
+          />
+        )
+      }
+    </Loaded>
+  );
+}

@@ -1,0 +1,75 @@
+import type { JSX } from "preact";
+import type { ImageView } from "../../apps/images/core/views.ts";
+import { call } from "../api.ts";
+import { Badge, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
+import { Table } from "../components/table.tsx";
+import { usePoll } from "../live.ts";
+import type { State } from "../model/states.ts";
+import { plural, sentence, visible } from "../model/text.ts";
+import { sizeText } from "./usage.tsx";
+
+/** The list asks every host. */
+const periodMs = 10_000;
+const noticesMax = 5;
+
+function imageState({ running, services }: ImageView): State {
+  if (running.length > 0) return { label: "in use", tone: "good" };
+  return { label: services.length > 0 ? "for rollback" : "unused", tone: "idle" };
+}
+
+export function Images(): JSX.Element {
+  const live = usePoll("images", periodMs, (signal) => call("GET /argosy/v1/images", { signal }));
+  return (
+    <Page title="Images">
+      <Loaded live={live}>
+        {({ images, problems }) => (
+          <>
+            {problems.slice(0, noticesMax).map((text) => (
+              <Notice key={text} tone="warn" title={sentence(text)} />
+            ))}
+            <div class="card">
+              <Table
+                label="images"
+                rows={images}
+                keyOf={({ digest }) => digest}
+                textOf={({ names, digest, services }) => [...names, digest, ...services].join(" ")}
+                empty={
+                  <Empty title="No images yet">
+                    Deploy a container, or run <code>agent image push IMAGE</code>.
+                  </Empty>
+                }
+                columns={[
+                  {
+                    title: "Image",
+                    cell: ({ names, digest, source }) => (
+                      <>
+                        <strong>
+                          <Name text={names.join(", ") || "untagged"} />
+                        </strong>
+                        <small>
+                          {visible(digest.slice(7, 19))}, {source === "pushed" ? source : "from a registry"}
+                        </small>
+                      </>
+                    ),
+                  },
+                  { title: "State", cell: (image) => <Badge {...imageState(image)} /> },
+                  {
+                    title: "Services",
+                    kind: "optional",
+                    cell: ({ services }) => <Name text={services.join(", ")} />,
+                  },
+                  { title: "Size", cell: ({ size }) => <span class="amount">{sizeText(size)}</span> },
+                  {
+                    title: "Present on",
+                    kind: "optional",
+                    cell: ({ hosts }) => plural(hosts.length, "machine"),
+                  },
+                ]}
+              />
+            </div>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

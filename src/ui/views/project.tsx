@@ -1,0 +1,115 @@
+/** A project: its card on the overview, and its own page. */
+import type { JSX } from "preact";
+import { localName, projectOf } from "../../apps/spec/names.ts";
+import type { ServiceUsage, Usage } from "../../apps/usage/core/views.ts";
+import { type Cluster, linkTo } from "../cluster.ts";
+import { Badge, Card, Empty, Loaded, Name, Page } from "../components/layout.tsx";
+import { type Project as ProjectView, projectsOf, total } from "../model/projects.ts";
+import { serviceState } from "../model/states.ts";
+import { count, plural } from "../model/text.ts";
+import { RouteLink, RouteTable, routeState, useRoutes } from "./routes.tsx";
+import { ServiceTable } from "./services.tsx";
+import { cpuText, sizeText, UsageCharts } from "./usage.tsx";
+import { VolumesOf } from "./volumes.tsx";
+
+const servicesMax = 5;
+const urlsMax = 3;
+
+export function ProjectCard({
+  project: { name, state, services, routes },
+  usage,
+}: {
+  project: ProjectView;
+  usage: Usage | undefined;
+}): JSX.Element {
+  const measured = usage?.services.filter(({ project }) => project === name) ?? [];
+  const figure = (
+    read: (service: ServiceUsage) => number | null,
+    text: (value: number) => string,
+  ): string | null => {
+    const sum = total(measured, read);
+    return sum === null ? null : text(sum);
+  };
+  const figures = [
+    figure(
+      ({ cpuMillis }) => cpuMillis,
+      (millis) => `${cpuText(millis)} CPUs`,
+    ),
+    figure(({ memoryBytes }) => memoryBytes, sizeText),
+    figure(
+      ({ requestsPerSecond }) => requestsPerSecond,
+      (rate) => `${count(rate)} requests/s`,
+    ),
+  ];
+  return (
+    <section class="card project">
+      <div class="card-head">
+        <h2>
+          <a href={linkTo("projects", name)}>
+            <Name text={name} />
+          </a>
+        </h2>
+        <div class="actions">
+          <Badge {...state} />
+        </div>
+      </div>
+      <ul class="urls">
+        {routes.slice(0, urlsMax).map((route) => (
+          <li key={route.id}>
+            <RouteLink {...route} /> {route.state !== "ready" && <Badge {...routeState(route)} />}
+          </li>
+        ))}
+        {routes.length > urlsMax && <li class="muted">and {plural(routes.length - urlsMax, "more URL")}</li>}
+      </ul>
+      <ul class="members">
+        {services.slice(0, servicesMax).map((service) => (
+          <li key={service.name} class={serviceState(service).tone}>
+            <a href={linkTo("services", service.name)}>
+              <Name text={localName(service.name)} />
+            </a>
+            <span>
+              {service.status}
+              {service.mode !== "job" &&
+                `, ${Math.min(service.healthy, service.wanted)} of ${service.wanted}`}
+            </span>
+          </li>
+        ))}
+        {services.length > servicesMax && (
+          <li class="idle">
+            <a href={linkTo("projects", name)}>and {count(services.length - servicesMax)} more</a>
+          </li>
+        )}
+      </ul>
+      <p class="figures">{figures.filter(Boolean).join(" \u00b7 ") || "No usage measured"}</p>
+    </section>
+  );
+}
+
+export function Project({ name, services }: Cluster & { name: string }): JSX.Element {
+  const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
+  const project = projectsOf(services.data ?? []).find((each) => each.name === name);
+  return (
+    <Page title={name} parent={["Overview", "#/"]} state={project?.state}>
+      <Loaded live={services}>
+        {() =>
+          project ? (
+            <>
+              <Card title="Services">
+                <ServiceTable services={project.services} />
+              </Card>
+              {routes.length > 0 && (
+                <Card title="Routes">
+                  <RouteTable routes={routes} />
+                </Card>
+              )}
+              <UsageCharts of={{ project: name }} />
+            </>
+          ) : (
+            <Empty title="This project has no services" />
+          )
+        }
+      </Loaded>
+      <VolumesOf includes={({ id }) => projectOf(id.split(/[/:]/)[0]!) === name} />
+    </Page>
+  );
+}

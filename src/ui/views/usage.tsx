@@ -1,0 +1,153 @@
+/** Measured usage: the current figures, and charts for the cluster, a host, a project or a service. */
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import type { Figures, Limits, Usage } from "../../apps/usage/core/views.ts";
+import { binarySizeText } from "../../base/size-text.ts";
+import { call } from "../api.ts";
+import { Chart } from "../components/chart.tsx";
+import { Card, Loaded, Meter, Notice } from "../components/layout.tsx";
+import { usePoll } from "../live.ts";
+import { count, visible } from "../model/text.ts";
+
+const periodMs = 5000;
+const ranges = { "10 min": 600, "1 h": 3600, "6 h": 21_600, "24 h": 86_400 } as const;
+const rangeKey = "argosy.range";
+
+export const cpuText = (millis: number): string => count(millis / 1000);
+export const sizeText = (bytes: number): string => binarySizeText(Math.round(bytes));
+const rateText = (bytes: number): string => `${sizeText(bytes)}/s`;
+
+/** Undefined until it has loaded, and if it cannot: the charts say why. */
+export function useUsage(): Usage | undefined {
+  return usePoll("usage", periodMs, (signal) => call("GET /argosy/v1/usage", { signal })).data;
+}
+
+/** A figure, with a bar if it has a limit. */
+export function Amount({
+  used,
+  limit,
+  text,
+}: {
+  used: number | null | undefined;
+  limit: number | null | undefined;
+  text: (value: number) => string;
+}): JSX.Element | null {
+  if (used === null || used === undefined) return null;
+  if (!limit) return <span class="amount">{text(used)}</span>;
+  return (
+    <Meter share={used / limit} tone={used > 0.9 * limit ? "warn" : "busy"}>
+      {text(used)} of {text(limit)}
+    </Meter>
+  );
+}
+
+type Measured = { of: (Figures & Limits) | undefined };
+
+export function Cpu({ of }: Measured): JSX.Element {
+  return <Amount used={of?.cpuMillis} limit={of?.cpuLimitMillis} text={cpuText} />;
+}
+
+export function Memory({ of }: Measured): JSX.Element {
+  return <Amount used={of?.memoryBytes} limit={of?.memoryLimitBytes} text={sizeText} />;
+}
+
+interface ChartsProps {
+  readonly title?: string;
+  /** Empty for the cluster. */
+  readonly of: { host?: string; project?: string; service?: string };
+  readonly limits?: Limits | undefined;
+}
+
+export function UsageCharts({ title = "Usage", of, limits }: ChartsProps): JSX.Element {
+  const [range, setRange] = useState(Number(localStorage.getItem(rangeKey)) || ranges["1 h"]);
+  const query = { ...of, range };
+  const live = usePoll(JSON.stringify(query), periodMs, (signal) =>
+    call("GET /argosy/v1/usage/history", { query, signal }),
+  );
+  const choose = (seconds: number): void => {
+    localStorage.setItem(rangeKey, String(seconds));
+    setRange(seconds);
+  };
+  const choices = (
+    <select
+      aria-label="Time range"
+      value={range}
+      onChange={({ currentTarget }) => choose(Number(currentTarget.value))}
+    >
+      {Object.entries(ranges).map(([label, seconds]) => (
+        <option key={label} value={seconds}>
+          Last {label}
+        </option>
+      ))}
+    </select>
+  );
+  return (
+    <Card title={title} actions={choices}>
+      <Loaded live={live}>
+        {({ times, series, unreachable }) => {
+          const bytes = { times, format: rateText, floor: 2 ** 14, isBinary: true };
+          return (
+            <>
+              {unreachable.length > 0 && (
+                <Notice
+                  tone="warn"
+                  title={`The charts leave out ${unreachable.map(({ host }) => host).join(", ")}`}
+                >
+                  {visible(unreachable[0]!.problem)}
+                </Notice>
+              )}
+              <div class="charts">
+                <Chart
+                  title="CPUs"
+                  times={times}
+                  series={[{ values: series.cpuMillis, tone: "busy" }]}
+                  format={cpuText}
+                  floor={100}
+                  limit={limits?.cpuLimitMillis}
+                />
+                <Chart
+                  title="Memory"
+                  times={times}
+                  series={[{ values: series.memoryBytes, tone: "busy" }]}
+                  format={sizeText}
+                  floor={2 ** 24}
+                  isBinary
+                  limit={limits?.memoryLimitBytes}
+                />
+                {of.host === undefined && series.requestsPerSecond.some((value) => value !== null) ? (
+                  <Chart
+                    title="Requests per second"
+                    times={times}
+                    series={[
+                      { values: series.requestsPerSecond, tone: "busy" },
+                      { label: "errors", values: series.errorsPerSecond, tone: "bad" },
+                    ]}
+                    format={count}
+                    floor={1}
+                  />
+                ) : (
+                  <Chart
+                    title="Disk"
+                    series={[
+                      { label: "written", values: series.writtenBytesPerSecond, tone: "busy" },
+                      { label: "read", values: series.readBytesPerSecond, tone: "good" },
+                    ]}
+                    {...bytes}
+                  />
+                )}
+                <Chart
+                  title="Network"
+                  series={[
+                    { label: "out", values: series.sentBytesPerSecond, tone: "busy" },
+                    { label: "in", values: series.receivedBytesPerSecond, tone: "good" },
+                  ]}
+                  {...bytes}
+                />
+              </div>
+            </>
+          );
+        }}
+      </Loaded>
+    </Card>
+  );
+}
