@@ -1,34 +1,53 @@
-/** `npm run screenshot`, as root: writes docs/dashboard.png, the README's picture of a rollout on three lab hosts. */
+/** `npm run screenshot`, as root: writes docs/dashboard.png, the README's picture of three projects on three lab hosts. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { openPage } from "../support/browser.ts";
-import { browserOn, deploy, formCluster, startUi } from "./dashboard-cluster.ts";
+import { browserOn, formCluster, startUi } from "./dashboard-cluster.ts";
 import { Lab } from "./hosts.ts";
 import { run } from "./secured-hosts.ts";
 
-const shop = (release: string, healthyFor: string) => `[Service]
-ExecStart=/bin/busybox httpd -f -p 8080
-Environment=RELEASE=${release}
+/** The charts show real history, which takes time. */
+const loadSeconds = Number(process.argv[2] ?? 600);
 
-[X-Deploy]
-Replicas=3
-Publish=80:8080
-Health=tcp 8080
-HealthyFor=${healthyFor}
-DrainFor=0
-`;
+const projects = {
+  shop: {
+    web: "Replicas=3\nRoute=shop.example.test:8080",
+    api: "Replicas=2\nRoute=api.example.test:8080",
+    db: "",
+  },
+  staging: { web: "Route=staging.example.test:8080", api: "", db: "" },
+  wiki: { app: "Replicas=2\nRoute=wiki.example.test:8080", search: "" },
+};
 
 await using lab = await Lab.up(3);
 const [h1] = lab.hosts;
-await formCluster(lab, ["server", "server"]);
-await deploy(h1, "shop", shop("2.3.0", "6s"));
-await run(h1, "agent credentials create deploy --role operator");
+await formCluster(lab, ["server", "worker"]);
+for (const [project, services] of Object.entries(projects)) {
+  for (const [name, keys] of Object.entries(services))
+    h1.write(
+      `/root/${name}.service`,
+      `[Service]\nExecStart=/bin/busybox httpd -f -p 8080 -h /etc\n[X-Deploy]\nHealthyFor=200ms\n${keys}\n`,
+    );
+  await run(
+    h1,
+    `agent deploy -p ${project} ${Object.keys(services)
+      .map((name) => `${name}.service`)
+      .join(" ")}`,
+  );
+}
+h1.write(
+  "/root/load",
+  `while sleep 1; do for name in shop api wiki; do
+    curl -sk --resolve $name.example.test:443:127.0.0.1 "https://$name.example.test/hostname?[1-$((RANDOM % 9 + 1))]"
+  done; done >/dev/null`,
+);
+await run(h1, "systemd-run bash /root/load; agent credentials create alice --role operator");
+await sleep(loadSeconds * 1000);
+
 await using browser = await browserOn(h1);
 const { page } = await openPage(browser, { viewport: { width: 1280, height: 720 }, deviceScaleFactor: 1.5 });
-const link = await startUi(h1, "ui", "--credentials deploy.credentials");
-await page.goto(link);
-await page.locator(".verdict").waitFor();
-await page.goto(link.replace(/#.*/, "#/services/shop"));
-await deploy(h1, "shop", shop("2.4.0", "6s"), "--detach");
-await page.getByText("1 of 3 on version 2").waitFor();
-await page.getByRole("row").nth(4).waitFor();
+await page.goto(await startUi(h1, "ui", "--credentials alice.credentials"));
+await page.getByLabel("Time range").selectOption("Last 10 min");
+await page.getByText("Requests per second").waitFor();
+await page.getByText("requests/s").first().waitFor();
 await page.screenshot({ path: fileURLToPath(new URL("../../docs/dashboard.png", import.meta.url)) });

@@ -29,9 +29,8 @@ export function Chart({ title, times, series, format, floor, isBinary, limit }: 
   const [pointed, setPointed] = useState<number | null>(null);
   const values = series.flatMap(({ values }) => values);
   const top = axisTop(values, floor, isBinary);
-  // The newest step may have no sample yet. An older value than the one before it is not current.
   const last = times.length - 1;
-  const at = pointed ?? (series[0]!.values[last] === null ? last - 1 : last);
+  const at = pointed ?? last;
   const textAt = ({ values, label = "" }: Series): string => `${format(values[at]!)} ${label}`.trim();
   const [first, ...others] = series.filter(({ values }) => typeof values[at] === "number");
   const point = ({ currentTarget, clientX }: TargetedPointerEvent<HTMLDivElement>): void => {

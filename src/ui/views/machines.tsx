@@ -56,7 +56,8 @@ export function Machines({ status, mayOperate }: Cluster): JSX.Element {
 export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Element {
   const parent = ["Machines", linkTo("machines")] as const;
   const host = hostsOf(cluster.status).find((each) => each.id === id);
-  const measured = useUsage()?.hosts.find(({ machineId }) => machineId === id);
+  const usage = useUsage();
+  const measured = usage?.hosts.find(({ machineId }) => machineId === id);
   if (!host)
     return (
       <Page title="Not found" parent={parent}>
@@ -80,7 +81,7 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
           ["Fullest disk", fullestDisk(measured)],
         ]}
       />
-      {host.machine && <UsageCharts of={{ host: id }} limits={measured} />}
+      {host.machine && <UsageCharts of={{ host: id }} usage={usage} />}
       <Card title="Units and replicas">
         <UnitTable
           {...cluster}

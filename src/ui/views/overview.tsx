@@ -5,7 +5,7 @@ import { type Cluster, linkTo } from "../cluster.ts";
 import { Icon } from "../components/icon.tsx";
 import { Advice, Empty, Loaded, Page } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
-import { projectsOf, total } from "../model/projects.ts";
+import { projectsOf } from "../model/projects.ts";
 import { hostsOf } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
 import { type Finding, verdictOf } from "../model/verdict.ts";
@@ -32,10 +32,6 @@ export function Overview({ status, services }: Cluster): JSX.Element {
   );
   const projects = projectsOf(services.data ?? [], routes);
   const hosts = hostsOf(status);
-  const limits = usage && {
-    cpuLimitMillis: total(usage.hosts, (host) => host.cpuLimitMillis),
-    memoryLimitBytes: total(usage.hosts, (host) => host.memoryLimitBytes),
-  };
   return (
     <Page
       title="Overview"
@@ -72,7 +68,7 @@ export function Overview({ status, services }: Cluster): JSX.Element {
           <a href={linkTo("services")}>And {plural(projects.length - projectsMax, "more project")}</a>
         </p>
       )}
-      <UsageCharts title="Usage of all machines" of={{}} limits={limits} />
+      <UsageCharts title="Usage of all machines" of={{}} usage={usage} />
       <Events />
     </Page>
   );

@@ -9,7 +9,7 @@ import { serviceState } from "../model/states.ts";
 import { count, plural } from "../model/text.ts";
 import { RouteLink, RouteTable, routeState, useRoutes } from "./routes.tsx";
 import { ServiceTable } from "./services.tsx";
-import { cpuText, sizeText, UsageCharts } from "./usage.tsx";
+import { cpuText, sizeText, UsageCharts, useUsage } from "./usage.tsx";
 import { VolumesOf } from "./volumes.tsx";
 
 const servicesMax = 5;
@@ -87,6 +87,7 @@ export function ProjectCard({
 
 export function Project({ name, services }: Cluster & { name: string }): JSX.Element {
   const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
+  const usage = useUsage();
   const project = projectsOf(services.data ?? []).find((each) => each.name === name);
   return (
     <Page title={name} parent={["Overview", "#/"]} state={project?.state}>
@@ -95,14 +96,14 @@ export function Project({ name, services }: Cluster & { name: string }): JSX.Ele
           project ? (
             <>
               <Card title="Services">
-                <ServiceTable services={project.services} />
+                <ServiceTable services={project.services} usage={usage} />
               </Card>
               {routes.length > 0 && (
                 <Card title="Routes">
                   <RouteTable routes={routes} />
                 </Card>
               )}
-              <UsageCharts of={{ project: name }} />
+              <UsageCharts of={{ project: name }} usage={usage} />
             </>
           ) : (
             <Empty title="This project has no services" />

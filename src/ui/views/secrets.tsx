@@ -37,9 +37,8 @@ export function Secrets({ caller }: Cluster): JSX.Element {
                       </strong>
                     ),
                   },
-                  { title: "Version", cell: ({ version }) => version },
                   { title: "Updated", cell: ({ updatedAt }) => ago(updatedAt, Date.now()) },
-                  { title: "Created", kind: "optional", cell: ({ createdAt }) => ago(createdAt, Date.now()) },
+                  { title: "Created", cell: ({ createdAt }) => ago(createdAt, Date.now()) },
                 ]}
               />
             )}

@@ -87,10 +87,7 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
               />
             )}
             {service.mode !== "job" && <ServiceRoutes service={name} />}
-            <UsageCharts
-              of={{ service: service.name }}
-              limits={usage?.services.find((each) => each.name === service.name)}
-            />
+            <UsageCharts of={{ service: service.name }} usage={usage} />
             <VolumesOf includes={({ services }) => services.includes(service.name)} />
             <Versions service={service} mayOperate={mayOperate} />
             <Events service={name} />

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
+import type { Usage } from "../../apps/usage/core/views.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Badge, Empty, Loaded, Meter, Name, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
@@ -7,10 +8,11 @@ import { serviceState, worstFirst } from "../model/states.ts";
 import { Cpu, Memory, useUsage } from "./usage.tsx";
 
 export function Services({ services }: Cluster): JSX.Element {
+  const usage = useUsage();
   return (
     <Page title="Services">
       <div class="card">
-        <Loaded live={services}>{(list) => <ServiceTable services={list} hasFilter />}</Loaded>
+        <Loaded live={services}>{(list) => <ServiceTable services={list} usage={usage} hasFilter />}</Loaded>
       </div>
     </Page>
   );
@@ -18,12 +20,14 @@ export function Services({ services }: Cluster): JSX.Element {
 
 export function ServiceTable({
   services,
+  usage,
   hasFilter,
 }: {
   services: readonly ServiceSummary[];
+  usage: Usage | undefined;
   hasFilter?: boolean;
 }): JSX.Element {
-  const usage = new Map(useUsage()?.services.map((each) => [each.name, each]));
+  const measured = new Map(usage?.services.map((each) => [each.name, each]));
   return (
     <Table
       label="services"
@@ -55,8 +59,8 @@ export function ServiceTable({
         },
         { title: "Status", cell: (service) => <Badge {...serviceState(service)} /> },
         { title: "Healthy replicas", cell: (service) => <Replicas {...service} /> },
-        { title: "CPUs", kind: "optional", cell: ({ name }) => <Cpu of={usage.get(name)} /> },
-        { title: "Memory", kind: "optional", cell: ({ name }) => <Memory of={usage.get(name)} /> },
+        { title: "CPUs", kind: "optional", cell: ({ name }) => <Cpu of={measured.get(name)} /> },
+        { title: "Memory", kind: "optional", cell: ({ name }) => <Memory of={measured.get(name)} /> },
         { title: "Version", kind: "optional", cell: ({ version }) => version ?? "none" },
         { title: "Restarts", kind: "optional", cell: ({ restarts }) => restarts },
       ]}

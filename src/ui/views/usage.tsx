@@ -1,13 +1,15 @@
 /** Measured usage: the current figures, and charts for the cluster, a host, a project or a service. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { Figures, Limits, Usage } from "../../apps/usage/core/views.ts";
+import type { Figures, Limits, SeriesName, Usage } from "../../apps/usage/core/views.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { call } from "../api.ts";
 import { Chart } from "../components/chart.tsx";
 import { Card, Loaded, Meter, Notice } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
+import type { Values } from "../model/chart.ts";
 import { count, visible } from "../model/text.ts";
+import { currentOf, type Subject } from "../model/usage.ts";
 
 const periodMs = 5000;
 const ranges = { "10 min": 600, "1 h": 3600, "6 h": 21_600, "24 h": 86_400 } as const;
@@ -54,16 +56,17 @@ export function Memory({ of }: Measured): JSX.Element {
 interface ChartsProps {
   readonly title?: string;
   /** Empty for the cluster. */
-  readonly of: { host?: string; project?: string; service?: string };
-  readonly limits?: Limits | undefined;
+  readonly of: Subject;
+  readonly usage: Usage | undefined;
 }
 
-export function UsageCharts({ title = "Usage", of, limits }: ChartsProps): JSX.Element {
+export function UsageCharts({ title = "Usage", of, usage }: ChartsProps): JSX.Element {
   const [range, setRange] = useState(Number(localStorage.getItem(rangeKey)) || ranges["1 h"]);
   const query = { ...of, range };
   const live = usePoll(JSON.stringify(query), periodMs, (signal) =>
     call("GET /argosy/v1/usage/history", { query, signal }),
   );
+  const now = usage && currentOf(usage, of);
   const choose = (seconds: number): void => {
     localStorage.setItem(rangeKey, String(seconds));
     setRange(seconds);
@@ -84,7 +87,10 @@ export function UsageCharts({ title = "Usage", of, limits }: ChartsProps): JSX.E
   return (
     <Card title={title} actions={choices}>
       <Loaded live={live}>
-        {({ times, series, unreachable }) => {
+        {({ times: recorded, series, unreachable }) => {
+          // The history ends with the last complete minute.
+          const times = [...recorded, Date.now()];
+          const valuesOf = (name: SeriesName): Values => [...series[name], now?.[name] ?? null];
           const bytes = { times, format: rateText, floor: 2 ** 14, isBinary: true };
           return (
             <>
@@ -100,27 +106,27 @@ export function UsageCharts({ title = "Usage", of, limits }: ChartsProps): JSX.E
                 <Chart
                   title="CPUs"
                   times={times}
-                  series={[{ values: series.cpuMillis, tone: "busy" }]}
+                  series={[{ values: valuesOf("cpuMillis"), tone: "busy" }]}
                   format={cpuText}
                   floor={100}
-                  limit={limits?.cpuLimitMillis}
+                  limit={now?.cpuLimitMillis}
                 />
                 <Chart
                   title="Memory"
                   times={times}
-                  series={[{ values: series.memoryBytes, tone: "busy" }]}
+                  series={[{ values: valuesOf("memoryBytes"), tone: "busy" }]}
                   format={sizeText}
                   floor={2 ** 24}
                   isBinary
-                  limit={limits?.memoryLimitBytes}
+                  limit={now?.memoryLimitBytes}
                 />
-                {of.host === undefined && series.requestsPerSecond.some((value) => value !== null) ? (
+                {valuesOf("requestsPerSecond").some((value) => value !== null) ? (
                   <Chart
                     title="Requests per second"
                     times={times}
                     series={[
-                      { values: series.requestsPerSecond, tone: "busy" },
-                      { label: "errors", values: series.errorsPerSecond, tone: "bad" },
+                      { values: valuesOf("requestsPerSecond"), tone: "busy" },
+                      { label: "errors", values: valuesOf("errorsPerSecond"), tone: "bad" },
                     ]}
                     format={count}
                     floor={1}
@@ -129,8 +135,8 @@ export function UsageCharts({ title = "Usage", of, limits }: ChartsProps): JSX.E
                   <Chart
                     title="Disk"
                     series={[
-                      { label: "written", values: series.writtenBytesPerSecond, tone: "busy" },
-                      { label: "read", values: series.readBytesPerSecond, tone: "good" },
+                      { label: "written", values: valuesOf("writtenBytesPerSecond"), tone: "busy" },
+                      { label: "read", values: valuesOf("readBytesPerSecond"), tone: "good" },
                     ]}
                     {...bytes}
                   />
@@ -138,8 +144,8 @@ export function UsageCharts({ title = "Usage", of, limits }: ChartsProps): JSX.E
                 <Chart
                   title="Network"
                   series={[
-                    { label: "out", values: series.sentBytesPerSecond, tone: "busy" },
-                    { label: "in", values: series.receivedBytesPerSecond, tone: "good" },
+                    { label: "out", values: valuesOf("sentBytesPerSecond"), tone: "busy" },
+                    { label: "in", values: valuesOf("receivedBytesPerSecond"), tone: "good" },
                   ]}
                   {...bytes}
                 />

@@ -13,6 +13,7 @@ import { settingChanges } from "../../../../src/ui/model/settings.ts";
 import { unitState } from "../../../../src/ui/model/states.ts";
 import { duration } from "../../../../src/ui/model/text.ts";
 import { tunnelsOf } from "../../../../src/ui/model/tunnels.ts";
+import { currentOf } from "../../../../src/ui/model/usage.ts";
 import { verdictOf } from "../../../../src/ui/model/verdict.ts";
 
 const healthy = { cluster: { leader: "1" }, hosts: [], machines: [], units: [], problems: [], warnings: [] };
@@ -244,4 +245,22 @@ test("a chart has a round axis, and gaps where values are missing", async (t) =>
   );
   t.equal(pathsOf([0, 10, null, 5, null], 10).line, "M0.00 100.00L25.00 0.00h0M75.00 50.00h0");
   t.same(pathsOf([], 1), { line: "", area: "" });
+});
+
+test("current usage", async (t) => {
+  const hosts = ["a", "b"].map((machineId) => ({ machineId, cpuMillis: 500, cpuLimitMillis: 2000 }));
+  const services = [
+    { name: "web.shop", project: "shop", cpuMillis: 100, cpuLimitMillis: 250, requestsPerSecond: 7 },
+    { name: "db.shop", project: "shop", cpuMillis: 20, cpuLimitMillis: null, requestsPerSecond: null },
+  ];
+  for (const [subject, expected] of [
+    [{}, [1000, 4000, 7]],
+    [{ host: "b" }, [500, 2000, null]],
+    [{ project: "shop" }, [120, null, 7]],
+    [{ service: "web.shop" }, [100, 250, 7]],
+    [{ service: "gone" }, [null, null, null]],
+  ]) {
+    const { cpuMillis, cpuLimitMillis, requestsPerSecond } = currentOf({ hosts, services }, subject);
+    t.strictSame([cpuMillis, cpuLimitMillis, requestsPerSecond], expected);
+  }
 });

@@ -1,0 +1,32 @@
+/** Adds up the current usage of the cluster, a host, a project or a service. */
+import {
+  figureNames,
+  type HistoryQuery,
+  type Limits,
+  type SeriesName,
+  trafficNames,
+  type Usage,
+} from "../../apps/usage/core/views.ts";
+import { total } from "./projects.ts";
+
+export type Subject = Pick<HistoryQuery, "host" | "project" | "service">;
+export type Current = Limits & { readonly [Name in SeriesName]?: number | null };
+
+/** `host` is a machine ID. There is a limit only if every part has one. */
+export function currentOf({ hosts, services }: Usage, { host, project, service }: Subject): Current {
+  const own = services.filter(
+    (each) => each.name === (service ?? each.name) && each.project === (project ?? each.project),
+  );
+  const parts =
+    (service ?? project) ? own : hosts.filter(({ machineId }) => machineId === (host ?? machineId));
+  const limit = (name: keyof Limits): number | null =>
+    parts.every((part) => part[name] !== null) ? total<Limits>(parts, (part) => part[name]) : null;
+  return {
+    ...Object.fromEntries(
+      figureNames.map((name) => [name, total<Current>(parts, (part) => part[name] ?? null)]),
+    ),
+    ...Object.fromEntries(trafficNames.map((name) => [name, host ? null : total(own, (each) => each[name])])),
+    cpuLimitMillis: limit("cpuLimitMillis"),
+    memoryLimitBytes: limit("memoryLimitBytes"),
+  };
+}
