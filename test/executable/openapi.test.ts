@@ -108,6 +108,12 @@ async function plainCluster(t): Promise<DocumentedApi> {
     async () => (await get(`${v1}/services/once`)).runs[0]?.state === "succeeded",
   );
   await until("its output can be read", async () => (await get(`${v1}/logs/once`))?.text);
+  await until("it is deployed", async () => (await get(`${v1}/services/once`)).rollout.phase === "deployed");
+  await call(`POST ${v1}/services/web/runs`, undefined, 409);
+  await until("it can run again", async () =>
+    (await get("/fleet/v1/state")).states.every(({ name }) => !name.startsWith("once")),
+  );
+  await call(`POST ${v1}/services/once/runs`);
   await call(`POST ${v1}/services/web/restart`);
   await deployed();
 
@@ -206,7 +212,11 @@ async function plainCluster(t): Promise<DocumentedApi> {
       /secrets|certificates\/ca|rotate-keys/.test(path);
     if (method !== "GET" || isInternal || needsInit) continue;
     const filled = key.replace(/(\w+)\/\{\w+\}/, (_, kind) => `${kind}/${values[kind]}`);
-    await call(filled + (queries[path] ?? ""), undefined, path === "/ui" ? 302 : undefined);
+    await call(
+      filled + (queries[path] ?? ""),
+      undefined,
+      path === "/ui" ? 302 : path.endsWith("/session") ? 400 : undefined,
+    );
   }
 
   await call(`POST ${v1}/services/web/rollback`, { version: 1 });
@@ -326,10 +336,11 @@ test("the OpenAPI document", { skip, timeout: 300_000 }, async (t) => {
     "every documented route is registered, except those of the anonymous server and of workers",
   );
   // The routes of volumes need several hosts, so test/lab/volume-routes.ts calls them. Those of images need a registry or a push.
-  // An upgrade needs systemd, so test/lab/upgrade.test.ts runs one.
+  // An upgrade needs systemd, so test/lab/upgrade.test.ts runs one. The WebSocket is in exec.test.ts.
   const isOwn = (each) =>
     /^\/(argosy|fleet)\//.test(each.path) &&
     !each["x-internal"] &&
+    !each.path.endsWith("/session") &&
     !["Upgrades", "Volumes", "Images"].includes(each.tags[0]);
   t.strictSame(
     keysOf((each) => isOwn(each) && !plain.succeeded.has(each.key) && !secured.succeeded.has(each.key)),

@@ -43,6 +43,13 @@ test("certificates under faults", async (t) => {
   t.comment(text);
 });
 
+test("one-off replicas under faults", async (t) => {
+  const seed = process.env.ARGOSY_SEED ?? "1";
+  const { code, text } = await node("./cluster/run.ts", "--one-offs", "--seed", seed, "--minutes", "3");
+  t.equal(code, 0, text);
+  t.match(text, /oneOffs [1-9]/, "the checks had something to check");
+});
+
 test("services under faults", async (t) => {
   const { code, text } = await node(
     "./cluster/run.ts",

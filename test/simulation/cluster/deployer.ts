@@ -20,6 +20,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { AgentError } from "../../../src/base/errors.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
+import { sleep } from "../../../src/base/sleep.ts";
 import type { KvClient } from "../../../src/store/kv.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
@@ -72,7 +73,7 @@ export class Deployer {
   /** When a leader last counted each host as gone. */
   readonly #goneAt = new Map<string, number>();
   #isStopped = false;
-  readonly counts = { deploys: 0, checkedRemovals: 0, checkedStops: 0, rollbacks: 0, jobRuns: 0 };
+  readonly counts = { deploys: 0, checkedRemovals: 0, checkedStops: 0, rollbacks: 0, jobRuns: 0, oneOffs: 0 };
 
   constructor(modules: DeployerModules) {
     this.#modules = modules;
@@ -86,6 +87,7 @@ export class Deployer {
     if (this.#isStopped) return;
     this.#act();
     this.images.act();
+    if (this.#modules.plan.oneOffs) this.#runOnce(random.pick(["disk", "path", "left", "web", "cron"]));
     if (random.chance(0.5)) this.volumes.act();
     else this.#deploy(random.pick([["disk"], ["disk"], ["path"], ["left"], ["left", "right"]]));
     clock.at(Instant(clock.now() + random.between(500, 6000)), () => this.start());
@@ -106,6 +108,20 @@ export class Deployer {
       this.#call(`rollback ${name}`, (leader) => leader.call("rollback", name, undefined));
     else if (choice < 16) this.#call("rebalance", (leader) => leader.call("rebalance", []));
     else this.#drain(random.pick(hosts).name, choice < 17);
+  }
+
+  #runOnce(name: string): void {
+    const request = { hasCommand: true, withoutVolumes: false };
+    this.#call(`run ${name}`, async (leader, life) => {
+      if (name === "cron") return leader.call("runJob", name);
+      // A volume is free only while its service has no replica. The one-off must keep the next one waiting.
+      if (name !== "web") await leader.call("scale", name, 0);
+      if (name !== "web") await sleep(life.process, drainForMs + 2000);
+      await leader
+        .call("startOneOff", name, request)
+        .finally(() => name === "web" || leader.call("scale", name, 1));
+      this.counts.oneOffs++;
+    });
   }
 
   #deploy(names: readonly string[]): void {
@@ -267,7 +283,7 @@ export class Deployer {
     );
     const isBad = (unit: string): boolean =>
       this.#modules.hosts.some(({ unitHost }) =>
-        /^(ExecStart|Description)=\/(crash|hang)/m.test(unitHost.units.get(unit)?.text ?? ""),
+        /^(ExecStart|Description)=\/(crash|hang)|^OneOff=/m.test(unitHost.units.get(unit)?.text ?? ""),
       );
     return units.filter(isBad).map((unit) => `${unit} gets traffic, and was never healthy`);
   }

@@ -69,6 +69,7 @@ export interface Plan {
   readonly services?: boolean;
   /** With `services`: the leader also orders certificates (certificates.ts). It is separate, so that it changes no other run. */
   readonly certificates?: boolean;
+  readonly oneOffs?: boolean;
   /** When the faults end. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -79,10 +80,12 @@ export interface PlanOptions {
   readonly minutes?: number;
   readonly services?: boolean;
   readonly certificates?: boolean;
+  readonly oneOffs?: boolean;
 }
 
 /** The plan of a seed. */
 export function planOf(seed: number, options: PlanOptions = {}): Plan {
+  if (options.oneOffs) return { ...servicePlanOf(seed, options), oneOffs: true };
   if (options.certificates) return { ...servicePlanOf(seed, options), certificates: true };
   if (options.services) return servicePlanOf(seed, options);
   const random = seededRandom(seed);

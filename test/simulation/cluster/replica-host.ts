@@ -1,6 +1,6 @@
 /**
  * The replicas of one simulated host. A replica behaves as its ExecStart= or Description= says: `good` becomes healthy, `flaky`
- * crashes before HealthyFor= is over, `crash` cannot start on any host, and `hang` stays starting. A job exits after two seconds.
+ * crashes before HealthyFor= is over, `crash` cannot start on any host, and `hang` stays starting. A job or a one-off replica exits after two seconds.
  */
 import { Instant } from "../../../src/base/ids.ts";
 import { sleep } from "../../../src/base/sleep.ts";
@@ -80,8 +80,10 @@ export class ReplicaHost {
     const start = async (unit, order) => {
       const host = this.#current();
       const text = host.units.get(unit)?.text ?? "";
-      const kind =
-        text && imageCrashes(unit, text)
+      const isOneOff = text.includes("\nOneOff=");
+      const kind = isOneOff
+        ? "job"
+        : text && imageCrashes(unit, text)
           ? "crash"
           : (/^(?:ExecStart|Description)=\/(\w+)/m.exec(text)?.[1] ?? "");
       if (this.#markers.has(unit)) return;
@@ -91,7 +93,7 @@ export class ReplicaHost {
       this.#runs.set(unit, run);
       if (kind.startsWith("job")) {
         this.#markers.set(unit, run);
-        this.jobStarts.push(unit);
+        if (!isOneOff) this.jobStarts.push(unit);
       }
       await inner.start(unit, order);
     };

@@ -23,6 +23,8 @@ const { values } = parseArgs({
     services: { type: "boolean", default: false },
     /** As `services`, and orders certificates too. */
     certificates: { type: "boolean", default: false },
+    /** As `services`, and starts one-off replicas and jobs too. */
+    "one-offs": { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
     /** Prints the last lines of what happened, of a run that fails. */
     story: { type: "boolean", default: false },
@@ -54,6 +56,7 @@ nextTurn(() => {
         ? planOf(seed, {
             services: values.services,
             certificates: values.certificates,
+            oneOffs: values["one-offs"],
             ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
           })
         : (JSON.parse(readFileSync(values.plan, "utf8")) as Plan);
@@ -107,6 +110,7 @@ function fail(seed: number, { violation, atMs, story }: Outcome): void {
   if (values.story || values.verbose) process.stdout.write(`${story.join("\n")}\n`);
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
+    (values["one-offs"] ? " --one-offs" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");
   process.stdout.write(
     `seed ${seed} at ${atMs} ms: ${violation}\nreplay: npm run sim -- --one --seed ${seed}${minutes} --story; smaller: npm run sim -- --shrink --seed ${seed}${minutes}\n`,

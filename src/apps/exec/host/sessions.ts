@@ -86,7 +86,8 @@ async function run(
 
 /** Ends the session with the replica. Without systemd, a program's stop does not reach the session's processes. */
 function watch(link: Link, replica: LocalReplica, ready: Ready): void {
-  const timer = setInterval(() => replica.mayRun || link.fail(stopped(ready)), watchMs);
+  const mayRun = (): boolean => replica.mayRun && replica.found.launched;
+  const timer = setInterval(() => mayRun() || link.fail(stopped(ready)), watchMs);
   link.onEnd(() => clearInterval(timer));
 }
 

@@ -87,7 +87,7 @@ export function runJobNow(plan: Plan): string {
   };
   if (version?.spec.mode !== "job") return refuse("it is not a deployed job");
   if (isInProgress(rollout.phase) || rollout.phase === "paused") refuse("its rollout has not finished");
-  if (isBusy(runs[0], version) || plan.hasStopping) refuse(stillActive);
+  if (isBusy(runs[0], version) || (runs[0]?.state === "failed" && plan.hasStopping)) refuse(stillActive);
   const hasWriter = plan.oneOffs.some(({ unit }) => unit.requirements.replica!.oneOff === "writer");
   if (hasWriter || heldHosts(plan, version.spec).length > 0) refuse("its volume is in use");
   if (unknownSettingsOf(version.spec).length > 0) refuse("the leader runs an older release; upgrade it");

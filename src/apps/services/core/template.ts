@@ -65,7 +65,7 @@ function replicaOptions(version: Version, { machine, avoid, pullOnly, oneOff }: 
     // The first MachineID= and the last Lost= count.
     ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
     ...spec.unit.filter(({ section }) => section === "X-Fleet"),
-    ...(oneOff || isTiedOncePlaced(spec) ? [fleet("Lost", "wait")] : []),
+    ...(isTiedOncePlaced(spec) ? [fleet("Lost", "wait")] : []),
     ...replicaNeedsOptions({
       ...needs,
       ...{ avoid: avoid ?? [], pullOnly: pullOnly === true },

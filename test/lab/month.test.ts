@@ -1,0 +1,279 @@
+/**
+ * The first month of an application, as docs/guide/operations.md describes it. After `agent init` on h1, every command runs on the laptop,
+ * which is outside the cluster. The other hosts have only sshd, podman and the public images, and the test runs nothing on them.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import tap, { test } from "tap";
+import { writeNextRelease } from "../support/next-release.ts";
+import { skipReason } from "./cluster.ts";
+import { Lab, until } from "./hosts.ts";
+import { imagesSkipReason, installImages } from "./images.ts";
+import { s3SkipReason, startS3 } from "./s3.ts";
+import { attempt, run } from "./secured-hosts.ts";
+import { allowSsh, sshdSkipReason } from "./sshd.ts";
+import { Steps } from "./steps.ts";
+import { requestsOn } from "./traffic.ts";
+
+tap.setTimeout(1_800_000);
+
+const files = {
+  "shop/Dockerfile": "FROM localhost/app:latest\nCOPY migrate.sql /app/\n",
+  "shop/migrate.sql": "create table orders (item text); insert into orders values ('anchor');\n",
+  "shop/motd.txt": "open\n",
+  "shop/password.txt": "correct horse",
+  "shop/compose.yaml": `services:
+  web:
+    build: .
+    volumes: ["./motd.txt:/app/motd.txt:ro"]
+    deploy: { replicas: "\${REPLICAS:-2}" }
+    x-argosy: { Route: "\${SITE:-shop}.internal:8000", Health: http 8000 /healthz, HealthyFor: 500ms }
+  db:
+    image: docker.io/library/postgres:15
+    environment: { POSTGRES_PASSWORD_FILE: /run/secrets/password, PGUSER: postgres }
+    secrets: [password]
+    volumes: ["data:/var/lib/postgresql/data"]
+    x-argosy: { Health: tcp 5432, HealthyFor: 500ms, DrainFor: 0 }
+secrets:
+  password: { file: password.txt }
+volumes:
+  data:
+`,
+  "webhook.cjs": `require("http").createServer((request, response) => {
+    request.on("data", (chunk) => require("fs").appendFileSync("/root/alerts", chunk));
+    request.on("end", () => { require("fs").appendFileSync("/root/alerts", "\\n"); response.end(); });
+  }).listen(9000)`,
+  alerts: "",
+};
+
+async function missingRequirement() {
+  if (!existsSync("/usr/sbin/haproxy")) return "needs /usr/sbin/haproxy (package haproxy)";
+  return sshdSkipReason ?? s3SkipReason() ?? (await skipReason()) ?? (await imagesSkipReason()) ?? false;
+}
+
+test("a month without a login on a host", { skip: await missingRequirement() }, async (t) => {
+  await using lab = await Lab.up(5);
+  const [h1, h2, h3, h4, laptop] = lab.hosts;
+  const servers = [h1, h2, h3];
+  const steps = new Steps();
+
+  const sh = (script: string, input = "") => run(laptop, script, input);
+  const json = async (words: string) => JSON.parse(await sh(`agent ${words} -o json`));
+  const orders = (project = "shop") => sh(`agent exec db.${project} -- psql -Atc 'select * from orders'`);
+  const fetch = (site: string, path: string, host = h2) =>
+    attempt(
+      laptop,
+      `curl -fsS -m 10 --cacert ca.pem --connect-to ::${host.ip}: https://${site}.internal${path}`,
+    );
+  const served = (site: string, text: string) =>
+    until(`every server serves ${text} for ${site}`, async () => {
+      const responses = await Promise.all(servers.map((host) => fetch(site, "/motd.txt", host)));
+      return responses.every(({ stdout }) => stdout === text);
+    });
+  const alerts = () => laptop.read("/root/alerts").split("\n").slice(0, -1);
+  const alerted = (pattern: RegExp) =>
+    until(`an alert matches ${pattern}`, () => alerts().find((line) => pattern.test(line)), { everyMs: 500 });
+  const healthy = (name: string) =>
+    until(`${name} is healthy`, async () => (await json(`service status ${name}`)).status === "healthy", {
+      everyMs: 1000,
+    });
+
+  steps.setup("create the cluster, and add hosts", async (t) => {
+    await installImages(lab.hosts, ["postgres", "restic"]);
+    await installImages([laptop], ["app"]);
+    for (const [name, text] of Object.entries(files)) laptop.write(`/root/${name}`, text);
+    // No resolver listens there, so no query leaves the lab.
+    for (const host of lab.hosts)
+      await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.99 >/etc/resolv.conf");
+    for (const host of [h2, h3, h4]) await allowSsh(laptop, host);
+
+    await run(h1, "agent init; agent credentials create ann --role admin");
+    await sh(
+      "mkdir -p .config/argosy; umask 077; cat >.config/argosy/credentials",
+      h1.read("/root/ann.credentials"),
+    );
+    for (const host of [h2, h3]) await sh(`agent machine add root@${host.ip} --role server`);
+    await sh(`agent machine add root@${h4.ip}`);
+    t.same((await json("status")).hosts.map(({ name, role }) => `${name} ${role}`).sort(), [
+      "h1 server",
+      "h2 server",
+      "h3 server",
+      "h4 worker",
+    ]);
+    laptop.spawn(`exec ${process.execPath} /root/webhook.cjs`, laptop.consolePath);
+    await sh(`agent alert add http://${laptop.ip}:9000/hook`);
+  });
+
+  steps.setup("deploy a built application on HTTPS", async (t) => {
+    t.match(await sh("agent deploy --build -p shop shop/compose.yaml"), "https://shop.internal");
+    await until(
+      "the private CA exists",
+      async () => (await attempt(laptop, "agent certificate ca >ca.pem")).code === 0,
+    );
+    await served("shop", "open\n");
+  });
+
+  steps.setup("migrate", async (t) => {
+    const migration = await sh("agent service run web -- cat /app/migrate.sql");
+    t.equal(`${migration}\n`, files["shop/migrate.sql"], "a one-off replica has the built image");
+    const psql = `sh -c 'PGPASSWORD=$(cat /run/secrets/password) exec psql -h db -v ON_ERROR_STOP=1'`;
+    t.match(await attempt(laptop, `agent service run db -- ${psql}`), {
+      code: 125,
+      stderr: /only one writer/,
+    });
+    t.match(await sh(`agent service run db --no-volumes -- ${psql}`, migration), "INSERT 0 1");
+    t.equal(await orders(), "anchor");
+    if ((await json("volume status db.shop/data")).host !== "h4")
+      await sh("agent volume move db.shop/data --to h4");
+    await healthy("db.shop");
+  });
+
+  steps.add("open psql, on a terminal, in a pipe and through a forwarded port", async (t) => {
+    const typed = "select item from orders;\n\\! stty size\n\\q\n";
+    const onTerminal = `script -qec 'stty rows 31 cols 97; agent exec db -- psql -P pager=off' /dev/null`;
+    const session = `mkfifo keys; ${onTerminal} <>keys >screen &
+      until grep -q 'postgres=#' screen; do sleep 0.1; done; cat >keys; wait $!; cat screen`;
+    t.match(await sh(session, typed), /anchor.*31 97\r\n/s);
+    await sh("agent exec db -- pg_dump -Fc >dump");
+    t.match(await sh("agent exec db -- pg_restore -f - <dump"), /COPY public.orders.*\nanchor/);
+    t.match(await attempt(laptop, "agent exec db -- psql -c oops"), { code: 1, stderr: /syntax error/ });
+    t.match(await attempt(laptop, "agent exec db -- oops"), { code: 127, stderr: /not found/ });
+    t.match(await sh("agent exec db -u postgres -- id"), "uid=999(postgres)");
+    t.match(await sh("agent exec web -- id"), "uid=1000(app)");
+
+    const local =
+      "podman run --rm --network=host -e PGPASSWORD='correct horse' docker.io/library/postgres:15";
+    const forward = `agent port-forward db 5432 >forward & trap "kill $!" EXIT
+      until grep -q Forwarding forward; do sleep 0.1; done
+      ${local} psql -h 127.0.0.1 -U postgres -Atc 'select * from orders'`;
+    t.equal(await sh(forward), "anchor");
+    const onLoopback = `agent exec db -- timeout 60 sh -c 'echo inside | nc -l -p 7 127.0.0.1' >/dev/null 2>&1 &
+      agent port-forward db 7007:7 >forward 2>&1 & trap "kill $!" EXIT
+      until busybox nc 127.0.0.1 7007 </dev/null | grep .; do sleep 0.5; done`;
+    t.equal(await sh(onLoopback), "inside");
+  });
+
+  steps.add("a session ends with its credentials", async (t) => {
+    await sh("for role in viewer operator; do agent credentials create $role --role $role; done");
+    t.match(await attempt(laptop, "agent exec db --credentials viewer.credentials -- true"), { code: 125 });
+    const session = attempt(laptop, "agent exec db --credentials operator.credentials -- sleep 4242");
+    const sleeps = async () => /sleep 4242/.test(await sh("agent exec db -- ps"));
+    await until("the command runs", sleeps);
+    await sh("agent credentials revoke operator");
+    t.match(await session, { code: 125, stderr: /revoked/ });
+    await until("the command has ended", async () => !(await sleeps()));
+    t.match(await run(h1, "journalctl -u argosy -o cat | grep 4242"), /operator.*session exec.*db\.shop@/);
+  });
+
+  steps.add("change a configuration file", async () => {
+    await sh("echo sale >shop/motd.txt; agent deploy -p shop shop/compose.yaml");
+    await served("shop", "sale\n");
+  });
+
+  const staging = steps.add("run staging beside it", async (t) => {
+    await sh(
+      "echo test >shop/motd.txt; SITE=staging REPLICAS=1 agent deploy --build -p staging shop/compose.yaml",
+    );
+    await served("staging", "test\n");
+    await t.rejects(orders("staging"), /"orders" does not exist/);
+    t.equal(await orders(), "anchor");
+    t.match(await attempt(laptop, "agent exec db -- true"), { code: 125, stderr: /db\.shop, db\.staging/ });
+  });
+
+  steps.add("see its usage", async (t) => {
+    const screen = await until(
+      "the database's usage is known",
+      async () => {
+        const text = await sh("agent top");
+        return /^db\.shop .*\d MiB/m.test(text) && text;
+      },
+      { everyMs: 2000 },
+    );
+    t.match(screen, /^h4 .*\d+ ?%/m);
+  });
+
+  const repair = steps.add("break it, receive the alert, and repair it", { needs: [staging] }, async (t) => {
+    t.same(alerts(), [], "deploys, moves and one-off replicas send none");
+    const config = "/var/lib/postgresql/data/postgresql.conf";
+    await attempt(laptop, `agent exec db.staging -- sh -c 'echo "typo = 1" >>${config}; kill -INT 1'`);
+    await alerted(/"firing":\[[^\]]*db\.staging/);
+    t.match(await sh("agent status"), /db\.staging .*(down|crash)/);
+    await sh("agent service scale db.staging 0");
+    await sh(`agent service run db.staging -- sed -i /^typo/d ${config}`);
+    await sh("agent service scale db.staging 1");
+    await healthy("db.staging");
+  });
+
+  const backup = steps.add("back up", async (t) => {
+    const { url, accessKey, secretKey } = await startS3(laptop);
+    const keys = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
+    await sh(`${keys} agent backup setup s3:${url}/argosy --password-file shop/password.txt`);
+    await sh("agent backup run");
+    t.match(await sh("agent backup list db.shop/data"), "db.shop/data");
+  });
+
+  steps.add("drain a host", async (t) => {
+    const hosts = async () => (await json("service status web.shop")).replicas.map(({ host }) => host);
+    const { host: withVolume } =
+      (await json("volume list")).volumes.find(({ id }) => id.includes("staging")) ?? {};
+    const drained = servers.map(({ name }) => name).find((name) => name !== withVolume);
+    await sh(`agent machine drain ${drained}`);
+    t.notOk((await hosts()).includes(drained));
+    await sh(`agent machine undrain ${drained}`);
+  });
+
+  steps.add("receive the end of the alert, and remove staging", { needs: [repair] }, async () => {
+    await alerted(/"resolved":\[[^\]]*db\.staging/);
+    await sh("agent project remove staging --volumes --confirm staging");
+  });
+
+  const loss = steps.add("lose the database's host, and restore", { needs: [backup] }, async (t) => {
+    const session = attempt(laptop, "agent exec db.shop -- sleep 4343");
+    await until("the command runs", async () => /sleep 4343/.test(await sh("agent exec db.shop -- ps")));
+    const before = alerts().length;
+    await h4.powerOff();
+    t.match(await session, { code: 125, stderr: /lost the connection to h4/ });
+    await alerted(/"firing":\[[^\]]*host:h4/);
+    t.equal(alerts().length, before + 1, "one lost host is one message");
+    await sh("agent volume restore db.shop/data");
+    await healthy("db.shop");
+    t.equal(await orders(), "anchor");
+    await sh("agent machine remove h4 --force");
+  });
+
+  steps.add("upgrade the cluster", { needs: [loss] }, async (t) => {
+    await healthy("web.shop");
+    const version = writeNextRelease(`${laptop.root}/root/next`);
+    const started = () => sh("agent exec db.shop -- psql -Atc 'select pg_postmaster_start_time()'");
+    const before = await started();
+    const words = `/var/traffic.log shop.internal h1,h2 ${servers.map(({ ip }) => ip).join(" ")}`;
+    const program = `${process.execPath} ${join(import.meta.dirname, "https-client.ts")}`;
+    const client = laptop.spawn(
+      `NODE_EXTRA_CA_CERTS=/root/ca.pem exec ${program} ${words}`,
+      laptop.consolePath,
+    );
+    await requestsOn(laptop, 0, 0);
+    const from = Date.now();
+    await sh("agent upgrade next");
+    const requests = await requestsOn(laptop, from, Date.now());
+    client.kill("SIGKILL");
+    t.same(
+      requests.filter(({ error }) => error).slice(0, 5),
+      [],
+      `none of ${requests.length} requests failed`,
+    );
+    t.same(
+      (await json("status")).hosts.map((host) => host.version),
+      [version, version, version],
+    );
+    t.equal(await started(), before, "the database kept running");
+  });
+
+  steps.add("remove everything", async (t) => {
+    await sh("agent project remove shop --volumes --confirm shop; agent image prune");
+    for (const kind of ["service", "volume", "route", "secret"])
+      t.same(Object.values(await json(`${kind} list`))[0], [], `no ${kind} is left`);
+  });
+
+  await steps.run(t);
+});
