@@ -63,12 +63,19 @@ async function load(config: Config, directory: string, modules: SessionModules) 
   const { Acceptor } = await import("../apps/exec/shell/accept.ts");
   const { serveClient } = await import("../apps/exec/shell/gateway.ts");
   const { serveSession } = await import("../apps/exec/host/sessions.ts");
+  const { NamespaceSockets } = await import("../apps/exec/host/port.ts");
   const { audit } = await import("../trust/api/audit.ts");
   const { name, machineId } = config;
   const { units, services, pass, clock, logger } = modules;
   const { view } = units.module;
   const host = {
-    ...{ name, directory, replicas: units.replicas, commands: new Commands() },
+    ...{
+      name,
+      directory,
+      replicas: units.replicas,
+      commands: new Commands(),
+      sockets: new NamespaceSockets(),
+    },
     driver: (await usesSystemd(config)) ? "systemd" : "embedded",
     calls: await openChildCalls(),
   } as const;

@@ -178,10 +178,11 @@ test("sessions", { skip: notBuilt }, async (t) => {
     await once(socket, "open");
     socket.send(JSON.stringify({ type: "exec", command: nap(5).split(" ") }));
     await once(socket, "message");
+    const messages = [];
+    socket.on("message", (data) => messages.push(JSON.parse(data)));
     for (let i = 0; i < 64; i++) socket.send(Buffer.alloc(100_000));
-    let message = null;
-    while (message?.type !== "error") message = JSON.parse((await once(socket, "message"))[0]);
-    t.match(message.text, /more data than the window allows/);
+    const error = await until("the session fails", () => messages.find(({ type }) => type === "error"));
+    t.match(error.text, /more data than the window allows/);
     socket.terminate();
     await runs(nap(5), 0);
   });

@@ -27,6 +27,8 @@ npm run bench -- projects
     Benchmark isolated networks against open ones, and 10 against 5,000 services. Requires root.
 npm run bench -- ingress
     Compare routes with Caddy and a hand-written HAProxy configuration. Requires root, haproxy, h2load, and caddy or $CADDY.
+npm run bench -- exec
+    Benchmark agent exec against podman exec, and the rate of its pipes. Requires root.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
 npm run bench -- images [--mb 500]
@@ -56,6 +58,10 @@ await runTask(usage, async () => {
   }
   if (process.argv[2] === "dashboard") {
     await import("../bench/dashboard.ts");
+    return;
+  }
+  if (process.argv[2] === "exec") {
+    await import("../bench/exec.ts");
     return;
   }
   if (process.argv[2] === "secured") {

@@ -76,9 +76,9 @@ export function installScript(sha256: string): string {
 const installers = {
   "apt-get":
     "export DEBIAN_FRONTEND=noninteractive; apt-get -q update; apt-get -q -y -o DPkg::Lock::Timeout=300 install podman nftables catatonit",
-  dnf: "dnf -y install podman nftables",
-  zypper: "zypper --non-interactive install podman nftables",
-  pacman: "pacman -S --needed --noconfirm podman nftables",
+  dnf: "dnf -y install podman nftables catatonit",
+  zypper: "zypper --non-interactive install podman nftables catatonit",
+  pacman: "pacman -S --needed --noconfirm podman nftables catatonit",
 };
 
 export const podmanScript: string = `${Object.entries(installers)

@@ -17,6 +17,7 @@ export interface PortRequest {
   readonly address: string | undefined;
   readonly port: number;
   readonly ready: Message;
+  readonly sockets: NamespaceSockets;
 }
 
 /** Resolves when the connection or the link has ended. */
@@ -33,13 +34,13 @@ export async function forwardPort(link: Link, request: PortRequest): Promise<voi
   if (socket.errored) link.fail(`the replica reset the connection (${errnoOf(socket.errored)})`);
 }
 
-async function connectTo({ unit, address, port }: PortRequest): Promise<Socket> {
+async function connectTo({ unit, address, port, sockets }: PortRequest): Promise<Socket> {
   const isOverlay = unit.settings.network === "overlay";
   try {
     return await connect(address ?? "127.0.0.1", port).catch(async (error) => {
       if (!isOverlay) throw error;
       // Databases and debuggers often listen only on the replica's own loopback.
-      return connect("127.0.0.1", port, await socketIn(unit.files.namespace));
+      return connect("127.0.0.1", port, await sockets.open(unit.files.namespace));
     });
   } catch (error) {
     const problem = errnoOf(error) === "ECONNREFUSED" ? "nothing listens there" : messageOf(error);
@@ -66,17 +67,20 @@ async function connect(host: string, port: number, fd?: number): Promise<Socket>
   }
 }
 
-let lastThread: Promise<unknown> = Promise.resolve();
+/** Creates sockets in other network namespaces, which the event loop's thread never enters. */
+export class NamespaceSockets {
+  /** Threads run one at a time, because each takes some megabytes. */
+  #last: Promise<unknown> = Promise.resolve();
 
-/** The event loop's thread never leaves the host's namespace. Threads run one at a time, because each takes some megabytes. */
-function socketIn(namespace: string): Promise<number> {
-  const result = lastThread.then(async () => {
-    const file = new URL("./namespace-socket/worker.ts", import.meta.url);
-    const program = { name: "namespace-socket", file, folder: "namespace-socket", heapMegabytesMax: 32 };
-    const [descriptor] = await once(startThread({ ...program, workerData: namespace }), "message");
-    if (descriptor < 0) throw new Error("cannot enter its network namespace");
-    return descriptor as number;
-  });
-  lastThread = result.catch(() => {});
-  return result;
+  open(namespace: string): Promise<number> {
+    const result = this.#last.then(async () => {
+      const file = new URL("./namespace-socket/worker.ts", import.meta.url);
+      const program = { name: "namespace-socket", file, folder: "namespace-socket", heapMegabytesMax: 32 };
+      const [descriptor] = await once(startThread({ ...program, workerData: namespace }), "message");
+      if (descriptor < 0) throw new Error("cannot enter its network namespace");
+      return descriptor as number;
+    });
+    this.#last = result.catch(() => {});
+    return result;
+  }
 }

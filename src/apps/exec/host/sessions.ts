@@ -6,11 +6,12 @@ import { ServiceError } from "../../spec/errors.ts";
 import { type CommandStart, type Message, type Start, sessionLimits } from "../core/protocol.ts";
 import type { Link } from "../shell/link.ts";
 import { type CommandHost, runCommand } from "./command.ts";
-import { forwardPort } from "./port.ts";
+import { forwardPort, type NamespaceSockets } from "./port.ts";
 
 export interface SessionHost extends CommandHost {
   readonly name: string;
   readonly replicas: LocalReplicas;
+  readonly sockets: NamespaceSockets;
 }
 
 const pollMs = 25;
@@ -31,7 +32,7 @@ export async function serveSession(link: Link, start: Start, unit: string, host:
   watch(link, replica, ready);
   if (start.type === "connect") {
     const { address } = replica.found.state;
-    await forwardPort(link, { unit: replica.unit, address, port: start.port, ready });
+    await forwardPort(link, { unit: replica.unit, address, port: start.port, ready, sockets: host.sockets });
     return link.finish({ type: "exit", status: 0 });
   }
   if (!(await run(link, replica, start, ready, host))) throw notRunning(ready, replica);
