@@ -18,7 +18,7 @@ export interface CollectorModules {
 /** A sample is reused for this many times as long as it took, so that clients cannot raise the cost above 0.5 % of a core. */
 const reuseFactor = 200;
 const reuseMs = { min: 1000, max: 30_000 } as const;
-/** The current figures are means over at most this time beyond the reuse, and at least the shortest interval. */
+/** The current figures are means over an interval in this range. A host whose samples are reused for long allows more. */
 const intervalMs = { min: 500, max: 10_000 } as const;
 const pruneEveryMinutes = 60;
 
@@ -27,14 +27,13 @@ export class Collector {
   readonly #sampling = new SharedRun(() => this.#sample());
   readonly #reporting = new SharedRun(() => this.#report());
   #latest: Sample | null = null;
-  #current: { readonly at: number; readonly report: HostReport } | null = null;
+  #previous: Sample | null = null;
   #reuseMs: number = reuseMs.min;
 
   constructor(modules: CollectorModules) {
     this.#modules = modules;
   }
 
-  /** For metrics. */
   async counters(): Promise<Sample> {
     return this.#latest && this.#ageOf(this.#latest) < this.#reuseMs ? this.#latest : this.#sampling.run();
   }
@@ -69,19 +68,20 @@ export class Collector {
 
   async #report(): Promise<HostReport> {
     const { signal, clock } = this.#modules;
-    if (this.#current && this.#ageOf(this.#current) < this.#reuseMs) return this.#current.report;
-    const isRecent = this.#latest && this.#ageOf(this.#latest) < this.#reuseMs + intervalMs.max;
-    const before = (isRecent && this.#latest) || (await this.#sampling.run());
-    await sleep(clock, Math.max(0, intervalMs.min - this.#ageOf(before)), signal);
-    const after = await this.#sampling.run();
-    this.#current = { at: after.at, report: reportOf(before, after) };
-    return this.#current.report;
+    const latest = await this.counters();
+    const previous = this.#previous;
+    const spanMs = previous ? latest.at - previous.at : 0;
+    if (previous && spanMs >= intervalMs.min && spanMs <= 2 * this.#reuseMs + intervalMs.max)
+      return reportOf(previous, latest);
+    await sleep(clock, Math.max(0, intervalMs.min - this.#ageOf(latest)), signal);
+    return reportOf(latest, await this.#sampling.run());
   }
 
   async #sample(): Promise<Sample> {
-    this.#latest = await this.#modules.sample();
-    this.#reuseMs = Math.min(reuseMs.max, Math.max(reuseMs.min, reuseFactor * this.#ageOf(this.#latest)));
-    return this.#latest;
+    const sample = await this.#modules.sample();
+    [this.#previous, this.#latest] = [this.#latest, sample];
+    this.#reuseMs = Math.min(reuseMs.max, Math.max(reuseMs.min, reuseFactor * this.#ageOf(sample)));
+    return sample;
   }
 
   #ageOf({ at }: { readonly at: number }): number {
