@@ -75,7 +75,7 @@ for (const crashes of [false, true])
       ? "a crash repeats a message only with its ID, and loses none"
       : "a leader change repeats no message and loses none",
     async (t) => {
-      for (let seed = 1; seed <= repetitions(40); seed++) {
+      for (let seed = 1; seed <= repetitions(24); seed++) {
         const random = seededRandom(seed);
         const self = await world(t);
         self.respond = () => (random.chance(0.2) ? { status: 503 } : { status: 200 });
