@@ -481,7 +481,11 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     ({ page, errors } = admin);
     await h2.powerOff();
     await go("Overview");
-    await page.locator(".verdict").getByRole("link", { name: /h2/ }).first().waitFor();
+    await page
+      .locator(".verdict")
+      .getByRole("link", { name: /h2 (is down|has stopped reporting)/ })
+      .first()
+      .waitFor();
     await attempt(h1, "systemctl stop argosy");
     await see("Disconnected");
     await check(t, "disconnected");

@@ -28,7 +28,8 @@ const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "short", hourCycle
 export function Chart({ title, times, series, format, floor, isBinary, limit }: ChartProps): JSX.Element {
   const [pointed, setPointed] = useState<number | null>(null);
   const values = series.flatMap(({ values }) => values);
-  const top = axisTop(values, floor, isBinary);
+  const round = axisTop(values, floor, isBinary);
+  const top = limit && limit < round && values.every((value) => (value ?? 0) <= limit) ? limit : round;
   const last = times.length - 1;
   const at = pointed ?? last;
   const textAt = ({ values, label = "" }: Series): string => `${format(values[at]!)} ${label}`.trim();

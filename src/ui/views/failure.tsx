@@ -22,7 +22,7 @@ export function FailureReport({
         {visible(sentence(cause))}.{" "}
         {unit &&
           (mayOperate ? (
-            <a href={linkTo("logs", unit)}>Full log of {unit}</a>
+            <a href={linkTo("logs", unit)}>Full log</a>
           ) : (
             "Its log needs the operator or admin role."
           ))}

@@ -28,7 +28,7 @@ export function Overview({ status, services }: Cluster): JSX.Element {
     status,
     services.error && !services.error.isDisconnected ? services.error.message : (services.data ?? []),
     Date.now(),
-    problems.error ? [] : problems.data?.problems,
+    problems.error && !problems.error.isDisconnected ? [] : problems.data?.problems,
   );
   const projects = projectsOf(services.data ?? [], routes);
   const hosts = hostsOf(status);

@@ -157,12 +157,15 @@ function Actions({ name, mode, wanted, nextRunAt, rollout, version, replicas }: 
 
 function Problems({ service, mayOperate }: Props): JSX.Element {
   const failure = failureOf(service);
+  const [warning, ...others] = service.warnings;
   return (
     <>
       {failure && <FailureReport {...failure} mayOperate={mayOperate} />}
-      {service.warnings.map((text) => (
-        <Notice key={text} tone="warn" title={sentence(text)} />
-      ))}
+      {warning && (
+        <Notice tone="warn" title={sentence(warning)}>
+          {others.length > 0 && others.map((text) => <small key={text}>{visible(sentence(text))}</small>)}
+        </Notice>
+      )}
     </>
   );
 }
@@ -198,7 +201,7 @@ function Rollout({
             cell: ({ unit, problem }) => (
               <>
                 <strong>
-                  <Name text={unit} />
+                  <Name text={replicaName(unit)} />
                 </strong>
                 {problem && <small>{visible(problem)}</small>}
               </>
@@ -236,10 +239,7 @@ function Rollout({
               host !== null && (
                 <>
                   <LogsLink unit={unit} />{" "}
-                  <a
-                    href={linkTo("terminal", unit.replace(/\.service$/, ""))}
-                    aria-label={`Terminal in ${unit}`}
-                  >
+                  <a href={linkTo("terminal", replicaName(unit))} aria-label={`Terminal in ${unit}`}>
                     Terminal
                   </a>
                 </>
@@ -265,7 +265,7 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
             cell: ({ unit, problem }) => (
               <>
                 <strong>
-                  <Name text={unit} />
+                  <Name text={replicaName(unit)} />
                 </strong>
                 {problem && <small>{visible(problem)}</small>}
               </>
@@ -284,6 +284,10 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
       />
     </Card>
   );
+}
+
+function replicaName(unit: string): string {
+  return unit.replace(/\.service$/, "");
 }
 
 function LogsLink({ unit }: { unit: string }): JSX.Element {

@@ -120,7 +120,7 @@ export function UsageCharts({ title = "Usage", of, usage }: ChartsProps): JSX.El
                   isBinary
                   limit={now?.memoryLimitBytes}
                 />
-                {valuesOf("requestsPerSecond").some((value) => value !== null) ? (
+                {of.host === undefined && valuesOf("requestsPerSecond").some((value) => value !== null) ? (
                   <Chart
                     title="Requests per second"
                     times={times}
