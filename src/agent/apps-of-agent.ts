@@ -74,7 +74,7 @@ export interface AppsOfAgent {
   /** Call it once, when the network has started. */
   useOverlay(attacher: OverlayAttacher | null, network: NetworkModule): void;
   /** Ends the sessions and the requests that wait for events, which would delay a shutdown. */
-  endWaits(): void;
+  endWaits(): Promise<void>;
 }
 
 /** Nothing runs before `units.start`. */
@@ -236,7 +236,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     },
     endWaits() {
       events.release();
-      sessions.close();
+      return sessions.close();
     },
   };
 }

@@ -6,7 +6,7 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import type { Start } from "../apps/exec/core/protocol.ts";
 import { sessionRoutes } from "../apps/exec/routes.ts";
 import type { Link } from "../apps/exec/shell/link.ts";
-import { replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
+import { embeddedOptions, replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
 import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
@@ -38,7 +38,7 @@ const auditedLength = 4096;
 export function openSessions(
   config: Config,
   modules: SessionModules,
-): { routes: FastifyPluginAsync; close(): void } {
+): { routes: FastifyPluginAsync; close(): Promise<void> } {
   const directory = `${replicaOptions(config.dataDir, "embedded").runDirectory}.sessions`;
   let loaded: ReturnType<typeof load> | null = null;
   void endLeftovers(directory).catch((error) =>
@@ -46,11 +46,7 @@ export function openSessions(
   );
   return {
     routes: serveRoutes(sessionRoutes, { sessions: () => (loaded ??= load(config, directory, modules)) }),
-    close: () =>
-      void loaded?.then(
-        ({ close }) => close(),
-        () => {},
-      ),
+    close: async () => (await loaded?.catch(() => null))?.close(),
   };
 }
 
@@ -76,9 +72,9 @@ async function load(config: Config, directory: string, modules: SessionModules) 
       commands: new Commands(),
       sockets: new NamespaceSockets(),
     },
-    driver: (await usesSystemd(config)) ? "systemd" : "embedded",
+    groupName: (await usesSystemd(config)) ? null : embeddedOptions(config).groupName,
     calls: await openChildCalls(),
-  } as const;
+  };
   const serveHere = (link: Link, start: Start, unit: string): Promise<void> =>
     serveSession(link, start, unit, host);
   const gateway = {
@@ -91,7 +87,7 @@ async function load(config: Config, directory: string, modules: SessionModules) 
   /** Logs the start before anything runs. The values of variables and the data stay out of the log. */
   const audited = ({ socket }: FastifyRequest, serve: Serve) => {
     const caller = { caller: connectionUser(socket) ?? "", address: socket.remoteAddress };
-    return (link: Link, start: Start): Promise<void> =>
+    return async (link: Link, start: Start): Promise<void> =>
       serve(link, start, (replica) => {
         const startedAt = clock.now();
         const what =
@@ -124,8 +120,9 @@ async function load(config: Config, directory: string, modules: SessionModules) 
           return serveHere(link, start, unit);
         }),
       ),
-    close(): void {
-      for (const each of [clients, servers]) each.closeAll(`the agent on ${name} is stopping; try again`);
+    async close(): Promise<void> {
+      const reason = `the agent on ${name} is stopping; try again`;
+      await Promise.all([clients, servers].map((each) => each.closeAll(reason)));
     },
   };
 }

@@ -23,7 +23,12 @@ export function routeUpgrades(app: FastifyInstance, { hasGateway }: { hasGateway
     socket.on("error", () => {}); // `close` follows
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
-    response.assignSocket(socket as Socket);
+    try {
+      response.assignSocket(socket as Socket);
+    } catch {
+      // The request was pipelined behind one that has not had its response yet.
+      return void socket.destroy();
+    }
     response.on("finish", () => (socket as Socket).destroySoon());
     app.routing(request, response);
   });

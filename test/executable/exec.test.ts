@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
@@ -144,6 +144,17 @@ test("sessions", { skip: notBuilt }, async (t) => {
     await healthy();
   });
 
+  await t.test("a stopping agent does not end a command's input", async (t) => {
+    const mark = join(agent.directory, "committed");
+    const child = script(`trap '' HUP; echo ready; cat; touch ${mark}`);
+    await once(child.stdout, "data");
+    await agent.stop();
+    t.match(await child.ended, { code: 125, stderr: /is stopping/ });
+    await agent.start(settings);
+    await healthy();
+    t.notOk(existsSync(mark));
+  });
+
   await t.test("service run", async (t) => {
     t.match(await agent.shell("agent service run web -n -- sh -c 'echo $A; exit 4'"), {
       code: 4,
@@ -152,6 +163,8 @@ test("sessions", { skip: notBuilt }, async (t) => {
     await until("the one-off is removed", async () =>
       /its command has ended/.test((await run("events web")).out),
     );
+    await agent.shell(`agent service run web -n -- sh -c '${nap(7)} >/dev/null 2>&1 &'`);
+    await runs(nap(7), 0);
     t.match(await agent.shell("agent service run job"), { code: 3, stdout: "ran\n" });
   });
 
@@ -171,21 +184,28 @@ test("sessions", { skip: notBuilt }, async (t) => {
     t.match(await child.ended, { code: 0, stderr: /nothing listens there/ });
   });
 
-  await t.test("the WebSocket refuses other sites, and input beyond the window", async (t) => {
-    const url = `${endpoint}/argosy/v1/services/web/session`;
-    t.match((await once(new WebSocket(url, { origin: "http://example.com" }), "error"))[0].message, /403/);
-    const socket = new WebSocket(url);
-    await once(socket, "open");
-    socket.send(JSON.stringify({ type: "exec", command: nap(5).split(" ") }));
-    await once(socket, "message");
-    const messages = [];
-    socket.on("message", (data) => messages.push(JSON.parse(data)));
-    for (let i = 0; i < 64; i++) socket.send(Buffer.alloc(100_000));
-    const error = await until("the session fails", () => messages.find(({ type }) => type === "error"));
-    t.match(error.text, /more data than the window allows/);
-    socket.terminate();
-    await runs(nap(5), 0);
-  });
+  await t.test(
+    "the WebSocket refuses other sites, a pipelined request, and input beyond the window",
+    async (t) => {
+      const url = `${endpoint}/argosy/v1/services/web/session`;
+      t.match((await once(new WebSocket(url, { origin: "http://example.com" }), "error"))[0].message, /403/);
+      const get = (path, headers = "") => `GET ${path} HTTP/1.1\r\nHost: a\r\n${headers}\r\n`;
+      const pipelined = connect(Number(new URL(endpoint).port), "127.0.0.1").resume();
+      pipelined.write(get("/health") + get("/argosy/x", "Connection: Upgrade\r\nUpgrade: websocket\r\n"));
+      await once(pipelined, "close");
+      const socket = new WebSocket(url);
+      await once(socket, "open");
+      socket.send(JSON.stringify({ type: "exec", command: nap(5).split(" ") }));
+      await once(socket, "message");
+      const messages = [];
+      socket.on("message", (data) => messages.push(JSON.parse(data)));
+      for (let i = 0; i < 64; i++) socket.send(Buffer.alloc(100_000));
+      const error = await until("the session fails", () => messages.find(({ type }) => type === "error"));
+      t.match(error.text, /more data than the window allows/);
+      socket.terminate();
+      await runs(nap(5), 0);
+    },
+  );
 
   await t.test("a session ends when its user loses the role", async (t) => {
     const users = "agent user add root:r; agent user add ann:a; agent user grant-role root root";

@@ -185,11 +185,11 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
       "the database's usage is known",
       async () => {
         const text = await sh("agent top");
-        return /^db\.shop .*\d MiB/m.test(text) && text;
+        return /^db\.shop .* \d+M /m.test(text) && text;
       },
       { everyMs: 2000 },
     );
-    t.match(screen, /^h4 .*\d+ ?%/m);
+    t.match(screen, /^h4 .*\d+%/m);
   });
 
   const repair = steps.add("break it, receive the alert, and repair it", { needs: [staging] }, async (t) => {

@@ -4,12 +4,11 @@
  */
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { appendFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Commands } from "../../../host/command/commands.ts";
-import { directoryOf } from "../../../supervisor/host/control-group-tree.ts";
-import { allPids, statOf } from "../../../supervisor/host/proc.ts";
+import { statOf } from "../../../supervisor/host/proc.ts";
+import { type Member, memberFinder } from "../../replicas/host/unit-processes.ts";
 import { unavailable } from "./restic-process.ts";
 
 export interface FreezerHost {
@@ -26,12 +25,6 @@ export interface Freeze {
   readonly signal: AbortSignal;
   /** False if a process has started, ended or resumed since. `units` are those that may write now. */
   holds(units: readonly string[]): Promise<boolean>;
-}
-
-interface Member {
-  readonly pid: number;
-  /** The directory of its unit's control group, if that has a freezer. */
-  readonly group: string | null;
 }
 
 const listPrefix = "frozen-";
@@ -72,7 +65,7 @@ export async function whileFrozen<Result>(
   const thawEarly = (): void => void guard.stdin.end();
   try {
     await Promise.race([once(guard.stdout.resume(), "data"), guard.ended]);
-    const find = await memberFinder(host);
+    const find = await memberFinder(host.groupName);
     const { members, startedAt } = await freeze(() => find(units), list, signal);
     signal.addEventListener("abort", thawEarly);
     const holds = async (now: readonly string[]): Promise<boolean> =>
@@ -144,27 +137,4 @@ async function arePaused(members: readonly Member[]): Promise<boolean> {
 
 function isSame(one: readonly Member[], other: readonly Member[]): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
-}
-
-/** Returns a function that finds the processes of units by /proc/PID/cgroup, which works with either version of cgroups. */
-async function memberFinder({
-  groupName,
-}: FreezerHost): Promise<(units: readonly string[]) => Promise<Member[]>> {
-  const mounts = await readFile("/proc/self/mountinfo", "utf8");
-  // systemd's tree does not begin at the root in a container without a cgroup namespace.
-  const [, root = ""] = /:([^:\n]*)\/init\.scope$/m.exec(await readFile("/proc/1/cgroup", "utf8")) ?? [];
-  const slices = `${root.replace(/[^\w/]/g, "\\$&")}(?:/[^/\\n]+\\.slice)+`;
-  const parent = groupName === null ? slices : `.*/${groupName}/(?:fenced|free)`;
-  const pattern = new RegExp(`^(\\d+:[^:]*:${parent}/([^/\\n]+))(?:/.*)?$`, "gm");
-  return async (units) => {
-    const members: Member[] = [];
-    for (const pid of units.length > 0 ? await allPids() : []) {
-      const text = await readFile(`/proc/${pid}/cgroup`, "utf8").catch(() => "");
-      const lines = [...text.matchAll(pattern)].filter(([, , unit]) => units.includes(unit!));
-      const group = directoryOf(mounts, lines.map(([, line]) => line).join("\n"), "cgroup2", "");
-      if (lines.length > 0)
-        members.push({ pid, group: group !== null && existsSync(`${group}/cgroup.freeze`) ? group : null });
-    }
-    return members;
-  };
 }

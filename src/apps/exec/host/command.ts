@@ -1,7 +1,6 @@
 /** Runs the command of a session, and connects it to the link. */
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { setTimeout as delay, setImmediate as nextIteration } from "node:timers/promises";
 import type { ChildCalls } from "../../../host/command/child-calls.ts";
 import type { ReplicaUnit } from "../../replicas/core/unit.ts";
@@ -47,6 +46,8 @@ export async function runCommand(
     try {
       const pid = unit.settings.container ? await pidInContainer(child, files, link) : child.pid;
       const hasEnded = await attend(link, child, { pid, ready, hasTerminal: start.terminal !== undefined });
+      // Without control groups, the stop of a one-off replica would miss what the command has left in the background.
+      if (hasEnded && start.type === "run" && launch.group === null) await endProcesses(id);
       if (hasEnded) return pid === null ? notFoundStatus : await child.status;
       const isRunning = (await Promise.race([child.status, nextIteration(null)])) === null;
       // The runtime ends with its command. If it were killed first, nothing in the container would reap the command.
@@ -67,11 +68,10 @@ async function pidInContainer(child: Child, files: CommandFiles, link: Link): Pr
     hasEnded = true;
   });
   for (; ; await delay(pidPollMs)) {
-    try {
-      return Number(readFileSync(files.pid, "utf8")) || null;
-    } catch {
-      if (hasEnded || link.ended.aborted) return null;
-    }
+    const isLast = hasEnded || link.ended.aborted;
+    // crun creates the file before it writes it.
+    const pid = Number(await readFile(files.pid, "utf8").catch(() => ""));
+    if (pid > 0 || isLast) return pid || null;
   }
 }
 

@@ -5,6 +5,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
 import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
 import { podman, podmanEnvironment } from "../../replicas/host/programs.ts";
+import { memberFinder } from "../../replicas/host/unit-processes.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type AccountFiles, accountOf, execProcess, runtimeOf } from "../core/container-process.ts";
 import type { CommandStart } from "../core/protocol.ts";
@@ -12,7 +13,8 @@ import type { Launch } from "./child.ts";
 import { processOf, procFile } from "./processes.ts";
 
 export interface LaunchHost {
-  readonly driver: "systemd" | "embedded";
+  /** The control group that holds the embedded driver's units; null under systemd. */
+  readonly groupName: string | null;
   readonly commands: Commands;
 }
 
@@ -64,8 +66,9 @@ async function inProgram(
   unit: ReplicaUnit,
   start: CommandStart,
   _files: CommandFiles,
-  { driver, commands }: LaunchHost,
+  { groupName, commands }: LaunchHost,
 ): Promise<Launch | null> {
+  const driver = groupName === null ? "systemd" : "embedded";
   const mainPid = driver === "systemd" ? await mainPidOf(unit, commands) : null;
   if (mainPid === 0) return null;
   const account = start.user ? accountOf(start.user, await accountFiles("")) : null;
@@ -74,11 +77,15 @@ async function inProgram(
     owner: account?.user,
     directory: start.directory,
   });
-  const given = (start.environment ?? []).map((entry) => entry.split(/=(.*)/s, 2));
+  // Every user can read a command line. Only PATH is in it, because the words before the command need the usual one.
+  const { PATH, ...given } = Object.fromEntries(
+    (start.environment ?? []).map((entry) => entry.split(/=(.*)/s, 2)),
+  );
+  const [member] = mainPid === null ? await (await memberFinder(groupName))([unit.name]) : [];
   return {
-    words: [...words, "env", "--", ...given.map((pair) => pair.join("=")), ...commandOf(start)],
-    environment,
-    group: mainPid === null ? null : await groupOf(mainPid),
+    words: [...words, ...(PATH === undefined ? [] : ["env", `PATH=${PATH}`]), ...commandOf(start)],
+    environment: { ...environment, ...given },
+    group: mainPid === null ? (member?.group ?? null) : await groupOf(mainPid),
   };
 }
 

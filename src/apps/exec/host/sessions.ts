@@ -96,8 +96,11 @@ function replicaNamed(name: string, { replicas }: SessionHost): LocalReplica | u
   return replicas.all().find(({ unit }) => unit.name === name);
 }
 
-function isRunning({ found: { state } }: LocalReplica): boolean {
-  const isStarted = state.active === "active" || state.active === "reloading" || state.sub === "start";
+function isRunning({ unit, found: { state } }: LocalReplica): boolean {
+  const isStarted =
+    state.active === "active" ||
+    state.active === "reloading" ||
+    (state.sub === "start" && !unit.settings.oneOff);
   return isStarted && state.sub !== "exited";
 }
 

@@ -57,6 +57,7 @@ export function startOf(link: Link): Promise<Start | null> {
 /** The sessions of one route. */
 export class Acceptor {
   readonly #links = new Set<Link>();
+  readonly #serving = new Set<Promise<void>>();
 
   /** An AgentError from `serve` is sent to the client. Throws ServiceError before the handshake. */
   async accept(
@@ -86,16 +87,23 @@ export class Acceptor {
       this.#links.delete(link);
     });
     const start = await startOf(link);
+    if (!start) return;
+    const serving = serve(link, start);
+    this.#serving.add(serving);
     try {
-      if (start) await serve(link, start);
+      await serving;
     } catch (error) {
       link.fail(error instanceof AgentError ? error.message : "internal error; see the agent's log");
       if (!(error instanceof AgentError)) throw error;
+    } finally {
+      this.#serving.delete(serving);
     }
   }
 
-  closeAll(reason: string): void {
+  /** Resolves when the commands have ended. If the agent exited first, they would take that for the end of their input. */
+  async closeAll(reason: string): Promise<void> {
     for (const link of this.#links) close(link, reason);
+    await Promise.allSettled(this.#serving);
   }
 }
 

@@ -27,8 +27,7 @@ export async function likeUnit(
 ): Promise<{ words: string[]; environment: Record<string, string> }> {
   const { name, settings, files } = unit;
   const { owner, environment, workingDirectory } = await processSettingsOf(unit);
-  // Only the process knows the user that DynamicUser= gave it.
-  const { uid, gid } = given.owner ?? owner ?? (await stat(`/proc/${mainPid}`).catch(() => nobody));
+  const { uid, gid } = given.owner ?? owner ?? (await dynamicOwner(mainPid));
   const entering = [
     ...(settings.network === "overlay" ? [`--net=${files.namespace}`] : []),
     ...(uid === process.getuid!() && gid === process.getgid!() ? [] : [`--setuid=${uid}`, `--setgid=${gid}`]),
@@ -48,4 +47,10 @@ export async function likeUnit(
       ...(settings.secrets.length > 0 && { CREDENTIALS_DIRECTORY: credentials }),
     },
   };
+}
+
+/** Only the process shows the user that DynamicUser= gave it. It is root before systemd has switched, and with `ExecStart=+`. */
+async function dynamicOwner(mainPid: number | null): Promise<Owner> {
+  const found = await stat(`/proc/${mainPid}`).catch(() => nobody);
+  return found.uid === 0 ? nobody : found;
 }

@@ -140,7 +140,8 @@ function oneOffSpec(spec: ServiceSpec, withoutVolumes: boolean): ServiceSpec {
     container: spec.container && (({ hostName: _hostName, ...container }) => container)(spec.container),
     unit: [
       ...spec.unit.filter(({ name }) => !servingOptions.test(name)),
-      ...(spec.container ? [] : [waiting("ExecStart", "sleep infinity")]),
+      // With Type=exec, the unit is active only once its process has its mounts and its user.
+      ...(spec.container ? [] : [waiting("Type", "exec"), waiting("ExecStart", "sleep infinity")]),
       // systemd would delete the directory that the service's replicas use too.
       ...(spec.unit.some(({ name }) => name === "RuntimeDirectory")
         ? [waiting("RuntimeDirectoryPreserve", "yes")]
