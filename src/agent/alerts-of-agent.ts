@@ -18,6 +18,7 @@ import type { KvClient } from "../store/kv.ts";
 import type { HostView } from "../trust/core/messages.ts";
 import type { Security } from "../trust/security.ts";
 import type { UnitsModule } from "../units/shell/units.ts";
+import { readUpgrade } from "../upgrade/shell/store.ts";
 import { alarmsOf } from "./ops.ts";
 import { plainHosts } from "./plain-hosts.ts";
 
@@ -61,11 +62,18 @@ export function openAlerts(modules: AlertsModules): FastifyPluginAsync {
         secrets: security && secrets,
         hosts: () => hostsOf(modules),
         alarms: () => alarmsOf(server),
+        upgradeProblem: () => upgradeProblemOf(server),
       });
     });
     void startWhenNeeded(controller);
   });
   return serveRoutes(alertRoutes, { leader });
+}
+
+async function upgradeProblemOf(server: Server | null): Promise<string | undefined> {
+  if (!server || alarmsOf(server).includes("CORRUPT")) return undefined;
+  const { upgrade } = await readUpgrade(server, "local");
+  return upgrade?.state === "stopped" ? (upgrade.problem ?? "see its status") : undefined;
 }
 
 /** The same hosts and states as in `agent status`. */

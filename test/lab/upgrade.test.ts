@@ -65,6 +65,7 @@ test("failed upgrades", { skip: (await skipReason()) ?? false }, async (t) => {
         /stopped: h2 returned to its previous executable: the new agent exited: .*--data-dir.*\n0 of 2 hosts/,
       );
       t.equal(Number(await mainPid("hello")), unit);
+      t.match(await run(server, "agent status"), /the upgrade has stopped: h2 returned/);
       t.match(await run(server, `agent snapshot status ${dataDir}/upgrade/snapshot.db`), /kB/);
     },
   );

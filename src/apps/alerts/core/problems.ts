@@ -18,6 +18,8 @@ export interface Facts {
   readonly hosts: readonly Pick<HostView, "name" | "machineId" | "state" | "lastContactMs">[];
   /** The names of the store's active alarms, such as NOSPACE. */
   readonly alarms: readonly string[];
+  /** Why an upgrade of the cluster has stopped, if one has. */
+  readonly upgradeProblem?: string | undefined;
 }
 
 const minuteMs = 60_000;
@@ -36,7 +38,7 @@ export function* observe(facts: Facts, restarts: RestartLog): Steps<Observation>
       state === "down" ? [[machineId, hostProblemId(name)]] : [],
     ),
   );
-  const all = [...hostFindings(facts), ...alarmFindings(facts)];
+  const all = [...hostFindings(facts), ...alarmFindings(facts), ...upgradeFindings(facts)];
   const routedHosts: string[] = [];
   for (const name of [...cluster.catalog.names]) {
     const state = cluster.catalog.state(name);
@@ -96,6 +98,15 @@ function alarmFindings({ alarms }: Facts): Finding[] {
     message: `the store has the alarm ${alarm} and rejects writes`,
     ...{ command: "agent alarm list", causedBy: null, holdMs: 0 },
   }));
+}
+
+function* upgradeFindings({ upgradeProblem }: Facts): Generator<Finding> {
+  if (upgradeProblem === undefined) return;
+  yield {
+    ...{ id: "upgrade", kind: "upgrade-stopped", severity: "warning", subject: "upgrade", project: null },
+    message: `the upgrade has stopped: ${upgradeProblem}`,
+    ...{ command: "agent upgrade --status", causedBy: null, holdMs: 0 },
+  };
 }
 
 function backupFindings({ catalog, wallMs }: Cluster, lost: ReadonlyMap<string, string>): Finding[] {

@@ -12,6 +12,7 @@ export const problemKinds = [
   "backup-failed",
   "certificate-failed",
   "certificate-expiring",
+  "upgrade-stopped",
 ] as const;
 
 export type ProblemKind = (typeof problemKinds)[number];

@@ -34,6 +34,8 @@ export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "
   /** Rejects with AgentError. */
   readonly hosts: () => Promise<Facts["hosts"]>;
   readonly alarms: () => Facts["alarms"];
+  /** Rejects with AgentError. */
+  readonly upgradeProblem?: () => Promise<Facts["upgradeProblem"]>;
 }
 
 /** Without alerts, the watch only dates the problems and counts restarts. */
@@ -169,7 +171,13 @@ export class AlertOperations {
         () => true,
         () => false,
       );
-    const facts = { hosts: await hosts(), alarms: alarms(), cluster: this.#controller.cluster };
+    const upgradeProblem = await this.#modules.upgradeProblem?.();
+    const facts = {
+      upgradeProblem,
+      hosts: await hosts(),
+      alarms: alarms(),
+      cluster: this.#controller.cluster,
+    };
     const observation = await runSliced(observe(facts, this.#restarts), sliceMs, clock);
     this.#tracker.observe(observation, this.#store.state.announced, facts.cluster);
   }
