@@ -62,7 +62,10 @@ export function openAlerts(modules: AlertsModules): FastifyPluginAsync {
         secrets: security && secrets,
         hosts: () => hostsOf(modules),
         alarms: () => alarmsOf(server),
-        upgradeProblem: () => upgradeProblemOf(server),
+        moreFacts: async () => ({
+          upgradeProblem: await upgradeProblemOf(server),
+          credentials: await security?.credentials?.(),
+        }),
       });
     });
     void startWhenNeeded(controller);

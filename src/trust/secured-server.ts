@@ -121,6 +121,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       return caller === null ? null : ((await records.get("hosts", caller, "local"))?.machineId ?? null);
     },
     roleOf: (request) => kindOf(callerOf(request)),
+    credentials: async () => (await records.state("local")).credentials,
     hostAddresses: async () =>
       (await records.state("local")).hosts.map((host) => ({
         name: host.name,

@@ -11,6 +11,7 @@ import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
 import type { HostView } from "./core/messages.ts";
+import type { CredentialRecord } from "./core/records.ts";
 import type { HostFiles, HostSettings } from "./host/host-files.ts";
 import type { ClusterKey } from "./shell/cluster-key.ts";
 
@@ -45,6 +46,8 @@ export interface Security {
   readonly roleOf: (request: FastifyRequest) => Role | null;
   /** All hosts, at the addresses that they joined with. Empty on a worker. */
   hostAddresses(): Promise<HostAddress[]>;
+  /** Only on a server. */
+  credentials?(): Promise<readonly CredentialRecord[]>;
   /** Only on a server. */
   onRemoval?(check: RemovalCheck): void;
   readonly tls: TlsPolicy;

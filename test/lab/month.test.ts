@@ -214,9 +214,10 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
 
   steps.add("drain a host", async (t) => {
     const hosts = async () => (await json("service status web.shop")).replicas.map(({ host }) => host);
-    const { host: withVolume } =
-      (await json("volume list")).volumes.find(({ id }) => id.includes("staging")) ?? {};
-    const drained = servers.map(({ name }) => name).find((name) => name !== withVolume);
+    // A volume would stay, and the drain would report it.
+    const withVolumes = (await json("volume list")).map(({ host }) => host);
+    const free = servers.map(({ name }) => name).filter((name) => !withVolumes.includes(name));
+    const drained = (await hosts()).find((name) => free.includes(name)) ?? free[0];
     await sh(`agent machine drain ${drained}`);
     t.notOk((await hosts()).includes(drained));
     await sh(`agent machine undrain ${drained}`);
@@ -272,7 +273,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   steps.add("remove everything", async (t) => {
     await sh("agent project remove shop --volumes --confirm shop; agent image prune");
     for (const kind of ["service", "volume", "route", "secret"])
-      t.same(Object.values(await json(`${kind} list`))[0], [], `no ${kind} is left`);
+      t.same(Object.values(await json(`${kind} list`)).flat(), [], `no ${kind} is left`);
   });
 
   await steps.run(t);

@@ -17,6 +17,8 @@ export const handleStatus: Handler = async (given, terminal) => {
   const listed = typeof found === "string" ? undefined : found;
   show(given, terminal, { ...status, clusterProblems: listed }, () => screen(status, listed));
   const checksAll = given.flag("check-all");
+  if (typeof found === "string" && !checksAll && !status.isOwnHostOnly && status.cluster.leader !== null)
+    terminal.complain(`agent: warning: cannot list the problems of services: ${found}`);
   if (!checksAll && !given.flag("check")) return 0;
   const down =
     status.hosts?.filter(({ state }) => state === "down").map(({ name }) => `host ${name} is down`) ?? [];

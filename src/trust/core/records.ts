@@ -60,6 +60,8 @@ export interface CredentialRecord {
   /** These two describe the latest certificate. */
   readonly issuer: string;
   readonly expires: number;
+  /** Of the latest certificate. Earlier releases do not write it. */
+  readonly lifetimeMs?: number;
   /** By the pin of a trusted CA: when the last of the earlier certificates from that CA expires. */
   readonly earlier?: Readonly<Record<string, number>>;
 }

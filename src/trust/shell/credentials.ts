@@ -110,6 +110,7 @@ export class Credentials {
         ...unsigned,
         issuer: pinOf(ca.certificate),
         expires: Math.round(clock.wallMs() + lifetimeMs),
+        lifetimeMs,
       };
       result = {
         ...viewOf(record),

@@ -2,6 +2,7 @@
 import { printable } from "../../../base/printable.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { HostView } from "../../../trust/core/messages.ts";
+import type { CredentialRecord } from "../../../trust/core/records.ts";
 import { drainingKey } from "../../../units/core/report.ts";
 import { nameOf, statusOf } from "../../backup/core/status.ts";
 import { certificateViews } from "../../certificates/core/views.ts";
@@ -18,6 +19,7 @@ export interface Facts {
   readonly hosts: readonly Pick<HostView, "name" | "machineId" | "state" | "lastContactMs">[];
   /** The names of the store's active alarms, such as NOSPACE. */
   readonly alarms: readonly string[];
+  readonly credentials?: readonly Pick<CredentialRecord, "name" | "lifetimeMs" | "expires">[] | undefined;
   /** Why an upgrade of the cluster has stopped, if one has. */
   readonly upgradeProblem?: string | undefined;
 }
@@ -38,7 +40,12 @@ export function* observe(facts: Facts, restarts: RestartLog): Steps<Observation>
       state === "down" ? [[machineId, hostProblemId(name)]] : [],
     ),
   );
-  const all = [...hostFindings(facts), ...alarmFindings(facts), ...upgradeFindings(facts)];
+  const all = [
+    ...hostFindings(facts),
+    ...alarmFindings(facts),
+    ...upgradeFindings(facts),
+    ...credentialFindings(facts),
+  ];
   const routedHosts: string[] = [];
   for (const name of [...cluster.catalog.names]) {
     const state = cluster.catalog.state(name);
@@ -50,10 +57,15 @@ export function* observe(facts: Facts, restarts: RestartLog): Steps<Observation>
   }
   restarts.forgetOthers();
   all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, routedHosts));
+  const findings = all.filter((each) => typeof each !== "string");
+  // An outage must not wait for the long hold of a drained host.
+  const urgent = new Set(findings.map(({ severity, causedBy }) => severity === "critical" && causedBy));
   return {
-    findings: all.flatMap((each) =>
-      typeof each === "string" ? [] : { ...each, message: clipped(each.message) },
-    ),
+    findings: findings.map((each) => ({
+      ...each,
+      message: clipped(each.message),
+      holdMs: urgent.has(each.id) ? hostHoldMs.usual : each.holdMs,
+    })),
     undecided: new Set(all.filter((each) => typeof each === "string")),
   };
 }
@@ -109,6 +121,18 @@ function* upgradeFindings({ upgradeProblem }: Facts): Generator<Finding> {
   };
 }
 
+/** Credentials that were issued for a short time are meant to expire. */
+function* credentialFindings({ credentials = [], cluster: { wallMs } }: Facts): Generator<Finding> {
+  for (const { name, lifetimeMs = Number.POSITIVE_INFINITY, expires } of credentials) {
+    if (expires < wallMs || expires > wallMs + expiryWarningMs || lifetimeMs < 2 * expiryWarningMs) continue;
+    yield {
+      ...{ id: `credentials:${name}`, kind: "certificate-expiring", severity: "warning", subject: name },
+      message: `the credentials ${name} expire at ${new Date(expires).toISOString().slice(0, 16)}Z`,
+      ...{ command: `agent credentials renew ${name}`, project: null, causedBy: null, holdMs: minuteMs },
+    };
+  }
+}
+
 function backupFindings({ catalog, wallMs }: Cluster, lost: ReadonlyMap<string, string>): Finding[] {
   const { subjects, problems } = statusOf(catalog, wallMs);
   const volumes = new Map(
@@ -116,11 +140,13 @@ function backupFindings({ catalog, wallMs }: Cluster, lost: ReadonlyMap<string, 
   );
   const failing = subjects.filter(({ problem }) => problem !== null);
   // The problems of the subjects come first, in their order. The others concern the whole repository.
-  return problems.map((message, index) => {
+  return problems.map((text, index) => {
+    // The rest may quote restic, with the names of files and the place of the repository.
+    const message = text.split(": ")[0]!;
     const subject = failing[index]?.id;
     const volume = subject === undefined ? undefined : volumes.get(subject);
     return {
-      id: `backup:${subject ?? message.split(":")[0]}`,
+      id: `backup:${subject ?? message}`,
       ...{ kind: "backup-failed", severity: "warning", message, command: "agent backup status", holdMs: 0 },
       subject: subject === undefined ? "the backup repository" : nameOf(subject),
       project: volume ? projectOf(volume.owner) : null,

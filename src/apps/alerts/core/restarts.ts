@@ -14,8 +14,9 @@ export class RestartLog {
   #before = new Map<string, Entry>();
   #seen = new Map<string, Entry>();
 
-  /** `unknown`: the replica has restarted often, but has not been watched long enough to tell when. */
+  /** `unknown`: the replica has not been reported yet, or has restarted often but has not been watched long enough to tell when. */
   observe(unit: string, reported: number | undefined, now: number): "looping" | "calm" | "unknown" {
+    if (reported === undefined && !this.#before.has(unit)) return "unknown";
     const last = this.#before.get(unit) ?? { firstSeenAt: now, count: reported ?? 0, times: [] };
     const count = reported ?? last.count;
     const added = Array.from({ length: Math.min(crashLoopRestarts, count - last.count) }, () => now);

@@ -18,7 +18,7 @@ interface Context {
 }
 
 /** `slow` is for what also happens without a fault: replicas that start after a drain or a move, and one that is missing among several. */
-const holdMs = { usual: 30_000, slow: 300_000 } as const;
+const holdMs = { usual: 30_000, slow: 300_000, overrun: 3_600_000 } as const;
 /** The previous version runs after a rollback, so the failure does not stay a problem until the next deploy. */
 const rolledBackMs = 86_400_000;
 
@@ -64,6 +64,12 @@ function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | 
   const id = `job:${name}`;
   const [run] = runs;
   if (!run || run.state === "succeeded") return null;
+  if (run.state === "running" && run.tick !== null && run.tick < state.lastTick)
+    return {
+      ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: holdMs.overrun },
+      message: `the job ${name} skips its schedule, because ${run.unit} is still running`,
+      since: state.lastTick,
+    };
   if (run.state === "cancelled" || isBusy(run, cluster.catalog.goalVersion(state)!)) return id;
   return {
     ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: 0 },

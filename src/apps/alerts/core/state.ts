@@ -2,7 +2,7 @@
 import { ServiceError } from "../../spec/errors.ts";
 import { labelPattern } from "../../spec/names.ts";
 import type { Change } from "./tracker.ts";
-import type { AlertFormat, AlertView, ClusterProblem } from "./views.ts";
+import { type AlertFormat, type AlertView, alertFormats, type ClusterProblem } from "./views.ts";
 
 export const alertsKey = "/_argosy/alerts";
 
@@ -41,10 +41,11 @@ export function parseState(text: string): AlertState {
     const state: AlertState = JSON.parse(text);
     const { format, targets, announced, outbox, lastId } = state;
     const isValid =
-      targets.every(({ name }) => typeof name === "string") &&
-      announced.every(({ id }) => typeof id === "string") &&
+      targets.every(({ name, format }) => typeof name === "string" && alertFormats.includes(format)) &&
+      announced.every(isProblem) &&
       outbox.every(
-        ({ to, firing, resolved, omitted }) => omitted && [to, firing, resolved].every(Array.isArray),
+        ({ to, firing, resolved, omitted }) =>
+          omitted && Array.isArray(to) && firing.every(isProblem) && resolved.every(isProblem),
       );
     if (format === 1 && Number.isSafeInteger(lastId) && isValid) return state;
   } catch {
@@ -53,6 +54,13 @@ export function parseState(text: string): AlertState {
   throw new ServiceError(
     "services.conflict",
     `the alert settings are damaged or from a later release; upgrade all servers, or run agent del ${alertsKey} and add the alerts again`,
+  );
+}
+
+function isProblem({ id, severity, subject, message, command, since }: ClusterProblem): boolean {
+  return (
+    [id, severity, subject, message, command].every((text) => typeof text === "string") &&
+    Number.isFinite(since)
   );
 }
 

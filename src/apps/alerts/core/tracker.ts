@@ -54,7 +54,8 @@ export class Tracker {
       this.#active.get(id)?.problem ?? stored.get(id);
     for (const { holdMs, ...finding } of findings) {
       const before = earlier(finding.id);
-      const since = Math.floor(before?.since ?? finding.since ?? wallMs);
+      const recorded = finding.kind === "rollout-failed" ? finding.since : undefined;
+      const since = Math.floor(recorded ?? before?.since ?? finding.since ?? wallMs);
       const causedBy = causeOf(finding, before, (id) => found.has(id) || stored.has(id));
       // When its cause ends, a problem gets time to end too.
       const hasLostCause = Boolean(before?.causedBy) && causedBy === null;
@@ -75,12 +76,15 @@ export class Tracker {
   /** Null if no message is due. */
   change(announced: readonly ClusterProblem[], now: number): Change | null {
     const stored = new Map(announced.map((problem) => [problem.id, problem]));
-    const news = [...this.#active.values()].filter(({ problem: { id, severity }, foundAt }) => {
+    const news = [...this.#active.values()].filter(({ problem: { id, kind, severity, since }, foundAt }) => {
       const isWorse = severity === "critical" && stored.get(id)?.severity === "warning";
-      return foundAt !== null && (!stored.has(id) || isWorse);
+      const isAnother = kind === "rollout-failed" && since !== stored.get(id)?.since;
+      return foundAt !== null && (!stored.has(id) || isWorse || isAnother);
     });
-    // A consequence never causes a message. It goes with the message about its cause, or with a later one.
-    const causes = news.filter(({ problem }) => problem.causedBy === null && hasSpace(problem, stored));
+    // A consequence goes with the message about its cause. After that one, only an outage is worth a message of its own.
+    const standsAlone = ({ causedBy, severity }: ClusterProblem): boolean =>
+      causedBy === null || (severity === "critical" && stored.has(causedBy));
+    const causes = news.filter(({ problem }) => standsAlone(problem) && hasSpace(problem, stored));
     const ends = announced.flatMap((problem) => {
       const goneAt = this.#goneAt.get(problem.id);
       const waitMs = this.#resolutions.get(problem.id)?.clearMs ?? clearMs.min;
@@ -97,7 +101,7 @@ export class Tracker {
     const told = new Set([...stored.keys(), ...due(causes).map(({ id }) => id)]);
     const consequences = news
       .map(({ problem }) => problem)
-      .filter(({ causedBy }) => causedBy && told.has(causedBy));
+      .filter((problem) => !standsAlone(problem) && told.has(problem.causedBy!));
     const firing = [...due(causes), ...consequences.sort(bySeverity)].filter(
       (problem) => hasSpace(problem, stored) && stored.set(problem.id, problem),
     );

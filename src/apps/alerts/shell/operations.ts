@@ -35,7 +35,7 @@ export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "
   readonly hosts: () => Promise<Facts["hosts"]>;
   readonly alarms: () => Facts["alarms"];
   /** Rejects with AgentError. */
-  readonly upgradeProblem?: () => Promise<Facts["upgradeProblem"]>;
+  readonly moreFacts?: () => Promise<Pick<Facts, "upgradeProblem" | "credentials">>;
 }
 
 /** Without alerts, the watch only dates the problems and counts restarts. */
@@ -171,9 +171,9 @@ export class AlertOperations {
         () => true,
         () => false,
       );
-    const upgradeProblem = await this.#modules.upgradeProblem?.();
+    const more = await this.#modules.moreFacts?.();
     const facts = {
-      upgradeProblem,
+      ...more,
       hosts: await hosts(),
       alarms: alarms(),
       cluster: this.#controller.cluster,

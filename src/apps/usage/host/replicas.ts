@@ -21,6 +21,7 @@ const groupDepthMax = 4;
 
 /** For one sample. */
 export class ReplicaReader {
+  readonly #stacked = new Map<string, boolean>();
   readonly #files: KernelFiles;
   readonly #mounts: string;
   /** The roots of systemd's trees. They are not those of the hierarchies in a container without a cgroup namespace. */
@@ -93,7 +94,9 @@ export class ReplicaReader {
       const used = total(text(group, file), /^(\d+)/g);
       return used && Math.max(0, used - (total(text(group, "memory.stat"), inactive) ?? 0));
     };
-    const io = text(unified, "io.stat") ?? text(blkio, "blkio.throttle.io_service_bytes_recursive");
+    const devices = text(unified, "io.stat") ?? text(blkio, "blkio.throttle.io_service_bytes_recursive");
+    const io =
+      devices?.replace(/^(\d+:\d+) .*/gm, (line, device) => (this.#isStacked(device) ? "" : line)) ?? null;
     return {
       cpuSeconds:
         scaled(total(text(unified, "cpu.stat"), /^usage_usec (\d+)/gm), 1e6) ??
@@ -104,6 +107,13 @@ export class ReplicaReader {
       readBytes: total(io, / (?:rbytes=|Read )(\d+)/g),
       writtenBytes: total(io, / (?:wbytes=|Write )(\d+)/g),
     };
+  }
+
+  /** The kernel counts I/O on LVM, LUKS and md devices again on the disks below them. */
+  #isStacked(device: string): boolean {
+    const has = (file: string): boolean => this.#files.text(`/sys/dev/block/${device}/${file}`) !== null;
+    if (!this.#stacked.has(device)) this.#stacked.set(device, has("dm/name") || has("md/level"));
+    return this.#stacked.get(device)!;
   }
 
   /** Fills in what the cgroups do not account. */

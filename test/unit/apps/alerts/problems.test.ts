@@ -187,3 +187,47 @@ test("an uploaded certificate expires", async (t) => {
       `day ${days}`,
     );
 });
+
+test("an outage after a host's message, and a second failed rollout, get their own", async (t) => {
+  const world = await watched(t);
+  await world.deploy(
+    spec("all", "good", { replicas: 3, unit: [{ section: "X-Fleet", name: "Conflicts", value: "all@*" }] }),
+  );
+  world.powerOff("h3");
+  world.down.add("h3");
+  t.strictSame(await world.watch(80), ["+host:h3 +service:all"]);
+  await world.setState("all", { health: "unhealthy", problem: "timed out" });
+  t.strictSame(await world.watch(80), ["+service:all"]);
+  await world.deploy(spec("api"));
+  for (const command of ["crash", "crash again"]) {
+    await world.deploy(spec("api", command));
+    t.strictSame(await world.watch(60), ["+rollout:api"]);
+  }
+});
+
+test("restarts from before a replica's first report are not recent", async (t) => {
+  const log = new RestartLog();
+  log.observe("web@1", undefined, 0);
+  log.forgetOthers();
+  t.equal(log.observe("web@1", 7, 5000), "unknown");
+});
+
+test("long-lived credentials are announced before they expire", async (t) => {
+  const cluster = (await servicesWorld(t)).cluster();
+  const days = (name, from, to) => ({
+    name,
+    lifetimeMs: (to - from) * 864e5,
+    expires: cluster.wallMs + to * 864e5,
+  });
+  const credentials = [
+    days("soon", -80, 10),
+    days("short", -1, 1),
+    days("later", -10, 80),
+    days("over", -91, -1),
+  ];
+  const { findings } = finish(observe({ cluster, hosts: [], alarms: [], credentials }, new RestartLog()));
+  t.same(
+    findings.map(({ command }) => command),
+    ["agent credentials renew soon"],
+  );
+});

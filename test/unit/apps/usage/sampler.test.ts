@@ -17,7 +17,9 @@ const v2Files = (group) => ({
   [`sys/fs/cgroup/${group}/cpu.stat`]: "usage_usec 2500000\nuser_usec 1\n",
   [`sys/fs/cgroup/${group}/memory.current`]: "5000\n",
   [`sys/fs/cgroup/${group}/memory.stat`]: "active_file 7\ninactive_file 1000\n",
-  [`sys/fs/cgroup/${group}/io.stat`]: "8:0 rbytes=10 wbytes=20 rios=1\n8:16 rbytes=1 wbytes=2 rios=1\n",
+  "sys/dev/block/253:0/dm/name": "root\n",
+  [`sys/fs/cgroup/${group}/io.stat`]:
+    "253:0 rbytes=10 wbytes=20 rios=1\n8:0 rbytes=10 wbytes=20 rios=1\n8:16 rbytes=1 wbytes=2 rios=1\n",
 });
 const processFiles = (pid, parent, cgroup = "") => ({
   [`proc/${pid}/stat`]: `${pid} (a) b) S ${parent} 0 0 0 0 0 0 0 0 0 100 20 4 1 20`,
