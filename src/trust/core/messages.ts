@@ -67,7 +67,7 @@ export type TokenView = Retired &
   Pick<TokenRecord, "id" | "role" | "expires" | "createdBy"> & {
     readonly usedBy: string | null;
   };
-export type CredentialView = Omit<CredentialRecord, "id" | "issuer" | "earlier"> & Retired;
+export type CredentialView = Omit<CredentialRecord, "id" | "issuer" | "earlier" | "lifetimeMs"> & Retired;
 
 interface Retired {
   /** No longer valid, whatever its expiry, because the CA that it belongs to was retired. */

@@ -136,6 +136,7 @@ export function viewOf({
   id: _id,
   issuer: _issuer,
   earlier: _earlier,
+  lifetimeMs: _lifetimeMs,
   ...view
 }: CredentialRecord): CredentialView {
   return view;
