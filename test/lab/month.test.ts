@@ -218,7 +218,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     const withVolumes = (await json("volume list")).map(({ host }) => host);
     const free = servers.map(({ name }) => name).filter((name) => !withVolumes.includes(name));
     const drained = (await hosts()).find((name) => free.includes(name)) ?? free[0];
-    await sh(`agent machine drain ${drained}`);
+    await sh(`agent machine drain ${drained} --wait`);
     t.notOk((await hosts()).includes(drained));
     await sh(`agent machine undrain ${drained}`);
   });
