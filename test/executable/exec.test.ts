@@ -86,6 +86,15 @@ test("sessions", { skip: notBuilt }, async (t) => {
     });
   });
 
+  await t.test("a background process neither holds the session nor cuts its output short", async (t) => {
+    const child = script("head -c 2500000 /dev/zero; while echo >&2; do sleep 0.05; done & exit 3");
+    // The command ends while its last output still waits behind the window.
+    await until("the command has written all", () => spawnSync("pgrep", ["-xf", "sleep 0.05"]).status === 0);
+    t.equal((await buffer(child.stdout)).length, 2_500_000);
+    t.equal((await child.ended).code, 3);
+    t.match(await agent.shell("printf hi | agent exec web -t -- wc -c"), { code: 0, stdout: /2\r\n$/ });
+  });
+
   await t.test("a client that stops reading stops the command, and a closed pipe ends it", async (t) => {
     const command = `yes ${process.pid}`;
     const child = script(`exec ${command}`);

@@ -9,8 +9,11 @@ import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
+import type { Terminal } from "../terminal.ts";
 import { lostText, openSession, serviceOf } from "./session.ts";
 
+/** A connection pool must leave sessions for the server's other clients. */
+const connectionsMax = sessionLimits.sessions / 2;
 const address = "127.0.0.1";
 
 export const handlePortForward: Handler = async (given, terminal) => {
@@ -35,7 +38,7 @@ export const handlePortForward: Handler = async (given, terminal) => {
         terminal.complain(`agent: ${messageOf(error)}`);
         if (!socket.destroyed) socket.resetAndDestroy();
       });
-    ports.push({ localPort: await listen(local, port, serve), port });
+    ports.push({ localPort: await listen(local, port, serve, terminal), port });
   }
   if (given.text("output") === "json") terminal.out(`${JSON.stringify({ service: name, address, ports })}\n`);
   else {
@@ -54,9 +57,19 @@ function portsOf(word: string): { local: number; port: number } {
   throw usageError(`"${word}" is not a TCP port such as 5432, or LOCAL:PORT such as 15432:5432`);
 }
 
-async function listen(local: number, port: number, serve: (socket: Socket) => void): Promise<number> {
+async function listen(
+  local: number,
+  port: number,
+  serve: (socket: Socket) => void,
+  terminal: Terminal,
+): Promise<number> {
   const server = createServer({ allowHalfOpen: true, noDelay: true }, serve);
-  server.maxConnections = sessionLimits.sessions;
+  server.maxConnections = connectionsMax;
+  server.on("drop", () =>
+    terminal.complain(
+      `agent: closed a connection, because ${connectionsMax} to port ${port} are already open`,
+    ),
+  );
   try {
     await once(server.listen(local, address), "listening");
     return (server.address() as AddressInfo).port;

@@ -14,7 +14,7 @@ export const tokenProtocolPrefix = "argosy.token.";
 
 export const sessionLimits = {
   /** Per agent, for its clients and for its replicas each. */
-  sessions: 128,
+  sessions: 256,
   messageBytes: 256 * 1024,
   /** Of one data message. */
   dataBytes: 128 * 1024,

@@ -1,5 +1,5 @@
 /** Starts a command in a session of its own, on pipes or on a terminal. */
-import { closeSync } from "node:fs";
+import { closeSync, fchmodSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
 import type { ChildCalls } from "../../../host/command/child-calls.ts";
@@ -69,6 +69,8 @@ function onPipes(calls: ChildCalls): Ends {
     for (const descriptor of [input, output, errors].flatMap((ends) => ends ?? [])) closeSync(descriptor);
     throw notStarted("the command", "too many open files");
   }
+  // A user of a user namespace could not open /dev/stdout otherwise. Only the command's own /proc entries lead to these pipes.
+  for (const [end] of [input, output, errors]) fchmodSync(end, 0o666);
   // EPIPE is expected when the command does not read all of its input.
   const streamOf = (fd: number, writable: boolean): Socket =>
     new Socket({ fd, writable, readable: !writable }).on("error", () => {});

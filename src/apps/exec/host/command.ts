@@ -10,7 +10,7 @@ import type { Link } from "../shell/link.ts";
 import { receive, Sender } from "../shell/streams.ts";
 import { type Child, startChild } from "./child.ts";
 import { type CommandFiles, type LaunchHost, launchOf } from "./launches.ts";
-import { endProcesses, markVariable, signalGroup } from "./processes.ts";
+import { endProcesses, markVariable, processOf, signalGroup } from "./processes.ts";
 import { setSizeInContainer } from "./terminal.ts";
 
 export interface CommandHost extends LaunchHost {
@@ -21,6 +21,9 @@ export interface CommandHost extends LaunchHost {
 
 /** After the command's end, output is awaited this long from processes that it left in the background. */
 const lingerMs = 500;
+const drainPollMs = 10;
+/** More than two pipes and their streams hold. */
+const bufferedBytesMax = 8 * 2 ** 20;
 const pidPollMs = 2;
 /** A shell's status for a command that it cannot find. */
 const notFoundStatus = 127;
@@ -45,7 +48,8 @@ export async function runCommand(
     const child = await startChild(launch, start.terminal, { calls: host.calls, setsid });
     try {
       const pid = unit.settings.container ? await pidInContainer(child, files, link) : child.pid;
-      const hasEnded = await attend(link, child, { pid, ready, hasTerminal: start.terminal !== undefined });
+      link.send(ready);
+      const hasEnded = await attend(link, child, { id, pid, hasTerminal: start.terminal !== undefined });
       // Without control groups, the stop of a one-off replica would miss what the command has left in the background.
       if (hasEnded && start.type === "run" && launch.group === null) await endProcesses(id);
       if (hasEnded) return pid === null ? notFoundStatus : await child.status;
@@ -75,38 +79,70 @@ async function pidInContainer(child: Child, files: CommandFiles, link: Link): Pr
   }
 }
 
+interface Running {
+  readonly id: string;
+  /** Of the command. In a container, `child` is its runtime. */
+  readonly pid: number | null;
+  readonly hasTerminal: boolean;
+}
+
 /** True when the command has ended and its output is sent. False if the link ended first. */
-async function attend(
-  link: Link,
-  child: Child,
-  { pid, ready, hasTerminal }: { pid: number | null; ready: Message; hasTerminal: boolean },
-): Promise<boolean> {
-  let isRunning = true;
-  link.send(ready);
-  receive(link, (bytes, _stream, done) => child.input.write(bytes, done));
+async function attend(link: Link, child: Child, { id, pid, hasTerminal }: Running): Promise<boolean> {
+  const inContainer = pid !== child.pid ? pid : null;
+  let [isRunning, isAtLineStart] = [true, true];
+  receive(link, (bytes, _stream, done) => {
+    isAtLineStart = bytes.at(-1) === 0x0a;
+    child.input.write(bytes, done);
+  });
   link.listen((message) => {
     if (message.type === "resize") {
       child.resize(message);
-      if (hasTerminal && isRunning && pid !== null && pid !== child.pid) setSizeInContainer(pid, message);
+      if (hasTerminal && isRunning && inContainer) setSizeInContainer(inContainer, message);
     } else if (message.type === "signal" && isRunning && pid !== null) void signalGroup(pid, message.name);
-    // A terminal has no end of input, except the character that stands for it.
-    else if (message.type === "end") hasTerminal ? child.input.write("\x04") : child.input.end();
+    // A terminal has no end of input, except Ctrl-D at the start of a line.
+    else if (message.type === "end" && hasTerminal) child.input.write(isAtLineStart ? "\x04" : "\x04\x04");
+    else if (message.type === "end") child.input.end();
   });
   const sender = new Sender(link);
   const sent = Promise.all(
     child.outputs.map((output, at) => sender.send(output, at === 0 ? Stream.output : Stream.errors)),
   );
   const gone = new Promise((resolve) => link.onEnd(resolve));
+  const stopWatching = inContainer ? freeRuntime(id, inContainer, sender) : null;
   await Promise.race([child.status, gone]);
+  stopWatching?.();
   isRunning = false;
-  let isSent = false;
-  const over = Promise.race([sent, gone]).then(() => {
-    isSent = true;
-  });
-  while (!isSent) {
-    const [before, wasBlocked] = [sender.sentBytes, sender.isBlocked];
-    await Promise.race([over, delay(lingerMs).then(() => nextIteration())]);
-    if (!wasBlocked && sender.sentBytes === before) break;
-  }
+  await drain(sender, Promise.race([sent, gone]));
   return !link.ended.aborted;
+}
+
+/**
+ * runc copies the output through pipes of its own, and reports the exit status only when they close. So the processes that a command has
+ * left with them are ended. Returns the function that stops watching.
+ */
+function freeRuntime(id: string, pid: number, sender: Sender): () => void {
+  let stuckChecks = 0;
+  const timer = setInterval(async () => {
+    stuckChecks = !sender.isBlocked && (await processOf(pid)) === null ? stuckChecks + 1 : 0;
+    if (stuckChecks === 2) await endProcesses(id);
+  }, lingerMs);
+  return () => clearInterval(timer);
+}
+
+/** Waits for the output that the command wrote before its end. A process in the background may keep the pipes open, and keep writing. */
+async function drain(sender: Sender, closed: Promise<unknown>): Promise<void> {
+  const end = sender.sentBytes + bufferedBytesMax;
+  let isClosed = false;
+  const markClosed = (): void => {
+    isClosed = true;
+  };
+  await Promise.race([closed.then(markClosed), delay(lingerMs)]);
+  while (!isClosed && sender.sentBytes < end) {
+    const [before, wasBlocked] = [sender.sentBytes, sender.isBlocked];
+    await delay(drainPollMs);
+    // The event loop polls the pipes between these two, so they are empty if nothing is sent.
+    await nextIteration();
+    await nextIteration();
+    if (!wasBlocked && sender.sentBytes === before) return;
+  }
 }
