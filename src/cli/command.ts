@@ -25,6 +25,8 @@ export interface Action extends CommandCommon {
   /** Positional arguments as yargs writes them: `<unit..>`, `[key]`; empty if there are none. */
   readonly positionals: string;
   readonly options: Readonly<Record<string, Option>>;
+  /** The words after the first positional are another program's command line, and must follow `--`. */
+  readonly needsDashes?: true;
   /** Imports the handler. */
   load(): Promise<Handler>;
 }

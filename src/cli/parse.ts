@@ -86,6 +86,7 @@ export async function parse(
       return { type: "help", text };
     return { type: "help", text, warning: unknownCommand(command, path, word) };
   }
+  if ("options" in chosen.command && chosen.command.needsDashes) requireDashes(words, chosen);
   if (isAgent && "options" in chosen.command) refuseSingleDash(words, chosen.command.options, chosen.path);
   if (problem) throw problem;
   for (const [flag, { isRepeatable, alias = [] }] of "options" in chosen.command
@@ -127,6 +128,14 @@ function choose(program: string, { command, path, values }: Found): Parsed {
 
 function unknownCommand(group: Group, path: string, word: string): string {
   return `${path}: unknown command "${word}"${suggestion(meant(word, group))}`;
+}
+
+/** Otherwise `exec db cp -n a b` would take -n for its own flag, and run another command than the one typed. */
+function requireDashes(words: readonly string[], { path, values }: Found): void {
+  const [first, ...rest] = wordsOf(values).slice(path.split(" ").length - 1);
+  const afterDashes = words.includes("--") ? words.length - words.indexOf("--") - 1 : 0;
+  if (rest.length > afterDashes)
+    throw usageError(`${path}: put the command after --, as in: ${path} ${first} -- ${rest[0]} ...`);
 }
 
 /** yargs would read `-endpoint` as eight one-letter flags. */

@@ -13,7 +13,7 @@ import { s3SkipReason, startS3 } from "./s3.ts";
 import { attempt, run } from "./secured-hosts.ts";
 import { allowSsh, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
-import { requestsOn } from "./traffic.ts";
+import { clearLog, requestsOn } from "./traffic.ts";
 
 tap.setTimeout(1_800_000);
 
@@ -247,6 +247,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     const version = writeNextRelease(`${laptop.root}/root/next`);
     const started = () => sh("agent exec db.shop -- psql -Atc 'select pg_postmaster_start_time()'");
     const before = await started();
+    clearLog(laptop);
     const words = `/var/traffic.log shop.internal h1,h2 ${servers.map(({ ip }) => ip).join(" ")}`;
     const program = `${process.execPath} ${join(import.meta.dirname, "https-client.ts")}`;
     const client = laptop.spawn(

@@ -47,6 +47,12 @@ test("failed upgrades", { skip: (await skipReason()) ?? false }, async (t) => {
     t.equal(await run(worker, "ls /usr/local/lib/argosy"), "agent");
   });
 
+  steps.add("a file that lacks its last bytes, or is another program, is refused", async (t) => {
+    await run(server, 'head -c -100 "$(command -v agent)" >cut');
+    t.match(await upgrade("cut --dry-run"), { code: 1, stderr: /is truncated/ });
+    t.match(await upgrade("/bin/ls --dry-run"), { code: 1, stderr: /is another program/ });
+  });
+
   steps.add("a host does nothing that the store does not permit", async (t) => {
     const curl =
       "curl -s -X POST --unix-socket /run/argosy/agent.sock http://localhost/argosy/v1/host-upgrade";

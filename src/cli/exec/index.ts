@@ -39,8 +39,9 @@ function withoutVariables(options: Action["options"]): Action["options"] {
 
 export const exec: Action = {
   name: "exec",
-  summary: "Run a command or a shell in a running replica",
+  summary: "Run a shell, or the command after --, in a running replica",
   positionals: "<service> [command..]",
+  needsDashes: true,
   options: { ...withoutVariables(commandOptions), ...inProject, ...connectionOptions },
   examples: [
     ["exec web", "Open a shell in a replica of web"],
@@ -55,6 +56,7 @@ export const serviceRun: Action = {
   name: "run",
   summary: "Run a command in a one-off replica, or run a job now",
   positionals: "<service> [command..]",
+  needsDashes: true,
   options: {
     ...withoutVariables({
       ...commandOptions,
@@ -62,6 +64,7 @@ export const serviceRun: Action = {
         type: "boolean",
         describe: "Leave out the service's data, which can have only one writer",
       },
+      rm: { type: "boolean", describe: "Remove the one-off replica afterwards, which is the default" },
       detach: { alias: "d", type: "boolean", describe: "For a job: return once its run has been created" },
     }),
     ...inProject,

@@ -76,7 +76,7 @@ export async function followChanges(
     step: board ? () => {} : print,
     status(status, lines) {
       const [progress, ...problems] = lines;
-      if (board) return board.set(status.name, [status.pulls?.[0] ?? progress, ...problems].join("; "));
+      if (board) return board.set(status.name, [...problems, status.pulls?.[0] ?? progress].join("; "));
       health.set(status.name, `${status.name}: ${status.pulls?.[0] ?? healthText(status)}`);
       terminal.progress?.([...health.values()].join("; "));
     },

@@ -19,7 +19,8 @@ export const handleTop: Handler = async (given, terminal) => {
   if (project !== undefined) checkProjectName(project);
   const client = await connect(given, terminal);
   const read = async (): Promise<Usage> => selected(await client.call("GET /argosy/v1/usage"), given);
-  const text = (usage: Usage): string => usageText(usage, shown, given.text("sort") as SortKey);
+  const text = (usage: Usage, width?: number): string =>
+    usageText(usage, shown, given.text("sort") as SortKey, width);
   const usage = await read();
   const { TERM = "dumb" } = terminal.environment;
   if (given.flag("once") || wantsJson(given) || TERM === "dumb" || !(await terminal.screen?.())?.hasOutput) {
@@ -32,7 +33,9 @@ export const handleTop: Handler = async (given, terminal) => {
       `Usage at ${clock}; press Ctrl-C to quit`,
       ...notes.map(printable),
       "",
-      ...text(latest).trimEnd().split("\n"),
+      ...text(latest, process.stdout.columns || undefined)
+        .trimEnd()
+        .split("\n"),
     ]);
     await delay(refreshMs);
     try {
@@ -70,6 +73,8 @@ function selected(usage: Usage, given: Arguments): Usage {
     word && (project && names.has(`${word}.${project}`) ? `${word}.${project}` : resolveName(word, names));
   if (service && !names.has(service))
     throw failure(`there is no service named ${word}; see agent service list`);
+  if (project !== undefined && ![...names].some((each) => projectOf(each) === project))
+    throw failure(`there is no project named ${project}; see agent project list`);
   const isHost = (each: string): boolean => host === undefined || each === host;
   const isService = (each: string): boolean =>
     (service ?? each) === each && (project ?? projectOf(each)) === projectOf(each);

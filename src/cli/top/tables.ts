@@ -27,23 +27,30 @@ const figureCells = {
   "OUT/S": ({ sentBytesPerSecond }: Figures) => size(sentBytesPerSecond),
 };
 
-/** The lists arrive in name order, and rows with the same weight keep it. */
+/** The lists arrive in name order, and rows with the same weight keep it. A table that exceeds `width` loses its least important columns. */
 export function usageText(
   { hosts, services, replicas }: Usage,
   shown: readonly View[],
   sort: SortKey,
+  width: number = Number.POSITIVE_INFINITY,
 ): string {
   const table = <Row extends Figures>(
     view: View,
     rows: readonly Row[],
     cells: Readonly<Record<string, (row: Row) => string | number | null>>,
-  ): string =>
-    rows.length === 0
-      ? `no ${view}\n`
-      : columns(
-          rows.toSorted((a, b) => weights[sort](b) - weights[sort](a)),
-          cells,
-        );
+  ): string => {
+    if (rows.length === 0) return `no ${view}\n`;
+    const text = columns(
+      rows.toSorted((a, b) => weights[sort](b) - weights[sort](a)),
+      cells,
+    );
+    const spare = (sort === "disk" ? [] : ["READ/S", "WRITE/S"])
+      .concat("REPLICAS")
+      .find((name) => name in cells);
+    if (!spare || text.split("\n").every((line) => line.length <= width)) return text;
+    const { [spare]: _spare, ...fewer } = cells;
+    return table(view, rows, fewer);
+  };
   const perSecond = (rate: number | null): number | null => rate && Number(rate.toFixed(1));
   const tables = {
     hosts: () =>

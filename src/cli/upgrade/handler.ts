@@ -2,6 +2,7 @@
 import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { capacityText } from "../../base/size-text.ts";
+import { agentVersion } from "../../base/version.ts";
 import type { Upgrade } from "../../upgrade/core/records.ts";
 import { contentOf, type ExecutableFile, inspectFiles } from "../../upgrade/host/executable-file.ts";
 import type { ApiClient } from "../client.ts";
@@ -64,6 +65,10 @@ export const handleUpgrade: Handler = async (given, terminal) => {
   const ended = await follow(client, upgrade, forSteps(given, terminal));
   const isAsWanted = ended.state === (upgrade.isCancelling ? "cancelled" : "succeeded");
   show(given, terminal, ended, () => (isAsWanted ? `${outcomeOf(ended)}\n` : ""));
+  if (ended.state === "succeeded" && ended.version !== agentVersion)
+    terminal.complain(
+      `This command is ${agentVersion}. If this machine is not one of the hosts, install the new release here too.`,
+    );
   if (isAsWanted) return 0;
   terminal.complain(...`agent: ${outcomeOf(ended)}`.split("\n"));
   return 1;

@@ -26,7 +26,7 @@ export const settleMs = 5000;
 /** Added to a host's own time limit. systemd gives the old agent 90 s to stop. */
 const graceMs = 120_000;
 /** A shorter wait is normal, and not worth a write. */
-const quietMs = 10_000;
+const quietMs = 20_000;
 const downloadsMax = 4;
 const wait: Step = { type: "wait" };
 

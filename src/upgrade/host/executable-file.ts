@@ -7,7 +7,13 @@ import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { replaceFile } from "../../host/replace-file.ts";
 import { UpgradeError } from "../core/errors.ts";
-import { architectureOf, type Executable, executableBytesMax, headBytes } from "../core/executable.ts";
+import {
+  architectureOf,
+  type Executable,
+  executableBytesMax,
+  headBytes,
+  tableOffsetOf,
+} from "../core/executable.ts";
 
 export interface ExecutableFile extends Executable {
   readonly path: string;
@@ -16,6 +22,8 @@ export interface ExecutableFile extends Executable {
 /** The running executable, even if its file has been replaced. */
 export const ownExecutable = "/proc/self/exe";
 
+/** Every release has this text many times. */
+const agentMark = "/argosy/v1";
 const chunkBytes = 256 * 1024;
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: "no such file",
@@ -39,9 +47,19 @@ export async function* contentOf(path: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** Throws UpgradeError unless the file is a whole executable. */
+/** Throws UpgradeError unless the file is a whole agent. */
 export async function inspectFile(path: string): Promise<ExecutableFile> {
-  return { path, ...(await inspect(path, contentOf(path))) };
+  if (/^https?:\/\//.test(path))
+    throw new UpgradeError("upgrade.invalid", `${path} is a URL; download it, and pass the file`);
+  let isAgent = false;
+  const executable = await inspect(path, contentOf(path), async (chunk) => {
+    isAgent ||= chunk.includes(agentMark);
+  });
+  if (isAgent) return { path, ...executable };
+  throw new UpgradeError(
+    "upgrade.invalid",
+    `${path} is another program; pass a release's agent-VERSION-linux-ARCH.gz`,
+  );
 }
 
 /** Throws UpgradeError unless the files are whole executables for different architectures. */
@@ -91,10 +109,13 @@ async function inspect(
   write?: (chunk: Buffer) => Promise<void>,
 ): Promise<Executable> {
   const hash = createHash("sha256");
-  let head = Buffer.alloc(0);
+  let [head, table] = [Buffer.alloc(0), Buffer.alloc(0)];
   let bytes = 0;
   for await (const chunk of chunks) {
     if (bytes < headBytes) head = Buffer.concat([head, chunk.subarray(0, headBytes - bytes)]);
+    const from = tableOffsetOf(head) + table.length - bytes;
+    if (table.length < headBytes && from >= 0 && tableOffsetOf(head) > 0)
+      table = Buffer.concat([table, chunk.subarray(from, from + headBytes - table.length)]);
     bytes += chunk.length;
     if (bytes > executableBytesMax)
       throw new UpgradeError(
@@ -104,5 +125,5 @@ async function inspect(
     hash.update(chunk);
     await write?.(chunk);
   }
-  return { architecture: architectureOf(name, head, bytes), sha256: hash.digest("hex"), bytes };
+  return { architecture: architectureOf(name, head, bytes, table), sha256: hash.digest("hex"), bytes };
 }

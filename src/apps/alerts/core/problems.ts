@@ -13,6 +13,7 @@ import { volumeId } from "../../spec/volumes.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
 import type { RestartLog } from "./restarts.ts";
 import { serviceFindings } from "./services.ts";
+import type { AlertView } from "./views.ts";
 
 export interface Facts {
   readonly cluster: Cluster;
@@ -20,6 +21,7 @@ export interface Facts {
   /** The names of the store's active alarms, such as NOSPACE. */
   readonly alarms: readonly string[];
   readonly credentials?: readonly Pick<CredentialRecord, "name" | "lifetimeMs" | "expires">[] | undefined;
+  readonly webhooks?: readonly Pick<AlertView, "name" | "lastError">[];
   /** Why an upgrade of the cluster has stopped, if one has. */
   readonly upgradeProblem?: string | undefined;
 }
@@ -45,6 +47,7 @@ export function* observe(facts: Facts, restarts: RestartLog): Steps<Observation>
     ...alarmFindings(facts),
     ...upgradeFindings(facts),
     ...credentialFindings(facts),
+    ...webhookFindings(facts),
   ];
   const routedHosts: string[] = [];
   for (const name of [...cluster.catalog.names]) {
@@ -131,6 +134,16 @@ function* credentialFindings({ credentials = [], cluster: { wallMs } }: Facts): 
       ...{ command: `agent credentials renew ${name}`, project: null, causedBy: null, holdMs: minuteMs },
     };
   }
+}
+
+function webhookFindings({ webhooks = [] }: Facts): Finding[] {
+  return webhooks
+    .filter(({ lastError }) => lastError !== null)
+    .map(({ name }) => ({
+      ...{ id: `alert:${name}`, kind: "alert-failing", severity: "warning", subject: name, project: null },
+      message: `the last request to the alert ${name} failed`,
+      ...{ command: `agent alert test ${name}`, causedBy: null, holdMs: 30 * minuteMs },
+    }));
 }
 
 function backupFindings({ catalog, wallMs }: Cluster, lost: ReadonlyMap<string, string>): Finding[] {

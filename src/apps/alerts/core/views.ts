@@ -13,6 +13,7 @@ export const problemKinds = [
   "certificate-failed",
   "certificate-expiring",
   "upgrade-stopped",
+  "alert-failing",
 ] as const;
 
 export type ProblemKind = (typeof problemKinds)[number];

@@ -174,6 +174,7 @@ export class AlertOperations {
     const more = await this.#modules.moreFacts?.();
     const facts = {
       ...more,
+      webhooks: this.#store.state.targets,
       hosts: await hosts(),
       alarms: alarms(),
       cluster: this.#controller.cluster,

@@ -15,6 +15,8 @@ export interface SessionHost extends CommandHost {
 }
 
 const pollMs = 25;
+/** The steps of a normal start are not worth a note. */
+const quietMs = 3000;
 const watchMs = 1000;
 /** The assignment of a new one-off replica may reach this host after its session. */
 const arrivalMs = 15_000;
@@ -51,13 +53,14 @@ async function serveOneOff(link: Link, start: CommandStart, ready: Ready, host: 
     if (replica.unit.settings.container && !findInit(commands)?.endsWith("/catatonit"))
       throw new ServiceError("services.unavailable", `${host.name} lacks catatonit; install that package`);
     let [noted, isWatched] = ["", false];
+    const quietUntil = performance.now() + quietMs;
     for (; !link.ended.aborted; await delay(pollMs)) {
       const { health, problem = "", cannotStart } = replica.found.state;
       const hasEnded = health === "failed" || health === "succeeded" || cannotStart;
       if (hasEnded || replicaNamed(ready.replica, host) !== replica) throw notRunning(ready, replica);
-      if (problem && problem !== noted)
-        link.send({ type: "note", text: problem.slice(0, sessionLimits.textLength) });
-      noted = problem;
+      const isNews = problem !== noted && performance.now() > quietUntil && !isRunning(replica);
+      if (isNews && problem) link.send({ type: "note", text: problem.slice(0, sessionLimits.textLength) });
+      if (isNews) noted = problem;
       if (!isRunning(replica)) continue;
       if (!isWatched) watch(link, replica, ready);
       isWatched = true;

@@ -110,6 +110,9 @@ async function checkCommand(
       ? await podman(host.commands, inContainer, timeoutMs)
       : await runLikeUnit(unit, command, { mark, timeoutMs }, host);
     if (status === 0) return null;
+    // podman's complaint would hide the cause of a crash in the replica's log.
+    if (unit.settings.container && /^Error: .*(container state improper|no such container)/m.test(errors))
+      return { problem: "the container is not running" };
     const problem =
       status === null
         ? "killed by a signal"

@@ -99,7 +99,7 @@ function assertNoWriter(plan: Plan, version: Version, { source }: VolumeSpec): v
       ? "wait until it has ended"
       : `stop it with agent service scale ${name} 0`;
   throw conflict(
-    `${other?.name ?? name} uses the volume ${source}, which can have only one writer; use agent exec ${name}, pass --no-volumes, or ${stop}`,
+    `${other?.name ?? name} uses the volume ${source}, which can have only one writer; ${stop}, pass --no-volumes, or use agent exec while it runs`,
   );
 }
 

@@ -47,7 +47,10 @@ test("a volume has one writer", async (t) => {
   const world = await servicesWorld(t, hosts);
   await world.deploy(spec("db", "good", { volumes }));
   const home = world.hostsOf("db");
-  await t.rejects(world.call("startOneOff", "db", command), /only one writer; use agent exec db/);
+  await t.rejects(
+    world.call("startOneOff", "db", command),
+    /only one writer; stop it with agent service scale db 0/,
+  );
   const beside = await world.call("startOneOff", "db", { ...command, withoutVolumes: true });
   t.same(settings(world, beside.unit).volumes, []);
   await world.call("stopOneOff", beside.unit);
