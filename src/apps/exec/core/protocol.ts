@@ -51,7 +51,8 @@ export type Start = CommandStart | { readonly type: "connect"; readonly port: nu
 
 export type Message =
   | Start
-  | { readonly type: "data"; readonly stream: Stream; readonly bytes: Uint8Array }
+  /** `frame` is the message as it was received, which saves a server a copy. */
+  | { readonly type: "data"; readonly stream: Stream; readonly bytes: Uint8Array; readonly frame?: Uint8Array }
   /** Returns this much of the window. */
   | { readonly type: "ack"; readonly bytes: number }
   /** The sender has no more data. */
@@ -67,6 +68,7 @@ export type Message =
 
 export function encode(message: Message): string | Uint8Array<ArrayBuffer> {
   if (message.type !== "data") return JSON.stringify(message);
+  if (message.frame) return message.frame as Uint8Array<ArrayBuffer>;
   const frame = new Uint8Array(1 + message.bytes.length);
   frame[0] = message.stream;
   frame.set(message.bytes, 1);
@@ -127,7 +129,7 @@ const checks = new Map<unknown, Check>([
 export function decode(frame: string | Uint8Array): Message | null {
   if (typeof frame !== "string") {
     const isValid = frame.length > 1 && frame.length <= 1 + sessionLimits.dataBytes && frame[0]! <= 2;
-    return isValid ? { type: "data", stream: frame[0] as Stream, bytes: frame.subarray(1) } : null;
+    return isValid ? { type: "data", stream: frame[0] as Stream, bytes: frame.subarray(1), frame } : null;
   }
   try {
     const message = JSON.parse(frame);

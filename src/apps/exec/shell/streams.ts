@@ -29,6 +29,8 @@ export class Sender {
 
   /** Resolves when all of the source is sent, with its error if it failed. */
   send(source: Readable, stream: Stream): Promise<Error | null> {
+    // An empty stream ends without being read.
+    if (source.readableEnded || source.destroyed) return Promise.resolve(source.errored);
     this.#sources.push(source);
     source.on("data", (chunk: Buffer) => {
       const bytes = chunk.subarray(0, this.isBlocked ? 0 : sessionLimits.dataBytes);
