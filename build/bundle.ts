@@ -1,9 +1,9 @@
 /**
- * src/ and its dependencies as one CommonJS file for the single executable (Node 24 runs no ES module there), with the
+ * src/ and its dependencies as CommonJS scripts for the single executable (Node 24 runs no ES module there), with the
  * loaders of native addons replaced by ours (build/runtime): theirs look for files that do not exist beside an executable.
  */
-import { globSync, readFileSync, writeFileSync } from "node:fs";
-import { basename, dirname } from "node:path";
+import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
 import * as esbuild from "esbuild";
 import { bundleDashboard } from "./dashboard.ts";
 import { compileEagerly, staticImports } from "./eager-modules.ts";
@@ -22,6 +22,8 @@ export interface Bundle {
   readonly bytes: number;
   /** Paths of all source files, relative to the repository. */
   readonly inputs: readonly string[];
+  /** The files of the two builds that runtime/start.ts chooses from. */
+  readonly programs: Readonly<Record<"agent" | "client", string>>;
   /** Scripts that are bundled separately, by asset name: `*.lazy.ts` files (src/host/lazy-module.ts) and thread programs. */
   readonly assets: Readonly<Record<string, string>>;
 }
@@ -33,15 +35,50 @@ const onlyAscii =
 /** Node defines these globals by getters, which V8 calls at each use. Not `performance`: its getter loads a module, at the cost of every command. */
 const globals = "const {Buffer,process}=globalThis;";
 
-/** What `agent run` loads first. */
-const startModules = ["src/main.ts", "src/cli/agent-front.ts", "src/cli/run/handler.ts"];
+const frontModules = ["src/main.ts", "src/cli/agent-front.ts"];
 
-/** Writes the bundle; throws when a file does not parse, an import is not found, or the text is not all ASCII. */
+/** What the client build leaves out. Each must be imported before its command has had any effect, because the program then starts again. */
+const serverModules = [
+  "run/handler",
+  "compat/etcd/index",
+  "compat/flanneld/front",
+  "compat/etcdutl/front",
+  "proxy/gateway",
+  "proxy/grpc-proxy",
+  "setup/init",
+  "setup/join",
+  "setup/reset",
+  "setup/firewall",
+  "doctor/handler",
+  "ui/handler",
+  "snapshot/restore",
+  "cni/install",
+].map((name) => `${root}src/cli/${name}.ts`);
+
+/** Writes the main script and its assets; throws when a file does not parse, an import is not found, or the text is not all ASCII. */
 export async function bundle(options: BundleOptions): Promise<Bundle> {
+  const [agent, client] = [`${options.outfile}.agent.js`, `${options.outfile}.client.js`];
+  const inputs = await bundleProgram({ ...options, outfile: agent }, "src/cli/run/handler.ts", []);
+  await bundleProgram({ ...options, outfile: client }, "src/cli/connect.ts", [withoutServer()]);
+  writeFileSync(options.outfile, await standaloneScript("build/runtime/start.ts", options.arch));
+  return {
+    bytes: statSync(agent).size,
+    inputs,
+    programs: { agent, client },
+    assets: await bundleAssets(options),
+  };
+}
+
+/** Writes a function expression for runtime/start.ts. What `first` loads is compiled ahead of time. Returns the source files. */
+async function bundleProgram(
+  options: BundleOptions,
+  first: string,
+  plugins: esbuild.Plugin[],
+): Promise<string[]> {
   const result = await esbuild.build({
     absWorkingDir: root,
     entryPoints: [options.entry],
-    outfile: options.outfile,
+    write: false,
     bundle: true,
     platform: "node",
     format: "cjs",
@@ -62,18 +99,35 @@ export async function bundle(options: BundleOptions): Promise<Bundle> {
     },
     // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
     alias: { "string-width": "./build/runtime/string-width.ts" },
-    plugins: [argosyPlugin(), addonPlugin(options.arch)],
+    plugins: [...plugins, argosyPlugin(), addonPlugin(options.arch)],
   });
-  const script = readFileSync(options.outfile, "utf8");
+  const script = result.outputFiles[0]!.text;
   const stranger = /.{0,40}[^\0-\x7f]/.exec(script);
   if (stranger) throw new Error(`${onlyAscii}: ${stranger[0]}`);
-  writeFileSync(options.outfile, compileEagerly(script, staticImports(result.metafile, startModules)));
-  const output = Object.values(result.metafile.outputs)[0];
+  const body = compileEagerly(script, staticImports(result.metafile, [...frontModules, first]));
+  writeFileSync(options.outfile, `(function(require,__filename,__dirname,__argosyRunAgent){${body}\n})`);
   const inputs = Object.keys(result.metafile.inputs);
   const eager = inputs.find((input) => input.endsWith(".lazy.ts"));
   if (eager)
     throw new Error(`${eager} is in the main script; load it with requireLazy, and import only its types`);
-  return { bytes: output?.bytes ?? 0, inputs, assets: await bundleAssets(options) };
+  return inputs;
+}
+
+/** Replaces each of `serverModules` by a module whose import never resolves, and which starts the whole program instead. */
+function withoutServer(): esbuild.Plugin {
+  return {
+    name: "argosy-client",
+    setup(build) {
+      build.onResolve({ filter: /\.ts$/ }, ({ path, resolveDir, kind }) =>
+        kind === "dynamic-import" && serverModules.includes(resolve(resolveDir, path))
+          ? { path: "server", namespace: "argosy-server" }
+          : undefined,
+      );
+      build.onLoad({ filter: /.*/, namespace: "argosy-server" }, () => ({
+        contents: "exports.then=()=>__argosyRunAgent()",
+      }));
+    },
+  };
 }
 
 async function bundleAssets({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {

@@ -1,5 +1,5 @@
 /**
- * Makes dist/agent: src/ as one file -> a blob with V8's code cache and the native addons -> injected into a stripped
+ * Makes dist/agent: src/ as scripts -> a blob with V8's code cache and the native addons -> injected into a stripped
  * copy of the pinned Node runtime. `npm run build -- --arch arm64` makes dist/agent-arm64 (without a code cache, which
  * only the target's own V8 can write).
  */
@@ -18,6 +18,11 @@ const run = promisify(execFile);
 
 /** The mark in Node's binary that postject flips; fixed by Node's documentation. */
 const fuse = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
+
+/** It makes a code cache reproducible. V8 accepts the cache under any seed. */
+const seed = "--random-seed=1";
+const writeCodeCache = `const path = process.argv[1];
+fs.writeFileSync(path + ".cache", new vm.Script(fs.readFileSync(path, "latin1")).createCachedData());`;
 
 export interface ExecutableOptions {
   readonly arch: Arch;
@@ -51,11 +56,15 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   report(`bundled ${source.inputs.length} files, ${kilobytes(source.bytes)}`);
   const addons = Object.entries(parts.addons).map(([addon, path]) => [`${addon}.node`, path] as const);
   const assets = [...addons, ...Object.entries(source.assets)];
+  for (const [program, path] of Object.entries(source.programs)) {
+    if (config.useCodeCache) await run(process.execPath, [seed, "--eval", writeCodeCache, path]);
+    else await writeFile(`${path}.cache`, "");
+    assets.push([`${program}.js`, path], [`${program}.cache`, `${path}.cache`]);
+  }
   config.assets = Object.fromEntries(assets.map(([asset, path]) => [asset, relative(root, path)]));
 
   await writeFile(`${work}/${name}.sea.json`, JSON.stringify(config, null, 2));
-  // The seed makes the code cache reproducible; the cache does not depend on it otherwise (V8 accepts it under any).
-  const flags = ["--random-seed=1", "--experimental-sea-config"];
+  const flags = [seed, "--experimental-sea-config"];
   await run(process.execPath, [...flags, `${work}/${name}.sea.json`], { cwd: root });
   const blob = `${root}${config.output}`;
   report(`prepared the blob, ${kilobytes((await stat(blob)).size)}`);
