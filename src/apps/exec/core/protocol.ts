@@ -52,7 +52,12 @@ export type Start = CommandStart | { readonly type: "connect"; readonly port: nu
 export type Message =
   | Start
   /** `frame` is the message as it was received, which saves a server a copy. */
-  | { readonly type: "data"; readonly stream: Stream; readonly bytes: Uint8Array; readonly frame?: Uint8Array }
+  | {
+      readonly type: "data";
+      readonly stream: Stream;
+      readonly bytes: Uint8Array;
+      readonly frame?: Uint8Array;
+    }
   /** Returns this much of the window. */
   | { readonly type: "ack"; readonly bytes: number }
   /** The sender has no more data. */

@@ -84,7 +84,13 @@ export async function processOf(pid: number): Promise<Process | null> {
   const stat = await procFile(pid, "stat");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   if (stat === "" || fields[0] === "Z") return null;
-  return { pid, parent: Number(fields[1]), group: Number(fields[2]), session: Number(fields[3]), startedAt: fields[19]! };
+  return {
+    pid,
+    parent: Number(fields[1]),
+    group: Number(fields[2]),
+    session: Number(fields[3]),
+    startedAt: fields[19]!,
+  };
 }
 
 /** Empty if the process has ended. */
