@@ -272,7 +272,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   });
 
   steps.add("remove everything", async (t) => {
-    await sh("agent project remove shop --volumes --confirm shop; agent image prune");
+    // The lost host has a copy of the volume.
+    await sh("agent project remove shop --volumes --forget --confirm shop; agent image prune");
     for (const kind of ["service", "volume", "route", "secret"])
       t.same(Object.values(await json(`${kind} list`)).flat(), [], `no ${kind} is left`);
   });

@@ -83,7 +83,7 @@ export const handleRemove: Handler = async (given, terminal) => {
     throw failure("the default project may hold several applications; use agent service remove");
   const [ids, deletes] = [volumes.map(({ id }) => id), given.flag("volumes")];
   const secrets = deletes ? await secretsOf(name, client) : [];
-  const command = `agent project remove ${name} --volumes`;
+  const command = `agent project remove ${name} --volumes${given.flag("forget") ? " --forget" : ""}`;
   const lost = [...ids.map((id) => `the volume ${id}`), ...secrets.map((secret) => `the secret ${secret}`)];
   if (deletes && lost.length > 0)
     await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);
@@ -97,7 +97,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   for (const id of deletes ? ids : []) {
     const start = await client.call("DELETE /argosy/v1/volumes/:id", {
       ...ofVolume(id),
-      query: { confirm: id },
+      query: { confirm: id, ...(given.flag("forget") && { forget: true }) },
     });
     await awaitTask(start, { client, given, terminal }, { isRemoval: true });
   }

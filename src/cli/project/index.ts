@@ -48,6 +48,12 @@ export const project: Group = {
           noVariable: true,
           describe: "Permanently delete its volumes and secrets too",
         },
+        forget: {
+          type: "boolean",
+          noVariable: true,
+          describe:
+            "With --volumes, drop the records of data on hosts that are down, and leave their directories",
+        },
         confirm: {
           type: "string",
           noVariable: true,
