@@ -274,8 +274,10 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   steps.add("remove everything", async (t) => {
     // The lost host has a copy of the volume.
     await sh("agent project remove shop --volumes --forget --confirm shop; agent image prune");
-    for (const kind of ["service", "volume", "route", "secret"])
-      t.same(Object.values(await json(`${kind} list`)).flat(), [], `no ${kind} is left`);
+    for (const kind of ["service", "volume", "route", "secret"]) {
+      const list = await json(`${kind} list`);
+      t.strictSame(list[`${kind}s`] ?? list, [], `no ${kind} is left`);
+    }
   });
 
   await steps.run(t);
