@@ -64,7 +64,7 @@ test("agent net", { skip: reason ?? false }, async (t) => {
   const overlay = new Overlay(lab);
   const [own, second, third] = await overlay.subnets();
   await shows("status", 0, /peers +2/);
-  await shows("leases", 0, new RegExp(`^${own!.base}/24 +${one.ip} +vxlan +this host$`, "m"));
+  await shows("leases", 0, new RegExp(`^${own!.base}/24 +${one.ip} +vxlan +h1 +this host$`, "m"));
   const allIsThere = /ok +route.*\n.*ok +neigh.*\n.*ok +forw.*\n.*ok +flannel.1/;
   await shows(`explain ${second!.inside}`, 0, allIsThere);
   await one.must(`ip route add ${second!.base}/25 via 192.0.2.1 dev eth0 onlink`);
@@ -95,7 +95,7 @@ test("agent net", { skip: reason ?? false }, async (t) => {
   await two.must("nft delete table ip wall");
   await cluster.agent(one, "net", "config", "set", '{"Network":"10.5.0.0/16","Backend":{"Type":"host-gw"}}');
   // host-gw carries packets, although nobody has a bridge.
-  await shows(`check ${two.ip}`, 0, new RegExp(`${two.ip} +ok .* 1500$`, "m"));
+  await shows(`check ${two.ip}`, 0, new RegExp(`${two.ip} +ok .* 1500 +h2$`, "m"));
 
   await t.test("flanneld with a real etcd that has users", async (t) => {
     await three.must(

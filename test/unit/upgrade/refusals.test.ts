@@ -15,6 +15,7 @@ import { tryExecutable } from "../../../src/upgrade/host/installation.ts";
 function elf(machine: number): Buffer {
   const bytes = Buffer.alloc(1000);
   bytes.write("\x7fELF\x02\x01", "latin1");
+  bytes.write("/argosy/v1", 500);
   bytes.writeUInt16LE(machine, 18);
   bytes.writeBigUInt64LE(936n, 40);
   bytes.writeUInt16LE(64, 58);
@@ -38,6 +39,7 @@ test("files", async (t) => {
     [x64.subarray(0, 999), /is truncated \(999 of 1000 bytes\)/],
     [gzipSync(x64).subarray(0, 30), /is truncated/],
     [elf(243), /architecture other than/],
+    [Buffer.from(x64).fill(0, 500, 510), /is another program/],
     ["", /not a Linux executable/],
     ["#!/bin/sh\n".repeat(20), /not a Linux executable/],
     ["!<arch>\ndebian-binary", /is a Debian package/],
