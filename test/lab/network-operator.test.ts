@@ -87,7 +87,7 @@ test("agent net", { skip: reason ?? false }, async (t) => {
     "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in udp dport 8472 drop'",
   );
   const advice = new RegExp(
-    `^${two.ip}: the host responds on its public IP but not over the overlay; .*UDP port 8472`,
+    `^h2: the host responds on its public IP but not over the overlay; .*UDP port 8472`,
     "m",
   );
   await shows("check", 1, row(two, "unreachable"), advice, row(three, "ok"));
