@@ -78,6 +78,13 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
       everyMs: 1000,
     });
 
+  /** PostgreSQL opens its port before it accepts connections, and after a restore it first replays its log. */
+  const ready = async (name: string) => {
+    await healthy(name);
+    const accepts = async () => (await attempt(laptop, `agent exec ${name} -- pg_isready`)).code === 0;
+    await until(`${name} accepts connections`, accepts, { everyMs: 500 });
+  };
+
   steps.setup("create the cluster, and add hosts", async (t) => {
     await installImages(lab.hosts, ["postgres", "restic"]);
     await installImages([laptop], ["app"]);
@@ -114,6 +121,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   });
 
   steps.setup("migrate", async (t) => {
+    await ready("db.shop");
     const migration = await sh("agent service run web -- cat /app/migrate.sql");
     t.equal(`${migration}\n`, files["shop/migrate.sql"], "a one-off replica has the built image");
     const psql = `sh -c 'PGPASSWORD=$(cat /run/secrets/password) exec psql -h db -v ON_ERROR_STOP=1'`;
@@ -125,7 +133,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     t.equal(await orders(), "anchor");
     if ((await json("volume status db.shop/data")).host !== "h4")
       await sh("agent volume move db.shop/data --to h4");
-    await healthy("db.shop");
+    await ready("db.shop");
   });
 
   steps.add("open psql, on a terminal, in a pipe and through a forwarded port", async (t) => {
@@ -175,6 +183,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
       "echo test >shop/motd.txt; SITE=staging REPLICAS=1 agent deploy --build -p staging shop/compose.yaml",
     );
     await served("staging", "test\n");
+    await ready("db.staging");
     await t.rejects(orders("staging"), /"orders" does not exist/);
     t.equal(await orders(), "anchor");
     t.match(await attempt(laptop, "agent exec db -- true"), { code: 125, stderr: /db\.shop, db\.staging/ });
@@ -201,7 +210,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await sh("agent service scale db.staging 0");
     await sh(`agent service run db.staging -- sed -i /^typo/d ${config}`);
     await sh("agent service scale db.staging 1");
-    await healthy("db.staging");
+    await ready("db.staging");
   });
 
   const backup = steps.add("back up", async (t) => {
@@ -237,7 +246,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await alerted(/"firing":\[[^\]]*host:h4/);
     t.equal(alerts().length, before + 1, "one lost host is one message");
     await sh("agent volume restore db.shop/data");
-    await healthy("db.shop");
+    await ready("db.shop");
     t.equal(await orders(), "anchor");
     await sh("agent machine remove h4 --force");
   });
