@@ -16,15 +16,23 @@ export interface HostsModules {
 }
 
 const requestsMax = 32;
-/** The first report of an agent includes the checksum of its executable. */
-const timeoutMs = 10_000;
+/** For its first report, an agent reads its whole executable, which takes long on a busy host or a slow disk. */
+const timeoutMs = { usual: 10_000, first: 60_000 } as const;
 const reportBytesMax = 16 * 1024;
 
 /** Asks the named hosts, or all of them. Throws AgentError. */
-export async function observe(modules: HostsModules, names?: readonly string[]): Promise<Cluster> {
+export async function observe(
+  modules: HostsModules,
+  names?: readonly string[],
+  { isFirst = false } = {},
+): Promise<Cluster> {
   const { server, security } = modules;
   const responses = new Map<string, Response>();
-  await forEach(modules, names, async (host) => void responses.set(host.name, await call(host)));
+  const down = isFirst ? (await security.status()).hosts.filter(({ state }) => state === "down") : [];
+  await forEach(modules, names, async (host) => {
+    const mayBeSlow = isFirst && !down.some(({ name }) => name === host.name);
+    responses.set(host.name, await call(host, mayBeSlow ? timeoutMs.first : timeoutMs.usual));
+  });
   const { hosts } = await security.status();
   const machines = await modules.machines().catch((error: unknown) => {
     if (error instanceof AgentError) return [];
@@ -51,7 +59,7 @@ export async function observe(modules: HostsModules, names?: readonly string[]):
 
 /** The outcome shows in the hosts' later reports. */
 export function order(modules: HostsModules, action: Action, names?: readonly string[]): Promise<void> {
-  return forEach(modules, names, async (host) => void (await call(host, action)));
+  return forEach(modules, names, async (host) => void (await call(host, timeoutMs.usual, action)));
 }
 
 async function forEach(
@@ -66,10 +74,10 @@ async function forEach(
   await Promise.all(Array.from({ length: requestsMax }, worker));
 }
 
-async function call({ url, tls }: HostAddress, action?: Action): Promise<Response> {
+async function call({ url, tls }: HostAddress, withinMs: number, action?: Action): Promise<Response> {
   const path = `/argosy/v1/host-upgrade${action ? `/${action}` : ""}`;
   try {
-    const signal = AbortSignal.timeout(timeoutMs);
+    const signal = AbortSignal.timeout(withinMs);
     const response = await send(url, { method: action ? "POST" : "GET", path, tls, signal });
     const text = await readText(response, reportBytesMax);
     if (response.statusCode === 404) return "unsupported";

@@ -46,7 +46,11 @@ export class UpgradeOperations {
     };
     // Read first, so that the write fails if a host changed while the hosts were asked.
     const { upgrade: previous, revision } = await readUpgrade(server, "linearizable");
-    const upgrade = start(previous, { ...request, ...own }, await observe(this.#modules));
+    const upgrade = start(
+      previous,
+      { ...request, ...own },
+      await observe(this.#modules, undefined, { isFirst: true }),
+    );
     if (isDryRun) return upgrade;
     const isNeeded = upgrade.hosts.some(({ state }) => state === "waiting");
     const missing = upgrade.executables.find(({ sha256 }) => !existsSync(this.#path(sha256)));
