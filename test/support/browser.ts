@@ -12,19 +12,21 @@ const installed = (process.env.PATH ?? "")
 
 export const noBrowser = installed ? false : "needs Chromium on the path (Debian: chromium)";
 
-/** With `pid`, the browser runs in that process's network namespace. */
+/**
+ * With `pid`, the browser's requests come from that process's network namespace. Only its network service runs there: the main process
+ * would see each new interface of a container, and abort the open requests with ERR_NETWORK_CHANGED.
+ */
 export async function launchBrowser(pid?: number) {
   const directory = mkdtempSync(join(tmpdir(), "argosy-browser-"));
   const script = join(directory, "chromium");
-  writeFileSync(script, `#!/bin/sh\nexec ${pid ? `nsenter --net --target ${pid}` : ""} ${installed} "$@"\n`, {
-    mode: 0o755,
-  });
+  writeFileSync(script, `#!/bin/sh\nexec ${pid ? "unshare --net" : ""} ${installed} "$@"\n`, { mode: 0o755 });
   try {
     const args = [
       "--disable-gpu",
       "--disable-quic",
       "--no-proxy-server",
       "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+      ...(pid ? [`--utility-cmd-prefix=nsenter --net --target ${pid}`] : []),
     ];
     return await chromium.launch({ executablePath: script, args, timeout: 180_000 });
   } finally {
