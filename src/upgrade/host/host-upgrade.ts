@@ -63,6 +63,9 @@ export class HostUpgrade {
 
   async report(): Promise<HostReport> {
     this.#installation ??= Promise.all([sha256Of(ownExecutable), ownerProblem(this.#dataDir)]);
+    this.#installation.catch(() => {
+      this.#installation = undefined;
+    });
     const [[sha256, problem], working] = await Promise.all([
       this.#installation,
       this.#modules.workingParts(),

@@ -11,18 +11,30 @@ export function isSameFile(one: string, other: string): boolean {
   return a !== undefined && a.ino === b?.ino && a.dev === b.dev;
 }
 
+/** The program's output; null if it is not installed or exits with 1, which means "no". Throws UpgradeError after any other failure. */
+export function query(program: string, ...words: string[]): Promise<string | null> {
+  return run(program, ...words).catch((error: unknown) => {
+    const code = exitCodeOf(error);
+    if (code === 1 || code === "ENOENT") return null;
+    throw error;
+  });
+}
+
+function exitCodeOf(error: unknown): unknown {
+  return (error as { cause?: { code?: unknown } }).cause?.code;
+}
+
 /** What follows the host's name in a sentence that says who owns the executable instead; null if the agent does. */
 export async function ownerProblem(dataDir: string): Promise<string | null> {
   const path = process.execPath;
-  const output = (program: string, ...words: string[]) => run(program, ...words).catch(() => null);
-  const mainPid = await output("systemctl", "show", "--value", "--property=MainPID", "argosy.service");
+  const mainPid = await query("systemctl", "show", "--value", "--property=MainPID", "argosy.service");
   if (!isSea() || Number(mainPid) !== process.pid)
     return "runs in a container, or without argosy.service; first replace its image or executable and restart it";
   if (path.includes("/node_modules/"))
     return "was installed with npm; first run npm install -g and systemctl restart argosy there";
-  if (await output("dpkg-query", "--search", path))
+  if (await query("dpkg-query", "--search", path))
     return "was installed from a Debian package; first install the new package there with apt";
-  if (await output("rpm", "--query", "--file", path))
+  if (await query("rpm", "--query", "--file", path))
     return "was installed from an RPM package; first install the new package there";
   if (![path, dataDir].every((each) => /^\/[\w/.@+-]*$/.test(each)))
     return "has special characters in the path of its executable or data; first replace its executable by hand";
@@ -47,7 +59,7 @@ export async function tryExecutable(path: string, formats: readonly string[]): P
     throw conflict("the file is not an agent: it prints no version");
   const restore = "to go back to such a release, restore a backup";
   const { formats: supported } = await ask("--formats").catch((error: unknown) => {
-    const lacksFlag = (error as { cause?: { code?: unknown } }).cause?.code === 2;
+    const lacksFlag = exitCodeOf(error) === 2;
     throw conflict(
       lacksFlag ? `version ${version} is older than agent upgrade; ${restore}` : messageOf(error),
     );
