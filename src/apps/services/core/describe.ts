@@ -15,12 +15,12 @@ import {
   hostName,
   observe,
   obstacleText,
+  oneOffWriter,
   problemOf,
   type Replica,
   replicasOf,
   stoppingProblem,
 } from "./observe.ts";
-import { oneOffWriter } from "./one-off.ts";
 import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { trialUnit } from "./template.ts";

@@ -14,7 +14,7 @@ import { keepsData } from "../../spec/mounts.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { avoidedHosts, avoidHost, isCrashing } from "./moves.ts";
-import { hostName, problemOf, type Replica, stoppingProblem } from "./observe.ts";
+import { hostName, oneOffWriter, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { isInProgress, type Version } from "./records.ts";
 import type { JobRun } from "./views.ts";
@@ -88,8 +88,7 @@ export function runJobNow(plan: Plan): string {
   if (version?.spec.mode !== "job") return refuse("it is not a deployed job");
   if (isInProgress(rollout.phase) || rollout.phase === "paused") refuse("its rollout has not finished");
   if (isBusy(runs[0], version) || (runs[0]?.state === "failed" && plan.hasStopping)) refuse(stillActive);
-  const hasWriter = plan.oneOffs.some(({ unit }) => unit.requirements.replica!.oneOff === "writer");
-  if (hasWriter || heldHosts(plan, version.spec).length > 0) refuse("its volume is in use");
+  if (oneOffWriter(plan.oneOffs) || heldHosts(plan, version.spec).length > 0) refuse("its volume is in use");
   if (unknownSettingsOf(version.spec).length > 0) refuse("the leader runs an older release; upgrade it");
   startRun(plan, version, { tick: plan.cluster.wallMs, attempt: 1 });
   return plan.state.runs[0]!.unit;

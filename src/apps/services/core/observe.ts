@@ -170,3 +170,8 @@ function lostVolumeOf(
     )
     .find((volume) => volume.machine === host);
 }
+
+/** The one-off replica that has the service's volumes. No replica or run may start meanwhile. */
+export function oneOffWriter(oneOffs: readonly Replica[]): Replica | undefined {
+  return oneOffs.find(({ unit }) => unit.requirements.replica!.oneOff === "writer");
+}

@@ -10,7 +10,7 @@ import { unknownSettingsOf } from "../../spec/settings.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
 import { isBusy } from "./job.ts";
-import { obstaclesText, type Replica } from "./observe.ts";
+import { obstaclesText, oneOffWriter, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { isInProgress, type Version, withReplicas } from "./records.ts";
 import { type Position, trialUnit } from "./template.ts";
@@ -65,11 +65,6 @@ export function removeEndedOneOffs(plan: Plan): void {
     const reason = reasonToRemove(plan, replica);
     if (reason) plan.removeNow(replica, reason);
   }
-}
-
-/** The one-off replica that has the service's volumes. No replica or run may start meanwhile. */
-export function oneOffWriter(oneOffs: readonly Replica[]): Replica | undefined {
-  return oneOffs.find(({ unit }) => unit.requirements.replica!.oneOff === "writer");
 }
 
 function reasonToRemove(plan: Plan, replica: Replica): string | null {
