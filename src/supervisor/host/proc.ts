@@ -8,7 +8,10 @@ export interface ProcessStat {
   /** `Z`: it has ended, and its parent has not taken its status. */
   readonly state: string;
   readonly parent: number;
+  readonly group: number;
   readonly session: number;
+  /** In clock ticks since boot. With the PID, it tells a process from a later one. */
+  readonly startedAt: number;
 }
 
 export async function allPids(): Promise<number[]> {
@@ -37,7 +40,8 @@ export function statNow(pid: number): ProcessStat | null {
 function parseStat(text: string): ProcessStat | null {
   const end = text.lastIndexOf(")");
   if (end < 0) return null;
-  const [, state, parent, , session] = text.slice(end).split(" ", 5);
+  const fields = text.slice(end + 2).split(" ", 20);
+  const [parent, group, session] = fields.slice(1, 4).map(Number) as [number, number, number];
   const program = text.slice(text.indexOf("(") + 1, end);
-  return { program, state: state!, parent: Number(parent), session: Number(session) };
+  return { program, state: fields[0]!, parent, group, session, startedAt: Number(fields[19]) };
 }

@@ -10,7 +10,7 @@ import { ServiceError } from "../../spec/errors.ts";
 import { type AccountFiles, accountOf, execProcess, runtimeOf } from "../core/container-process.ts";
 import type { CommandStart } from "../core/protocol.ts";
 import type { Launch } from "./child.ts";
-import { processOf, procFile } from "./processes.ts";
+import { O_PATH, processOf, procFile } from "./processes.ts";
 
 export interface LaunchHost {
   /** The control group that holds the embedded driver's units; null under systemd. */
@@ -26,7 +26,6 @@ export interface CommandFiles {
 
 const shell = ["/bin/sh", "-c", "command -v bash >/dev/null 2>&1 && exec bash; exec sh"];
 const accountBytesMax = 2 ** 20;
-const O_PATH = 0o10000000;
 const inspectMs = 60_000;
 
 /** Null while the replica has no process. */

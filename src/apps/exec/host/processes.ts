@@ -1,9 +1,13 @@
 /** Ends the processes of a command. Killing the OCI runtime, or a shell, would leave them running. */
-import { readdir, readFile, rm } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
+import { allPids, type ProcessStat, statOf } from "../../../supervisor/host/proc.ts";
 
 /** Inherited by the command's descendants, including those that leave its session and lose their parent. */
 export const markVariable = "ARGOSY_SESSION";
+
+/** Opens a file without reading it; see open(2). */
+export const O_PATH = 0o10000000;
 
 /** Each signal, and how long the processes get after it. */
 const escalation = [
@@ -14,13 +18,8 @@ const escalation = [
 ] as const;
 const pollMs = 50;
 
-interface Process {
+interface Process extends ProcessStat {
   readonly pid: number;
-  readonly parent: number;
-  readonly group: number;
-  readonly session: number;
-  /** With the PID, it tells a process from a later one. */
-  readonly startedAt: string;
 }
 
 /** `roots` are processes of the command that are known to be alive. */
@@ -59,8 +58,8 @@ function kill(pid: number, signal: NodeJS.Signals): void {
 async function findProcesses(id: string, known: readonly Process[]): Promise<Process[]> {
   const found = new Map((await stillAlive(known)).map((each) => [each.pid, each]));
   const all: Process[] = [];
-  for (const name of (await readdir("/proc")).filter((each) => /^\d+$/.test(each))) {
-    const each = await processOf(Number(name));
+  for (const pid of await allPids()) {
+    const each = await processOf(pid);
     if (each === null) continue;
     all.push(each);
     if (`\0${await procFile(each.pid, "environ")}`.includes(`\0${markVariable}=${id}\0`))
@@ -79,18 +78,10 @@ async function stillAlive(known: readonly Process[]): Promise<Process[]> {
   return known.filter(({ startedAt }, at) => now[at]?.startedAt === startedAt);
 }
 
-/** Null if it has ended. See proc_pid_stat(5). */
+/** Null if it has ended. */
 export async function processOf(pid: number): Promise<Process | null> {
-  const stat = await procFile(pid, "stat");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  if (stat === "" || fields[0] === "Z") return null;
-  return {
-    pid,
-    parent: Number(fields[1]),
-    group: Number(fields[2]),
-    session: Number(fields[3]),
-    startedAt: fields[19]!,
-  };
+  const stat = await statOf(pid);
+  return stat === null || stat.state === "Z" ? null : { pid, ...stat };
 }
 
 /** Empty if the process has ended. */

@@ -6,12 +6,12 @@ import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { libc } from "../../../host/libc.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { Size } from "../core/protocol.ts";
+import { O_PATH } from "./processes.ts";
 
 const TIOCSPTLCK = 0x40045431;
 const TIOCGPTPEER = 0x5441;
 const TIOCSWINSZ = 0x5414;
 const O_CLOEXEC = 0o2000000;
-const O_PATH = 0o10000000;
 const terminalMajors = { first: 136, last: 143 } as const;
 const retryMs = 10;
 
