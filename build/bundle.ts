@@ -3,10 +3,10 @@
  * loaders of native addons replaced by ours (build/runtime): theirs look for files that do not exist beside an executable.
  */
 import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname } from "node:path";
 import * as esbuild from "esbuild";
+import { chunkFunction } from "./chunks.ts";
 import { bundleDashboard } from "./dashboard.ts";
-import { compileEagerly, staticImports } from "./eager-modules.ts";
 import { type Arch, platform, root } from "./platform.ts";
 import { sha256 } from "./runtime/content-file.ts";
 
@@ -22,8 +22,8 @@ export interface Bundle {
   readonly bytes: number;
   /** Paths of all source files, relative to the repository. */
   readonly inputs: readonly string[];
-  /** The files of the two builds that runtime/start.ts chooses from. */
-  readonly programs: Readonly<Record<"agent" | "client", string>>;
+  /** A JSON file with the text of each chunk of the program, for pack-chunks.ts. */
+  readonly chunks: string;
   /** Scripts that are bundled separately, by asset name: `*.lazy.ts` files (src/host/lazy-module.ts) and thread programs. */
   readonly assets: Readonly<Record<string, string>>;
 }
@@ -35,53 +35,37 @@ const onlyAscii =
 /** Node defines these globals by getters, which V8 calls at each use. Not `performance`: its getter loads a module, at the cost of every command. */
 const globals = "const {Buffer,process}=globalThis;";
 
-const frontModules = ["src/main.ts", "src/cli/agent-front.ts"];
+const addonLoader = "./build/runtime/native-addon.ts";
+const addonChunk = "./native-addon.js";
 
-/** What the client build leaves out. Each must be imported before its command has had any effect, because the program then starts again. */
-const serverModules = [
-  "run/handler",
-  "compat/etcd/index",
-  "compat/flanneld/front",
-  "compat/etcdutl/front",
-  "proxy/gateway",
-  "proxy/grpc-proxy",
-  "setup/init",
-  "setup/join",
-  "setup/reset",
-  "setup/firewall",
-  "doctor/handler",
-  "ui/handler",
-  "snapshot/restore",
-  "cni/install",
-].map((name) => `${root}src/cli/${name}.ts`);
+const fileUrl = 'const __argosyFileUrl=require("node:url").pathToFileURL(process.execPath).href;';
 
 /** Writes the main script and its assets; throws when a file does not parse, an import is not found, or the text is not all ASCII. */
 export async function bundle(options: BundleOptions): Promise<Bundle> {
-  const [agent, client] = [`${options.outfile}.agent.js`, `${options.outfile}.client.js`];
-  const inputs = await bundleProgram({ ...options, outfile: agent }, "src/cli/run/handler.ts", []);
-  await bundleProgram({ ...options, outfile: client }, "src/cli/connect.ts", [withoutServer()]);
-  writeFileSync(options.outfile, await standaloneScript("build/runtime/start.ts", options.arch));
-  return {
-    bytes: statSync(agent).size,
-    inputs,
-    programs: { agent, client },
-    assets: await bundleAssets(options),
-  };
+  const [program, start, assets] = await Promise.all([
+    bundleProgram(options),
+    standaloneScript("build/runtime/start.ts", options.arch),
+    bundleAssets(options),
+  ]);
+  const chunks = `${options.outfile}.chunks.json`;
+  writeFileSync(chunks, JSON.stringify(program.chunks));
+  writeFileSync(options.outfile, start);
+  return { bytes: statSync(chunks).size, inputs: program.inputs, chunks, assets };
 }
 
-/** Writes a function expression for runtime/start.ts. What `first` loads is compiled ahead of time. Returns the source files. */
-async function bundleProgram(
-  options: BundleOptions,
-  first: string,
-  plugins: esbuild.Plugin[],
-): Promise<string[]> {
+/** Splits the program at each `import()`, so that a command loads only its own code. */
+async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; inputs: string[] }> {
   const result = await esbuild.build({
     absWorkingDir: root,
-    entryPoints: [options.entry],
+    entryPoints: { main: options.entry, "native-addon": addonLoader },
+    // As a chunk that is required by name. esbuild would defer the initialization of a module that it bundles for require().
+    external: [addonChunk],
+    outdir: "chunks",
+    splitting: true,
     write: false,
     bundle: true,
     platform: "node",
-    format: "cjs",
+    format: "esm",
     target: "node24",
     // Whitespace and syntax only: names stay, so that a stack trace from the field can be read.
     minifyWhitespace: true,
@@ -90,44 +74,25 @@ async function bundleProgram(
     legalComments: "none",
     metafile: true,
     logLevel: "error",
-    // With the code cache import() does not work in the executable; as require() it does, and stays lazy.
-    supported: { "dynamic-import": false },
+    supported: { "import-meta": false },
     define: { "import.meta.url": "__argosyFileUrl", __ARGOSY_VERSION__: JSON.stringify(options.version) },
-    banner: {
-      // esbuild's own "use strict" comes behind the banner, where it is no directive.
-      js: `"use strict";${globals}const __argosyFileUrl=require("node:url").pathToFileURL(process.execPath).href;`,
-    },
     // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
     alias: { "string-width": "./build/runtime/string-width.ts" },
-    plugins: [...plugins, argosyPlugin(), addonPlugin(options.arch)],
+    plugins: [argosyPlugin(), addonPlugin(options.arch, addonChunk)],
   });
-  const script = result.outputFiles[0]!.text;
-  const stranger = /.{0,40}[^\0-\x7f]/.exec(script);
-  if (stranger) throw new Error(`${onlyAscii}: ${stranger[0]}`);
-  const body = compileEagerly(script, staticImports(result.metafile, [...frontModules, first]));
-  writeFileSync(options.outfile, `(function(require,__filename,__dirname,__argosyRunAgent){${body}\n})`);
+  const chunks = result.outputFiles.map(({ path, text }) => {
+    const stranger = /[^\0-\x7f]/.exec(text)?.index;
+    if (stranger) throw new Error(`${onlyAscii}: ${text.slice(Math.max(0, stranger - 40), stranger + 1)}`);
+    return [
+      `./${basename(path)}`,
+      chunkFunction(text, globals + (text.includes("__argosyFileUrl") ? fileUrl : "")),
+    ];
+  });
   const inputs = Object.keys(result.metafile.inputs);
   const eager = inputs.find((input) => input.endsWith(".lazy.ts"));
   if (eager)
     throw new Error(`${eager} is in the main script; load it with requireLazy, and import only its types`);
-  return inputs;
-}
-
-/** Replaces each of `serverModules` by a module whose import never resolves, and which starts the whole program instead. */
-function withoutServer(): esbuild.Plugin {
-  return {
-    name: "argosy-client",
-    setup(build) {
-      build.onResolve({ filter: /\.ts$/ }, ({ path, resolveDir, kind }) =>
-        kind === "dynamic-import" && serverModules.includes(resolve(resolveDir, path))
-          ? { path: "server", namespace: "argosy-server" }
-          : undefined,
-      );
-      build.onLoad({ filter: /.*/, namespace: "argosy-server" }, () => ({
-        contents: "exports.then=()=>__argosyRunAgent()",
-      }));
-    },
-  };
+  return { chunks: Object.fromEntries(chunks), inputs };
 }
 
 async function bundleAssets({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {
@@ -155,6 +120,12 @@ function argosyPlugin(): esbuild.Plugin {
         }
         return { path: "classic-level", namespace: "argosy-addon" };
       });
+      // yargs builds an AssertionError at every start, for which Node loads its inspector of values and opens standard error.
+      build.onResolve({ filter: /^assert$/ }, ({ importer }) =>
+        importer.includes("/node_modules/yargs/")
+          ? { path: `${root}build/runtime/yargs-assert.ts` }
+          : undefined,
+      );
       build.onResolve({ filter: /\/lazy-module\.ts$/ }, () => ({
         path: `${root}build/runtime/lazy-module.ts`,
       }));
@@ -171,7 +142,7 @@ function argosyPlugin(): esbuild.Plugin {
 }
 
 /** The addons, which travel inside the executable; for the program and for those of its threads that make system calls. */
-function addonPlugin(arch: Arch): esbuild.Plugin {
+function addonPlugin(arch: Arch, loader: string): esbuild.Plugin {
   return {
     name: "argosy-addons",
     setup(build) {
@@ -185,7 +156,7 @@ function addonPlugin(arch: Arch): esbuild.Plugin {
       build.onResolve({ filter: /^@node-rs\/crc32$/ }, () => ({ path: "crc32", namespace: "argosy-addon" }));
       build.onLoad({ filter: /.*/, namespace: "argosy-absent" }, () => ({ contents: "" }));
       build.onLoad({ filter: /.*/, namespace: "argosy-addon" }, ({ path }) => ({
-        contents: addonModule(path, arch),
+        contents: addonModule(path, arch, loader),
         resolveDir: root,
         loader: "js",
       }));
@@ -210,16 +181,16 @@ async function standaloneScript(entry: string, arch: Arch): Promise<string> {
     supported: { "dynamic-import": false },
     // koffi wants to know where it lies, which a program that is text cannot say.
     define: { __filename: "process.execPath" },
-    plugins: [addonPlugin(arch)],
+    plugins: [addonPlugin(arch, addonLoader)],
   });
   return result.outputFiles[0]?.text ?? "";
 }
 
-function addonModule(name: string, arch: Arch): string {
+function addonModule(name: string, arch: Arch, loader: string): string {
   const { addons } = platform(arch);
   const file = addons[name];
   if (file === undefined) throw new Error(`build/platform.ts lists no file for the addon ${name}`);
-  const [runtime, index] = ['require("./build/runtime/native-addon.ts")', Object.keys(addons).indexOf(name)];
+  const [runtime, index] = [`require("${loader}")`, Object.keys(addons).indexOf(name)];
   // Loaded by the first large checksum, which an idle agent never computes.
   if (name === "crc32")
     return `let addon;module.exports={get crc32c(){return(addon??=${runtime}.loadOptionalAddon("${name}",${index})).crc32c}};`;

@@ -21,8 +21,6 @@ const fuse = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
 /** It makes a code cache reproducible. V8 accepts the cache under any seed. */
 const seed = "--random-seed=1";
-const writeCodeCache = `const path = process.argv[1];
-fs.writeFileSync(path + ".cache", new vm.Script(fs.readFileSync(path, "latin1")).createCachedData());`;
 
 export interface ExecutableOptions {
   readonly arch: Arch;
@@ -56,11 +54,15 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   report(`bundled ${source.inputs.length} files, ${kilobytes(source.bytes)}`);
   const addons = Object.entries(parts.addons).map(([addon, path]) => [`${addon}.node`, path] as const);
   const assets = [...addons, ...Object.entries(source.assets)];
-  for (const [program, path] of Object.entries(source.programs)) {
-    if (config.useCodeCache) await run(process.execPath, [seed, "--eval", writeCodeCache, path]);
-    else await writeFile(`${path}.cache`, "");
-    assets.push([`${program}.js`, path], [`${program}.cache`, `${path}.cache`]);
-  }
+  const program = `${work}/${name}.program`;
+  const packing = [
+    `${root}build/pack-chunks.ts`,
+    source.chunks,
+    program,
+    ...(config.useCodeCache ? [] : ["--no-cache"]),
+  ];
+  await run(process.execPath, [seed, ...packing], { env: {} });
+  assets.push(["program", program], ["program.json", `${program}.json`]);
   config.assets = Object.fromEntries(assets.map(([asset, path]) => [asset, relative(root, path)]));
 
   await writeFile(`${work}/${name}.sea.json`, JSON.stringify(config, null, 2));

@@ -309,7 +309,8 @@ export class ApiClient {
           ...(token === undefined ? authorizationOf(this.#credentials) : token && { authorization: token }),
         };
         request = start(new URL(path, url), {
-          ...this.#tls,
+          // Without a name, Node checks whether the host is an IPv6 address. Compiling that pattern takes several milliseconds.
+          ...(isSecure ? this.#tls : { servername: "" }),
           ...(socketPath === undefined ? {} : { socketPath }),
           method,
           headers,

@@ -1,0 +1,46 @@
+/**
+ * `node pack-chunks.ts CHUNKS OUTPUT [--no-cache]`: writes the assets that runtime/start.ts reads. A code cache holds only the functions
+ * that V8 has compiled, so a command runs first. It needs a process of its own for that.
+ */
+import { readFileSync, writeFileSync } from "node:fs";
+import { Script } from "node:vm";
+import { runProgram } from "./runtime/chunk-loader.ts";
+
+export type ChunkOffsets = Record<string, readonly [cacheAt: number, textAt: number, end: number]>;
+
+/** V8 copies a cache that is not aligned. */
+const alignment = 8;
+/** It goes through the parser and the HTTP client, and fails to connect. */
+const sampleCommand = ["service", "list", "--endpoint=unix:///dev/null/agent.sock"];
+
+const [input, output, noCache] = process.argv.slice(2) as [string, string, string?];
+const texts: Record<string, string> = JSON.parse(readFileSync(input, "utf8"));
+const scripts = new Map(
+  Object.entries(texts).map(([filename, text]) => [filename, new Script(text, { filename })]),
+);
+
+function pack(): void {
+  const parts: Buffer[] = [];
+  const offsets: ChunkOffsets = {};
+  let at = 0;
+  for (const [name, script] of scripts) {
+    const cache = noCache ? Buffer.alloc(0) : script.createCachedData();
+    const text = Buffer.from(texts[name]!, "latin1");
+    const end = at + cache.length + text.length;
+    offsets[name] = [at, at + cache.length, end];
+    at = Math.ceil(end / alignment) * alignment;
+    parts.push(cache, text, Buffer.alloc(at - end));
+  }
+  writeFileSync(output, Buffer.concat(parts));
+  writeFileSync(`${output}.json`, JSON.stringify(offsets));
+}
+
+process.once("exit", (code) => {
+  const isExpected = noCache || code === 1;
+  if (isExpected) pack();
+  process.exitCode = isExpected ? 0 : 1;
+});
+if (!noCache) {
+  process.argv.splice(2, Number.POSITIVE_INFINITY, ...sampleCommand);
+  runProgram((name) => scripts.get(name)!);
+}
