@@ -11,6 +11,8 @@ npm run bench -- [start memory put] [calls watch lease] [keys] [failover] [recov
     --phases puts,txns,ranges,watchers,fill,wide,hash,snapshots,compaction,lease,revoke,delete  Phases of the loop benchmark to run (default: all)
 npm run bench -- etcd [small medium large txn single three three-single get watch] [keys] [catch-up] [--runs 3]
     Compare dist/agent with etcd 3.7 under etcd's Go client. Builds both, so it requires Go 1.26. Default: all but keys and catch-up.
+npm run bench -- rivals [argosy swarm nomad]
+    Compare dist/agent (or $AGENT) with Docker Swarm and Nomad on lab hosts. Requires root and micromamba, and downloads the rivals.
 npm run bench -- scale [services]
     Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd (docs/performance.md).
 npm run bench -- dns [SECONDS]
@@ -54,6 +56,10 @@ await runTask(usage, async () => {
   await bringUpToDate();
   if (process.argv[2] === "etcd") {
     await import("../bench/etcd/main.ts");
+    return;
+  }
+  if (process.argv[2] === "rivals") {
+    await import("../bench/rivals/main.ts");
     return;
   }
   if (process.argv[2] === "dashboard") {
