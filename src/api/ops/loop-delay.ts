@@ -2,13 +2,16 @@
  * How late the shared loop is: the delay of a timer beyond its period, kept by the minute, so that a scrape tells how the loop
  * does now and not how it did on the average of a month. And the longest delay since the start, which no window forgets.
  */
-import { monitorEventLoopDelay, type RecordableHistogram } from "node:perf_hooks";
+import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
 import type { MetricRegistry } from "./metric-registry.ts";
 
-/** Granularity of the measurement: fine enough to see the loop held, coarse enough to let an idle agent sleep. */
+/** The time between two samples while the event loop is busy, and while it is idle and the agent should sleep. */
 const resolutionMs = 20;
+const idleResolutionMs = 500;
+/** The event-loop utilization from which it counts as busy. */
+const busyShare = 0.2;
 /** Quantiles are those of the last whole minute; of the first one until it is over. */
 const windowMs = 60_000;
 const percents = [50, 90, 99, 99.9, 100] as const;
@@ -61,10 +64,33 @@ export class LoopDelay {
   }
 }
 
+/** Reports how late a timer fires, until the returned function is called. */
+export function sampleDelays(record: (delayMs: number) => void): () => void {
+  let periodMs = idleResolutionMs;
+  let measured = performance.eventLoopUtilization();
+  let timer: NodeJS.Timeout;
+  const arm = (): void => {
+    const dueAt = performance.now() + periodMs;
+    timer = setTimeout(() => {
+      record(Math.max(0, performance.now() - dueAt));
+      const { idle, active, utilization } = performance.eventLoopUtilization(measured);
+      if (idle + active > 0.9 * idleResolutionMs) {
+        periodMs = utilization >= busyShare ? resolutionMs : idleResolutionMs;
+        measured = performance.eventLoopUtilization();
+      }
+      arm();
+    }, periodMs).unref();
+  };
+  arm();
+  return () => clearTimeout(timer);
+}
+
 /** Registers the metrics of the loop. Returns what stops the measurement. */
 export function loopDelayMetrics(registry: MetricRegistry, clock: Clock): () => void {
-  const histogram = monitorEventLoopDelay({ resolution: resolutionMs });
-  histogram.enable();
+  const histogram = createHistogram();
+  const stopSampling = sampleDelays((delayMs) =>
+    histogram.record(Math.round((resolutionMs + delayMs) * 1e6)),
+  );
   const delay = new LoopDelay({ histogram, clock });
   registry.summary("argosy_event_loop_delay_seconds", "Event-loop delay in the last full minute.", () =>
     delay.quantiles().map((value, i) => ({
@@ -77,7 +103,7 @@ export function loopDelayMetrics(registry: MetricRegistry, clock: Clock): () => 
   );
   return () => {
     delay.close();
-    histogram.disable();
+    stopSampling();
   };
 }
 

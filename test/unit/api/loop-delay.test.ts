@@ -1,6 +1,8 @@
+import { setImmediate } from "node:timers/promises";
 import { test } from "tap";
-import { LoopDelay } from "../../../src/api/ops/loop-delay.ts";
+import { LoopDelay, sampleDelays } from "../../../src/api/ops/loop-delay.ts";
 import { HandClock } from "../../support/hand-clock.ts";
+import { until } from "../../support/until.ts";
 
 /** What the process would measure: intervals of 20 ms and what came on top. */
 class Delays {
@@ -41,4 +43,18 @@ test("quantiles of the last whole minute; the longest is never forgotten", async
   t.same([ms(), Math.round(delay.longest() * 1000)], [[0, 0, 0, 0, 0], 70]);
   delay.close();
   t.equal(clock.pending, 0);
+});
+
+test("a busy event loop is sampled often, and a block is noticed", async (t) => {
+  const delays = [];
+  t.teardown(sampleDelays((delayMs) => delays.push(delayMs)));
+  const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  await setImmediate();
+  block(700);
+  await until(() => delays.length > 0);
+  t.ok(delays[0] >= 190, "the block outlasted the idle period by 200 ms");
+  block(100);
+  const count = delays.length;
+  await until(() => delays.length > count);
+  t.ok(delays[count] >= 50, "the next sample was due within 20 ms");
 });
