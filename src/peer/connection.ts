@@ -11,13 +11,13 @@ import { PeerCodecError } from "./errors.ts";
 import { encodeFrame, type Frame, FrameSplitter, frameBytesMax, frameTypes } from "./frame.ts";
 
 /** Both sides send a ping this often. */
-const pingMs = 500;
+const pingMs = 1000;
 /** Ticks without a byte from the other side after which it counts as gone: 3 seconds. */
-const silentTicksMax = 6;
+const silentTicksMax = 3;
 /** A pause of this process after which the other side may have given up on it. */
-const stallMs = (silentTicksMax - 1) * pingMs;
+const stallMs = 2500;
 /** After a stall, the time for the other side's close to be noticed here. */
-const afterStallMs = 2 * pingMs;
+const afterStallMs = 1000;
 /** Longest frame before the greeting is over. */
 const greetingBytesMax = 4096;
 const ping = encodeFrame(frameTypes.ping);
@@ -164,7 +164,9 @@ export class Connection {
   }
 
   #nextTick(): Timer {
-    return this.#clock.at(Instant(this.#clock.now() + pingMs), () => {
+    // All connections tick at the same instants, so the process wakes once for them. Rounding allows for a timer that fires early.
+    const at = (Math.round(this.#clock.now() / pingMs) + 1) * pingMs;
+    return this.#clock.at(Instant(at), () => {
       if (!this.#socket.isPaused() && ++this.#silentTicks > silentTicksMax) {
         this.close("timed out waiting for data from the peer");
         return;
