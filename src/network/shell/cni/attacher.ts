@@ -1,5 +1,6 @@
 /** Attaches the agent's own network namespaces to the overlay, by calling the CNI plugin in this process. */
-import { existsSync, readFileSync, unwatchFile, watchFile } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
+import { watchPath } from "../../../host/watch-path.ts";
 import { type AddressText, baseOf } from "../../core/address.ts";
 import { replicaNetwork } from "../../core/cni/bridge-network.ts";
 import { problemOf } from "../../core/cni/reply.ts";
@@ -7,9 +8,6 @@ import { parseSubnetFacts, type SubnetFacts } from "../../core/cni/subnet-facts.
 import type { CniPlugin } from "./plugin.ts";
 
 export const replicaAddressDirectory = `/var/lib/cni/networks/${replicaNetwork}`;
-
-/** The subnet file is polled, because its directory may not exist yet. */
-const subnetPollMs = 250;
 
 export interface OverlayAddresses extends SubnetFacts {
   /** This host's address in each of its subnets, IPv4 first. They exist on the bridge once the cluster has a service. */
@@ -45,8 +43,7 @@ export class OverlayAttacher {
 
   /** Calls the listener when `addresses` may have changed, until the returned function is called. */
   onChange(listener: () => void): () => void {
-    watchFile(this.#subnetFile, { interval: subnetPollMs, persistent: false }, listener);
-    return () => unwatchFile(this.#subnetFile, listener);
+    return watchPath(this.#subnetFile, listener);
   }
 
   /**
