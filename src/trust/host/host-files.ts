@@ -10,6 +10,8 @@ import { certificateBlocks } from "../../host/tls/trust.ts";
 import { TrustError } from "../core/errors.ts";
 import type { HostRole } from "../core/records.ts";
 
+const parsedMax = 16;
+
 export interface HostSettings {
   readonly format: 1;
   readonly cluster: string;
@@ -25,6 +27,8 @@ export interface HostSettings {
 }
 
 export class HostFiles {
+  /** Every check-in reads the certificates, which rarely change. */
+  readonly #parsed = new Map<string, X509Certificate>();
   readonly dataDir: string;
   /** Written last: its presence means that the other files are complete. */
   readonly settingsPath: string;
@@ -148,7 +152,9 @@ export class HostFiles {
 
   #parse(path: string, text: string): X509Certificate {
     try {
-      return new X509Certificate(text);
+      if (this.#parsed.size >= parsedMax) this.#parsed.clear();
+      if (!this.#parsed.has(text)) this.#parsed.set(text, new X509Certificate(text));
+      return this.#parsed.get(text)!;
     } catch (cause) {
       throw new TrustError(
         "trust.invalid",

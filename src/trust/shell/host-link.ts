@@ -23,6 +23,13 @@ export interface HostLinkModules {
   readonly logger: Logger;
 }
 
+/** The CA that signed this host's certificate, and its pin. `key` identifies the files that this was computed from. */
+interface Signer {
+  readonly key: string;
+  readonly signer: string | undefined;
+  readonly issuer: string;
+}
+
 const retryFirstMs = 50;
 const knownServersMax = 10;
 /** A host whose clock is wrong finds every new certificate due again. */
@@ -37,6 +44,7 @@ export class HostLink {
   #retryMs = retryFirstMs;
   #contactAt: number;
   #renewed = { at: Number.NEGATIVE_INFINITY, serial: "" };
+  #signer: Signer | null = null;
   #joined = false;
   #problem: string | null = null;
 
@@ -105,11 +113,8 @@ export class HostLink {
     const { files, checkIn, renew, clock } = this.#modules;
     const certificate = files.certificate();
     const known = files.authorities();
-    const signer = known.find((each) => isSignedBy(certificate, new X509Certificate(each)));
-    const response = await checkIn({
-      version: agentVersion,
-      issuer: signer ? pinOf(signer) : "0".repeat(64),
-    });
+    const { signer, issuer } = this.#signerOf(certificate, known);
+    const response = await checkIn({ version: agentVersion, issuer });
     if (this.#closed) return false;
     this.#contactAt = clock.now();
     this.#joined = response.joined;
@@ -121,6 +126,15 @@ export class HostLink {
     }
     if (known.join() !== response.authorities.join()) await files.writeAuthorities(response.authorities);
     return false;
+  }
+
+  #signerOf(certificate: X509Certificate, known: readonly string[]): Signer {
+    const key = certificate.fingerprint256 + known.join();
+    if (this.#signer?.key !== key) {
+      const signer = known.find((each) => isSignedBy(certificate, new X509Certificate(each)));
+      this.#signer = { key, signer, issuer: signer ? pinOf(signer) : "0".repeat(64) };
+    }
+    return this.#signer;
   }
 
   /** What the operator has to repair; a server renews an expired certificate by itself. */
