@@ -2,7 +2,6 @@
 import { AgentError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { ingressUnit } from "../../spec/ingress.ts";
 import { type HostRecord, journalBehindWarning, type LogQuery, logLimits } from "../core/records.ts";
 import { covers, type LogTarget } from "../core/target.ts";
 import type { Emit, OpenLogReader, ReadLimits } from "./ports.ts";
@@ -14,9 +13,7 @@ export interface HostLogsModules {
   readonly clock: Clock;
 }
 
-const pollMs = 500;
-/** A host without a matching unit reads its logs in only one of this many intervals. */
-const idleIntervals = 6;
+const batchMs = 500;
 const batchLimits = { lines: 2000, bytes: 1024 * 1024 } as const;
 
 export const backlogCutWarning: string = `older lines were left out, because a request returns at most ${logLimits.backlogBytes >> 20} MiB`;
@@ -49,13 +46,10 @@ export async function streamHostLogs(
   };
   await sendBatch({ lines: query.lines, bytes: logLimits.backlogBytes, waits: !query.follow }, true);
   await emit({ caughtUp: true });
-  for (let interval = 1; query.follow; interval++) {
-    await sleep(clock, pollMs);
+  while (query.follow) {
+    await sleep(clock, batchMs);
     if (signal.aborted) return;
-    if (
-      interval % idleIntervals === 0 ||
-      [ingressUnit, ...loadedUnits()].some((unit) => covers(target, unit))
-    )
-      await sendBatch(batchLimits, false);
+    const units = "unit" in target ? [target.unit] : loadedUnits().filter((unit) => covers(target, unit));
+    await sendBatch({ ...batchLimits, follows: { units, signal } }, false);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Reads the journal with one journalctl run per batch. `journalctl --follow` would miss new replicas, because it expands a unit
- * pattern only once.
+ * Reads the journal. A scan returns the newest entries after the cursor, and `journalctl --follow` continues from there. That expands a
+ * unit pattern only once and cannot skip a flood, so it is replaced after another scan if the units change or its output is too much.
  */
 import { existsSync } from "node:fs";
 import type { Clock } from "../../../base/ports.ts";
@@ -12,10 +12,11 @@ import { ServiceError } from "../../spec/errors.ts";
 import { type JournalEntry, journalFields, parseJournalEntry } from "../core/journal-entry.ts";
 import { journalWaitMs, type LogLine } from "../core/records.ts";
 import type { LogTarget } from "../core/target.ts";
+import { JournalFollower } from "./journal-follower.ts";
 import type { LogBatch, LogReader, ReadLimits } from "./ports.ts";
 
 export interface JournalModules {
-  readonly commands: Pick<Commands, "run">;
+  readonly commands: Pick<Commands, "run" | "start">;
   readonly isHostUnit: (unit: string) => boolean;
   readonly clock: Clock;
 }
@@ -31,6 +32,8 @@ const timeoutMs = 30_000;
 const spareEntries = 100;
 /** An entry has the time at which journald stored it, so a log whose newest entry is older than this has no queue. */
 const activeMs = 10_000;
+/** After a longer pause between reads, a unit may have come and gone unseen. */
+const pauseMsMax = 2000;
 
 export class JournalReader implements LogReader {
   readonly #target: LogTarget;
@@ -39,6 +42,8 @@ export class JournalReader implements LogReader {
   #since: number;
   /** Of the newest entry that was read. Several entries can have the same time. */
   #cursor: string | null = null;
+  #following: { readonly units: string; readonly follower: JournalFollower | null; readAt: number } | null =
+    null;
 
   constructor(
     {
@@ -55,7 +60,8 @@ export class JournalReader implements LogReader {
   }
 
   async read(limits: ReadLimits): Promise<LogBatch> {
-    let scan = await this.#scan(limits);
+    const followed = this.#takeFollowed(limits);
+    let scan = await (followed === null ? this.#scan(limits) : this.#read(followed, limits));
     let isBehind = false;
     if (limits.waits && scan.newest && this.#modules.clock.wallMs() - scan.newest.time < activeMs) {
       isBehind = !(await this.#sync());
@@ -63,14 +69,62 @@ export class JournalReader implements LogReader {
     }
     const { lines, isCut, newest } = scan;
     if (newest) [this.#cursor, this.#since] = [newest.cursor, newest.time];
+    if (followed === null) await this.#follow(limits);
+    else if (isCut) this.#following?.follower?.stop();
     return { lines, isCut, ...(isBehind && { isBehind }) };
+  }
+
+  /** Null if a scan is needed. */
+  #takeFollowed({ follows }: ReadLimits): string | null {
+    const following = this.#following;
+    if (!following) return null;
+    const now = this.#modules.clock.now();
+    const isCurrent = following.units === follows?.units.join() && now - following.readAt < pauseMsMax;
+    following.readAt = now;
+    const output = isCurrent ? (following.follower ? following.follower.take() : "") : null;
+    if (output !== null) return output;
+    following.follower?.stop();
+    this.#following = null;
+    return null;
+  }
+
+  async #follow({ follows, bytes }: ReadLimits): Promise<void> {
+    if (!follows) return;
+    const { units, signal } = follows;
+    const { commands, clock } = this.#modules;
+    // journalctl fails if it finds no unit to follow.
+    const follower = units.length > 0 || this.#cursor !== null ? new JournalFollower() : null;
+    const flags = [
+      ...this.#selection(),
+      ...units.map((unit) => `--unit=${unit}`),
+      "--no-tail",
+      ...(this.#cursor === null ? this.#sinceFlags() : [`--after-cursor=${this.#cursor}`]),
+    ];
+    this.#following = { units: units.join(), follower, readAt: clock.now() };
+    await follower?.start({ flags, charactersMax: 2 * bytes, signal }, commands);
+  }
+
+  #selection(): string[] {
+    const target = this.#target;
+    return [
+      ...["--quiet", "--all", "--output=json", `--output-fields=${journalFields.join()}`],
+      `--unit=${"unit" in target ? target.unit : `${"project" in target ? `*.${target.project}` : target.service}@[0-9]*.service`}`,
+    ];
+  }
+
+  #sinceFlags(): string[] {
+    return this.#since > 0 ? [`--since=@${(this.#since / 1000).toFixed(6)}`] : [];
+  }
+
+  #read(output: string, { lines }: ReadLimits): Promise<Scan> {
+    return runSliced(this.#parse(output, lines), 4, this.#modules.clock);
   }
 
   /** journalctl cannot exclude entries, so it is run again for more if too many were left out. */
   async #scan(limits: ReadLimits): Promise<Scan> {
     for (let count = limits.lines + spareEntries; ; count *= 8) {
       const output = await this.#newestEntries(count, limits.bytes);
-      const scan = await runSliced(this.#parse(output, limits.lines), 4, this.#modules.clock);
+      const scan = await this.#read(output, limits);
       if (scan.isCut || scan.entries !== count || limits.lines === 0) return scan;
     }
   }
@@ -87,13 +141,7 @@ export class JournalReader implements LogReader {
   }
 
   async #newestEntries(count: number, textBytes: number): Promise<string> {
-    const target = this.#target;
-    const flags = [
-      ...["--quiet", "--all", "--reverse", "--output=json", `--output-fields=${journalFields.join()}`],
-      `--unit=${"unit" in target ? target.unit : `${"project" in target ? `*.${target.project}` : target.service}@[0-9]*.service`}`,
-      `--lines=${count}`,
-      ...(this.#since > 0 ? [`--since=@${(this.#since / 1000).toFixed(6)}`] : []),
-    ];
+    const flags = [...this.#selection(), "--reverse", `--lines=${count}`, ...this.#sinceFlags()];
     // The output is newest first, so the size limit drops the oldest entries. JSON about doubles their size.
     const bytes = 2 * textBytes;
     const script = `journalctl "$@" | head -c ${bytes}`;

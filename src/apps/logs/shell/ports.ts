@@ -17,6 +17,8 @@ export interface ReadLimits {
   readonly bytes: number;
   /** Waits a while for lines that a program has written and the log does not have yet. */
   readonly waits?: boolean;
+  /** More reads follow until the signal aborts. `units` are the target's units that this host has loaded. */
+  readonly follows?: { readonly units: readonly string[]; readonly signal: AbortSignal };
 }
 
 /** A position in the logs of one host. */

@@ -2,12 +2,14 @@
 import { appendFileSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import { type Test, test } from "tap";
 import { isHostUnit, JournalReader } from "../../../../src/apps/logs/shell/journal.ts";
 import { LogFilesReader } from "../../../../src/apps/logs/shell/log-files.ts";
 import type { LogReader } from "../../../../src/apps/logs/shell/ports.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { CommandError } from "../../../../src/host/command/errors.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const target = { service: "web" };
 
@@ -86,6 +88,46 @@ test("journal: entries are read once, also if they have the same time", async (t
   entries.length = 0;
   errors = "sh: 1: journalctl: not found\n";
   await t.rejects(read(reader), /journalctl: not found/);
+});
+
+test("journal: one process follows, and a scan fills the gap when it is replaced", async (t) => {
+  const entry = (MESSAGE: string) =>
+    `${JSON.stringify({ __CURSOR: MESSAGE, __REALTIME_TIMESTAMP: "5", UNIT: "web@1.service", MESSAGE })}\n`;
+  let stored = entry("a");
+  const runs: { flags: string[]; signal: AbortSignal; stdout: PassThrough }[] = [];
+  const commands = {
+    run: async () => ({ output: stored, errors: "" }),
+    start: async (_program: string, flags: string[], { signal }) => {
+      runs.push({ flags, signal, stdout: new PassThrough() });
+      return { ...runs.at(-1), ended: new Promise(() => {}) };
+    },
+  };
+  const reader = new JournalReader(
+    { target, since: 0 },
+    { commands, isHostUnit: () => false, clock: new VirtualClock() },
+  );
+  const client = new AbortController();
+  const next = async (units: string[], ...chunks: string[]) => {
+    for (const chunk of chunks) runs.at(-1).stdout.emit("data", chunk);
+    const { lines } = await reader.read({ lines: 9, bytes: 500, follows: { units, signal: client.signal } });
+    return lines.map(({ text }) => text).join();
+  };
+  const [one, two] = [["web@1.service"], ["web@1.service", "web@2.service"]];
+  t.equal(await next(one), "a");
+  t.equal(await next(one, entry("b") + entry("c"), entry("d").slice(0, 9)), "b,c");
+  t.equal(await next(one, entry("d").slice(9)), "d");
+  t.equal(runs.length, 1);
+  stored = entry("f") + entry("e") + entry("d");
+  t.equal(await next(two, entry("f")), "e,f", "a new unit");
+  t.match(runs[1].flags.join(" "), /--unit=web@2.service .*--after-cursor=f$/);
+  stored = entry("z") + stored;
+  t.equal(await next(two, entry("g").repeat(20), entry("h")), "z", "a flood");
+  t.same(
+    runs.map(({ signal }) => signal.aborted),
+    [true, true, false],
+  );
+  client.abort();
+  t.ok(runs[2].signal.aborted);
 });
 
 test("a cluster unit with the name of a host's unit does not reveal its log", async (t) => {
