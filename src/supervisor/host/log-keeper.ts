@@ -1,5 +1,5 @@
 /** Keeps the logs of units within bounds: two files for each unit, the present one and the one before. */
-import { renameSync, statSync } from "node:fs";
+import { type FSWatcher, renameSync, statSync, watch } from "node:fs";
 import { readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { Instant } from "../../base/ids.ts";
@@ -23,6 +23,7 @@ export class LogKeeper {
   readonly #directory: string;
   readonly #modules: LogKeeperModules;
   #timer: Timer | null = null;
+  #watcher: FSWatcher | null = null;
   #nextRemoval: Timer | null = null;
 
   constructor(directory: string, modules: LogKeeperModules) {
@@ -36,6 +37,7 @@ export class LogKeeper {
   }
 
   close(): void {
+    this.#watcher?.close();
     this.#timer?.cancel();
     this.#nextRemoval?.cancel();
   }
@@ -56,6 +58,7 @@ export class LogKeeper {
 
   /** Synchronous: a look at a file that was just written to takes microseconds. */
   #look(): void {
+    this.#lookAfterWrite();
     for (const unit of this.#modules.speaking()) {
       const path = join(this.#directory, unit);
       try {
@@ -65,7 +68,20 @@ export class LogKeeper {
         // It has said nothing yet; or the disk is in trouble, and the next look may find it better.
       }
     }
+  }
+
+  /** The watch ends with its first event, because a busy log would cause thousands. Without inotify, this polls. */
+  #lookAfterWrite(): void {
     const { clock } = this.#modules;
-    this.#timer = clock.at(Instant(clock.now() + lookMs), () => this.#look());
+    const lookLater = (): void => {
+      this.#watcher?.close();
+      this.#timer?.cancel();
+      this.#timer = clock.at(Instant(clock.now() + lookMs), () => this.#look());
+    };
+    try {
+      this.#watcher = watch(this.#directory, { persistent: false }, lookLater).on("error", lookLater);
+    } catch {
+      lookLater();
+    }
   }
 }

@@ -1,5 +1,6 @@
 /** What the backup operations of one leadership share. Those that write to the repository run one at a time. */
 import type { Clock, Logger } from "../../../base/ports.ts";
+import { sleep } from "../../../base/sleep.ts";
 import type { AdminClient } from "../../../store/admin.ts";
 import type { KvClient } from "../../../store/kv.ts";
 import type { Registry } from "../../../units/core/registry.ts";
@@ -33,6 +34,7 @@ export class BackupLeader {
   readonly jobs: Jobs;
   #queue: Promise<unknown> = Promise.resolve();
   #readers = 0;
+  #written = new AbortController();
   #pruning: { readonly abort: AbortController; readonly ended: Promise<unknown> } | null = null;
 
   constructor(volumes: VolumeLeader, modules: BackupModules) {
@@ -86,6 +88,12 @@ export class BackupLeader {
     }
   }
 
+  /** Resolves after `ms`, when the settings or the state are written, or when the leadership ends. */
+  untilWritten(ms: number): Promise<void> {
+    this.#written = new AbortController();
+    return sleep(this.modules.clock, ms, AbortSignal.any([this.#written.signal, this.volumes.signal]));
+  }
+
   updateState(change: (state: State) => Partial<State>): Promise<void> {
     const state = stateIn(this.registry);
     return this.write({ state: { ...state, ...change(state) } });
@@ -106,6 +114,7 @@ export class BackupLeader {
       { signal: this.volumes.signal },
     );
     await view.reached(header!.revision);
+    this.#written.abort();
     if (!succeeded) throw conflict("the backup settings changed meanwhile; run the command again");
   }
 }

@@ -4,7 +4,7 @@ import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import { conflict, findVolume, matchingVolume } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { settingsIn, stateIn } from "../core/records.ts";
-import { afterAttempt, dueRun } from "../core/schedule.ts";
+import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
 import type { BackupStatus, JobView, RestoreRequest, SetupRequest } from "../core/views.ts";
@@ -15,7 +15,8 @@ import { requireSettings } from "./repository.ts";
 import { Restores } from "./restores.ts";
 import { checkSetup, setUp } from "./setup.ts";
 
-const checkMs = 1000;
+/** The schedule follows the wall clock, which may be set meanwhile. */
+const waitMs = { min: 1000, max: 60_000 } as const;
 /** After the store has rejected the state of a run. */
 const retryMs = 60_000;
 
@@ -122,7 +123,11 @@ export class BackupOperations {
       const job = due() && new Job();
       const problem = job && (await leader.jobs.attempt(() => leader.exclusively(job, () => runIfDue(job))));
       if (problem && !signal.aborted) logger.warn({ problem }, "backup failed");
-      await sleep(clock, problem ? retryMs : checkMs, signal);
+      await sleep(clock, problem ? retryMs : waitMs.min, signal);
+      const settings = settingsIn(leader.registry);
+      const dueAt =
+        (settings && nextRunAt(settings, stateIn(leader.registry).run)) ?? Number.POSITIVE_INFINITY;
+      await leader.untilWritten(Math.min(waitMs.max, dueAt - now()));
     }
   }
 }

@@ -17,12 +17,29 @@ export class ImageRecords {
   readonly #kv: KvClient;
   readonly #view: RegistryView;
   readonly catalog: Catalog;
+  readonly #waiters = new Set<() => void>();
 
   constructor({ kv, view }: { readonly kv: KvClient; readonly view: RegistryView }) {
     this.#kv = kv;
     this.#view = view;
     this.catalog = new Catalog(view.registry);
-    view.onChange((delta) => this.catalog.update(delta));
+    view.onChange((delta) => {
+      this.catalog.update(delta);
+      for (const wake of this.#waiters) wake();
+    });
+  }
+
+  /** Resolves when the registry is past `revision`, or after `ms`. Does not keep the process alive. */
+  changedSince(revision: number, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer);
+        this.#waiters.delete(wake);
+        resolve();
+      };
+      const timer = setTimeout(wake, this.registry.revision === revision ? Math.max(0, ms) : 0).unref();
+      this.#waiters.add(wake);
+    });
   }
 
   get registry(): Registry {

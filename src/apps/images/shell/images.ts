@@ -41,7 +41,8 @@ export interface Images {
   readonly server: ImageServer | null;
 }
 
-const checkMs = 3000;
+/** Between two checks. The registry does not show that a host is down, or that this server has become the leader. */
+const checkMs = { min: 3000, max: 15_000 } as const;
 /** A replica's container outlives its version by the time that it takes to stop, so a cleanup is repeated at these intervals. */
 const cleanupMs = [6000, 12_000, 60_000, 300_000];
 /** After a failure, and to notice a missing file. */
@@ -73,8 +74,8 @@ export function openImages(host: ImageHost, modules: ServerModules | null): Imag
     keepRunning(host, state, async () => ((await server.copies.repair()) ? repairMs.idle : repairMs.failed));
     keepRunning(
       host,
-      async () => "",
-      () => server.updates.run().then(() => 0),
+      async () => `${host.records.registry.revision}`,
+      async () => Math.min(checkMs.max, await server.updates.run()),
     );
     host.signal.addEventListener("abort", () => void server.distribution.close());
   }
@@ -115,10 +116,13 @@ function keepRunning(
   state: () => Promise<string>,
   work: (state: string) => Promise<number>,
 ): void {
-  const { clock, logger, signal } = host;
+  const { clock, logger, signal, records } = host;
   const loop = async (): Promise<void> => {
-    for (let [seen, dueAt] = ["", 0]; ; ) {
-      await sleep(checkMs, null, { signal, ref: false });
+    for (let [seen, dueAt, revision] = ["", 0, 0]; ; ) {
+      await sleep(checkMs.min, null, { signal, ref: false });
+      await records.changedSince(revision, Math.min(checkMs.max - checkMs.min, dueAt - clock.now()));
+      signal.throwIfAborted();
+      revision = records.registry.revision;
       const current = await state();
       if (current === seen && clock.now() < dueAt) continue;
       seen = current;

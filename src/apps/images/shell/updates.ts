@@ -41,8 +41,8 @@ export class Updates {
     this.#services = modules.services;
   }
 
-  /** Does what is due. */
-  async run(): Promise<void> {
+  /** Does what is due, and returns the time until more is. */
+  async run(): Promise<number> {
     const { clock, logger } = this.#host;
     const names = [...(this.#services.cluster?.catalog.names ?? [])];
     this.#checks = new Map([...this.#checks].filter(([name]) => names.includes(name)));
@@ -84,6 +84,8 @@ export class Updates {
         );
       }
     }
+    const waits = [...this.#checks.values()].map(({ dueAt }) => dueAt - clock.now());
+    return Math.min(...waits.filter((ms) => ms > 0));
   }
 
   async #update(state: ServiceState, { spec, version, image }: Version, { catalog }: Cluster): Promise<void> {

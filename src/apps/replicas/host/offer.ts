@@ -19,6 +19,8 @@ import type { ReplicaHostModules, ReplicaHostOptions } from "./replica-host.ts";
 export const hostArchitecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
 const refreshMs = 5000;
+/** While the cluster has no service, and the host waits for nothing. */
+const idleRefreshMs = 60_000;
 /** A host that has just started is about to lease its subnet. */
 const startingRefreshMs = 100;
 const startingMs = 20_000;
@@ -26,7 +28,7 @@ const startingMs = 20_000;
 /** Calls `changed` now and whenever the offer changes, until the returned function is called. */
 export function watchOffer(
   options: ReplicaHostOptions,
-  { clock, overlay, cluster }: Pick<ReplicaHostModules, "clock" | "overlay" | "cluster">,
+  { clock, overlay, cluster, local }: Pick<ReplicaHostModules, "clock" | "overlay" | "cluster" | "local">,
   changed: (offer: HostOffer) => void,
 ): () => void {
   const startedAt = clock.now();
@@ -36,6 +38,8 @@ export function watchOffer(
   let inspectAt = 0;
   let last = "";
   let timer: Timer | null = null;
+  let isIdle = false;
+  const hasServices = (): boolean => (cluster?.registry.records.size ?? 0) > 0;
   const inspect = async (): Promise<void> => {
     inspectAt = Number.POSITIVE_INFINITY;
     missing = missingFeatures(await inspector.facts());
@@ -44,21 +48,26 @@ export function watchOffer(
   };
   const refresh = (): void => {
     // An agent that serves only the store runs no programs for this.
-    const mayGetReplicas = attacher?.hasSubnet() || (cluster?.registry.records.size ?? 0) > 0;
+    const mayGetReplicas = attacher?.hasSubnet() || hasServices();
     if (mayGetReplicas && clock.now() >= inspectAt) void inspect();
     const offer = { ...offerOf(options, attacher), ...(missing.length > 0 && { missing }) };
     if (JSON.stringify(offer) !== last) changed(offer);
     last = JSON.stringify(offer);
     const awaitsSubnet = attacher?.hasSubnet() === false && clock.now() < startedAt + startingMs;
+    const expected = [...settingFeatures, ...(attacher ? ["overlay", "podman"] : [])];
+    isIdle = !hasServices() && expected.every((feature) => offer.features.includes(feature));
+    const waitMs = awaitsSubnet ? startingRefreshMs : isIdle ? idleRefreshMs : refreshMs;
     timer?.cancel();
-    timer = clock.at(Instant(clock.now() + (awaitsSubnet ? startingRefreshMs : refreshMs)), refresh);
+    timer = clock.at(Instant(clock.now() + waitMs), refresh);
   };
+  const stopListening = local?.listen(() => isIdle && hasServices() && refresh());
   refresh();
   void overlay.then((opened) => {
     attacher = opened;
     if (timer) refresh();
   });
   return () => {
+    stopListening?.();
     timer?.cancel();
     timer = null;
   };

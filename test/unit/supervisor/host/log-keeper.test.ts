@@ -1,5 +1,5 @@
 /** How long the logs of units are kept. */
-import { mkdtemp, readdir, rm, utimes, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, rm, truncate, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
@@ -28,4 +28,20 @@ test("logs go two weeks after the last word, but not those of units that run", a
   clock.agenda.runUntil(21 * dayMs);
   await until("the next day's turn is over", async () => (await readdir(directory)).length === 2);
   t.strictSame((await readdir(directory)).sort(), ["quiet.service", "quiet.service.1"]);
+});
+
+test("a log is rotated after each write that makes it too long", async (t) => {
+  const directory = t.testdir({ "a.service": "" });
+  const clock = new VirtualClock();
+  const keeper = new LogKeeper(directory, { clock, speaking: () => ["a.service"] });
+  t.teardown(() => keeper.close());
+  await keeper.open();
+  for (const round of [1, 2]) {
+    await writeFile(join(directory, "a.service"), "");
+    await truncate(join(directory, "a.service"), 9 << 20);
+    await until(`rotation ${round}`, async () => {
+      clock.agenda.runUntil(clock.now() + 1000);
+      return (await readdir(directory)).join() === "a.service.1";
+    });
+  }
 });
