@@ -19,12 +19,41 @@ import {
 /** The runtime cannot create a container in less. */
 const containerMemoryBytesMin = 6 * 2 ** 20;
 
-/** Copies the unit's count of out-of-memory kills to the file $0 before its cgroup is removed. */
-const saveMemoryEvents =
-  'exec 2>/dev/null; group=$(sed -n s/^0:://p /proc/self/cgroup | sed "s,/[.]control$,,"); cat "/sys/fs/cgroup$group/memory.events" >"$0"; true';
+/** podman does little in parallel and ends soon. These settings save a fifth of its CPU time. */
+const shortLived = "export GOGC=400 GOMAXPROCS=1";
 
-/** Renames the file $0 to $1. If $0 is missing, so is $1 afterwards. */
-const movePid = 'mv -f "$0" "$1" 2>/dev/null || rm -f "$0" "$1"';
+/**
+ * Runs a detached podman, which makes conmon the unit's main process. $0 is the run directory, and $1 the container's name.
+ *
+ * The container writes to a pipe, because it could not open the journal's socket as /dev/stdout. cat ignores SIGTERM to copy the last
+ * lines, and the container must not run on without it. If conmon ends before systemd has read its PID, this shell stays the main
+ * process, so it exits with the container's status.
+ */
+const runDetached = [
+  `${shortLived}; name=$1; shift`,
+  '[ -p "$0/output" ] || mkfifo -m 666 "$0/output" || exit 125',
+  `{ trap '' TERM; exec cat; } <"$0/output" & "$@" >"$0/output" 2>&1 || exit`,
+  'wait $! || podman kill "$name" >/dev/null',
+  '[ -e "$0/removed" ] || exit "$(podman wait "$name" 2>/dev/null || echo 125)"',
+].join("; ");
+
+/**
+ * Stops and removes a container, and saves its name in the file $0 if there was one. If conmon was killed, podman would remove the files
+ * of a container that still runs, so systemd's signals end it first.
+ */
+const removeOnce = `case $EXIT_CODE in killed|dumped) exit;; esac; ${shortLived}; exec podman rm --force --ignore "$@" >"$0"`;
+
+/**
+ * Runs after the unit's last process. Saves the count of out-of-memory kills in $0 before the cgroup is removed, removes the container $1
+ * unless the file $2 names it, and renames the PID file $3 to $4. If $3 is missing, so is $4 afterwards.
+ */
+const cleanUp = [
+  `while read -r line; do case $line in 0::*) group=\${line#0::};; esac; done </proc/self/cgroup`,
+  `cat "/sys/fs/cgroup\${group%/.control}/memory.events" >"$0" 2>/dev/null`,
+  '[ -s "$2" ] || podman rm --force --ignore "$1" >/dev/null',
+  'mv -f "$3" "$4" 2>/dev/null || rm -f "$4"',
+  'rm -f "$2" "$3"',
+].join("; ");
 
 /** Gives a command the pipe $0 as an input that never ends. */
 const withOpenInput = 'rm -f "$0"; mkfifo -m 600 "$0" && exec "$@" <>"$0"';
@@ -59,7 +88,16 @@ const plainFlags = {
   stdinOpen: "interactive",
 } as const satisfies Partial<Record<keyof ContainerSpec, string>>;
 
-/** podman stays in the foreground, so the container's output and exit status are the unit's. */
+/**
+ * Whether podman exits once the container runs. It stays for a terminal or an input, which a pipe cannot replace, and for a job, whose
+ * result must not be that of conmon's cleanup. The embedded driver misses MAINPID= while no agent runs.
+ */
+function detaches({ settings }: ReplicaUnit, { tty, stdinOpen }: ContainerSpec, host: RenderHost): boolean {
+  const needsPodman = tty || stdinOpen || settings.mode === "job";
+  return host.driver === "systemd" && host.passesOutput === true && !needsPodman;
+}
+
+/** The container's output and exit status become the unit's. */
 export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): Line[] {
   const name = containerNameOf(unit.name);
   const graceSeconds = unit.settings.oneOff ? 0 : Math.ceil(container.stopGraceMs / 1000);
@@ -72,17 +110,22 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
     ...hostTmpfsMounts(unit).map(({ source, options }) => shell(mountTmpfs, source, options.join())),
     ...(sysctls.length > 0 ? [enter + shell(setSysctls, "sysctl", ...sysctls)] : []),
   ];
-  const input = container.stdinOpen ? `${shell(withOpenInput, `${unit.files.directory}/stdin`)} ` : "";
+  const { directory, memoryEvents, containerPid, endedPid } = unit.files;
+  const removed = `${directory}/removed`;
+  const isDetached = detaches(unit, container, host);
+  const wrapper = isDetached
+    ? `${shell(runDetached, directory, name)} `
+    : container.stdinOpen
+      ? `${shell(withOpenInput, `${directory}/stdin`)} `
+      : "";
+  const stop = isDetached
+    ? shell(removeOnce, removed, `--time=${graceSeconds}`, name)
+    : shell('exec podman stop --ignore "$@" >/dev/null', "sh", `--time=${graceSeconds}`, name);
   const lines: Line[] = [
     ...preparations.map((command): Line => ["ExecStartPre", command]),
-    ["ExecStart", input + enter + podman(runArguments(unit, container, host))],
-    ["ExecStop", `-${podman(["stop", "--ignore", `--time=${graceSeconds}`, name], true)}`],
-    ["ExecStopPost", `-sh -c ${argument(saveMemoryEvents)} ${argument(unit.files.memoryEvents)}`],
-    ["ExecStopPost", `-${podman(["rm", "--force", "--ignore", name], true)}`],
-    [
-      "ExecStopPost",
-      `-sh -c ${argument(movePid)} ${argument(unit.files.containerPid)} ${argument(unit.files.endedPid)}`,
-    ],
+    ["ExecStart", `${wrapper}${enter}podman ${runArguments(unit, container, host).map(argument).join(" ")}`],
+    ["ExecStop", `-${stop}`],
+    ["ExecStopPost", `-${shell(cleanUp, memoryEvents, name, removed, containerPid, endedPid)}`],
     ["TimeoutStopSec", `${graceSeconds + 10}`],
   ];
   const { pidsLimit, cpuShares, cpuSet } = container;
@@ -91,8 +134,9 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
   if (cpuShares) lines.push(["CPUWeight", `${Math.min(10_000, Math.ceil(cpuShares / 10.24))}`]);
   if (cpuSet) lines.push(["AllowedCPUs", cpuSet]);
   if (host.driver === "systemd") lines.push(["Delegate", "yes"]);
-  if (unit.settings.health?.probe.type === "notify") lines.push(["NotifyAccess", "all"]);
-  else lines.push(["Type", "simple"]);
+  const notifies = unit.settings.health?.probe.type === "notify";
+  if (notifies || isDetached) lines.push(["NotifyAccess", "all"]);
+  if (!notifies) lines.push(["Type", "simple"]);
   return lines;
 }
 
@@ -102,12 +146,13 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
   const { entrypoint, command, init } = settings.oneOff ? waiting : container;
   const isOverlay = settings.network === "overlay";
   const isInside = startsInNamespace(unit, container);
+  const isDetached = detaches(unit, container, host);
   const words = [
     "run",
     `--name=${containerNameOf(name)}`,
     "--replace",
     "--pull=never",
-    "--log-driver=none",
+    ...(isDetached ? ["--detach", "--log-driver=passthrough"] : ["--log-driver=none"]),
     // podman would warn in the replica's log that its own input is not a terminal.
     ...(container.tty && container.stdinOpen ? ["--log-level=error"] : []),
     // podman would create a volume at each start, and each holds one of its 2,048 locks.
@@ -126,7 +171,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     !hostNamespaces.includes("ipc") &&
       !mountPoints(settings).some(({ target }) => /^\/dev(\/shm)?\/?$/.test(target)) &&
       `--shm-size=${container.shmBytes ?? 64 * 2 ** 20}`,
-    `--sdnotify=${settings.health?.probe.type === "notify" ? "container" : "ignore"}`,
+    `--sdnotify=${settings.health?.probe.type === "notify" ? "container" : isDetached ? "conmon" : "ignore"}`,
     `--pidfile=${files.containerPid}`,
     `--network=${isOverlay && !isInside ? `ns:${files.namespace}` : "host"}`,
     (isOverlay || container.hostName !== undefined) &&
@@ -274,12 +319,6 @@ function ensureRemoteVolume(volume: RemoteVolume): string {
 
 function shell(script: string, ...words: readonly string[]): string {
   return `sh -c ${[script, ...words].map(argument).join(" ")}`;
-}
-
-/** `isQuiet` keeps the container name that podman prints out of the unit's log. */
-function podman(words: readonly string[], isQuiet = false): string {
-  const command = `podman ${words.map(argument).join(" ")}`;
-  return isQuiet ? `sh -c 'exec "$$@" >/dev/null' sh ${command}` : command;
 }
 
 function hasOwnCgroup({ driver, disablesCgroups }: RenderHost): boolean {

@@ -54,7 +54,7 @@ function defaultLines(settings: ReplicaSettings, { driver }: RenderHost): Line[]
   lines.push(["LogRateLimitIntervalSec", "1s"], ["LogRateLimitBurst", "10000000"]);
   // journald reads these with a unit's first line, and uses the host's limit if the unit has ended by then.
   if (mode === "job" && settings.runtime) lines.push(["ExecStopPost", "-+timeout 9 journalctl --sync"]);
-  if (container) lines.push(["SyslogLevelPrefix", "no"]);
+  if (container) lines.push(["SyslogLevelPrefix", "no"], ["SyslogIdentifier", "podman"]);
   return lines;
 }
 

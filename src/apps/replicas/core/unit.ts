@@ -69,6 +69,8 @@ export interface RenderHost extends LaunchFacts {
   readonly resolverServices: readonly string[];
   /** containers.conf has `cgroups = "disabled"`, as on hosts that are containers themselves. */
   readonly disablesCgroups: boolean;
+  /** podman can give a container the unit's own output. */
+  readonly passesOutput?: boolean;
   /** The cgroup v2 controllers of the host. */
   readonly controllers: readonly string[];
   /** A static init program for containers. */

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 import type { Commands } from "../../../host/command/commands.ts";
-import { type HostFacts, versionIn } from "../core/requirements.ts";
+import { type HostFacts, isOlder, versionIn } from "../core/requirements.ts";
 import type { ReplicaHostOptions } from "./replica-host.ts";
 
 /** Statically linked, so that they run in any image. */
@@ -33,7 +33,10 @@ export function cgroupControllers(): string[] {
 export class HostInspector {
   readonly #options: ReplicaHostOptions;
   readonly #commands: Commands;
-  readonly #versions = new Map<string, { readonly changedAt: number; readonly version: string | null }>();
+  readonly #versions = new Map<
+    string,
+    { readonly changedAt: number; readonly version: Promise<string | null> }
+  >();
 
   constructor(options: ReplicaHostOptions, commands: Commands) {
     this.#options = options;
@@ -58,14 +61,21 @@ export class HostInspector {
     };
   }
 
+  /** The log driver `passthrough` is untested before podman 4.3, and SELinux may deny a container the unit's pipe. */
+  async passesOutput(): Promise<boolean> {
+    const version = await this.#versionOf("podman").catch(() => null);
+    return version !== null && !isOlder(version, "4.3") && !existsSync("/sys/fs/selinux/enforce");
+  }
+
   /** Runs the program again only after it has been replaced. */
   async #versionOf(program: string): Promise<string | null> {
     const path = this.#commands.find(program);
     if (path === null) return null;
     const changedAt = (await stat(path)).ctimeMs;
     if (this.#versions.get(program)?.changedAt !== changedAt) {
-      const { output } = await this.#commands.run(path, ["--version"]);
-      this.#versions.set(program, { changedAt, version: versionIn(output) });
+      const version = this.#commands.run(path, ["--version"]).then(({ output }) => versionIn(output));
+      this.#versions.set(program, { changedAt, version });
+      version.catch(() => this.#versions.delete(program));
     }
     return this.#versions.get(program)!.version;
   }

@@ -23,6 +23,8 @@ interface Inspection {
 }
 
 const inspectTimeoutMs = 60_000;
+/** The replicas of a version that start together share one inspection. */
+const inspectionReuseMs = 5000;
 const configBytesMax = 4 * 2 ** 20;
 
 export interface Launch {
@@ -46,7 +48,8 @@ export async function fetchImage(
   const { pin, mayPull } = imageSourceOf(host.cluster, service, version);
   const images = pin && (await host.images?.());
   const exact = pin && images ? images.nameOf(image, pin) : previous;
-  let found = await inspect(exact ?? image, host.commands);
+  const key = `${service} ${version} ${exact ?? image}`;
+  let found = await inspect(key, exact ?? image, host);
   if (found === null) {
     if (images) pulling(0);
     else if (exact) throw new Error("the store has no record of this version's image");
@@ -54,7 +57,7 @@ export async function fetchImage(
       ? images.fetch({ service, version, image, pin, signal, progress: pulling })
       : imageProblem({ image, mayPull }, host, () => pulling(0)));
     if (failure) return failure;
-    found = await inspect(exact ?? image, host.commands);
+    found = await inspect(key, exact ?? image, host);
   }
   if (found === null)
     return { problem: `failed to inspect image ${exact ?? image}; remove it with podman rmi` };
@@ -74,9 +77,24 @@ export async function fetchImage(
 }
 
 /** Null if the image is not on this host or cannot be read. */
-async function inspect(image: string, commands: Commands): Promise<Inspection | null> {
-  const { status, output } = await podman(commands, ["image", "inspect", "--", image], inspectTimeoutMs);
-  return status === 0 ? ((JSON.parse(output) as Inspection[])[0] ?? null) : null;
+async function inspect(
+  key: string,
+  image: string,
+  { commands, inspections }: ReplicaHost,
+): Promise<Inspection | null> {
+  const run = async (): Promise<string | null> => {
+    const result = await podman(commands, ["image", "inspect", "--", image], inspectTimeoutMs).catch(
+      (error) => {
+        inspections.delete(key);
+        throw error;
+      },
+    );
+    if (result.status === 0) setTimeout(() => inspections.delete(key), inspectionReuseMs).unref();
+    else inspections.delete(key);
+    return result.status === 0 ? result.output : null;
+  };
+  if (!inspections.has(key)) inspections.set(key, run());
+  return (JSON.parse((await inspections.get(key)) ?? "[]") as Inspection[])[0] ?? null;
 }
 
 /**

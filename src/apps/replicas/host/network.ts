@@ -4,6 +4,7 @@ import { chmod, mkdir, readdir, readFile, rm, statfs, writeFile } from "node:fs/
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { isWithin } from "../../../network/core/address.ts";
+import { fixedLinkName } from "../../../network/host/netns/link-name.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
@@ -105,6 +106,9 @@ chain postrouting { type nat hook postrouting priority 100; ip saddr 127.0.0.0/8
 }
 
 export async function hasLink(unit: ReplicaUnit, host: ReplicaHost): Promise<boolean> {
+  const hostEnd = fixedLinkName(podIdOf(unit.settings) ?? containerNameOf(unit.name));
+  // An earlier release may have given the host's end another name.
+  if ((await readText("/proc/net/dev")).includes(`${hostEnd}:`)) return true;
   return /^\s*eth0:/m.test(await readInside(unit, "/proc/net/dev", host));
 }
 

@@ -11,8 +11,8 @@ import { runnableOptions, serviceOfName, settingsOf } from "../../spec/replica-u
 import { settingFeatures } from "../../spec/settings.ts";
 import { podIdOf, runFilesOf } from "../core/unit.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
+import { HostInspector } from "./host-facts.ts";
 import { ImageVolumeCollector } from "./image-volumes.ts";
-import { watchLinks } from "./link-watch.ts";
 import { LocalReplicas } from "./local-replicas.ts";
 import { Records } from "./records.ts";
 import type { Replica } from "./replica.ts";
@@ -37,17 +37,20 @@ export class ReplicaDriver implements UnitDriver {
   /** Events that arrive during the inventory, which may be newer than its result. */
   #deferred: DriverEvent[] | null = null;
   #pruneAt = 0;
-  #isClosed = false;
-  #stopWatchingLinks: (() => void) | null = null;
+  readonly #closed = new AbortController();
+  #linkWatch: Promise<void> | null = null;
 
   constructor(options: ReplicaHostOptions, modules: ReplicaHostModules & { inner: UnitDriver }) {
     this.#inner = modules.inner;
+    const commands = new Commands();
     this.#host = {
       ...options,
       ...modules,
       local: modules.local ?? new LocalReplicas(),
       cluster: modules.cluster ?? emptyCluster,
-      commands: new Commands(),
+      commands,
+      inspector: new HostInspector(options, commands),
+      inspections: new Map(),
       records: new Records(join(options.dataDir, "replicas"), { isDurable: false }),
       jobs: new Records(join(options.dataDir, "replicas", "jobs"), { isDurable: true }),
       podSteps: new Map(),
@@ -126,8 +129,7 @@ export class ReplicaDriver implements UnitDriver {
   close(): Promise<void> {
     for (const replica of this.#replicas.values()) replica.close();
     this.#stopCollecting();
-    this.#isClosed = true;
-    this.#stopWatchingLinks?.();
+    this.#closed.abort();
     this.#host.local.forget(this.#replicas);
     return this.#inner.close();
   }
@@ -142,7 +144,7 @@ export class ReplicaDriver implements UnitDriver {
     const files = runFilesOf(this.#host.runDirectory, name, podIdOf(settings));
     const replica = new Replica({ name, options, settings, files }, this.#host);
     this.#replicas.set(name, replica);
-    if (settings.network === "overlay") this.#stopWatchingLinks ??= this.#watchLinks();
+    if (settings.network === "overlay") this.#linkWatch ??= this.#watchLinks();
     if (settings.oneOff) this.#endUnattached(replica);
     return replica;
   }
@@ -151,20 +153,21 @@ export class ReplicaDriver implements UnitDriver {
   #endUnattached(replica: Replica): void {
     const { clock, local } = this.#host;
     clock.at(Instant(clock.now() + attachMs), () => {
-      if (this.#isClosed || this.#replicas.get(replica.unit.name) !== replica) return;
+      if (this.#closed.signal.aborted || this.#replicas.get(replica.unit.name) !== replica) return;
       if (!local.attached.has(replica)) replica.end();
       this.#endUnattached(replica);
     });
   }
 
-  #watchLinks(): () => void {
+  async #watchLinks(): Promise<void> {
+    const { watchLinks } = await import("./link-watch.ts");
     const attached = (): Replica[] => [...this.#replicas.values()].filter(({ isAttached }) => isAttached);
     const repair = async (): Promise<boolean> => {
       let isRepaired = true;
       for (const replica of attached()) if (!(await replica.repairLink())) isRepaired = false;
       return isRepaired;
     };
-    return watchLinks(this.#host.clock, () => `${attached().length}`, repair);
+    return watchLinks(this.#host.clock, this.#closed.signal, repair);
   }
 
   #take(event: DriverEvent): void {

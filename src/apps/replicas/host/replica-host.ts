@@ -78,6 +78,9 @@ export interface ReplicaHost extends ReplicaHostOptions, ReplicaHostModules {
   readonly cluster: ClusterView;
   readonly inner: UnitDriver;
   readonly commands: Commands;
+  readonly inspector: { passesOutput(): Promise<boolean> };
+  /** Recent outputs of `podman image inspect`, by service, version and image. */
+  readonly inspections: Map<string, Promise<string | null>>;
   readonly records: Records<ReplicaRecord>;
   readonly jobs: Records<JobRecord>;
   /** Image pulls under way, each resolving to its failure or null. */

@@ -129,6 +129,7 @@ export class ReplicaResources {
       hasDns: this.#host.dns?.isExpected ?? false,
       resolverServices: resolverServices(),
       disablesCgroups: await podmanDisablesCgroups(),
+      passesOutput: this.#unit.settings.container !== null && (await this.#host.inspector.passesOutput()),
       controllers: cgroupControllers(),
       initPath: findInit(this.#host.commands),
     });

@@ -1,3 +1,5 @@
+import { spawnSync } from "node:child_process";
+import { chmodSync, readFileSync } from "node:fs";
 import { test } from "tap";
 import { renderUnit } from "../../../../src/apps/replicas/core/render.ts";
 import {
@@ -163,6 +165,42 @@ test("the start timeout is ours, unless the file has one", async (t) => {
 test("podman's systemd mode and proxy variables are off, except for a version of an earlier release", async (t) => {
   t.match(render("", { container, runtime: 2 }), /--systemd=false.* --http-proxy=false/);
   t.notMatch(render("", { container }), /--systemd|--http-proxy/);
+});
+
+test("podman stays in the foreground only where it is needed", async (t) => {
+  const detaches = (changes: object, host: object = {}) =>
+    render("", { container, ...changes }, { passesOutput: true, ...host }).includes("--detach");
+  t.ok(detaches({}));
+  for (const host of [{ passesOutput: false }, { driver: "embedded" }]) t.notOk(detaches({}, host));
+  t.notOk(detaches({ mode: "job" }));
+  for (const option of ["tty", "stdinOpen"])
+    t.notOk(detaches({ container: { ...container, [option]: true } }));
+});
+
+test("a detached container's late output and status are the unit's, and it is removed once", async (t) => {
+  const podman = `#!/bin/sh
+echo $1 >>calls
+case $1 in
+  run) [ -z "$FAIL" ] || exit 127; (while kill -0 $$ 2>/dev/null; do :; done; echo last >/dev/stderr) & ;;
+  wait) echo 7 ;;
+  rm) echo name ;;
+esac`;
+  const cwd = t.testdir({ podman, [name]: {} });
+  chmodSync(`${cwd}/podman`, 0o755);
+  const { commands } = load(render("", { container }, { passesOutput: true }));
+  const run = ([command], variables: object = {}) => {
+    const [program, ...words] = argvOf(command, new Map()).map((word) => word.replace("/run/r", cwd));
+    const env = { PATH: `${cwd}:/usr/bin:/bin`, ...variables };
+    return spawnSync(program, words, { cwd, env, encoding: "utf8" });
+  };
+  t.match(run(commands.start), { status: 7, stdout: "last\n" });
+  run(commands.stop);
+  run(commands.stopPost);
+  t.equal(run(commands.start, { FAIL: "1" }).status, 127);
+  run(commands.stop, { EXIT_CODE: "killed" });
+  t.equal(readFileSync(`${cwd}/calls`, "utf8"), "run\nwait\nrm\nrun\n");
+  run(commands.stopPost);
+  t.match(readFileSync(`${cwd}/calls`, "utf8"), /run\nrm\n$/);
 });
 
 test("a job does not end before journald has read its rate limit", async (t) => {
