@@ -293,42 +293,52 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
   /** A SYN that is sent again after a second can reach another replica, but an impatient client would have failed. */
   const failedOrStalled = ({ error, connectMs }: Outcome) => error !== undefined || connectMs > 700;
 
-  const leaderOff = steps.add("failures end within 5 s after the leader is powered off", async (t) => {
-    const { members } = await statusOf(h1);
-    const leader = servers.find(({ name }) => members.some((each) => each.name === name && each.leader));
-    t.ok(
-      (await service("app")).replicas.some(({ host }) => host === leader.name),
-      "the leader has a replica",
-    );
-    const survivors = servers.filter((host) => host !== leader);
-    const pids = await Promise.all(
-      survivors.map(async (host) => host.outsidePid(Number(await pidOf(host, "argosy.service")))),
-    );
-    // The second field of schedstat is the time in nanoseconds that a thread was runnable but had no CPU.
-    const cpuWaitMs = () =>
-      pids.reduce(
-        (sum, pid) => sum + Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[1]) / 1e6,
-        0,
+  const leaderOff = steps.add(
+    "the leader is powered off: failures end within 5 s, and spares start",
+    async (t) => {
+      const { members } = await statusOf(h1);
+      const leader = servers.find(({ name }) => members.some((each) => each.name === name && each.leader));
+      t.ok(
+        (await service("app")).replicas.some(({ host }) => host === leader.name),
+        "the leader has a replica",
       );
+      const survivors = servers.filter((host) => host !== leader);
+      const pids = await Promise.all(
+        survivors.map(async (host) => host.outsidePid(Number(await pidOf(host, "argosy.service")))),
+      );
+      // The second field of schedstat is the time in nanoseconds that a thread was runnable but had no CPU.
+      const cpuWaitMs = () =>
+        pids.reduce(
+          (sum, pid) => sum + Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[1]) / 1e6,
+          0,
+        );
 
-    const [waitedBefore, offAt] = [cpuWaitMs(), Date.now()];
-    // Without its cable, the host cannot close its connections, which would speed up the election.
-    await leader.cableOff();
-    await leader.powerOff();
-    await until("5 s have passed", () => Date.now() > offAt + 5000);
-    // Time that a busy machine took from the agents does not count. The cap stays far below the agent TTL of 30 s.
-    const limitMs = Math.round(5000 + Math.min(cpuWaitMs() - waitedBefore, 10_000));
-    const logs = await Promise.all(
-      [...survivors, outside].map((host) => requestsOn(host, offAt, offAt + limitMs + 2000)),
-    );
-    const failed = logs
-      .flat()
-      .filter((outcome) => isHttp(outcome) && isToLiveHost(outcome) && failedOrStalled(outcome));
-    const lastMs = Math.max(0, ...failed.map(({ startedAt }) => startedAt - offAt));
-    const summary = `${failed.length} requests failed or stalled; the last started after ${lastMs} ms (limit ${limitMs} ms)`;
-    t.comment(summary);
-    t.ok(lastMs <= limitMs, summary);
-  });
+      const [waitedBefore, offAt] = [cpuWaitMs(), Date.now()];
+      // Without its cable, the host cannot close its connections, which would speed up the election.
+      await leader.cableOff();
+      await leader.powerOff();
+      await until("5 s have passed", () => Date.now() > offAt + 5000);
+      // Time that a busy machine took from the agents does not count. The cap stays far below the agent TTL of 30 s.
+      const limitMs = Math.round(5000 + Math.min(cpuWaitMs() - waitedBefore, 10_000));
+      const logs = await Promise.all(
+        [...survivors, outside].map((host) => requestsOn(host, offAt, offAt + limitMs + 2000)),
+      );
+      const failed = logs
+        .flat()
+        .filter((outcome) => isHttp(outcome) && isToLiveHost(outcome) && failedOrStalled(outcome));
+      const lastMs = Math.max(0, ...failed.map(({ startedAt }) => startedAt - offAt));
+      const summary = `${failed.length} requests failed or stalled; the last started after ${lastMs} ms (limit ${limitMs} ms)`;
+      t.comment(summary);
+      t.ok(lastMs <= limitMs, summary);
+
+      const ask = (words: string) => run(survivors[0], `agent ${words}`);
+      await eventually("app has three healthy replicas again", async () => {
+        return JSON.parse(await ask("service status app -o json")).healthy === 3;
+      });
+      const spare = `a spare for app@\\d+\\.service, because ${leader.name} is unreachable`;
+      t.match(await ask("events app"), new RegExp(spare), "without waiting for the agent TTL");
+    },
+  );
 
   steps.add("traffic and DNS continue without a quorum", { needs: [leaderOff] }, async (t) => {
     const [one, other] = servers.filter(({ on }) => on);

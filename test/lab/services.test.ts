@@ -310,7 +310,12 @@ test("services", { skip }, async (t) => {
       );
       const { runs } = await statusWhen("long", "has ended", ({ runs }) => runs[0].state !== "running");
       t.same([runs.map(({ state }) => state), h2.read("/var/long")], [["failed"], "ran\n"]);
-      await statusWhen("site", "is healthy", ({ healthy }) => healthy === 4);
+      // A slow reboot leaves spares for a while.
+      await statusWhen(
+        "site",
+        "is healthy",
+        ({ healthy, replicas }) => healthy === 4 && replicas.length === 4,
+      );
       t.same(await getAll("site", "/secret"), Array(4).fill("battery staple"));
     },
   );

@@ -51,6 +51,16 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
     ],
     secondsPerSeedMax: 60,
   },
+  failover: {
+    about:
+      "whole agents under one fault at a time: only a lost host starts replicas, and it does so in seconds",
+    command: (first, count) => [
+      "test/simulation/cluster/run.ts",
+      ...["--failover", "--minutes", "0", "--quiet"],
+      ...range(first, count),
+    ],
+    secondsPerSeedMax: 60,
+  },
 };
 
 function range(first: number, count: number): string[] {

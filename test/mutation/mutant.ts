@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 
 /** Who has to notice: what each runs and watches is in judges.ts. */
-export type Judge = "core" | "wal" | "values" | "unit" | "cluster" | "services";
+export type Judge = "core" | "wal" | "values" | "unit" | "cluster" | "services" | "failover";
 
 /** One change of the source. */
 export interface Edit {

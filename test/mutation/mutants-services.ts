@@ -3,6 +3,37 @@ import type { Mutant } from "./mutant.ts";
 
 const core = "src/apps/services/core";
 
+const failoverMutants = [
+  {
+    name: "spare-without-probe",
+    what: "a host whose agent restarts counts as unreachable",
+    file: "src/units/shell/host-prober.ts",
+    find: "url && (await http.isUnreachable(url, probeMs))",
+    replace: "url && http",
+  },
+  {
+    name: "spare-stampede",
+    what: "replicas get spares however many hosts are silent",
+    file: "src/units/core/silent-hosts.ts",
+    find: "if (silent.length > Math.max(1,",
+    replace: "if (silent.length > Math.max(1000,",
+  },
+  {
+    name: "spare-for-every-flap",
+    what: "a flapping host gets new spares each time",
+    file: "src/units/core/silent-hosts.ts",
+    find: "return failures === 0 ||",
+    replace: "return failures >= 0 ||",
+  },
+  {
+    name: "spare-and-move",
+    what: "the engine moves a replica that already has a spare",
+    file: "src/units/core/engine.ts",
+    find: "if (this.#placement.hasSpare(unit.name)) return undefined;",
+    replace: "",
+  },
+].map((mutant) => ({ ...mutant, judge: "failover" as const, seedsMax: 3 }));
+
 export const serviceMutants: readonly Mutant[] = [
   {
     name: "rollout-below-bound",
@@ -137,4 +168,5 @@ export const serviceMutants: readonly Mutant[] = [
     find: "await leader.failOrphans();",
     replace: "",
   },
+  ...failoverMutants,
 ].map((mutant) => ({ judge: "services" as const, seedsMax: 100, ...mutant }));

@@ -50,6 +50,14 @@ test("one-off replicas under faults", async (t) => {
   t.match(text, /oneOffs [1-9]/, "the checks had something to check");
 });
 
+test("a lost host gets spares within seconds, and nothing else causes any", async (t) => {
+  const seed = process.env.ARGOSY_SEED ?? "1";
+  const { code, text } = await node("./cluster/run.ts", "--failover", "--seed", seed, "--minutes", "0");
+  t.equal(code, 0, text);
+  t.match(text, /scenarios 11, spares [1-9]/, "every scenario ran");
+  t.comment(text);
+});
+
 test("services under faults", async (t) => {
   const { code, text } = await node(
     "./cluster/run.ts",

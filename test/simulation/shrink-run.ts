@@ -19,6 +19,7 @@ const { values } = parseArgs({
     minutes: { type: "string" },
     services: { type: "boolean", default: false },
     certificates: { type: "boolean", default: false },
+    failover: { type: "boolean", default: false },
     keep: { type: "string" },
     /** Runs that the shrinking may take. */
     runs: { type: "string", default: "200" },
@@ -31,6 +32,7 @@ const seed = Number(values.seed);
 const plan = planOf(seed, {
   services: values.services,
   certificates: values.certificates,
+  failover: values.failover,
   ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
 });
 
@@ -51,6 +53,7 @@ function shrinkSeed(): number {
   const code = replay(cut);
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
+    (values.failover ? " --failover" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");
   say(`replay: npm run sim -- --shrink --seed ${seed}${minutes} --keep '${JSON.stringify(cut)}'`);
   return code;

@@ -95,7 +95,9 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     volumes = openOperations(controller, { ...modules, ...ports, hosts: volumeHosts });
     return controller;
   };
-  const startEngine = () => new EngineLoop({ machineId: "h1", ttlMs }, { ...modules, view, startController });
+  const http = { isUnreachable: (url, ms) => sleep(clock, ms).then(() => off.has(url)) };
+  const startEngine = () =>
+    new EngineLoop({ machineId: "h1", ttlMs }, { ...modules, view, http, startController });
   let engine = startEngine();
   view.onChange((delta) => {
     engine.registryChanged(delta);
@@ -146,8 +148,15 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     };
   }
 
-  async function addHost(id, { metadata = {}, offer = {} } = {}) {
-    const machine = { id, name: id, primaryIp: "", metadata, draining: false };
+  async function addHost(id, { metadata = {}, offer = {}, isProbed = false } = {}) {
+    const machine = {
+      id,
+      name: id,
+      primaryIp: "",
+      metadata,
+      draining: false,
+      ...(isProbed && { clientUrl: id }),
+    };
     if (offer)
       machine.offer = { cpuMillis: 2000, memoryBytes: 2 ** 30, features: ["overlay", "systemd"], ...offer };
     const loop = new MachineLoop(

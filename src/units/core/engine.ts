@@ -181,6 +181,8 @@ export class Engine {
     const from = unit.at;
     if (from && this.#registry.lostOf(unit.unit!) === "wait") return undefined;
     if (unit.unit!.requirements.replica?.once && unit.unit!.desired === "launched") return undefined;
+    // Its replacement already runs, and the service controller removes one of the two.
+    if (this.#placement.hasSpare(unit.name)) return undefined;
     const machine = this.#placement.find(
       unit,
       (candidate) => !this.#custody.reasonToWait(unit.name, candidate.id),
@@ -280,6 +282,8 @@ export class Engine {
   #replace(unit: PlacedUnit, next: PlacedUnit["unit"], at: PlacedMachine | null): void {
     const wasGlobal = unit.unit?.requirements.global === true;
     if (wasGlobal) this.#withdrawGlobal(unit);
+    const original = unit.unit?.requirements.replica?.spareFor;
+    if (original) this.#wakeByName(original);
     if (unit.at) this.#takeFrom(unit, unit.at);
     if (this.#placement.describe(unit, next)) this.#wakes.push(this.#concernedByReplaces());
     if (at) this.#giveTo(unit, at);

@@ -50,6 +50,7 @@ export class MachineTable {
   readonly #lost = new Map<string, LostMachine>();
   /** By machine id, who was refused last, and whether the other one has reported since: then it is no earlier boot of the same host. */
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
+  readonly #unreachable = new Set<string>();
 
   readonly #hasFencedUnits: (machine: string) => boolean;
 
@@ -93,6 +94,15 @@ export class MachineTable {
     return this.#machines;
   }
 
+  /** Whether the machine has failed a probe since its last report (silent-hosts.ts). It says nothing about what still runs there. */
+  isUnreachable(machine: string): boolean {
+    return this.#unreachable.has(machine);
+  }
+
+  markUnreachable(machine: string): void {
+    this.#unreachable.add(machine);
+  }
+
   hasRoomFor(machine: string): boolean {
     return this.#machines.size < machinesMax || this.#machines.has(machine);
   }
@@ -116,6 +126,7 @@ export class MachineTable {
     const { id } = report.machine;
     const old = this.#machines.get(id);
     this.#lost.delete(id);
+    this.#unreachable.delete(id);
     const refused = this.#refused.get(id);
     if (refused?.incarnation === report.incarnation) this.#refused.delete(id);
     else if (refused) this.#refused.set(id, { ...refused, isOtherHost: true });
@@ -175,6 +186,7 @@ export class MachineTable {
     if (this.#lost.size > lostMax) this.#lost.delete(this.#lost.keys().next().value!);
     this.#machines.delete(machine);
     this.#refused.delete(machine);
+    this.#unreachable.delete(machine);
   }
 
   #suspectAfterMs(known: KnownMachine): number {

@@ -56,6 +56,8 @@ export class Placement {
   readonly machines = new Map<string, PlacedMachine>();
   /** Units that are to be on the machine of the named one (MachineOf). */
   readonly #followers = new MultiMap<PlacedUnit>();
+  /** By the name of the replica that they stand in for. */
+  readonly #spares = new MultiMap<PlacedUnit>();
   readonly #globals = new Map<string, PlacedUnit>();
   #globalsInOrder: PlacedUnit[] | null = null;
   readonly #patterns = new PatternIndex();
@@ -88,6 +90,9 @@ export class Placement {
     placed.conflicts = conflicts;
     for (const peer of old?.requirements.peers ?? []) this.#followers.delete(peer, placed);
     for (const peer of unit?.requirements.peers ?? []) this.#followers.add(peer, placed);
+    const [before, after] = [old?.requirements.replica?.spareFor, unit?.requirements.replica?.spareFor];
+    if (before) this.#spares.delete(before, placed);
+    if (after) this.#spares.add(after, placed);
     if (unit?.requirements.global) this.#globals.set(placed.name, placed);
     else this.#globals.delete(placed.name);
     if (old?.requirements.global || unit?.requirements.global) this.#globalsInOrder = null;
@@ -103,6 +108,10 @@ export class Placement {
 
   followersOf(unit: string): Iterable<PlacedUnit> {
     return this.#followers.get(unit);
+  }
+
+  hasSpare(unit: string): boolean {
+    return this.#spares.get(unit).size > 0;
   }
 
   #usePattern(pattern: string): void {

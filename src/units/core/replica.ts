@@ -25,6 +25,8 @@ export interface ReplicaNeeds {
   readonly pullOnly: boolean;
   /** The unit is for one command, and is not one of the service's replicas. A `writer` has the service's volumes to itself. */
   readonly oneOff?: "plain" | "writer";
+  /** The replica on an unreachable host that this one stands in for. */
+  readonly spareFor?: string;
 }
 
 /** What a host offers to replicas. Hosts of older releases report none, and get no replicas. */
@@ -70,6 +72,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
   const [service] = all("Service");
   if (service === undefined) return null;
   const [oneOff] = all("OneOff");
+  const [spareFor] = all("SpareFor");
   return {
     service,
     version: count("Version"),
@@ -84,6 +87,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     once: all("Once")[0] === "true",
     pullOnly: all("PullOnly")[0] === "true",
     ...(oneOff && { oneOff: oneOff === "plain" ? oneOff : "writer" }),
+    ...(spareFor && { spareFor }),
   };
 }
 
@@ -102,6 +106,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ["Once", needs.once ? "true" : null],
     ["PullOnly", needs.pullOnly ? "true" : null],
     ["OneOff", needs.oneOff ?? null],
+    ["SpareFor", needs.spareFor ?? null],
   ];
   return entries.flatMap(([name, value]) =>
     value ? [{ section: replicaSection, name, value: `${value}` }] : [],

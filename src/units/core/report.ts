@@ -73,6 +73,8 @@ export interface MachineReport {
   readonly ttlMs: number;
   /** The time between its reports, if that is shorter than `reportPeriodMs`. It is then suspect sooner. */
   readonly periodMs?: number;
+  /** The machine was confirmed a moment ago, so the leader can save the round of Raft messages that a confirmation costs. */
+  readonly skipConfirmation?: boolean;
   /** Tells the agents' processes on one machine apart: wall milliseconds of the start. Only for equality. 0: each report says everything. */
   readonly session: number;
   /** Rises with every report of the session. */
@@ -98,6 +100,8 @@ export type ReportRefusal =
   | "resync"
   /** Another host with the same machine id reports, and is not gone. */
   | "duplicate-id"
+  /** The report was taken, and asked for no confirmation. */
+  | "skipped"
   /** The engine already tracks as many machines as it can. */
   | "too-many-machines";
 

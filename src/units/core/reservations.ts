@@ -1,4 +1,5 @@
 /** What replicas reserve on each machine, and how evenly a service is spread. Part of the engine's placement model. */
+import type { Condition } from "./machine-table.ts";
 import { type HostOffer, missingSetting, offers, type ReplicaNeeds } from "./replica.ts";
 
 export interface Reserved {
@@ -10,6 +11,7 @@ export interface Reserved {
 
 interface Host {
   readonly id: string;
+  readonly condition: Condition;
   readonly metadata: Readonly<Record<string, string>> | null;
   readonly offer: HostOffer | null;
   readonly reserved: Reserved;
@@ -110,10 +112,12 @@ export class Reservations {
   }
 
   #crowding(needs: ReplicaNeeds): (host: Host) => number {
-    const { spread, avoid } = needs;
+    const { spread, avoid, spareFor } = needs;
     const group = this.#groups.get(groupOf(needs));
     const zones = new Map<string | undefined, number>();
-    if (spread !== null) for (const [host, n] of group ?? []) count(zones, host.metadata?.[spread], n);
+    // A spare must not shun the zone of the replica that it replaces.
+    for (const [host, n] of (spread !== null && group) || [])
+      if (!spareFor || host.condition === "live") count(zones, host.metadata?.[spread!], n);
     return (host) => {
       const inZone = spread === null ? 0 : (zones.get(host.metadata?.[spread]) ?? 0);
       const recency = avoid.includes(host.id) ? avoid.length - avoid.indexOf(host.id) : 0;

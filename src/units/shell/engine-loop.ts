@@ -20,7 +20,8 @@ import { EngineAnswers } from "./engine-answers.ts";
 import { EngineClaim, isStoreFull } from "./engine-claim.ts";
 import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { decisionsPerWrite, EngineWrites } from "./engine-writes.ts";
-import type { FindHost } from "./ports.ts";
+import { HostProber } from "./host-prober.ts";
+import type { FindHost, PeerHttp } from "./ports.ts";
 import type { RegistryView } from "./registry-view.ts";
 import { Settling } from "./settling.ts";
 
@@ -34,6 +35,10 @@ export interface EngineLoopModules {
   readonly view: RegistryView;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Without it, no host is probed, and replicas move only after the TTL. */
+  readonly http?: PeerHttp;
+  /** Called when another agent has claimed the engine. */
+  readonly onSuperseded?: () => void;
   /** Absent on a cluster without host records. */
   readonly findHost?: FindHost | undefined;
   /** Starts the service controller, which ends with this engine. */
@@ -50,8 +55,8 @@ const sliceMs = 4;
 const pauseMs = 2;
 const stepsPerLook = 16;
 /**
- * A new engine gives no unit a machine before the others had time to report, or all would go to the first. Agents look for a
- * new leader every 250 ms.
+ * A new engine gives no unit a machine before the others had time to report, or all would go to the first. Agents without a
+ * leader look for one every 250 ms.
  */
 const gatherMs = 500;
 /** A machine that has not reported for so long since the engine began is not there, and who asks for states gets those of the others. */
@@ -61,6 +66,7 @@ interface Running {
   readonly table: MachineTable;
   readonly engine: Engine;
   readonly answers: EngineAnswers;
+  readonly prober: HostProber | undefined;
   readonly placesFrom: Instant;
 }
 
@@ -172,13 +178,15 @@ export class EngineLoop {
     }
     if (!running.table.follows(report)) return { confirmed: false, reason: "resync", revision: 0 };
     this.#take(report, running);
-    if (!(await this.#claim.stands())) return refused;
+    const confirms = given.skipConfirmation !== true;
+    if (confirms && !(await this.#claim.stands())) return refused;
     // Read at the last moment: a release that became known meanwhile counts.
     const required = this.#revisionRequiredOf(given);
     const deltas = isComplete && ({ deltas: true } as const);
     // The validated revision is lower while this agent's registry lags, and the machine would then retry without a pause.
     if (given.revision < required)
       return { confirmed: false, reason: "behind", revision: required, ...deltas };
+    if (!confirms) return { confirmed: false, reason: "skipped", revision: 0, ...deltas };
     return { confirmed: true, ...deltas };
   }
 
@@ -205,6 +213,7 @@ export class EngineLoop {
       this.#controller?.machinesChanged();
       this.#watchSilence();
       this.#lookWhoIsMissing(running);
+      running.prober?.check();
     }
     this.#work();
   }
@@ -248,7 +257,11 @@ export class EngineLoop {
       const engine = new Engine({ registry: view.registry, table });
       const { registry } = view;
       const answers = new EngineAnswers({ engine, table, registry, clock, since: registry.revision });
-      this.#running = { table, engine, answers, placesFrom };
+      const { http } = this.#modules;
+      const [{ signal }, changed] = [this.#abort, () => this.#controller?.machinesChanged()];
+      const prober = http && new HostProber({ ...this.#modules, http, registry, table, signal, changed });
+      void this.informed.then(() => prober?.check());
+      this.#running = { table, engine, answers, prober, placesFrom };
       const claim = (): number => this.#claim.revision;
       this.#controller =
         this.#modules.startController?.({ engine, table, view, claim, informed: this.informed }) ?? null;
@@ -312,6 +325,7 @@ export class EngineLoop {
   /** Decides until nothing is left to do, in turns. */
   #work(): void {
     const running = this.#running;
+    if (this.superseded) this.#modules.onSuperseded?.();
     if (!running || this.#busy || this.#claiming || this.#isStoreFull || this.#abort.signal.aborted) return;
     if (this.#claim.isStale) {
       void this.#claimAgain(running);
@@ -363,7 +377,10 @@ export class EngineLoop {
         if (running.table.conditionOf(machine, clock.now()) === "gone")
           logger.warn({ machine }, "machine is gone");
       this.#work();
-      if (changed.length > 0) this.#controller?.machinesChanged();
+      if (changed.length > 0) {
+        this.#controller?.machinesChanged();
+        running.prober?.check();
+      }
       this.#watchSilence();
     });
   }

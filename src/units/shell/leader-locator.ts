@@ -3,7 +3,7 @@
  * with an external etcd at the holder of an election (kv-election.ts). The interface is units/shell/ports.ts.
  */
 import { Instant, type MemberId } from "../../base/ids.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { storeProblem } from "../../client/store-problem.ts";
 import { type KvClient, KvError } from "../../store/kv.ts";
 import type { LeaderLocator } from "./ports.ts";
@@ -13,7 +13,7 @@ type Leader = NonNullable<Awaited<ReturnType<LeaderLocator["leader"]>>>;
 /** What the locator reads of a server. */
 export interface LeaderKnowledge {
   readonly identity: { readonly memberId: MemberId };
-  readonly shell: { readonly leader: MemberId | null };
+  readonly shell: { readonly leader: MemberId | null; onLeaderChange(listener: () => void): () => void };
   readonly store: {
     readonly members: { get(id: MemberId): { readonly clientURLs: readonly string[] } | undefined };
   };
@@ -35,6 +35,10 @@ export class MemberLeaderLocator implements LeaderLocator {
     // The leader need not know its own URL to know that it leads.
     return url === undefined && !self ? null : { url: url ?? "", self };
   }
+
+  onChange(listener: () => void): () => void {
+    return this.#server.shell.onLeaderChange(listener);
+  }
 }
 
 /** A worker asks a server who leads when its knowledge is older than this. */
@@ -42,14 +46,18 @@ const knowledgeMs = 1000;
 /** Pings would take up to 11 s to find a server that has lost power, and this host's balancer would be out of date for that long. */
 const stallMs = 1500;
 
-/** What a worker knows of the leader: the last answer of a server, renewed in the background whenever it is asked for. */
+/** What a worker knows of the leader: the last answer of a server, renewed in the background while it is asked for or listened to. */
 export class RemoteLeaderLocator implements LeaderLocator {
   readonly #kv: KvClient;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #stalled: (() => void) | undefined;
   #isLockedOut = false;
+  readonly #listeners = new Set<() => void>();
+  #renewal: Timer | null = null;
   #known: Leader | null = null;
+  /** The leader and the log index that `#known` stands for. */
+  #knownFor = "";
   #asking: Promise<void> | null = null;
   #freshUntil = Number.NEGATIVE_INFINITY;
 
@@ -63,12 +71,32 @@ export class RemoteLeaderLocator implements LeaderLocator {
 
   async leader(): Promise<Leader | null> {
     if (this.#clock.now() >= this.#freshUntil) {
-      this.#asking ??= this.#ask().finally(() => {
-        this.#asking = null;
-      });
+      this.#renew();
       if (this.#known === null) await this.#asking;
     }
     return this.#known;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    this.#renew();
+    return () => {
+      this.#listeners.delete(listener);
+      if (this.#listeners.size === 0) this.#renewal?.cancel();
+    };
+  }
+
+  #renew(): void {
+    const before = this.#known?.url;
+    this.#renewal?.cancel();
+    this.#asking ??= this.#ask().finally(() => {
+      this.#asking = null;
+      if (this.#listeners.size === 0) return;
+      this.#renewal = this.#clock.at(Instant(Math.max(this.#clock.now(), this.#freshUntil)), () =>
+        this.#renew(),
+      );
+      if (this.#known?.url !== before) for (const listener of this.#listeners) listener();
+    });
   }
 
   async #ask(): Promise<void> {
@@ -81,9 +109,14 @@ export class RemoteLeaderLocator implements LeaderLocator {
     const timer = this.#stalled && this.#clock.at(Instant(this.#clock.now() + stallMs), giveUp);
     try {
       const status = await this.#kv.status({}, { signal });
-      const { members } = await this.#kv.memberList({}, { signal });
-      const url = members.find((member) => member.ID === status.leader)?.clientURLs[0];
-      this.#known = url === undefined ? null : { url, self: false };
+      // A member publishes its URL through the log.
+      const knownFor = `${status.leader} ${status.raftAppliedIndex}`;
+      if (this.#known === null || knownFor !== this.#knownFor) {
+        const { members } = await this.#kv.memberList({}, { signal });
+        const url = members.find((member) => member.ID === status.leader)?.clientURLs[0];
+        this.#known = url === undefined ? null : { url, self: false };
+        this.#knownFor = knownFor;
+      }
       this.#isLockedOut = false;
     } catch (error) {
       this.#known = null;

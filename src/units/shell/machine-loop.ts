@@ -59,6 +59,8 @@ export class MachineLoop {
   #sending = false;
   #unreported = false;
   #confirmed: boolean | null = null;
+  /** When the last confirmed report was sent. */
+  #confirmedAt = Number.NEGATIVE_INFINITY;
   #duplicate = false;
   #wakeTimer: Timer | null = null;
   #reportTimer: Timer | null = null;
@@ -261,7 +263,10 @@ export class MachineLoop {
       reportPeriodMs(ttlMs) > replicaReportPeriodMs && units.some(({ health }) => health !== undefined);
     const delta = { ...this.#delta.next(units), ...(hasReplicas && { periodMs: replicaReportPeriodMs }) };
     const former = formerly ? { formerly } : {};
-    return { machine, incarnation, ...former, challenged, revision, ttlMs, session, ...delta };
+    // The extra reports of a host with replicas only show that it is alive. Its fence needs no more confirmations than any other.
+    const isFresh = this.#now() + replicaReportPeriodMs <= this.#confirmedAt + reportPeriodMs(ttlMs);
+    const skip = hasReplicas && this.confirmed && isFresh && { skipConfirmation: true };
+    return { machine, incarnation, ...former, challenged, revision, ttlMs, session, ...delta, ...skip };
   }
 
   async #sendReport(): Promise<void> {
@@ -312,6 +317,8 @@ export class MachineLoop {
     const confirmed = answer?.confirmed === true;
     if (answer?.deltas) this.#delta.taken();
     else if (answer) this.#delta.forget();
+    if (answer?.confirmed === false && answer.reason === "skipped") return;
+    if (confirmed) this.#confirmedAt = sentAt;
     if (confirmed !== this.#confirmed) {
       const { logger } = this.#modules;
       const reason = answer?.confirmed === false ? answer.reason : problem;

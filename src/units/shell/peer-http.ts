@@ -1,6 +1,8 @@
 /** PeerHttp over node:http, with connections kept. (The global fetch would do, and costs several megabytes at first use.) */
 import { Agent } from "node:http";
-import { AgentError } from "../../base/errors.ts";
+import { connect } from "node:net";
+import { urlToHttpOptions } from "node:url";
+import { AgentError, errnoOf } from "../../base/errors.ts";
 import { readText, TokenClient, TransportError } from "../../host/agent-client.ts";
 import { securePool } from "../../host/http-request.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
@@ -35,8 +37,17 @@ export class NodePeerHttp implements PeerHttp {
   async request(url: string, { method, body, timeoutMs }: RequestOptions): Promise<unknown> {
     const { origin, pathname, search, protocol } = new URL(url);
     const pool = this.#connections[method][protocol === "https:" ? "secure" : "plain"];
-    let signal = AbortSignal.timeout(timeoutMs);
-    const retrySignal = (): AbortSignal => (signal = AbortSignal.timeout(timeoutMs));
+    // The timer of AbortSignal.timeout cannot be cancelled, and would wake an idle agent once more for each report.
+    let timer: NodeJS.Timeout | undefined;
+    let signal: AbortSignal;
+    const newSignal = (): AbortSignal => {
+      const abort = new AbortController();
+      clearTimeout(timer);
+      timer = setTimeout(() => abort.abort(), timeoutMs).unref();
+      return abort.signal;
+    };
+    const retrySignal = (): AbortSignal => (signal = newSignal());
+    signal = newSignal();
     let status: number | null = null;
     const failure = (problem: string, cause?: unknown): PeerHttpError =>
       new PeerHttpError(`${method} ${url}: ${problem}`, { code: "peer.failed", url, status }, { cause });
@@ -51,6 +62,30 @@ export class NodePeerHttp implements PeerHttp {
       if (error instanceof SyntaxError) throw failure("response is not valid JSON", error);
       if (!(error instanceof TransportError)) throw error;
       throw failure(signal.aborted ? "request timed out" : error.message, error.cause);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async isUnreachable(url: string, timeoutMs: number): Promise<boolean> {
+    const parsed = URL.parse(url);
+    if (!parsed?.hostname || !parsed.port) return false;
+    const socket = connect({ host: urlToHttpOptions(parsed).hostname!, port: Number(parsed.port) });
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    let timer: NodeJS.Timeout | undefined;
+    // The time counts from the SYN, not from the name lookup. After a blocked event loop, timers run before waiting I/O is seen.
+    socket.on("connectionAttempt", () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => setImmediate(resolve, true), timeoutMs).unref();
+    });
+    socket.on("connect", () => resolve(false));
+    socket.on("error", (error) => resolve(errnoOf(error) === "EHOSTUNREACH"));
+    socket.unref();
+    try {
+      return await promise;
+    } finally {
+      clearTimeout(timer);
+      socket.destroy();
     }
   }
 

@@ -8,8 +8,10 @@ export type FindHost = (machineId: string) => Promise<HostIdentity | null>;
 
 /** Where the engine runs: the raft leader's agent, or the winner of an election through the store. */
 export interface LeaderLocator {
-  /** The leader as far as this agent knows; null while there is none. Asked several times a second, so it must not wait. */
+  /** The leader as far as this agent knows; null while there is none. Asked for every report, so it must not wait. */
   leader(): Promise<{ readonly url: string; readonly self: boolean } | null>;
+  /** Calls `listener` whenever a known leader may have changed, until the returned function is called. Without it, callers poll. */
+  onChange?(listener: () => void): () => void;
 }
 
 /** The part of `fetch` that agents need to talk to each other. Rejects if no answer comes in time. */
@@ -19,4 +21,6 @@ export interface PeerHttp {
     url: string,
     options: { readonly method: "GET" | "POST"; readonly body?: unknown; readonly timeoutMs: number },
   ): Promise<unknown>;
+  /** True if a TCP connection is neither accepted nor refused in time. Any doubt, such as a local error, gives false. */
+  isUnreachable(url: string, timeoutMs: number): Promise<boolean>;
 }

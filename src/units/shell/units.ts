@@ -69,7 +69,7 @@ export interface UnitsModules {
   readonly startController?: (context: EngineContext) => EngineCompanion;
 }
 
-/** How often the leader is looked for. */
+/** How often the leader is looked for while there is none, or if the locator announces no changes. */
 const leaderLookMs = 250;
 /** Time between attempts to open a lost driver again. */
 const reopenMs = 500;
@@ -98,6 +98,7 @@ export class UnitsModule implements UnitsService {
   #engine: EngineLoop | null = null;
   #leaderSeen: string | null = null;
   #timer: Timer | null = null;
+  #stopListening: (() => void) | undefined;
   #reopenTimer: Timer | null = null;
   #closed = false;
 
@@ -128,6 +129,7 @@ export class UnitsModule implements UnitsService {
       this.#engine?.registryChanged(delta);
       this.#machine?.registryChanged(delta);
     });
+    this.#stopListening = this.#modules.leader.onChange?.(() => void this.#lookForLeader());
     await this.#lookForLeader();
     if (this.#driver) await this.#startMachine(this.#driver);
     else this.#lostDriver();
@@ -219,6 +221,7 @@ export class UnitsModule implements UnitsService {
     if (this.#closed) return;
     this.#closed = true;
     this.#timer?.cancel();
+    this.#stopListening?.();
     this.#reopenTimer?.cancel();
     this.#machine?.close();
     this.#engine?.close();
@@ -333,19 +336,27 @@ export class UnitsModule implements UnitsService {
   async #lookForLeader(): Promise<void> {
     const leader = await this.#modules.leader.leader().catch(() => null);
     if (this.#closed) return;
-    const { kv, clock, logger, findHost, startController } = this.#modules;
     const leads = leader?.self === true;
     // Leadership may have gone elsewhere and come back between two looks.
     if (leads !== (this.#engine !== null) || this.#engine?.superseded) {
       this.#engine?.close();
       const options = { machineId: this.#options.machineId, ttlMs: this.#options.agentTtlMs };
-      const modules = { kv, clock, logger, view: this.view, findHost, startController };
+      const modules = { ...this.#modules, view: this.view, onSuperseded: () => this.#lookAgain() };
       this.#engine = leads ? new EngineLoop(options, modules) : null;
     }
     // It has to hear of this machine before it can give it units, or may count on those it has.
     if (leader && leader.url !== this.#leaderSeen) this.#machine?.leaderChanged();
     this.#leaderSeen = leader?.url ?? null;
-    this.#timer = clock.at(Instant(clock.now() + leaderLookMs), () => void this.#lookForLeader());
+    if (!leader || !this.#stopListening) this.#lookAgain();
+  }
+
+  #lookAgain(): void {
+    const { clock } = this.#modules;
+    if (this.#closed) return;
+    this.#timer ??= clock.at(Instant(clock.now() + leaderLookMs), () => {
+      this.#timer = null;
+      void this.#lookForLeader();
+    });
   }
 
   async #startMachine(driver: UnitDriver): Promise<void> {

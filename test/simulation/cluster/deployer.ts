@@ -22,6 +22,7 @@ import { Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
 import type { KvClient } from "../../../src/store/kv.ts";
+import type { Unit } from "../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
 import type { SeededRandom } from "../../support/random.ts";
@@ -52,6 +53,8 @@ const services: Readonly<Record<string, { readonly bound: number; readonly spec:
   web: { bound: 3, spec: { replicas: 3, dependsOn: [], networks: [{ name: "front" }] } },
   db: { bound: 2, spec: { replicas: 3, unit: [fleet("Lost", "stop")] } },
   ...dataServices,
+  // Deployed by failover.ts.
+  ...{ app: { bound: 5, spec: {} }, single: { bound: 5, spec: {} } },
   every: { bound: 0, spec: { replicas: "all" } },
   cron: { bound: 0, spec: { mode: "job", schedule: "*:*:0/5", retries: 1, networks: [{ name: "back" }] } },
 };
@@ -265,11 +268,15 @@ export class Deployer {
       if (sender && waitedMs < confirmationMs)
         return [`${unit.name} is stopped while ${sender.name} sends it traffic`];
     }
-    // What runs on a host that the leader has given up is unreachable.
+    // What runs on a host that the leader has given up is unreachable. A spare may go once its original is back.
+    const isReplaced = ({ requirements }: Unit): boolean =>
+      (groups.kept ?? []).some(
+        (unit) => unit.name === requirements.replica!.spareFor && isProven(unit, staleMs + this.#frozenMs()),
+      );
     const victim = groups.removed?.find(
-      (unit) => isProven(unit, 0) && table.conditionOf(unit.target!, now) !== "gone",
+      (unit) => isProven(unit, 0) && table.conditionOf(unit.target!, now) !== "gone" && !isReplaced(unit),
     );
-    if (!victim || stable === null) return [];
+    if (!victim || stable === null || state.removing) return [];
     this.counts.checkedRemovals++;
     const left = (groups.kept ?? []).filter((unit) => isProven(unit, staleMs + this.#frozenMs())).length;
     return left < services[name]!.bound

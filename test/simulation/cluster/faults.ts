@@ -31,7 +31,7 @@ export class Faults {
     const { plan, turns } = modules;
     for (const fault of plan.faults) {
       turns.agenda.at(fault.atMs, () => {
-        if (!this.#over) turns.enter(null, () => this.#begin(fault));
+        if (!this.#over) turns.enter(null, () => this.begin(fault));
       });
     }
   }
@@ -49,7 +49,7 @@ export class Faults {
     for (const host of hosts) host.up();
   }
 
-  #begin(fault: Fault): void {
+  begin(fault: Fault): void {
     if (!this.#deed(fault)) return;
     this.#counts.set(fault.type, (this.#counts.get(fault.type) ?? 0) + 1);
     const { type, atMs, ...details } = fault;

@@ -113,6 +113,10 @@ export class Host {
   removed = false;
   life: Life | null = null;
   boots = 0;
+  /** Its kernel answers probes, with or without an agent. */
+  hasPower = true;
+  /** Reports from these hosts do not reach its agent, as if that were overloaded. */
+  ignored: readonly Host[] = [];
   #reserveBytes = 0;
   #low = false;
 
@@ -159,6 +163,7 @@ export class Host {
     if (this.life) return;
     const { turns, refused } = this.#modules;
     this.boots++;
+    this.hasPower = true;
     const process = new SimProcess(`${this.name}#${this.boots}`, turns, this.offsets);
     const life: Life = {
       process,
@@ -198,6 +203,7 @@ export class Host {
     if (this.memberId !== null) this.#modules.network.detach(this.memberId, life.process, how === "kill");
     for (const act of [...life.watchers]) act();
     if (how === "power") {
+      this.hasPower = false;
       this.replicas.observe();
       this.balancer.powerOff();
       this.unitHost = this.#newUnitHost();
@@ -431,7 +437,7 @@ export class Host {
           },
         }),
         // Shorter than many partitions and stand-stills: machines are given up, and fences fire.
-        agentTtlMs: Math.max(10_000, plan.electionMs * 3),
+        agentTtlMs: plan.failover ? 30_000 : Math.max(10_000, plan.electionMs * 3),
       },
       {
         ...shared,
@@ -488,6 +494,17 @@ export class Host {
 
   #http(server: Server, process: SimProcess): PeerHttp {
     return {
+      isUnreachable: async (url, timeoutMs) => {
+        const { plan, network } = this.#modules;
+        const [self, to] = [server.identity.memberId, this.#byUrl(url)!];
+        const answers = () =>
+          to.hasPower && !network.isCut(self, to.memberId!) && !network.isCut(to.memberId!, self);
+        if (!plan.failover || answers()) return false;
+        await sleep(process, 1000);
+        if (answers()) return false;
+        await sleep(process, timeoutMs - 1000);
+        return true;
+      },
       request: async (url, { body, timeoutMs }) => {
         const to = this.#byUrl(url);
         const from = { id: server.identity.memberId, process };
@@ -499,6 +516,7 @@ export class Host {
           if (text === null) return JSON.stringify(await askEngine(units, url));
           if (url.endsWith("/volumes")) return JSON.stringify(await volumes!.perform(JSON.parse(text)));
           if (url.endsWith("/services")) return JSON.stringify(await services!.perform(JSON.parse(text)));
+          if (to.ignored.includes(this)) throw new Error("overloaded");
           return JSON.stringify(await units.report(readReport(JSON.parse(text) as unknown)!));
         };
         return JSON.parse(await this.#modules.network.ask(from, to.memberId, ask, timeoutMs)) as unknown;

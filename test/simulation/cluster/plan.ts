@@ -70,6 +70,8 @@ export interface Plan {
   /** With `services`: the leader also orders certificates (certificates.ts). It is separate, so that it changes no other run. */
   readonly certificates?: boolean;
   readonly oneOffs?: boolean;
+  /** With `services`: hosts fail probes, and the scenarios of failover.ts come before the faults. */
+  readonly failover?: boolean;
   /** When the faults end. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -81,10 +83,15 @@ export interface PlanOptions {
   readonly services?: boolean;
   readonly certificates?: boolean;
   readonly oneOffs?: boolean;
+  readonly failover?: boolean;
 }
+
+/** The time that the scenarios of failover.ts may take. */
+export const scenariosMs = 260_000;
 
 /** The plan of a seed. */
 export function planOf(seed: number, options: PlanOptions = {}): Plan {
+  if (options.failover) return failoverPlanOf(seed, options);
   if (options.oneOffs) return { ...servicePlanOf(seed, options), oneOffs: true };
   if (options.certificates) return { ...servicePlanOf(seed, options), certificates: true };
   if (options.services) return servicePlanOf(seed, options);
@@ -143,6 +150,14 @@ function servicePlanOf(seed: number, { minutes = 4 }: PlanOptions): Plan {
     ...{ seed, ...pace, heartbeatMs: 100, snapshotCount: 400, catchUpEntries: 50, segmentBytes: 64 * 1024 },
     ...{ clients: 1, thinkMs: [0, 20_000], units: 0, network: false, services: true, faults },
   };
+}
+
+/** Five members, so that the loss of two leaves a quorum. */
+function failoverPlanOf(seed: number, options: PlanOptions): Plan {
+  const plan = servicePlanOf(seed, options);
+  const faults = plan.faults.map((fault) => ({ ...fault, atMs: fault.atMs + scenariosMs }));
+  const durationMs = plan.durationMs + scenariosMs;
+  return { ...plan, members: 5, hosts: 5, heartbeatMs: 200, failover: true, durationMs, faults };
 }
 
 const serviceKinds: readonly Kind[] = [

@@ -25,6 +25,8 @@ const { values } = parseArgs({
     certificates: { type: "boolean", default: false },
     /** As `services`, and starts one-off replicas and jobs too. */
     "one-offs": { type: "boolean", default: false },
+    /** As `services`, after the scenarios of failover.ts, and with spares. */
+    failover: { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
     /** Prints the last lines of what happened, of a run that fails. */
     story: { type: "boolean", default: false },
@@ -56,6 +58,7 @@ nextTurn(() => {
         ? planOf(seed, {
             services: values.services,
             certificates: values.certificates,
+            failover: values.failover,
             oneOffs: values["one-offs"],
             ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
           })
@@ -110,6 +113,7 @@ function fail(seed: number, { violation, atMs, story }: Outcome): void {
   if (values.story || values.verbose) process.stdout.write(`${story.join("\n")}\n`);
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
+    (values.failover ? " --failover" : "") +
     (values["one-offs"] ? " --one-offs" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");
   process.stdout.write(

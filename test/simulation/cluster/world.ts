@@ -15,6 +15,7 @@ import { startWorkload, type Workload } from "../../workload/workload.ts";
 import { Violation } from "../checks.ts";
 import { ClusterChecks } from "./checks.ts";
 import { Deployer } from "./deployer.ts";
+import { FailoverScenarios } from "./failover.ts";
 import { Faults } from "./faults.ts";
 import { Host } from "./host.ts";
 import { SimNetwork } from "./network.ts";
@@ -65,6 +66,7 @@ class World {
   readonly #deployer: Deployer | null;
   /** In some runs: they cost time. */
   readonly #v2: V2Clients | null;
+  readonly #failover: FailoverScenarios | null;
   #workload: Workload | null = null;
   #violation: string | null = null;
   #violatedAtMs = 0;
@@ -131,6 +133,10 @@ class World {
       operator: this.#operator,
       narrate,
     });
+    const common = { turns, clock: this.#clock, hosts: this.#hosts, narrate, violate };
+    this.#failover = plan.failover
+      ? new FailoverScenarios({ ...common, random: seededRandom(plan.seed ^ 0xfa11), faults: this.#faults })
+      : null;
     this.#residents = new Residents({
       plan,
       turns,
@@ -160,7 +166,10 @@ class World {
     let items = 0;
     try {
       this.#begin();
-      this.#runUntil(durationMs);
+      // Without faults, a run ends with its scenarios.
+      if (this.#failover && this.#plan.faults.length === 0)
+        this.#until(durationMs, () => this.#failover!.isOver);
+      else this.#runUntil(durationMs);
       const problems = this.#finish();
       if (problems.length > 0) this.#violate(problems.join("; "));
       else this.#judge();
@@ -189,6 +198,7 @@ class World {
         items,
         units: this.#residents.units,
         ...this.#v2?.counts,
+        ...this.#failover?.counts,
         ...this.#deployer?.counts,
         ...this.#deployer?.volumes.counts,
         ...this.#deployer?.images.counts,
@@ -217,7 +227,8 @@ class World {
       );
       this.#residents.start();
       this.#v2?.start();
-      this.#deployer?.start();
+      if (this.#failover) void this.#failover.run().then(() => this.#deployer!.start());
+      else this.#deployer?.start();
     });
   }
 

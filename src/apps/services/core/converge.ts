@@ -10,6 +10,7 @@ import { avoidedHosts, moveFailing } from "./moves.ts";
 import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Target, Version } from "./records.ts";
+import { originalOf } from "./spares.ts";
 import { forbidsOverlap, stopsFirst } from "./template.ts";
 import { heldHosts, placeVolumes } from "./volume-hosts.ts";
 
@@ -46,7 +47,7 @@ export function converge(plan: Plan, goal: Target, version: Version): Progress {
   const wanted = hosts?.length ?? (goal.replicas as number);
   const homes = keepsData(version.spec) && !hosts ? homesFor(plan, version, wanted) : null;
   const step: Step = { plan, version, wanted, hosts, homes, current: [], outgoing: new Map() };
-  for (const replica of plan.replicas) classify(step, replica);
+  for (const replica of plan.replicas) if (!originalOf(replica, plan.replicas)) classify(step, replica);
   leaveDrainingHosts(step);
   removeSurplus(step);
   const hasOutdated = plan.replicas.some((replica) => replica.version !== goal.version);

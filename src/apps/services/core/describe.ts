@@ -23,6 +23,7 @@ import {
 } from "./observe.ts";
 import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
+import { originalOf } from "./spares.ts";
 import { trialUnit } from "./template.ts";
 import type {
   MachineReplica,
@@ -292,10 +293,12 @@ export function explanationOf(state: ServiceState, cluster: Cluster): ServiceExp
     name: hostName(id, cluster),
     obstacle: obstacle && obstacleText(obstacle),
   }));
-  const replicas = replicasOf(name, cluster).map((replica) => {
+  const replicas = replicasOf(name, cluster).map((replica, _, all) => {
     const { unit, host, problem, tiedBy } = viewOf(replica, state, cluster);
     const spread = version?.spec.spread ? `${version.spec.spread} and host` : "host";
-    const placed = tiedBy ?? `placed on the eligible ${spread} with the fewest replicas`;
+    const original = originalOf(replica, all);
+    const spare = original ? `a spare for ${original.name}, ` : "";
+    const placed = tiedBy ?? `${spare}placed on the eligible ${spread} with the fewest replicas`;
     return { unit, host, reason: host === null ? problem! : problem ? `${placed}; ${problem}` : placed };
   });
   return { name, replicas, hosts: hosts.sort((a, b) => a.name.localeCompare(b.name)) };

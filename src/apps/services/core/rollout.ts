@@ -21,6 +21,7 @@ import { recordProblems } from "./problem-events.ts";
 import { pullImages, pullProgress } from "./pull.ts";
 import { goalOf, hasFailed, type ServiceState, type Version, withTargetFailed } from "./records.ts";
 import { redactedState } from "./redact.ts";
+import { planSpares } from "./spares.ts";
 import { stopFirstAdvice } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
 import { stopWithdrawn, updateEndpoints } from "./traffic.ts";
@@ -53,6 +54,7 @@ function planReplicas(plan: Plan): void {
   if (plan.isEmpty && plan.volumes.isReadable(state.name)) recordVolumes(plan, version);
   if (version?.spec.mayComplete) recordRunning(plan);
   if (plan.isEmpty) stopForTasks(plan);
+  if (plan.isEmpty && version) planSpares(plan, version);
   if (!plan.isEmpty || awaitsImage(plan, version)) return;
   for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
   if (!plan.isEmpty || (state.rollout.phase === "paused" && !state.removing)) return;

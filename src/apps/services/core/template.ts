@@ -25,6 +25,8 @@ export interface Position {
   readonly pullOnly?: true;
   /** The unit is a one-off replica (one-off.ts). */
   readonly oneOff?: NonNullable<ReplicaNeeds["oneOff"]>;
+  /** The replica that this one is a spare for (spares.ts). */
+  readonly spareFor?: string;
 }
 
 export const stopFirstAdvice = "if the old replicas hold the room, set Order=stop-first";
@@ -52,7 +54,10 @@ export function trialUnit(version: Version, index: number, position: Position = 
   };
 }
 
-function replicaOptions(version: Version, { machine, avoid, pullOnly, oneOff }: Position): UnitOption[] {
+function replicaOptions(
+  version: Version,
+  { machine, avoid, pullOnly, oneOff, spareFor }: Position,
+): UnitOption[] {
   const { spec, network, secretVersions } = version;
   const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
   const { project, networks, aliases, pod, files, mayComplete } = spec;
@@ -69,6 +74,7 @@ function replicaOptions(version: Version, { machine, avoid, pullOnly, oneOff }: 
     ...replicaNeedsOptions({
       ...needs,
       ...{ avoid: avoid ?? [], pullOnly: pullOnly === true },
+      ...(spareFor && { spareFor }),
       ...(oneOff && { oneOff, once: false, features: [...needs.features, oneOffFeature] }),
       ...(oneOff && container && { uses: [...needs.uses, "init"] }),
     }),

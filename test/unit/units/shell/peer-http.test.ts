@@ -25,6 +25,20 @@ test("the other agent gets path, query, body and pass", async (t) => {
   t.strictSame(await ask("POST", "/b", { c: 1 }), ["POST", "/b", "a pass", '{"c":1}']);
 });
 
+test("a host that accepts or refuses a connection is reachable, and so is one without an address", async (t) => {
+  const server = createServer();
+  await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const http = new NodePeerHttp({ pass: noPass });
+  t.equal(await http.isUnreachable(url, 60_000), false);
+  const late = http.isUnreachable(url, 1);
+  await new Promise((resolve) => process.nextTick(resolve));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+  t.equal(await late, false, "a blocked event loop is no timeout");
+  await new Promise((resolve) => server.close(resolve));
+  for (const each of [url, "", "unix:///run/x"]) t.equal(await http.isUnreachable(each, 60_000), false, each);
+});
+
 test("an agent that is asked who it is makes its pass valid, once", async (t) => {
   const shown: (string | undefined)[] = [];
   const server = createServer((request, response) => {

@@ -1,0 +1,81 @@
+/**
+ * Replaces the replicas of an unreachable host without waiting for the agent TTL. Each replica that may run twice gets a spare: a replica
+ * of the same version whose unit names it. While both exist, converge.ts sees only the original, and the engine does not move it.
+ *
+ *     host unreachable ─► spare created ─┬─► the host returns, and the original is stable ─► the spare is removed
+ *                                        └─► the host is gone, or the original does not recover ─► the original is removed
+ */
+import { unknownSettingsOf } from "../../spec/settings.ts";
+import { avoidedHosts } from "./moves.ts";
+import { hostName, type Replica } from "./observe.ts";
+import type { Plan } from "./plan.ts";
+import { type Version, withReplicas } from "./records.ts";
+import { forbidsOverlap, trialUnit } from "./template.ts";
+
+/** A host that has just returned may fail again at once. */
+const returnMs = 3000;
+/** The time that an original gets to become healthy. After a reboot it has to start again. */
+const recoveryMs = 10_000;
+
+/** The replica that this one is a spare for, while that exists. */
+export function originalOf({ unit }: Replica, replicas: readonly Replica[]): Replica | undefined {
+  const { spareFor } = unit.requirements.replica!;
+  return spareFor === undefined ? undefined : replicas.find(({ name }) => name === spareFor);
+}
+
+export function planSpares(plan: Plan, goal: Version): void {
+  const covered = new Set<Replica>();
+  for (const spare of plan.replicas) {
+    const original = originalOf(spare, plan.replicas);
+    if (!original) continue;
+    covered.add(original);
+    if (!plan.isLeaving(original)) keepOne(plan, original, spare);
+  }
+  if (!plan.isEmpty) return;
+  const lost = plan.replicas.filter((replica) => isLost(replica, plan) && !covered.has(replica));
+  for (const [number, replicas] of Map.groupBy(lost, ({ version }) => version)) {
+    const stored = plan.version(number);
+    const version = stored && withReplicas(stored, goal.spec.replicas);
+    if (version && [version, goal].every((each) => mayOverlap(each, plan)))
+      createSpares(plan, version, replicas);
+  }
+}
+
+/** `Lost=run` excludes jobs and replicas with data, and a pin excludes Replicas=all. */
+function isLost({ machine, condition, pin, unit, report }: Replica, { cluster }: Plan): boolean {
+  if (condition !== "suspect" || !cluster.table.isUnreachable(machine!)) return false;
+  const shouldRun = unit.desired === "launched" && report?.health !== "succeeded";
+  return shouldRun && pin === null && cluster.catalog.registry.lostOf(unit) === "run";
+}
+
+function mayOverlap({ spec }: Version, { cluster }: Plan): boolean {
+  return !forbidsOverlap(spec, cluster.catalog.registry.defaultLost) && unknownSettingsOf(spec).length === 0;
+}
+
+/** Only as many as fit now. */
+function createSpares(plan: Plan, version: Version, originals: readonly Replica[]): void {
+  const avoid = avoidedHosts(plan.state);
+  const units = originals.map((_, index) => trialUnit(version, index));
+  const room = plan.cluster.engine.tryPlacing({ units }).filter(({ machine }) => machine !== null).length;
+  for (const { name, machine } of originals.slice(0, room)) {
+    const reason = `a spare for ${name}, because ${hostName(machine!, plan.cluster)} is unreachable`;
+    plan.create(version, { avoid, spareFor: name }, reason);
+  }
+}
+
+function keepOne(plan: Plan, original: Replica, spare: Replica): void {
+  const { name, condition, health } = original;
+  if (condition === "suspect") return;
+  const dropSpare = (why: string): boolean => plan.remove(spare, `it was a spare for ${name}, ${why}`);
+  const dropOriginal = (why: string): boolean => plan.remove(original, `${why}; ${spare.name} replaces it`);
+  if (condition !== "live") {
+    // As for any unit that fits nowhere else, the original then runs again if its host returns.
+    if (spare.machine === null) dropSpare("and fits on no host");
+    else dropOriginal("its host is down");
+  } else if (health === "stable") {
+    if (plan.hasLasted(`returned ${name}`, "", returnMs)) dropSpare("which is back");
+  } else if (health !== "healthy" && plan.hasLasted(`recovering ${name}`, "", recoveryMs)) {
+    if (["starting", "healthy", "stable"].includes(spare.health)) dropOriginal("it has not recovered");
+    else dropSpare("and is no healthier");
+  }
+}

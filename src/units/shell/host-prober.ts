@@ -1,0 +1,72 @@
+/** Tells a host that is down from one whose agent is only restarting or slow: the kernel of the second still answers. */
+import { AgentError } from "../../base/errors.ts";
+import { Instant } from "../../base/ids.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import type { MachineTable } from "../core/machine-table.ts";
+import type { Registry } from "../core/registry.ts";
+import { SilentHosts } from "../core/silent-hosts.ts";
+import type { FindHost, PeerHttp } from "./ports.ts";
+
+export interface HostProberModules {
+  readonly registry: Registry;
+  readonly table: MachineTable;
+  readonly http: Pick<PeerHttp, "isUnreachable">;
+  readonly findHost?: FindHost | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+  /** Called after a machine was marked as unreachable. */
+  readonly changed: () => void;
+}
+
+/**
+ * Linux repeats a SYN after a second, so one lost packet is no failure. Hosts that fail together also become suspect within a second
+ * of each other, so all of them count by the time the first probe ends.
+ */
+const probeMs = 1250;
+const retryMs = 1000;
+
+export class HostProber {
+  readonly #modules: HostProberModules;
+  readonly #hosts: SilentHosts;
+  readonly #probing = new Set<string>();
+  #timer: Timer | null = null;
+
+  constructor(modules: HostProberModules) {
+    this.#modules = modules;
+    this.#hosts = new SilentHosts(modules);
+    modules.signal.addEventListener("abort", () => this.#timer?.cancel());
+  }
+
+  /** Call it when a machine has fallen silent or come back. It continues until none is in doubt. */
+  check(): void {
+    const { clock, signal } = this.#modules;
+    this.#timer?.cancel();
+    const machines = signal.aborted ? null : this.#hosts.toProbe(clock.now());
+    if (machines === null) return;
+    for (const machine of machines) if (!this.#probing.has(machine)) void this.#probe(machine);
+    this.#timer = clock.at(Instant(clock.now() + retryMs), () => this.check());
+  }
+
+  async #probe(machine: string): Promise<void> {
+    const { http, clock, logger, signal, changed } = this.#modules;
+    this.#probing.add(machine);
+    const url = await this.#urlOf(machine);
+    const isUnreachable = url && (await http.isUnreachable(url, probeMs));
+    this.#probing.delete(machine);
+    if (!isUnreachable || signal.aborted || !this.#hosts.markUnreachable(machine, clock.now())) return;
+    logger.warn({ machine, url }, "machine is unreachable");
+    changed();
+  }
+
+  /** Only a host record has the address of a machine that has not reported to this leader, such as the previous leader. */
+  async #urlOf(machine: string): Promise<string | undefined> {
+    const { table, findHost } = this.#modules;
+    try {
+      return (table.machines.get(machine)?.report.machine ?? (await findHost?.(machine)))?.clientUrl;
+    } catch (error) {
+      if (error instanceof AgentError) return undefined;
+      throw error;
+    }
+  }
+}
