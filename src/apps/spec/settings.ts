@@ -63,9 +63,14 @@ const choices: ReadonlySet<string> = new Set(
 /** The entries that this release adds to `HostOffer.features`. */
 export const settingFeatures: readonly string[] = addedSettings.map(settingFeature);
 
+/** Every plan of a service asks for them, and a spec never changes. */
+const newerSettings = new WeakMap<ServiceSpec, readonly string[]>();
+
 /** The settings of a spec that some releases do not understand, sorted. */
-export function newerSettingsOf(spec: ServiceSpec): string[] {
-  return [...new Set(settingsIn(spec, ""))].filter(isNewer).sort();
+export function newerSettingsOf(spec: ServiceSpec): readonly string[] {
+  const settings = newerSettings.get(spec) ?? [...new Set(settingsIn(spec, ""))].filter(isNewer).sort();
+  newerSettings.set(spec, settings);
+  return settings;
 }
 
 /** The settings of a stored spec that only a later release understands. */

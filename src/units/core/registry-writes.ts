@@ -18,19 +18,18 @@ export interface SeenUnit {
 
 /**
  * Creates a unit (`seen` null) or replaces its content. The target stays: the machine reloads the unit in place. `desired` null: as it
- * was seen; writing it again would be another order (Unit.order).
+ * was seen; writing it again would be another order (Unit.order). Without `text`, the transaction must store it for another unit.
  */
 export function writeUnit(
   unit: string,
-  content: { hash: string; text: string },
+  content: { hash: string; text?: string },
   desired: DesiredState | null,
   seen: SeenUnit | null,
 ): Init<TxnRequest> {
   const object = { Name: unit, UnitHash: [...Buffer.from(content.hash, "hex")] };
-  const success = [
-    put(registryKeys.content(content.hash), JSON.stringify({ Raw: content.text })),
-    put(registryKeys.object(unit), JSON.stringify(object)),
-  ];
+  const success = [put(registryKeys.object(unit), JSON.stringify(object))];
+  if (content.text !== undefined)
+    success.unshift(put(registryKeys.content(content.hash), JSON.stringify({ Raw: content.text })));
   if (desired !== null) success.push(put(registryKeys.targetState(unit), desired));
   return { compare: asSeen(unit, seen), success };
 }

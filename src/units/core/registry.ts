@@ -7,7 +7,7 @@
  * `lease/engine-leader`: rewritten by each new engine; its mod revision is compared by every transaction of that engine, so that a former one is refused.
  */
 
-import { type Requirements, requirementsOf } from "./requirements.ts";
+import { commonRequirementsOf, type Requirements, requirementsOf } from "./requirements.ts";
 import { type DesiredState, desiredStateOf, type LostMode, lostModeDefault, lostModeOf } from "./state.ts";
 import { parseUnitFile, type UnitOption } from "./unit-file.ts";
 import { unitNameProblem } from "./unit-name.ts";
@@ -51,6 +51,8 @@ export interface UnitContent {
   readonly hash: string;
   readonly text: string;
   readonly options: readonly UnitOption[];
+  /** Set if they are the same for every unit with this text, as for the replicas of a service. */
+  readonly requirements?: Requirements;
 }
 
 /** A unit as the registry has it. */
@@ -309,7 +311,8 @@ export class Registry {
 
   #takeContent(hash: string, value: string | null): void {
     const content = value === null ? undefined : readContent(hash, value);
-    if (content) this.#contents.set(hash, content);
+    const requirements = content && commonRequirementsOf(content.options);
+    if (content) this.#contents.set(hash, requirements ? { ...content, requirements } : content);
     else this.#contents.delete(hash);
   }
 
@@ -386,7 +389,10 @@ export class Registry {
       this.#lacking.set(keys.hash, (this.#lacking.get(keys.hash) ?? new Set()).add(name));
       return undefined;
     }
-    const requirements = old?.content === content ? old.requirements : requirementsOf(name, content.options);
+    const requirements =
+      old?.content === content
+        ? old.requirements
+        : (content.requirements ?? requirementsOf(name, content.options));
     const { desired, order, target } = keys;
     return { name, content, requirements, desired, order, target };
   }

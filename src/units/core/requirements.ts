@@ -36,6 +36,14 @@ export function requirementsOf(unit: string, options: readonly UnitOption[]): Re
   return { ...gather(read), bonds, replica: replicaNeedsOf(options) };
 }
 
+/** The requirements of any unit with these options; undefined if specifiers make them depend on its name. */
+export function commonRequirementsOf(options: readonly UnitOption[]): Requirements | undefined {
+  const hasSpecifier = options.some(
+    ({ section, value }) => (section === "Unit" || section === "X-Fleet") && value.includes("%"),
+  );
+  return hasSpecifier ? undefined : requirementsOf("any.service", options);
+}
+
 /** Why these options cannot be accepted, in fleet's words and order; undefined if they can. Specifiers stay as they are. */
 export function requirementsProblem(options: readonly UnitOption[]): string | undefined {
   const { machineId, peers, conflicts, replaces, global } = gather((name) => valuesOf(options, name));

@@ -177,8 +177,12 @@ export class Catalog {
   #read<Value>(key: string, isValid: (value: unknown) => boolean): Value | undefined {
     const record = this.registry.records.get(key);
     if (!record) return undefined;
-    if (!this.#parsed.has(record)) this.#parsed.set(record, [parseRecord(record)].find(isValid));
-    return this.#parsed.get(record) as Value | undefined;
+    let value = this.#parsed.get(record);
+    if (value === undefined) {
+      value = [parseRecord(record)].find(isValid) ?? null;
+      this.#parsed.set(record, value);
+    }
+    return (value ?? undefined) as Value | undefined;
   }
 }
 

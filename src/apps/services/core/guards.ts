@@ -2,6 +2,7 @@ import { featureObstacle, settingObstacle } from "../../../units/core/reservatio
 import { ServiceError } from "../../spec/errors.ts";
 import { imagesFeature } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
+import { newerSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
@@ -107,14 +108,15 @@ export function assertSettingsSupported(
 ): void {
   const { spec } = version;
   const needs = needsOf(version);
+  const needsImages = needs.features.includes(imagesFeature);
+  if (!needsImages && newerSettingsOf(spec).length + volumeHosts.length === 0) return;
   for (const { report } of cluster.table.machines.values()) {
     const { id, name, offer } = report.machine;
-    const isRequired = serverNames.includes(name) || volumeHosts.includes(id);
-    const lacksImages =
-      needs.features.includes(imagesFeature) && offer?.features.includes(imagesFeature) === false;
-    const obstacle =
-      isRequired &&
-      (lacksImages ? "runs a release without pushed images; upgrade it" : settingObstacle(needs, offer));
+    if (!serverNames.includes(name) && !volumeHosts.includes(id)) continue;
+    const lacksImages = needsImages && offer?.features.includes(imagesFeature) === false;
+    const obstacle = lacksImages
+      ? "runs a release without pushed images; upgrade it"
+      : settingObstacle(needs, offer);
     const missing = volumeHosts.includes(id) && featureObstacle(needs, offer);
     if (missing)
       throw new ServiceError(

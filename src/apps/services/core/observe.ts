@@ -38,16 +38,22 @@ export interface Replica {
 
 /** Oldest first. */
 export function replicasOf(service: string, cluster: Cluster): Replica[] {
-  const replicas = cluster.catalog.replicasOf(service).map((unit) => observe(unit, cluster));
+  const records = recordsOf(service, cluster.catalog);
+  const replicas = cluster.catalog.replicasOf(service).map((unit) => observe(unit, cluster, records));
   return replicas.sort((a, b) => a.serial - b.serial);
 }
 
-export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
+export function observe(
+  unit: Unit,
+  { table, catalog, now }: Cluster,
+  { withdrawn, versions }: Records = recordsOf(unit.requirements.replica!.service, catalog),
+): Replica {
   const { name, target: machine, requirements } = unit;
   const known = machine === null ? undefined : table.machines.get(machine);
   const condition = machine === null ? null : table.conditionOf(machine, now);
   const report = known?.units.get(name);
-  const isWithdrawn = catalog.state(requirements.replica!.service)?.withdrawn.includes(name);
+  const isWithdrawn = withdrawn.includes(name);
+  const { version } = requirements.replica!;
   // The last report of a silent host proves nothing about the present.
   const reported =
     condition === "live"
@@ -59,7 +65,7 @@ export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
     name,
     unit,
     serial: Number(unitNameParts(name).instance),
-    version: versionOf(requirements.replica!, catalog),
+    version: versions.find((each) => unitVersionOf(each) === version)?.version ?? version,
     machine,
     condition,
     draining: known?.report.machine.draining === true,
@@ -69,14 +75,18 @@ export function observe(unit: Unit, { table, catalog, now }: Cluster): Replica {
   };
 }
 
-/** Of the versions that share the unit, the one that should run. */
-function versionOf({ service, version }: { service: string; version: number }, catalog: Catalog): number {
+/** What all replicas of a service are compared with. */
+interface Records {
+  readonly withdrawn: readonly string[];
+  /** Of the versions that share a unit, the one that should run comes first. */
+  readonly versions: readonly Version[];
+}
+
+function recordsOf(service: string, catalog: Catalog): Records {
   const state = catalog.state(service);
-  for (const target of state ? [goalOf(state), state.stable, state.target] : []) {
-    const candidate = catalog.version(service, target?.version);
-    if (candidate && unitVersionOf(candidate) === version) return candidate.version;
-  }
-  return version;
+  const numbers = new Set(state && [goalOf(state)?.version, state.stable?.version, state.target.version]);
+  const versions = [...numbers].flatMap((number) => catalog.version(service, number) ?? []);
+  return { withdrawn: state?.withdrawn ?? [], versions };
 }
 
 export function hostName(machine: string, { table }: Cluster): string {

@@ -29,6 +29,8 @@ export class Plan {
   readonly events: string[] = [];
   readonly volumes: VolumeRecords;
   readonly #leaving = new Set<Replica>();
+  /** By version and position. The replicas that one plan creates usually share their text. */
+  readonly #texts = new Map<string, string>();
   readonly #timeline: Timeline;
   readonly #before: ServiceState;
   state: ServiceState;
@@ -138,8 +140,12 @@ export class Plan {
   }
 
   #textOf(version: Version, position: Position): string {
-    const { mayComplete: _mayComplete, ...spec } = version.spec;
-    return replicaText(this.state.keepsRunning ? { ...version, spec } : version, position);
+    const key = `${version.version} ${JSON.stringify(position)}`;
+    if (!this.#texts.has(key)) {
+      const { mayComplete: _mayComplete, ...spec } = version.spec;
+      this.#texts.set(key, replicaText(this.state.keepsRunning ? { ...version, spec } : version, position));
+    }
+    return this.#texts.get(key)!;
   }
 
   /** A replica that receives traffic is withdrawn first, and traffic.ts removes it later. False if the plan is full. */

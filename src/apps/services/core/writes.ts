@@ -69,10 +69,11 @@ export class Write {
       if (isFirst) hashes.set(text, hashOfUnitText(text));
       const name = action.type === "create" ? action.name : action.replica.name;
       const desired = action.type === "launch" || action.launched ? "launched" : "loaded";
-      const { compare, success } = writeUnit(name, { hash: hashes.get(text)!, text }, desired, null);
+      // A transaction may write a key only once.
+      const content = { hash: hashes.get(text)!, ...(isFirst && { text }) };
+      const { compare, success } = writeUnit(name, content, desired, null);
       if (action.type === "create") this.#compare.push(...compare!);
-      // The first operation stores the text, and a transaction may write a key only once.
-      this.#success.push(...success!.slice(isFirst ? 0 : 1));
+      this.#success.push(...success!);
     }
     // The text names its service, so no other unit shares it.
     const unused = new Set(replicas.map(({ unit }) => unit.content.hash));

@@ -15,7 +15,7 @@ import { serviceOfName } from "../../spec/replica-unit.ts";
 import { Catalog } from "../core/catalog.ts";
 import { eventRedactions, nextEventSlot } from "../core/events.ts";
 import type { Cluster } from "../core/observe.ts";
-import { eventSlots } from "../core/records.ts";
+import { eventSlots, recordKeys } from "../core/records.ts";
 import { planService } from "../core/rollout.ts";
 import { Timeline } from "../core/timeline.ts";
 import { Write } from "../core/writes.ts";
@@ -45,6 +45,8 @@ export class Controller implements EngineCompanion {
   readonly #abort = new AbortController();
   readonly #queue = new ChangeQueue();
   readonly #timelines = new Map<string, Timeline>();
+  /** What the other services of each one's deploy have last seen of it. */
+  readonly #progress = new Map<string, string>();
   readonly #timers = new Map<string, Timer>();
   /** Services whose plan is being written. Each is planned again afterwards. */
   readonly #writing = new Set<string>();
@@ -91,9 +93,7 @@ export class Controller implements EngineCompanion {
   registryChanged(delta: RegistryDelta): void {
     for (const service of this.#catalog.update(delta)) {
       this.#touch(service);
-      const isOwnRecord = delta.records.size > 0;
-      for (const peer of isOwnRecord ? (this.#catalog.state(service)?.rollout.peers ?? []) : [])
-        this.#touch(peer);
+      if (delta.records.has(recordKeys.state(service))) this.#touchPeers(service);
     }
     if (this.#catalog.hasVolumes) this.#volumesExist.resolve();
     if (delta.metadata.size > 0 || delta.everywhere) this.machinesChanged();
@@ -160,6 +160,19 @@ export class Controller implements EngineCompanion {
     if (service === null || !(this.#catalog.names.has(service) || this.#timelines.has(service))) return;
     this.#queue.add(service);
     this.#schedule();
+  }
+
+  /** They depend only on its phase, so a deploy of n services costs n plans for each change of phase, not for each write. */
+  #touchPeers(service: string): void {
+    const state = this.#catalog.state(service);
+    if (!state) {
+      this.#progress.delete(service);
+      return;
+    }
+    const progress = `${state.rollout.id} ${state.rollout.phase} ${state.removing}`;
+    if (this.#progress.get(service) === progress) return;
+    this.#progress.set(service, progress);
+    for (const peer of state.rollout.peers) this.#touch(peer);
   }
 
   #schedule(): void {
