@@ -50,7 +50,8 @@ export class MachineTable {
   readonly #lost = new Map<string, LostMachine>();
   /** By machine id, who was refused last, and whether the other one has reported since: then it is no earlier boot of the same host. */
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
-  readonly #unreachable = new Set<string>();
+  /** With their host names, because a machine may be unreachable without ever having reported to this engine. */
+  readonly #unreachable = new Map<string, string>();
 
   readonly #hasFencedUnits: (machine: string) => boolean;
 
@@ -99,8 +100,8 @@ export class MachineTable {
     return this.#unreachable.has(machine);
   }
 
-  markUnreachable(machine: string): void {
-    this.#unreachable.add(machine);
+  markUnreachable(machine: string, name: string): void {
+    this.#unreachable.set(machine, name);
   }
 
   hasRoomFor(machine: string): boolean {
@@ -109,7 +110,8 @@ export class MachineTable {
 
   /** The host name, also of a machine that is gone. */
   nameOf(machine: string): string | undefined {
-    return (this.#machines.get(machine)?.report ?? this.#lost.get(machine))?.machine.name;
+    const known = this.#machines.get(machine)?.report ?? this.#lost.get(machine);
+    return known?.machine.name ?? this.#unreachable.get(machine);
   }
 
   /** Whether the report can be taken: it is the newest, and what it builds on is known. */

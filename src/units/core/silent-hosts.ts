@@ -32,12 +32,12 @@ export class SilentHosts {
     return inDoubt.length > 0 ? inDoubt.filter((id) => this.#isPastBackoff(id, now)) : null;
   }
 
-  /** A probe got no answer. False if that proves nothing, because the machine has reported meanwhile, or others have stopped to. */
-  markUnreachable(machine: string, now: Instant): boolean {
+  /** A probe got no answer. False if that proves nothing, because the machine has reported meanwhile, or too many others are silent. */
+  markUnreachable(machine: string, name: string, now: Instant): boolean {
     if (!this.toProbe(now)?.includes(machine)) return false;
     for (const id of this.#failures.keys()) if (this.#failuresOf(id, now) === 0) this.#failures.delete(id);
     this.#failures.set(machine, { count: this.#failuresOf(machine, now) + 1, at: now });
-    this.#table.markUnreachable(machine);
+    this.#table.markUnreachable(machine, name);
     return true;
   }
 

@@ -4,6 +4,7 @@ import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import type { MachineTable } from "../core/machine-table.ts";
 import type { Registry } from "../core/registry.ts";
+import type { MachineDescription } from "../core/report.ts";
 import { SilentHosts } from "../core/silent-hosts.ts";
 import type { FindHost, PeerHttp } from "./ports.ts";
 
@@ -51,19 +52,19 @@ export class HostProber {
   async #probe(machine: string): Promise<void> {
     const { http, clock, logger, signal, changed } = this.#modules;
     this.#probing.add(machine);
-    const url = await this.#urlOf(machine);
+    const { name = "", clientUrl: url } = (await this.#find(machine)) ?? {};
     const isUnreachable = url && (await http.isUnreachable(url, probeMs));
     this.#probing.delete(machine);
-    if (!isUnreachable || signal.aborted || !this.#hosts.markUnreachable(machine, clock.now())) return;
-    logger.warn({ machine, url }, "machine is unreachable");
+    if (!isUnreachable || signal.aborted || !this.#hosts.markUnreachable(machine, name, clock.now())) return;
+    logger.warn({ machine, name, url }, "machine is unreachable");
     changed();
   }
 
   /** Only a host record has the address of a machine that has not reported to this leader, such as the previous leader. */
-  async #urlOf(machine: string): Promise<string | undefined> {
+  async #find(machine: string): Promise<Pick<MachineDescription, "name" | "clientUrl"> | null | undefined> {
     const { table, findHost } = this.#modules;
     try {
-      return (table.machines.get(machine)?.report.machine ?? (await findHost?.(machine)))?.clientUrl;
+      return table.machines.get(machine)?.report.machine ?? (await findHost?.(machine));
     } catch (error) {
       if (error instanceof AgentError) return undefined;
       throw error;
