@@ -13,6 +13,7 @@ import { servicesWorld, spec } from "../../../support/services-world.ts";
 async function watched(t) {
   const world = await servicesWorld(t);
   const [tracker, restarts, down, alarms] = [new Tracker(), new RestartLog(), new Set(), []];
+  const webhooks = [];
   let announced = [];
   const look = (aheadMs = 0) => {
     const hosts = ["h1", "h2", "h3"].map((name) => ({
@@ -21,7 +22,7 @@ async function watched(t) {
       state: down.has(name) ? "down" : "up",
     }));
     const cluster = { ...world.cluster(), wallMs: world.cluster().wallMs + aheadMs };
-    tracker.observe(finish(observe({ cluster, hosts, alarms }, restarts)), announced, cluster);
+    tracker.observe(finish(observe({ cluster, hosts, alarms, webhooks }, restarts)), announced, cluster);
     return tracker.problems;
   };
   /** Returns the messages of that time, each as the IDs of its problems. */
@@ -47,7 +48,7 @@ async function watched(t) {
     for (const [unit, { set }] of world.running) if (unit.startsWith(`${name}@`)) set(state);
     return world.pass(500);
   };
-  return { ...world, down, alarms, look, watch, setState };
+  return { ...world, down, alarms, webhooks, look, watch, setState };
 }
 
 test("a lost host is one message with its consequences, and so is its return", async (t) => {
@@ -118,6 +119,21 @@ test("crashes, failed rollouts and failed jobs", async (t) => {
     world.faults.set(host, { health: "failed", exitStatus: 3, problem: "exited with status 3" });
   await world.pass(60_000);
   t.match(byId()["job:report"], { message: "the last run of the job report failed: exited with status 3" });
+});
+
+test("a job that hangs and a webhook that fails are problems, but not messages at once", async (t) => {
+  const world = await watched(t);
+  await world.deploy(
+    spec("report", "good", { mode: "job", schedule: "minutely", rollout: { deadlineMs: 600_000 } }),
+  );
+  world.webhooks.push({ name: "chat", lastError: "status 500" }, { name: "pager", lastError: null });
+  t.strictSame(await world.watch(130), []);
+  const byId = Object.fromEntries(world.look().map((problem) => [problem.id, problem]));
+  t.strictSame(Object.keys(byId).sort(), ["alert:chat", "job:report"]);
+  t.match(byId, {
+    "job:report": { kind: "job-failed", message: /skips its schedule, because report@.* is still running/ },
+    "alert:chat": { kind: "alert-failing", command: "agent alert test chat" },
+  });
 });
 
 test("disks, alarms and backups", async (t) => {
