@@ -23,6 +23,7 @@ var (
 	connections = flag.Int("connections", 1, "gRPC connections")
 	clients     = flag.Int("clients", 1, "concurrent clients; for watch, the watchers")
 	total       = flag.Int("total", 1000, "requests; for watch, the puts that every watcher receives")
+	first       = flag.Int("first", 0, "number of the first request, which determines its keys")
 	valueBytes  = flag.Int("value-bytes", 256, "size of a value")
 	putsPerTxn  = flag.Int("puts-per-txn", 4, "puts in one transaction")
 )
@@ -50,7 +51,7 @@ func requests(pool []*clientv3.Client, send func(*clientv3.Client, int)) []time.
 		group.Go(func() {
 			for n := int(next.Add(1)) - 1; n < *total; n = int(next.Add(1)) - 1 {
 				start := time.Now()
-				send(pool[i%len(pool)], n)
+				send(pool[i%len(pool)], *first+n)
 				latencies[n] = time.Since(start)
 			}
 		})

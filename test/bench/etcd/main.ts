@@ -1,4 +1,7 @@
-/** `npm run bench -- etcd [WORKLOAD...] [--runs 3]`: dist/agent and a current etcd by turns, each run on an empty store. */
+/**
+ * `npm run bench -- etcd [WORKLOAD...] [--runs 3]`: dist/agent and a current etcd by turns, each run on an empty store.
+ * With `--allocations N`, prints instead the bytes allocated per request, and the N functions that allocate most.
+ */
 import { existsSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
@@ -7,7 +10,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { BenchCluster, within } from "../cluster.ts";
 import { argosy, type Subject } from "../server.ts";
-import { buildTools, currentEtcd, generate, type Load, usageOf } from "./tools.ts";
+import { allocations } from "./allocations.ts";
+import { buildGenerator, buildTools, currentEtcd, generate, type Load, usageOf } from "./tools.ts";
 
 interface Workload {
   readonly title: string;
@@ -148,7 +152,7 @@ const ratio = ([ours, theirs]: Figures[], name: string): string => (ours![name]!
 const { values, positionals } = parseArgs({
   args: process.argv.slice(3),
   allowPositionals: true,
-  options: { runs: { type: "string", default: "3" } },
+  options: { runs: { type: "string", default: "3" }, allocations: { type: "string" } },
 });
 const runs = Number(values.runs);
 const known = [...Object.keys(workloads), "keys", "catch-up"];
@@ -156,6 +160,19 @@ const chosen = positionals.length > 0 ? positionals : Object.keys(workloads);
 if (!Number.isInteger(runs) || runs < 1 || chosen.some((name) => !known.includes(name))) {
   console.error(`bench: --runs must be a positive integer, and the workloads are ${known.join(", ")}`);
   process.exit(2);
+}
+
+if (values.allocations !== undefined) {
+  await buildGenerator();
+  for (const { title, members, load } of chosen.flatMap((name) => workloads[name] ?? [])) {
+    for (const [i, functions] of (await allocations(members, load)).entries()) {
+      const total = functions.reduce((sum, [, bytes]) => sum + bytes, 0);
+      console.log(`${title}, ${i === 0 ? "leader" : "follower"}: ${total.toFixed(0)} bytes per request`);
+      for (const [name, bytes] of functions.slice(0, Number(values.allocations)))
+        console.log(`${bytes.toFixed(0).padStart(8)}  ${name}`);
+    }
+  }
+  process.exit(0);
 }
 
 console.log(`${await buildTools()}; ${cpus().length} CPUs, ${cpus()[0]?.model}; runs: ${runs}`);

@@ -14,10 +14,14 @@ export const currentEtcd: Subject = {
   words: ["--log-level", "error"],
 };
 
+export async function buildGenerator(): Promise<void> {
+  await run("go", ["build", "-o", generator, "."], { cwd: import.meta.dirname });
+}
+
 /** Also drops both servers from the page cache, as after a boot. Returns etcd's version. */
 export async function buildTools(): Promise<string> {
   const cwd = import.meta.dirname;
-  await run("go", ["build", "-o", generator, "."], { cwd });
+  await buildGenerator();
   await run("go", ["build", "-o", currentEtcd.command, "go.etcd.io/etcd/server/v3"], { cwd });
   // A file that was just written is cached in large pages, and a process is charged for all of each one that it touches.
   for (const { command } of [argosy, currentEtcd]) {
@@ -33,6 +37,8 @@ export interface Load {
   readonly clients: number;
   readonly total: number;
   readonly valueBytes: number;
+  /** Requests of earlier loads, whose keys are not to be written again. */
+  readonly first?: number;
 }
 
 export async function generate(
