@@ -94,7 +94,7 @@ export class Applier {
     this.#modules.auth.access.command(command);
     switch (command.kind) {
       case "put":
-        return this.#put(command.request, writes);
+        return this.#put(command, writes);
       case "txn":
         return command.ambiguous || hasInterval(command.request)
           ? finish(this.#steps(command, writes))
@@ -144,7 +144,7 @@ export class Applier {
   #steps(command: WideCommand, writes: StoreWrite[]): Steps<Applied<WideCommand["kind"]>> {
     switch (command.kind) {
       case "delete-range":
-        return this.#deleteRange(command.request, writes);
+        return this.#deleteRange(command, writes);
       case "txn":
         return command.ambiguous ? this.#ambiguousTxn(command.ambiguous, writes) : this.#txn(command, writes);
       case "lease-revoke":
@@ -158,34 +158,37 @@ export class Applier {
     }
   }
 
-  #put(request: wire.PutRequest, writes: StoreWrite[]): wire.PutResponse {
+  #put({ request, skipsResponse }: CommandOf<"put">, writes: StoreWrite[]): wire.PutResponse {
     this.#modules.alarms.checkWhole();
     checkPut(request);
     checkPutLease(request, this.#modules);
     checkPutKey(request, this.#modules);
     this.#modules.alarms.checkSpace();
-    const revision = new Revision(this.#modules);
+    const revision = new Revision(this.#modules, skipsResponse);
     const response = revision.put(request);
     revision.close(writes);
     return response;
   }
 
-  *#deleteRange(request: wire.DeleteRangeRequest, writes: StoreWrite[]): Steps<wire.DeleteRangeResponse> {
+  *#deleteRange(
+    { request, skipsResponse }: CommandOf<"delete-range">,
+    writes: StoreWrite[],
+  ): Steps<wire.DeleteRangeResponse> {
     this.#modules.alarms.checkWhole();
     checkDeleteRange(request);
-    const revision = new Revision(this.#modules);
+    const revision = new Revision(this.#modules, skipsResponse);
     const response = yield* revision.deleteSteps(request);
     revision.close(writes);
     return response;
   }
 
   /** One without intervals: most are, and steps would cost them a tenth more. */
-  #smallTxn({ request, skipsRanges }: CommandOf<"txn">, writes: StoreWrite[]): wire.TxnResponse {
+  #smallTxn({ request, skipsResponse }: CommandOf<"txn">, writes: StoreWrite[]): wire.TxnResponse {
     this.#checkTxn(request);
     const planned = plan(request, this.#modules);
     if (txnCost(request) > 0) this.#modules.alarms.checkSpace();
-    const revision = new Revision(this.#modules);
-    const response = run(skipsRanges ? withoutRanges(planned) : planned, this.#modules.keyspace, revision);
+    const revision = new Revision(this.#modules, skipsResponse);
+    const response = run(skipsResponse ? withoutRanges(planned) : planned, this.#modules.keyspace, revision);
     revision.close(writes);
     return response;
   }
@@ -195,11 +198,11 @@ export class Applier {
     checkTxn(request, this.#options);
   }
 
-  *#txn({ request, skipsRanges }: CommandOf<"txn">, writes: StoreWrite[]): Steps<wire.TxnResponse> {
+  *#txn({ request, skipsResponse }: CommandOf<"txn">, writes: StoreWrite[]): Steps<wire.TxnResponse> {
     this.#checkTxn(request);
     const planned = yield* planSteps(request, this.#modules);
     if (txnCost(request) > 0) this.#modules.alarms.checkSpace();
-    return yield* this.#run(skipsRanges ? withoutRanges(planned) : planned, writes);
+    return yield* this.#run(skipsResponse ? withoutRanges(planned) : planned, writes, skipsResponse);
   }
 
   *#txnOverQuota(request: wire.TxnRequest, writes: StoreWrite[]): Steps<wire.TxnResponse> {
@@ -211,8 +214,8 @@ export class Applier {
     return yield* this.#run(yield* planAmbiguousTxn(txn, this.#options, this.#modules), writes);
   }
 
-  *#run(planned: Plan, writes: StoreWrite[]): Steps<wire.TxnResponse> {
-    const revision = new Revision(this.#modules);
+  *#run(planned: Plan, writes: StoreWrite[], skipsResponse = false): Steps<wire.TxnResponse> {
+    const revision = new Revision(this.#modules, skipsResponse);
     const response = yield* runSteps(planned, this.#modules.keyspace, revision);
     revision.close(writes);
     return response;

@@ -59,9 +59,8 @@ function checkOperations(request: wire.TxnRequest, operationsMax: number, total:
   for (const compare of compares) {
     if (compare.key.length === 0) throw new KvError("kv.empty-key");
   }
-  for (const operations of [success, failure]) {
-    for (const operation of operations) checkOperation(operation, operationsMax - most, total);
-  }
+  for (const operation of success) checkOperation(operation, operationsMax - most, total);
+  for (const operation of failure) checkOperation(operation, operationsMax - most, total);
 }
 
 function checkOperation(operation: wire.RequestOp, nestedMax: number, total: { left: number }): void {
@@ -83,7 +82,7 @@ export function isSerializable(request: wire.TxnRequest): boolean {
 }
 
 function everyOperation(request: wire.TxnRequest, holds: (operation: wire.RequestOp) => boolean): boolean {
-  return [...request.success, ...request.failure].every((operation) =>
-    operation.request_txn ? everyOperation(operation.request_txn, holds) : holds(operation),
-  );
+  const holdsWithin = (operation: wire.RequestOp): boolean =>
+    operation.request_txn ? everyOperation(operation.request_txn, holds) : holds(operation);
+  return request.success.every(holdsWithin) && request.failure.every(holdsWithin);
 }

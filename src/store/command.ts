@@ -109,14 +109,15 @@ export type CommandOf<Kind extends CommandKind> = CommandHeader & {
   readonly request: CommandRequests[Kind];
   /** Only on a txn that an older release proposed with duplicate fields. `request` is then what that release authorized. */
   readonly ambiguous?: AmbiguousTxn;
-  /** No client of this member waits for the response, so a txn's ranges need not be read. Not part of the entry. */
-  readonly skipsRanges?: boolean;
+  /** No client of this member waits for the response, so nothing is read for it. Not part of the entry. */
+  skipsResponse?: boolean | undefined;
 };
 export type Command = { [Kind in CommandKind]: CommandOf<Kind> }[CommandKind];
 
 /** Of version 1, and the fixed part of version 2. */
 export const commandHeaderBytes = 18;
 const callerBytes = 10;
+const nameAt = commandHeaderBytes + callerBytes;
 /** Longest user name, in bytes of UTF-8, that fits a command. */
 export const callerNameBytesMax = 0xffff;
 const versionTrusted = 1;
@@ -174,7 +175,7 @@ export function encodeCommand(header: CommandHeader & { kind: CommandKind }, bod
     writeCount(bytes, commandHeaderBytes, caller.authRevision);
     bytes[commandHeaderBytes + 8] = nameBytes >>> 8;
     bytes[commandHeaderBytes + 9] = nameBytes;
-    if (nameBytes > 0) bytes.write(name, commandHeaderBytes + callerBytes, "utf8");
+    if (nameBytes > 0) bytes.write(name, nameAt, "utf8");
   }
   bytes.set(body, headerBytes);
   return bytes;
@@ -211,37 +212,41 @@ export function decodeCommand(bytes: Uint8Array): Command {
   const kind = kindByNumber[bytes[1]!];
   if (kind === undefined) throw new CommandError(`unknown kind ${bytes[1]}`);
   const wallMs = countIn(asBuffer(bytes), 10);
-  const { caller, bodyAt } = decodeCaller(bytes);
+  const bodyAt = headerBytesOf(bytes);
+  const caller = bytes[0] === versionTrusted ? undefined : decodeCaller(asBuffer(bytes), bodyAt);
   try {
-    const body = bytes.subarray(bodyAt);
-    if (kind === "txn") return decodeTxn({ requestId, wallMs, caller }, body);
-    return { kind, requestId, wallMs, caller, request: rows[kind].codec.decode(body) } as Command;
+    const request = rows[kind].codec.decode(bytes, kind === "txn" ? "reject" : "merge", bodyAt);
+    return { kind, requestId, wallMs, caller, request, skipsResponse: undefined } as Command;
   } catch (cause) {
-    throw new CommandError(`cannot decode request of kind ${kind}`, { cause });
+    if (!isAmbiguous(cause)) throw undecodable(kind, cause);
+    return decodeAmbiguousTxn({ requestId, wallMs, caller }, bytes.subarray(bodyAt));
   }
 }
 
-function decodeTxn({ requestId, wallMs, caller }: CommandHeader, body: Uint8Array): CommandOf<"txn"> {
+function decodeAmbiguousTxn(header: CommandHeader, body: Uint8Array): CommandOf<"txn"> {
   try {
-    return { kind: "txn", requestId, wallMs, caller, request: wire.TxnRequest.decode(body, "reject") };
-  } catch (error) {
-    if (!isAmbiguous(error)) throw error;
     const ambiguous = readAmbiguousTxn(body);
-    return { kind: "txn", requestId, wallMs, caller, request: ambiguous.authorized, ambiguous };
+    return { ...header, kind: "txn", request: ambiguous.authorized, ambiguous };
+  } catch (cause) {
+    throw undecodable("txn", cause);
   }
 }
 
-function decodeCaller(bytes: Uint8Array): { caller: Caller | undefined; bodyAt: number } {
-  if (bytes[0] === versionTrusted) return { caller: undefined, bodyAt: commandHeaderBytes };
+function undecodable(kind: CommandKind, cause: unknown): CommandError {
+  return new CommandError(`cannot decode request of kind ${kind}`, { cause });
+}
+
+function headerBytesOf(bytes: Uint8Array): number {
+  if (bytes[0] === versionTrusted) return commandHeaderBytes;
   if (bytes[0] !== versionWithCaller) throw new CommandError(`unknown format version ${bytes[0]}`);
-  const nameAt = commandHeaderBytes + callerBytes;
-  if (bytes.length < nameAt) throw new CommandError("truncated caller field");
-  const view = asBuffer(bytes);
-  const bodyAt = nameAt + view.readUInt16BE(nameAt - 2);
+  const bodyAt = bytes.length < nameAt ? nameAt : nameAt + ((bytes[nameAt - 2]! << 8) | bytes[nameAt - 1]!);
   if (bytes.length < bodyAt) throw new CommandError("truncated caller field");
-  const authRevision = countIn(view, commandHeaderBytes);
-  const user = bodyAt === nameAt ? null : view.toString("utf8", nameAt, bodyAt);
-  return { caller: { user, authRevision }, bodyAt };
+  return bodyAt;
+}
+
+function decodeCaller(bytes: Buffer, bodyAt: number): Caller {
+  const user = bodyAt === nameAt ? null : bytes.toString("utf8", nameAt, bodyAt);
+  return { user, authRevision: countIn(bytes, commandHeaderBytes) };
 }
 
 /** The inverse of `writeCount`. */

@@ -40,7 +40,10 @@ export function createServices(context: ServerContext, below: State & Replicatio
     store,
     storage,
     clock,
-    settle: (requestId, outcome) => pending.settle(requestId, outcome),
+    settle(requestId, outcome) {
+      if (outcome.response) keys.kv.completeHeader(outcome.response);
+      pending.settle(requestId, outcome);
+    },
     isAwaited: (requestId) => pending.has(requestId),
     observer: meters.apply,
     compacted: (revision, previous) => maintenance.compactionHashes.compacted(revision, previous),

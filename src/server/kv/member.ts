@@ -111,6 +111,7 @@ export class Member implements KvClient {
    * For the metrics: ranges asked for, txns that only read and the operations in them, events handed to watchers.
    */
   readonly counts = { ranges: 0, readTxns: 0, events: 0 };
+  #lastTerm = { number: 0, bigint: 0n };
   #closed = false;
 
   constructor(options: MemberOptions, modules: MemberModules) {
@@ -446,7 +447,7 @@ export class Member implements KvClient {
     const reserving = responseSize && reserveSteps(responseSize, options, this.#modules.slices);
     if (reserving) return reserving.then(() => this.#propose(kind, codec, request, options));
     const body = options.raw ?? codec.encode(request as Init<Request>);
-    return this.proposals.proposeAs<Response>(kind, request, body, options).then(this.#withHeader);
+    return this.proposals.proposeAs<Response>(kind, request, body, options);
   }
 
   /** The header of an answer computed at `revision`, or now (etcd.md 3, response header rule). */
@@ -455,17 +456,29 @@ export class Member implements KvClient {
       cluster_id: this.#options.clusterId,
       member_id: this.#options.memberId,
       revision: revision || this.#modules.store.revision,
-      raft_term: BigInt(this.#modules.shell.term),
+      raft_term: this.#term,
     };
   }
 
-  /** A function of its own, and not a method, since every proposal hands it on. */
-  readonly #withHeader = <Response extends { header: wire.ResponseHeader | undefined }>(
-    response: Response,
-  ): Response => {
+  /** Completes the header of a command's response, in which the store has set only the revision. */
+  completeHeader({ header }: { header?: wire.ResponseHeader | undefined }): void {
+    if (header === undefined) return;
+    header.cluster_id = this.#options.clusterId;
+    header.member_id = this.#options.memberId;
+    header.raft_term = this.#term;
+  }
+
+  /** Converted once per term, since every response carries it. */
+  get #term(): bigint {
+    const { term } = this.#modules.shell;
+    if (this.#lastTerm.number !== term) this.#lastTerm = { number: term, bigint: BigInt(term) };
+    return this.#lastTerm.bigint;
+  }
+
+  #withHeader<Response extends { header: wire.ResponseHeader | undefined }>(response: Response): Response {
     response.header = this.header(response.header?.revision);
     return response;
-  };
+  }
 }
 
 /** With all its fields. One that came with its encoding was decoded from it, and has them. */

@@ -92,7 +92,8 @@ export class ApplyMeter implements ApplyObserver {
   #txn(request: TxnRequest, response: TxnResponse): void {
     this.txns++;
     const operations = response.succeeded ? request.success : request.failure;
-    for (const [i, operation] of operations.entries()) {
+    for (let i = 0; i < operations.length; i++) {
+      const operation = operations[i]!;
       if (operation.request_put) this.#put(operation.request_put);
       else if (operation.request_delete_range) this.deletes++;
       else if (operation.request_range) this.ranges++;

@@ -9,7 +9,6 @@ import { contextOf } from "../../raft/configuration.ts";
 import type { Entry } from "../../raft/entry.ts";
 import { type Command, decodeCommand } from "../../store/command.ts";
 import { KvError } from "../../store/errors.ts";
-import { returnsKeys } from "../../store/mvcc/range-size.ts";
 import { rowsIn, type StoreWrite } from "../../store/storage.ts";
 import type { Store } from "../../store/store.ts";
 import { isWide, type WideCommand } from "../../store/wide.ts";
@@ -36,6 +35,11 @@ interface Begun {
   readonly steps: Steps<Outcome>;
 }
 
+interface Settled {
+  readonly requestId: bigint;
+  readonly outcome: Outcome;
+}
+
 export class StateMachine {
   readonly #store: Store;
   readonly #storage: StateStorage;
@@ -47,6 +51,7 @@ export class StateMachine {
   readonly #pauses: () => boolean;
   /** The batch that is being filled. */
   #writes: StoreWrite[] = [];
+  readonly #currentWrites = (): StoreWrite[] => this.#writes;
   /** The next entry, if a turn has ended in the middle of it. */
   #begun: Begun | null = null;
   /** What former turns have spent on it. */
@@ -84,7 +89,7 @@ export class StateMachine {
     if (this.#storage.pendingBytes > pendingBytesMax) return 0;
     const writes: StoreWrite[] = [];
     this.#writes = writes;
-    const settled: [bigint, Outcome][] = [];
+    const settled: Settled[] = [];
     let taken = 0;
     let rows = 0;
     let counted = 0;
@@ -104,12 +109,12 @@ export class StateMachine {
     if (!last) return 0;
     this.#observer.batch(spentMs / 1000);
     this.#storage.write(writes, Index(last.index));
-    for (const [requestId, outcome] of settled) this.#settle(requestId, outcome);
+    for (const { requestId, outcome } of settled) this.#settle(requestId, outcome);
     return taken;
   }
 
   /** False if the time was up in the middle of it. */
-  #applyOne(entry: Entry, settled: [bigint, Outcome][], deadline: Instant): boolean {
+  #applyOne(entry: Entry, settled: Settled[], deadline: Instant): boolean {
     if (this.#begun !== null) return this.#goOn(this.#begun, settled, deadline);
     const data = commandOf(entry);
     if (data === null) {
@@ -121,11 +126,11 @@ export class StateMachine {
     if (byClock && command.request.term !== entry.term) {
       // Said by a leader that was deposed before this was appended: its successor keeps time anew.
       this.#store.skip(entry.index);
-      settled.push([command.requestId, { error: new KvError("kv.leader-changed") }]);
+      settled.push({ requestId: command.requestId, outcome: { error: new KvError("kv.leader-changed") } });
       return true;
     }
     if (isWide(command)) {
-      const steps = this.#store.applySteps(entry.index, command, () => this.#writes);
+      const steps = this.#store.applySteps(entry.index, command, this.#currentWrites);
       return this.#goOn({ command, steps }, settled, deadline);
     }
     const previous = this.#store.compactRevision;
@@ -134,14 +139,14 @@ export class StateMachine {
     return true;
   }
 
-  /** Only the proposer has reserved memory for a txn's results. Elsewhere, and in a replay, they could exhaust it on every member. */
+  /** Only the proposer has reserved memory for a response. Elsewhere, and in a replay, building it could exhaust that of every member. */
   #decode(data: Uint8Array): Command {
     const command = decodeCommand(data);
-    if (command.kind !== "txn" || !returnsKeys(command.request)) return command;
-    return this.#isAwaited(command.requestId) ? command : { ...command, skipsRanges: true };
+    command.skipsResponse = !this.#isAwaited(command.requestId);
+    return command;
   }
 
-  #goOn(begun: Begun, settled: [bigint, Outcome][], deadline: Instant): boolean {
+  #goOn(begun: Begun, settled: Settled[], deadline: Instant): boolean {
     this.#begun = begun;
     for (;;) {
       const { done, value } = begun.steps.next();
@@ -154,9 +159,9 @@ export class StateMachine {
     }
   }
 
-  #applied(command: Command, outcome: Outcome, settled: [bigint, Outcome][]): void {
+  #applied(command: Command, outcome: Outcome, settled: Settled[]): void {
     this.#observer.applied(command, outcome);
-    settled.push([command.requestId, outcome]);
+    if (!command.skipsResponse) settled.push({ requestId: command.requestId, outcome });
   }
 }
 

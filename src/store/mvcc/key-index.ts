@@ -79,13 +79,13 @@ export class KeyIndex {
     this.#bytes += rowBytes(name, mark.valueBytes);
     this.#rows++;
     const leaf = this.#tree.leafOf(name);
-    const at = leaf.names.lowerBound(name);
+    const at = leaf.names.search(name);
     const { main, sub } = mark;
-    if (!leaf.holds(at, name)) {
+    if (at < 0) {
       this.#nameBytes += name.length;
-      leaf.insert(at, name, mark, main, 1);
+      leaf.insert(~at, name, mark, main, 1);
       this.#tree.noted(leaf, main, 1);
-      this.#tree.inserted(leaf, at);
+      this.#tree.inserted(leaf, ~at);
       return { main, sub, created: main, version: 1 };
     }
     const isNew = !leaf.isLive(at);

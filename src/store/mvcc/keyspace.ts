@@ -42,7 +42,8 @@ interface Hidden {
 }
 
 /** A chosen size: the names of older revisions are read from their rows. */
-const soleNamesMax = 1024;
+const notedRevisions = 1024;
+const notedNamesMax = 8;
 
 const noFacts: Facts = { created: 0, version: 0, value: emptyBytes };
 
@@ -56,8 +57,8 @@ export class Keyspace {
   readonly keysPerStep: number;
   readonly #records: StoreRecords;
   readonly #recent: Recent;
-  /** Of the latest revisions, by number modulo their count: the key that it changed, or null for several. */
-  readonly #soleNames = new Array<string | null>(soleNamesMax).fill(null);
+  /** Of the latest revisions, by number modulo their count: the keys that it changed, or null for many. */
+  readonly #notedNames = new Array<string | string[] | null>(notedRevisions).fill(null);
   readonly #scan = new RowScan();
   readonly #loaded = new LoadedChanges();
   /** Revisions that are being read in steps. */
@@ -214,7 +215,7 @@ export class Keyspace {
       this.#hidden.eventIndex = eventIndex;
     }
     const { main, changes } = revision;
-    this.#soleNames[main % soleNamesMax] = changes.length === 1 ? changes[0]!.name : null;
+    this.#notedNames[main % notedRevisions] = namesToNote(changes);
     this.events.addChanges(main, changes);
     this.#recent.close(appendRows(revision, writes), revision.bytes, this.#batchFrom);
   }
@@ -270,13 +271,18 @@ export class Keyspace {
     return main >= this.#recent.first;
   }
 
-  /** The keys that a revision changed, if it is in memory and they are few. Cheap: most revisions are looked at and concern nobody. */
-  names(main: number): readonly string[] | null {
-    const isNoted = this.remembers(main) && main <= this.newest && this.newest - main < soleNamesMax;
-    const sole = isNoted ? this.#soleNames[main % soleNamesMax] : null;
-    if (sole) return [sole];
-    const rows = this.#recent.rows(main);
-    return rows === null ? null : rows.map((row) => this.#nameIn(row));
+  /** Whether a revision may have changed a watched key; true if it is not in memory or changed many. Most concern no watcher. */
+  mayConcern(main: number, watchers: { watch(name: string): boolean }): boolean {
+    const isNoted = this.remembers(main) && main <= this.newest && this.newest - main < notedRevisions;
+    const names = (isNoted && this.#notedNames[main % notedRevisions]) || this.#namesInRows(main);
+    if (names === undefined) return true;
+    if (typeof names === "string") return watchers.watch(names);
+    for (const name of names) if (watchers.watch(name)) return true;
+    return false;
+  }
+
+  #namesInRows(main: number): string[] | undefined {
+    return this.#recent.rows(main)?.map((row) => this.#nameIn(row));
   }
 
   #nameIn(row: Uint8Array): string {
@@ -319,4 +325,9 @@ export class Keyspace {
     const at = this.index.at(name, main - 1);
     return at === null ? null : this.read(at.main, at.sub);
   }
+}
+
+function namesToNote(changes: readonly Change[]): string | string[] | null {
+  if (changes.length === 1) return changes[0]!.name;
+  return changes.length <= notedNamesMax ? changes.map(({ name }) => name) : null;
 }

@@ -34,34 +34,47 @@ export class NameList {
 
   /** Index of the first name that is not below `name`. */
   lowerBound(name: string): number {
-    const outside = this.#outside(name);
-    if (outside >= 0) return outside;
-    const digest = digestOf(name, this.#prefix.length);
-    let low = 0;
-    let high = this.#names.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const other = this.#digests[middle]!;
-      if (other < digest || (other === digest && this.#names[middle]! < name)) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    const at = this.search(name);
+    return at < 0 ? ~at : at;
   }
 
   /** Index of the first name above `name`. */
   upperBound(name: string): number {
-    const at = this.lowerBound(name);
-    return at < this.#names.length && this.#names[at] === name ? at + 1 : at;
+    const at = this.search(name);
+    return at < 0 ? ~at : at + 1;
   }
 
-  /** `name` must belong at `at`. */
+  /** Index of `name`, or the bitwise complement of the index at which it belongs. Reads no other name unless the digests are equal. */
+  search(name: string): number {
+    const digests = this.#digests;
+    const prefix = this.#prefix;
+    if (prefix.length > 0 && !name.startsWith(prefix)) return name < prefix ? ~0 : ~digests.length;
+    const digest = digestOf(name, prefix.length);
+    let low = 0;
+    let high = digests.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const other = digests[middle]!;
+      if (other === digest && this.#names[middle] === name) return middle;
+      if (other < digest || (other === digest && this.#names[middle]! < name)) low = middle + 1;
+      else high = middle;
+    }
+    return ~low;
+  }
+
+  /** `name` must belong at `at`. Moves the others by hand, because `splice` allocates an array for what it removes. */
   insert(at: number, name: string): void {
-    const isLast = at === this.#names.length;
-    if (isLast) this.#names.push(name);
-    else this.#names.splice(at, 0, name);
-    if (this.#names.length === 1 || !name.startsWith(this.#prefix)) this.#refresh();
-    else if (isLast) this.#digests.push(digestOf(name, this.#prefix.length));
-    else this.#digests.splice(at, 0, digestOf(name, this.#prefix.length));
+    const names = this.#names;
+    for (let i = names.push(name) - 1; i > at; i--) names[i] = names[i - 1]!;
+    names[at] = name;
+    if (names.length === 1 || !name.startsWith(this.#prefix)) {
+      this.#refresh();
+      return;
+    }
+    const digests = this.#digests;
+    const digest = digestOf(name, this.#prefix.length);
+    for (let i = digests.push(digest) - 1; i > at; i--) digests[i] = digests[i - 1]!;
+    digests[at] = digest;
   }
 
   remove(at: number): void {
@@ -73,8 +86,10 @@ export class NameList {
   splitAt(at: number): NameList {
     const right = new NameList();
     right.#names = this.#names.splice(at);
-    right.#refresh();
-    this.#refresh();
+    right.#digests = this.#digests.splice(at);
+    right.#prefix = this.#prefix;
+    right.#narrow();
+    this.#narrow();
     return right;
   }
 
@@ -84,23 +99,22 @@ export class NameList {
     this.#refresh();
   }
 
-  /** The bound of a name that does not begin as all others do; negative for one that does. */
-  #outside(name: string): number {
-    if (name.startsWith(this.#prefix)) return this.#names.length === 0 ? 0 : -1;
-    return name < this.#prefix ? 0 : this.#names.length;
+  /** Takes a longer prefix, if the names share one now. */
+  #narrow(): void {
+    if (commonPrefix(this.#names).length !== this.#prefix.length) this.#refresh();
   }
 
   #refresh(): void {
-    const names = this.#names;
-    this.#prefix = names.length === 0 ? "" : commonPrefix(names[0]!, names[names.length - 1]!);
+    this.#prefix = commonPrefix(this.#names);
     const { length } = this.#prefix;
-    this.#digests = names.map((name) => digestOf(name, length));
+    this.#digests = this.#names.map((name) => digestOf(name, length));
   }
 }
 
 /** In the order of the names that begin equally up to `from`; equal digests say nothing. */
 function digestOf(name: string, from: number): number {
-  let [high, low] = [0, 0];
+  let high = 0;
+  let low = 0;
   const end = name.length;
   for (let i = 0; i < digestBytes / 2; i++) {
     const at = from + i;
@@ -111,7 +125,9 @@ function digestOf(name: string, from: number): number {
   return high * 0x100_0000 + low + 0.5;
 }
 
-function commonPrefix(left: string, right: string): string {
+function commonPrefix(sorted: readonly string[]): string {
+  const left = sorted[0] ?? "";
+  const right = sorted.at(-1) ?? "";
   let length = 0;
   while (length < left.length && left.charCodeAt(length) === right.charCodeAt(length)) length += 1;
   return left.slice(0, length);

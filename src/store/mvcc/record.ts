@@ -95,24 +95,21 @@ const writer = new Writer();
 /** Ten thousand of them stay for a while (recent.ts). */
 const rows = new Slab();
 
-/** As the table says, but by hand: every change is written once, and the table's writer, the same code for all messages, takes twice as long. */
+/** As the table says, but by hand, which needs no object for the row's fields and copies the value only once. */
 export function encodeChange(change: Change, last: boolean): Buffer {
   const { kv, deleted, index, mark } = change;
-  const { key, mod_revision, value, lease } = kv;
+  const { key, mod_revision, lease } = kv;
   writer.uint32(tag.key);
   writer.bytes(key);
   if (!deleted) counter(tag.create_revision, kv.create_revision);
   counter(tag.mod_revision, mod_revision);
-  if (!deleted) {
-    counter(tag.version, kv.version);
-    if (value.length > 0) {
-      writer.uint32(tag.value);
-      writer.bytes(value);
-    }
-    if (lease !== 0n) {
-      writer.uint32(tag.lease);
-      writer.uint64(lease);
-    }
+  const value = deleted ? emptyBytes : kv.value;
+  if (!deleted) counter(tag.version, kv.version);
+  counter(tag.value, value.length);
+  const valueAt = writer.length;
+  if (!deleted && lease !== 0n) {
+    writer.uint32(tag.lease);
+    writer.uint64(lease);
   }
   counter(tag.tombstone, deleted ? 1 : 0);
   counter(tag.last, last ? 1 : 0);
@@ -120,7 +117,7 @@ export function encodeChange(change: Change, last: boolean): Buffer {
   if (index !== mod_revision) counter(tag.v2_modified_index, index);
   if (mark !== null) counter(tag.v2_action, mark.action);
   if (!deleted && mark !== null) counter(tag.v2_expires_ms, mark.expiresMs);
-  return writer.take(rows);
+  return writer.takeAround(valueAt, value, rows);
 }
 
 /** Nothing for 0, as for every absent field. */
@@ -139,8 +136,7 @@ export function withoutValue(kv: KeyValue): KeyValue {
 const scan = new RowScan();
 
 /**
- * Throws WireError if the row is damaged. By the scan and not by the table above: the table's reader is the same code for all messages
- * there are, and takes twice as long.
+ * Throws WireError if the row is damaged.
  */
 export function decodeChange(row: Uint8Array, knownName?: string): { change: Change; last: boolean } {
   scan.scan(row);

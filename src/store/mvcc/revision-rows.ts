@@ -25,11 +25,13 @@ export function appendRows(revision: FinishedRevision, writes: StoreWrite[]): re
     writes.push(new ChangeRun(revision));
     return changes;
   }
-  return changes.map((change, sub) => {
-    const value = encodeChange(change, sub === changes.length - 1);
+  const rows = new Array<Uint8Array>(changes.length);
+  for (let sub = 0; sub < changes.length; sub++) {
+    const value = encodeChange(changes[sub]!, sub === changes.length - 1);
     writes.push({ type: "put", key: revisionKey(main, sub), value });
-    return value;
-  });
+    rows[sub] = value;
+  }
+  return rows;
 }
 
 /** All changes of one revision. */

@@ -18,16 +18,21 @@ import type { Keyspace } from "./keyspace.ts";
 import { memoryOf } from "./recent.ts";
 import { type Change, Deletion, type V2Mark } from "./record.ts";
 
+const skippedResponse: wire.PutResponse = Object.freeze({ header: undefined, prev_kv: undefined });
+
 export class Revision {
   readonly #keyspace: Keyspace;
   readonly #leases: LeaseTable;
+  readonly #skipsResponse: boolean;
   readonly #main: number;
   readonly #changes: Change[];
   /** v2's index of the last change that it shows (v2/tree.ts). */
   #eventIndex: number;
   #bytes = 0;
 
-  constructor(modules: { keyspace: Keyspace; leases: LeaseTable }) {
+  /** `skipsResponse`: the responses will not be used, so they lack previous key-values, and those of puts are empty. */
+  constructor(modules: { keyspace: Keyspace; leases: LeaseTable }, skipsResponse = false) {
+    this.#skipsResponse = skipsResponse;
     this.#keyspace = modules.keyspace;
     this.#leases = modules.leases;
     const { main, changes } = this.#keyspace.open();
@@ -47,7 +52,8 @@ export class Revision {
     mark: V2Mark | null = null,
     name: string = toLatin1(request.key),
   ): wire.PutResponse {
-    const previous = request.prev_kv || request.ignore_value ? this.#live(name) : undefined;
+    const returnsPrevious = request.prev_kv && !this.#skipsResponse;
+    const previous = returnsPrevious || request.ignore_value ? this.#live(name) : undefined;
     const value = request.ignore_value ? previous!.value : request.value;
     const lease = request.ignore_lease ? this.#leases.leaseOf(name) : request.lease;
     const now = this.#keyspace.index.put(name, {
@@ -65,7 +71,8 @@ export class Revision {
     };
     this.#add({ name, kv, deleted: false, index: this.#nextIndex(name), mark });
     this.#leases.attach(name, lease as LeaseId | 0n);
-    return { header: headerOf(this.#main), prev_kv: request.prev_kv ? previous : undefined };
+    if (this.#skipsResponse) return skippedResponse;
+    return { header: headerOf(this.#main), prev_kv: returnsPrevious ? previous : undefined };
   }
 
   *deleteSteps(request: wire.DeleteRangeRequest): Steps<wire.DeleteRangeResponse> {
@@ -77,7 +84,7 @@ export class Revision {
       const names: string[] = [];
       from = index.walkSome({ low: from, high }, latest, keysPerStep, ({ main, sub }, name) => {
         names.push(name);
-        if (request.prev_kv) pairs.push(this.#keyspace.read(main, sub).kv);
+        if (request.prev_kv && !this.#skipsResponse) pairs.push(this.#keyspace.read(main, sub).kv);
         return true;
       });
       this.delete(names, null);

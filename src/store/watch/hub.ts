@@ -192,9 +192,7 @@ export class WatchHub implements StreamHost {
 
   /** False: nobody wants anything of the revision. The agent itself watches some keys, and an offer for each put of others would cost it a tenth. */
   #isWatched(main: number): boolean {
-    if (this.#synced.size === 0) return false;
-    const names = this.#keyspace.names(main);
-    return names === null || names.some((name) => this.#synced.watch(name));
+    return this.#synced.size > 0 && this.#keyspace.mayConcern(main, this.#synced);
   }
 
   #offerNext(): Offer {

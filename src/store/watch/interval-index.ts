@@ -65,6 +65,11 @@ export class IntervalIndex<Value> {
     stabNode(this.#root, key, visit);
   }
 
+  /** Whether any interval contains `key`. */
+  contains(key: string): boolean {
+    return (this.#single.size > 0 && this.#single.has(key)) || containsKey(this.#root, key);
+  }
+
   #create(interval: Interval, value: Value): Node<Value> {
     const priority = Math.imul(++this.#made, 0x9e3779b1) >>> 0;
     return { interval, priority, values: new Set([value]), left: null, right: null, end: interval.high };
@@ -152,4 +157,11 @@ function stabNode<Value>(node: Node<Value> | null, key: string, visit: (value: V
     for (const value of node.values) visit(value);
   }
   stabNode(node.right, key, visit);
+}
+
+function containsKey<Value>(node: Node<Value> | null, key: string): boolean {
+  if (node === null || (node.end !== null && node.end <= key)) return false;
+  if (containsKey(node.left, key)) return true;
+  if (key < node.interval.low) return false;
+  return node.interval.high === null || key < node.interval.high || containsKey(node.right, key);
 }

@@ -45,11 +45,7 @@ export class WatcherGroups {
 
   /** Whether any group's interval contains `key`. */
   watch(key: string): boolean {
-    let watched = false;
-    this.#index.stab(key, () => {
-      watched = true;
-    });
-    return watched;
+    return this.#index.contains(key);
   }
 
   /** Every watcher and its stream, as they are now. */

@@ -2,7 +2,6 @@
  * The messages of etcd's v3 API as tables (etcd.md section 3), with the proto's own field names, so that this file can be
  * laid beside the specification and one table serves gRPC, the log and the JSON gateway. A later service adds its rows here.
  */
-import { readPlainPut } from "./plain-put.ts";
 import {
   bool,
   bytes,
@@ -78,7 +77,7 @@ export type RangeResponse = Infer<typeof RangeResponse>;
 export const RangeStreamResponse = message({ range_response: nested(1, () => RangeResponse) });
 export type RangeStreamResponse = Infer<typeof RangeStreamResponse>;
 
-const putRequest = message({
+export const PutRequest = message({
   key: bytes(1),
   value: bytes(2),
   lease: id64(3),
@@ -86,11 +85,6 @@ const putRequest = message({
   ignore_value: bool(5),
   ignore_lease: bool(6),
 });
-export const PutRequest: typeof putRequest = {
-  ...putRequest,
-  decode: (bytes, duplicates, depth, into) =>
-    (into ? null : readPlainPut(bytes)) ?? putRequest.decode(bytes, duplicates, depth, into),
-};
 export type PutRequest = Infer<typeof PutRequest>;
 export const PutResponse = message({ header, prev_kv: nested(2, () => KeyValue) });
 export type PutResponse = Infer<typeof PutResponse>;

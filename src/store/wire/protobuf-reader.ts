@@ -25,27 +25,48 @@ export function isAmbiguous(error: unknown): boolean {
   return error instanceof WireError && error.code === "wire.ambiguous";
 }
 
+/** Messages inside messages; protobuf's own implementations stop at 100 too. */
+const nestingMax = 100;
 const maxSafe = BigInt(Number.MAX_SAFE_INTEGER);
 
 /** A cursor over bytes. Every read checks its bounds; nothing is allocated from a length that is not there. */
 export class Reader {
-  /** How many messages this one is nested in. */
-  readonly depth: number;
-  readonly duplicates: Duplicates;
+  readonly #duplicates: Duplicates;
   readonly #bytes: Uint8Array;
   #at: number;
-  readonly #end: number;
+  /** Of the innermost message that was entered. */
+  #end: number;
+  #depth = 0;
 
-  constructor(bytes: Uint8Array, depth = 0, duplicates: Duplicates = "merge") {
+  constructor(bytes: Uint8Array, duplicates: Duplicates = "merge", from = 0) {
     this.#bytes = bytes;
-    this.duplicates = duplicates;
-    this.depth = depth;
-    this.#at = 0;
+    this.#duplicates = duplicates;
+    this.#at = from;
     this.#end = bytes.length;
   }
 
   get done(): boolean {
     return this.#at >= this.#end;
+  }
+
+  /** Reads a length and ends the input after so many bytes. Returns the former end, for `leave`. */
+  enter(): number {
+    const length = this.#length();
+    if (++this.#depth > nestingMax) this.fail(`messages are nested deeper than ${nestingMax}`);
+    const end = this.#end;
+    this.#end = this.#at + length;
+    return end;
+  }
+
+  leave(end: number): void {
+    this.#depth--;
+    this.#end = end;
+  }
+
+  /** Call it for each duplicate. */
+  mergesDuplicate(): boolean {
+    if (this.#duplicates === "reject") this.fail("a field or oneof is set twice", "wire.ambiguous");
+    return this.#duplicates === "merge";
   }
 
   fail(what: string, code?: WireErrorCode): never {
@@ -115,8 +136,7 @@ export class Reader {
 
   /** Length-delimited bytes: a view, not a copy. */
   bytes(): Uint8Array {
-    const length = this.prefix();
-    if (length > this.#end - this.#at) this.#cut("length exceeds the message");
+    const length = this.#length();
     if (length === 0) return emptyBytes;
     const view = this.#bytes.subarray(this.#at, this.#at + length);
     this.#at += length;
@@ -125,8 +145,7 @@ export class Reader {
 
   /** A text in UTF-8 with its length. */
   text(): string {
-    const length = this.prefix();
-    if (length > this.#end - this.#at) this.#cut("length exceeds the message");
+    const length = this.#length();
     const start = this.#at;
     this.#at += length;
     return length === 0 ? "" : asBuffer(this.#bytes).toString("utf8", start, this.#at);
@@ -139,6 +158,12 @@ export class Reader {
     else if (wireType === 2) this.bytes();
     else if (wireType === 5) this.#advance(4);
     else this.fail(`unsupported wire type ${wireType}`);
+  }
+
+  #length(): number {
+    const length = this.prefix();
+    if (length > this.#end - this.#at) this.#cut("length exceeds the message");
+    return length;
   }
 
   #advance(length: number): void {

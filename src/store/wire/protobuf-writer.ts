@@ -9,6 +9,8 @@ function varintBytes(length: number): number {
   return bytes;
 }
 
+/** Up to this length a loop copies faster than a native call. */
+const loopBytesMax = 64;
 const scratchBytes = 4096;
 /** A scratch that one large message made larger is not kept. */
 const scratchBytesMax = 256 * 1024;
@@ -18,12 +20,32 @@ export class Writer {
   #bytes = Buffer.allocUnsafeSlow(scratchBytes);
   #at = 0;
 
-  /** The copy lies in `slab`, if it is one of many that stay. */
-  take(slab?: Slab): Buffer {
-    const bytes = slab === undefined ? Buffer.allocUnsafe(this.#at) : slab.room(this.#at);
-    this.#bytes.copy(bytes, 0, 0, this.#at);
+  take(): Buffer {
+    const bytes = Buffer.allocUnsafe(this.#at);
+    this.#copy(0, this.#at, bytes, 0);
     this.reset();
     return bytes;
+  }
+
+  /** Bytes written so far. */
+  get length(): number {
+    return this.#at;
+  }
+
+  /** As `take`, into `slab`, with `inserted` at position `at`. A long field is then copied only once. */
+  takeAround(at: number, inserted: Uint8Array, slab: Slab): Buffer {
+    const bytes = slab.room(this.#at + inserted.length);
+    this.#copy(0, at, bytes, 0);
+    bytes.set(inserted, at);
+    this.#copy(at, this.#at, bytes, at + inserted.length);
+    this.reset();
+    return bytes;
+  }
+
+  #copy(from: number, to: number, target: Buffer, targetAt: number): void {
+    const bytes = this.#bytes;
+    if (to - from > loopBytesMax) bytes.copy(target, targetAt, from, to);
+    else for (let at = from; at < to; at++) target[targetAt + at - from] = bytes[at]!;
   }
 
   /** Forgets what was written. */

@@ -8,13 +8,11 @@
  * (groups are refused), packed repeated scalars are accepted. At most one member of a oneof is set in a decoded message.
  */
 
-import { assert } from "../../base/assert.ts";
 import { emptyBytes } from "../../base/bytes.ts";
+import { type Compiled, compile } from "./protobuf-compile.ts";
 import { type Duplicates, Reader } from "./protobuf-reader.ts";
 import { Writer } from "./protobuf-writer.ts";
 
-/** Messages inside messages; protobuf's own implementations stop at 100 too. */
-const nestingMax = 100;
 /** One row of a message table: how a field is read, written and left out. */
 export interface Field<Value> {
   readonly number: number;
@@ -57,11 +55,10 @@ type InitValue<Value> = Value extends Uint8Array
 /** Encoder and decoder of one message. */
 export interface Codec<Shape> {
   readonly fields: Fields;
-  /**
-   * Throws WireError on malformed bytes. `bytes` fields are views into the input. `depth` and `into`, an earlier occurrence to merge
-   * into, are for nested messages.
-   */
-  decode(bytes: Uint8Array, duplicates?: Duplicates, depth?: number, into?: Shape): Shape;
+  /** Throws WireError on malformed bytes. `bytes` fields are views into the input. The message begins at `from`. */
+  decode(bytes: Uint8Array, duplicates?: Duplicates, from?: number): Shape;
+  /** For a nested message. `into` is an earlier occurrence to merge into. */
+  decodeFrom(reader: Reader, into?: Shape): Shape;
   encode(value: Init<Shape>): Buffer;
   encodeTo(writer: Writer, value: Init<Shape>): void;
   /** The message with every field at its default, overridden by what `init` has; nested messages are taken as they are. */
@@ -103,112 +100,25 @@ export function union<Members>(
 }
 
 function codecOf<F extends Fields>(fields: F, isTagged: boolean): Codec<ShapeOf<F>> {
-  const names = Object.keys(fields);
-  const rows = names.map((name) => ({
-    name,
-    field: fields[name]!,
-    tag: (fields[name]!.number << 3) | fields[name]!.wire,
-  }));
-  const highest = Math.max(0, ...rows.map((row) => row.field.number));
-  const byNumber: Array<(typeof rows)[number] | undefined> = new Array(highest + 1).fill(undefined);
-  for (const row of rows) byNumber[row.field.number] = row;
-
-  const members = names.filter((name) => fields[name]!.inOneof);
-  const memberOf = (value: Record<string, unknown>): string | undefined =>
-    members.find((name) => value[name] !== undefined);
-
-  const create = (init?: object): ShapeOf<F> => {
-    const given = (init ?? {}) as Record<string, unknown>;
-    const value: Record<string, unknown> = {};
-    for (const { name, field } of rows) value[name] = given[name] ?? field.initial();
-    if (isTagged) value.kind = memberOf(value);
-    return value as ShapeOf<F>;
-  };
-
-  // Copied for each message that is read: five times as fast as giving a new one its fields by name.
-  const empty = create();
-  const lists = rows.filter(({ field }) => field.repeated);
-
-  const encodeTo = (writer: Writer, value: object): void => {
-    const source = value as Record<string, unknown>;
-    let hasMember = false;
-    for (const { name, field, tag } of rows) {
-      const item = source[name];
-      if (item === undefined) continue;
-      if (field.inOneof) {
-        assert(!hasMember, "at most one member of a oneof may be set");
-        hasMember = true;
-      }
-      if (field.repeated) {
-        for (const element of item as unknown[]) {
-          writer.uint32(tag);
-          field.write(writer, element);
-        }
-      } else if (!field.isDefault(item)) {
-        writer.uint32(tag);
-        field.write(writer, item);
-      }
-    }
-  };
-
-  const decode = (bytes: Uint8Array, duplicates?: Duplicates, depth = 0, into?: ShapeOf<F>): ShapeOf<F> => {
-    const value: Record<string, unknown> = into ?? Object.assign({}, empty);
-    if (!into) for (const { name, field } of lists) value[name] = field.initial();
-    let member = into && memberOf(into);
-    const reader = new Reader(bytes, depth, duplicates);
-    if (depth > nestingMax) reader.fail(`messages are nested deeper than ${nestingMax}`);
-    while (!reader.done) {
-      const tag = reader.prefix();
-      const number = tag >>> 3;
-      const wire = tag & 7;
-      if (number === 0) reader.fail("invalid field number 0");
-      const row = number <= highest ? byNumber[number] : undefined;
-      if (!row) {
-        reader.skip(wire);
-        continue;
-      }
-      const { name, field } = row;
-      if (wire === field.wire && field.repeated) {
-        (value[name] as unknown[]).push(field.read(reader));
-      } else if (wire === field.wire) {
-        if (field.inOneof) {
-          if (member !== undefined && member !== name && merges(reader)) value[member] = undefined;
-          member = name;
-        }
-        value[name] = field.read(reader, value[name]);
-      } else if (field.repeated && field.wire === 0 && wire === 2) {
-        const packed = new Reader(reader.bytes());
-        while (!packed.done) (value[name] as unknown[]).push(field.read(packed));
-      } else {
-        reader.fail(`field ${name} has unexpected wire type ${wire}`);
-      }
-    }
-    if (isTagged) value.kind = member;
-    return value as ShapeOf<F>;
-  };
-
+  let compiled: Compiled<ShapeOf<F>> | undefined;
+  // On first use: a process needs few of the tables.
+  const code = (): Compiled<ShapeOf<F>> => (compiled ??= compile(fields, isTagged));
   return {
     fields,
-    create,
-    decode,
-    encodeTo,
+    create: (init) => code().create(init ?? {}),
+    decode: (bytes, duplicates, from) => code().read(new Reader(bytes, duplicates, from)),
+    decodeFrom: (reader, into) => code().read(reader, into),
+    encodeTo: (writer, value) => code().write(writer, value),
     encode(value) {
-      const writer = scratch;
       try {
-        encodeTo(writer, value);
-        return writer.take();
+        code().write(scratch, value);
+        return scratch.take();
       } catch (error) {
-        writer.reset();
+        scratch.reset();
         throw error;
       }
     },
   };
-}
-
-/** Called for each duplicate. */
-function merges(reader: Reader): boolean {
-  if (reader.duplicates === "reject") reader.fail("a field or oneof is set twice", "wire.ambiguous");
-  return reader.duplicates === "merge";
 }
 
 function scalar<Value>(
@@ -325,8 +235,11 @@ export const nested = <Shape extends object>(
   repeated: false,
   initial: () => undefined,
   read: (reader, previous) => {
-    const into = previous !== undefined && merges(reader) ? (previous as Shape) : undefined;
-    return codec().decode(reader.bytes(), reader.duplicates, reader.depth + 1, into);
+    const into = previous !== undefined && reader.mergesDuplicate() ? (previous as Shape) : undefined;
+    const end = reader.enter();
+    const value = codec().decodeFrom(reader, into);
+    reader.leave(end);
+    return value;
   },
   write: (writer, value) => {
     const start = writer.open();

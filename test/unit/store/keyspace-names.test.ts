@@ -11,9 +11,10 @@ test("the keys of every revision are known, also to watchers that are thousands 
     world.done("txn", wire.TxnRequest.decode(wire.TxnRequest.encode({ success })));
   }
   const { keyspace } = world.store;
-  t.same(
-    made.map((_, i) => keyspace.names(first + i)),
-    made,
-  );
-  t.equal(keyspace.names(first + made.length), null);
+  const asked: string[] = [];
+  const none = { watch: (name: string) => asked.push(name) < 0 };
+  t.notOk(made.some((_, i) => keyspace.mayConcern(first + i, none)));
+  t.same(asked, made.flat());
+  t.ok(made.every((names, i) => keyspace.mayConcern(first + i, { watch: (name) => name === names.at(-1) })));
+  t.ok(keyspace.mayConcern(first + made.length, none), "an unknown revision may concern any watcher");
 });

@@ -154,7 +154,10 @@ for (const [name, range_end] of [
     };
     for (const isAwaited of [true, false]) {
       index = 0;
-      const { machine: subject, store, outcomes } = machine({ isAwaited: () => isAwaited });
+      const outcomes = new Map();
+      const applied = ({ requestId }, outcome) => outcomes.set(requestId, outcome);
+      const observer = { applied, batch() {} };
+      const { machine: subject, store } = machine({ isAwaited: () => isAwaited, observer });
       t.ok(
         finish(txnSizeSteps(store.keyspace.index, txn(0))) > 4000,
         "the estimate counts the txn's own put",
@@ -168,3 +171,21 @@ for (const [name, range_end] of [
     }
   });
 }
+
+test("a member without a waiting client makes the same changes, and reads no previous values", async (t) => {
+  const key = Buffer.from("a");
+  for (const isAwaited of [true, false]) {
+    index = 0;
+    const responses = [];
+    const observer = { applied: (_, { response }) => responses.push(response), batch() {} };
+    const { machine: subject, store, outcomes } = machine({ isAwaited: () => isAwaited, observer });
+    const keep = wire.PutRequest.create({ key, prev_kv: true, ignore_value: true });
+    subject.apply([entry(1, "put", put("a")), entry(1, "put", keep)], never);
+    t.match(store.range(wire.RangeRequest.create({ key })).kvs, [{ value: Buffer.from("v"), version: 2 }]);
+    subject.apply([entry(1, "delete-range", wire.DeleteRangeRequest.create({ key, prev_kv: true }))], never);
+    t.equal(store.revision, 4);
+    t.equal(responses[1].prev_kv !== undefined, isAwaited);
+    t.equal(responses[2].prev_kvs.length, isAwaited ? 1 : 0);
+    t.equal(outcomes.size, isAwaited ? 3 : 0);
+  }
+});
