@@ -9,7 +9,7 @@ import type { Instant } from "./ids.ts";
  * Time of one turn for all of them. The limit is 10 ms, and what is not in it takes as much again: writing to the sockets and to the
  * log, and the collector. That has the more to do the longer a turn is, since what a turn makes is alive until it ends.
  */
-const turnMs = 1.5;
+const turnMs = 4;
 
 export interface TurnBudget {
   /**

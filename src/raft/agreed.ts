@@ -4,7 +4,7 @@
  * believed no further.
  */
 import { Index, type MemberId } from "../base/ids.ts";
-import { address, sendAfterPersist } from "./effects.ts";
+import { sendAfterPersist } from "./effects.ts";
 import type { Raft } from "./raft.ts";
 
 /** "I have everything up to `index`", to the leader of the present term; its heartbeats are believed that far from now on. */
@@ -12,7 +12,9 @@ export function acknowledge(raft: Raft, leader: MemberId, index: Index): void {
   raft.agreed = { index: Index(Math.max(agreedTo(raft), index)), term: raft.term };
   sendAfterPersist(raft, {
     type: "append-entries-response",
-    ...address(raft, leader),
+    from: raft.id,
+    to: leader,
+    term: raft.term,
     success: true,
     matchIndex: index,
     rejectedIndex: Index(0),

@@ -31,7 +31,7 @@ export function finish(raft: Raft, before: Standing): RaftEffect[] {
   settle(raft);
   const hardState = { term: raft.term, vote: raft.vote, commit: raft.commit };
   const batch = raft.persistence.next(raft.log, hardState);
-  if (batch) raft.effects.unshift({ type: "persist", ...batch });
+  if (batch) raft.effects.unshift(batch);
   issueApply(raft);
   const { role, term, leader } = raft;
   if (role !== before.role || term !== before.term || leader !== before.leader) {

@@ -126,7 +126,7 @@ export class RaftLog {
   slice(from: Index, bytesMax: number): Entry[] {
     assert(from > this.#base.index, "a compacted entry must not be read");
     const entries: Entry[] = [];
-    for (let [index, bytes] = [from as number, 0]; index <= this.lastIndex; index++) {
+    for (let index: number = from, bytes = 0; index <= this.lastIndex; index++) {
       const entry = this.#get(index);
       bytes += entryBytes(entry);
       if (bytes > bytesMax && entries.length > 0) break;

@@ -11,8 +11,9 @@ import { Index } from "../base/ids.ts";
 import type { Entry, EntryId, HardState } from "./entry.ts";
 import type { RaftLog } from "./log.ts";
 
-/** The body of a `persist` effect. */
+/** A `persist` effect. */
 export interface PersistBatch {
+  readonly type: "persist";
   readonly sequence: number;
   readonly hardState: HardState | null;
   readonly entries: readonly Entry[];
@@ -81,6 +82,7 @@ export class Persistence {
     this.#hardState = hardState;
     this.#inFlight.push({ sequence, last, durableTo: last?.index ?? Index(0) });
     return {
+      type: "persist",
       sequence,
       hardState: sync && !voted && before.commit === hardState.commit ? null : hardState,
       entries,

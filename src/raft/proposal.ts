@@ -37,14 +37,14 @@ function forward(raft: Raft, leader: MemberId, proposals: readonly Proposal[]): 
 /** What was not taken of a batch, and why. */
 export interface Dropped {
   readonly reason: DropReason;
-  readonly dropped: readonly Proposal[];
+  readonly dropped: Proposal[];
 }
 
 /** Leader: appends what it may, as one batch and so as one append message per follower, and returns the rest. */
 export function appendProposals(raft: Raft, proposals: readonly Proposal[]): Dropped[] {
-  if (raft.transfer) return [{ reason: "transferring", dropped: proposals }];
+  if (raft.transfer) return [{ reason: "transferring", dropped: [...proposals] }];
   const taken: Proposal[] = [];
-  const dropped = new Map<DropReason, Proposal[]>();
+  const dropped: Dropped[] = [];
   let bytes = raft.uncommittedBytes;
   let changes = 0;
   for (const proposal of proposals) {
@@ -55,15 +55,21 @@ export function appendProposals(raft: Raft, proposals: readonly Proposal[]): Dro
       bytes += entryBytes(proposal);
       if (isChange) changes += 1;
     } else {
-      trace(raft, () => `proposal refused: ${reason}`);
-      dropped.set(reason, [...(dropped.get(reason) ?? []), proposal]);
+      refuse(raft, dropped, proposal, reason);
     }
   }
   if (taken.length > 0) {
     appendOwn(raft, taken);
     broadcastAppend(raft);
   }
-  return [...dropped].map(([reason, rest]) => ({ reason, dropped: rest }));
+  return dropped;
+}
+
+function refuse(raft: Raft, groups: Dropped[], proposal: Proposal, reason: DropReason): void {
+  trace(raft, () => `proposal refused: ${reason}`);
+  const group = groups.find((each) => each.reason === reason);
+  if (group) group.dropped.push(proposal);
+  else groups.push({ reason, dropped: [proposal] });
 }
 
 function reasonToDrop(raft: Raft, proposal: Proposal, bytes: number, changes: number): DropReason | null {

@@ -49,8 +49,15 @@ function majority(size: number): number {
 
 function majorityValue(members: readonly MemberId[], reached: (member: MemberId) => number): number {
   if (members.length === 0) return Number.POSITIVE_INFINITY;
-  const values = members.map(reached).sort((left, right) => right - left);
-  return values[majority(values.length) - 1]!;
+  // Comparing all pairs of a few voters is much cheaper than a call to `sort`.
+  const values = members.map(reached);
+  let best = Number.NEGATIVE_INFINITY;
+  for (const value of values) {
+    let count = 0;
+    for (const other of values) if (other >= value) count += 1;
+    if (count >= majority(values.length)) best = Math.max(best, value);
+  }
+  return best;
 }
 
 function majorityVote(members: readonly MemberId[], votes: ReadonlyMap<MemberId, boolean>): VoteResult {

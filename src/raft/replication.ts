@@ -101,8 +101,8 @@ function sendAppend(raft: Raft, to: MemberId, progress: Progress, evenEmpty: boo
   const hasNews = progress.next <= log.lastIndex;
   const entries = mayCarry && hasNews ? log.slice(progress.next, raft.limits.maxAppendBytes) : [];
   if (entries.length === 0 && !evenEmpty) return false;
-  const { commit } = raft;
-  send(raft, { type: "append-entries", ...address(raft, to), previousIndex, previousTerm, entries, commit });
+  const { id: from, term, commit } = raft;
+  send(raft, { type: "append-entries", from, to, term, previousIndex, previousTerm, entries, commit });
   progress.sent(entries);
   return entries.length > 0;
 }

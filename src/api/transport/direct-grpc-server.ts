@@ -147,7 +147,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   }
 
   done(call: GrpcCall): void {
-    this.#streaming.delete(call);
+    if (call.unary === null) this.#streaming.delete(call);
   }
 
   opened(connection: GrpcConnection, stream: Http2Stream, headers: RequestHeaders, ended: boolean): void {

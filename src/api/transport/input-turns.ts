@@ -10,9 +10,9 @@
 import type { TurnBudget } from "../../base/turn-budget.ts";
 
 /** Time of one turn for the input of all clients together. */
-const mostMs = 0.5;
+const mostMs = 1.5;
 /** When applying used up the turn. */
-const leastMs = 0.2;
+const leastMs = 0.8;
 /** One connection may bring the requests of a thousand clients in one chunk: so much of it is handled between two looks at the clock. */
 const usualPieceBytes = 8 * 1024;
 

@@ -343,7 +343,7 @@ export class Receiver {
     const dueMs = this.#pingAckedMs + pingAckIntervalMs;
     const mayWait = followsResponse && this.#delayedPing === null && this.#sender.outboxBytes === 0;
     this.acknowledgePing(this.#nowMs);
-    this.#delayedPing = Uint8Array.from(frame.bytes.subarray(frame.start, frame.end));
+    this.#delayedPing = new Uint8Array(frame.bytes.subarray(frame.start, frame.end));
     if (mayWait && this.#nowMs < dueMs) this.#host.pingDelayed(dueMs);
     else this.acknowledgePing(this.#nowMs);
   }

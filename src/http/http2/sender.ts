@@ -161,7 +161,7 @@ export class Sender {
 
   /** Sends what windows and transport allow, then tells those whose outbox has emptied. */
   pump(): void {
-    if (this.#pumping) return;
+    if (this.#pumping || this.#queue.length === 0) return;
     this.#pumping = true;
     const drained: Http2Stream[] = [];
     while (this.#open()) {

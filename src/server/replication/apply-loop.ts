@@ -6,9 +6,9 @@
 import type { TurnBudget } from "../../base/turn-budget.ts";
 
 /** The time slice, responses included. */
-const mostMs = 1.5;
+const mostMs = 2.5;
 /** The slice when reading requests has used up the budget. Longer than reading's, so that admitted requests finish before new ones. */
-const leastMs = 1.2;
+const leastMs = 2;
 
 export interface ApplyLoopModules {
   /** Applies one batch. True if more is ready. */
@@ -23,6 +23,7 @@ export interface ApplyLoopModules {
 export class ApplyLoop {
   readonly #modules: ApplyLoopModules;
   #running = false;
+  #isScheduled = false;
 
   constructor(modules: ApplyLoopModules) {
     this.#modules = modules;
@@ -33,6 +34,16 @@ export class ApplyLoop {
     if (this.#running) return;
     this.#running = true;
     this.#next(this.#modules.turn.until(mostMs, leastMs, this));
+  }
+
+  /** Starts a time slice in the next iteration, after this one's writes to sockets and to the log. */
+  runLater(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      this.run();
+    });
   }
 
   #next(deadline: number): void {

@@ -79,7 +79,7 @@ export class RaftShell {
   #started = false;
   #stopped = false;
   #installing = false;
-  #wake: Timer | undefined;
+  #wake: { readonly timer: Timer; readonly at: Instant; readonly setAt: Instant } | null = null;
 
   #batch: LogBatch | null = null;
   #writing: LogBatch | null = null;
@@ -262,7 +262,7 @@ export class RaftShell {
   #stop(): void {
     this.#peers.reset();
     this.#stopped = true;
-    this.#wake?.cancel();
+    this.#wake?.timer.cancel();
     this.#reads.close();
     if (this.#turn) clearImmediate(this.#turn);
     this.#inbox = [];
@@ -274,13 +274,20 @@ export class RaftShell {
     this.#turn = setImmediate(() => this.#takeTurn());
   }
 
-  /** Runs a turn now, in place of one that is scheduled. */
-  #takeTurn(): void {
+  /** Runs a turn now, in place of one that is scheduled. `written` has just become durable. */
+  #takeTurn(written: LogBatch | null = null): void {
     if (this.#turn) clearImmediate(this.#turn);
     this.#turn = undefined;
-    if (this.#stopped || this.#installing) return;
+    if (this.#stopped) return;
+    assert(written === null || !this.#installing, "a snapshot must not be installed during a write");
+    if (this.#installing) return;
     try {
+      if (written) this.#persisted(written);
       this.#runTurn();
+      // The leader waits for a follower's write and its acknowledgement, but not for it to apply.
+      const isAwaited = this.role === "follower" && (written ?? this.#writing) !== null;
+      if (isAwaited && this.#committed.length > 0) this.#applyLoop.runLater();
+      else this.#applyLoop.run();
     } catch (error) {
       this.#fail(error);
     }
@@ -307,7 +314,6 @@ export class RaftShell {
       this.#execute(step(this.#raft, { type: "propose", now, proposals }));
     }
     this.#writeBatch();
-    this.#applyLoop.run();
   }
 
   #execute(effects: readonly RaftEffect[]): void {
@@ -372,14 +378,20 @@ export class RaftShell {
   }
 
   #setWake(at: Instant): void {
-    this.#wake?.cancel();
-    this.#wake = this.#clock.at(at, () => {
+    const setAt = this.#clock.now();
+    const wake = this.#wake;
+    // Every append postpones a follower's election. A timer that is early costs less than a new one each time: the core asks again.
+    if (wake && wake.at <= at && setAt - wake.setAt < this.#raft.limits.heartbeatMs / 2) return;
+    wake?.timer.cancel();
+    const timer = this.#clock.at(at, () => {
+      this.#wake = null;
       const now = this.#clock.now();
       if (this.role === "leader" && now - at > this.#raft.limits.heartbeatMs) this.heartbeatsLate++;
       this.post({ type: "wake", now });
       // Not in a turn that is asked for: it would come behind the clients' work of this turn of the loop.
       this.#takeTurn();
     });
+    this.#wake = { timer, at, setAt };
   }
 
   #addToBatch(effect: Extract<RaftEffect, { type: "persist" }>): void {
@@ -404,6 +416,7 @@ export class RaftShell {
     if (!batch.sync) {
       this.#deferredHardState = hardState;
       this.#persisted(batch);
+      this.#writeBatch();
       return;
     }
     this.#deferredHardState = null;
@@ -413,10 +426,8 @@ export class RaftShell {
       () => {
         this.#metrics.syncSeconds((this.#clock.now() - started) / 1000);
         this.#writing = null;
-        if (this.#stopped) return;
-        this.#persisted(batch);
         // Not in the next turn of the loop: a client that waits for its answer would wait for that too (measured: 16 % of a put).
-        this.#takeTurn();
+        this.#takeTurn(batch);
       },
       (error) => {
         this.#writing = null;
@@ -431,12 +442,9 @@ export class RaftShell {
     while (this.#afterPersist.length > 0 && this.#afterPersist[0]!.sequence <= this.#durableSequence) {
       this.#peers.send(this.#afterPersist.shift()!.message);
     }
-    this.post({
-      type: "persisted",
-      now: this.#clock.now(),
-      sequence: batch.lastSequence,
-      last: last ? { index: last.index, term: last.term } : null,
-    });
+    const id = last ? { index: last.index, term: last.term } : null;
+    const now = this.#clock.now();
+    this.#execute(step(this.#raft, { type: "persisted", now, sequence: batch.lastSequence, last: id }));
   }
 
   /** Applies some of what is committed and serves reads that waited for it; whether there is more to do at once. */
@@ -460,7 +468,8 @@ export class RaftShell {
         if (term > this.#appliedTerm) this.#machine.termApplied(term);
         this.#appliedTerm = term;
         this.#committed = this.#committed.slice(taken);
-        this.post({ type: "applied", now: this.#clock.now(), index: this.#applied });
+        this.#execute(step(this.#raft, { type: "applied", now: this.#clock.now(), index: this.#applied }));
+        this.#writeBatch();
         more = this.#committed.length > 0;
       }
     }
