@@ -116,27 +116,33 @@ export function decodeMessage(bytes: Uint8Array): Message {
 
 function read(reader: ByteReader): Message {
   const type = types[reader.u8() - 1];
-  const head = { from: MemberId(reader.id()), to: MemberId(reader.id()), term: Term(reader.u64()) };
+  const from = MemberId(reader.id());
+  const to = MemberId(reader.id());
+  const term = Term(reader.u64());
   switch (type) {
     case undefined:
       return reader.fail("unknown message type");
     case "pre-vote":
-      return { type, ...head, lastIndex: Index(reader.u64()), lastTerm: Term(reader.u64()) };
+      return { type, from, to, term, lastIndex: Index(reader.u64()), lastTerm: Term(reader.u64()) };
     case "request-vote": {
       const last = { lastIndex: Index(reader.u64()), lastTerm: Term(reader.u64()) };
-      return { type, ...head, ...last, transfer: reader.boolean() };
+      return { type, from, to, term, ...last, transfer: reader.boolean() };
     }
     case "pre-vote-response":
     case "request-vote-response":
-      return { type, ...head, granted: reader.boolean() };
+      return { type, from, to, term, granted: reader.boolean() };
     case "append-entries": {
-      const previous = { previousIndex: Index(reader.u64()), previousTerm: Term(reader.u64()) };
-      return { type, ...head, ...previous, commit: Index(reader.u64()), entries: readEntries(reader) };
+      const previousIndex = Index(reader.u64());
+      const previousTerm = Term(reader.u64());
+      const commit = Index(reader.u64());
+      return { type, from, to, term, previousIndex, previousTerm, entries: readEntries(reader), commit };
     }
     case "append-entries-response":
       return {
         type,
-        ...head,
+        from,
+        to,
+        term,
         success: reader.boolean(),
         matchIndex: Index(reader.u64()),
         rejectedIndex: Index(reader.u64()),
@@ -144,19 +150,19 @@ function read(reader: ByteReader): Message {
         hintTerm: Term(reader.u64()),
       };
     case "heartbeat":
-      return { type, ...head, commit: Index(reader.u64()), round: reader.u64() };
+      return { type, from, to, term, commit: Index(reader.u64()), round: reader.u64() };
     case "heartbeat-response":
-      return { type, ...head, round: reader.u64() };
+      return { type, from, to, term, round: reader.u64() };
     case "install-snapshot":
-      return { type, ...head, snapshot: readSnapshotMeta(reader) };
+      return { type, from, to, term, snapshot: readSnapshotMeta(reader) };
     case "timeout-now":
-      return { type, ...head };
+      return { type, from, to, term };
     case "propose":
-      return { type, ...head, entries: readProposals(reader) };
+      return { type, from, to, term, entries: readProposals(reader) };
     case "read-index":
-      return { type, ...head, context: reader.id() };
+      return { type, from, to, term, context: reader.id() };
     case "read-index-response":
-      return { type, ...head, context: reader.id(), index: Index(reader.u64()) };
+      return { type, from, to, term, context: reader.id(), index: Index(reader.u64()) };
     default:
       return assertNever(type);
   }
@@ -165,7 +171,8 @@ function read(reader: ByteReader): Message {
 function readEntries(reader: ByteReader): Entry[] {
   const entries: Entry[] = [];
   for (let left = reader.count(entryHeadBytes + 4); left > 0; left--) {
-    entries.push({ ...readEntryHead(reader), data: reader.bytes() });
+    const { index, term, type } = readEntryHead(reader);
+    entries.push({ index, term, type, data: reader.bytes() });
   }
   return entries;
 }

@@ -73,22 +73,23 @@ export class FrameSplitter {
     this.#parts.push(asBuffer(chunk));
     this.#have += chunk.length;
     if (this.#have < this.#need) return;
-    let bytes = this.#parts.length === 1 ? this.#parts[0]! : Buffer.concat(this.#parts);
-    let need = this.#needed(bytes);
-    while (bytes.length >= need) {
-      yield { type: bytes[4]!, body: bytes.subarray(headBytes, need) };
-      bytes = bytes.subarray(need);
-      need = this.#needed(bytes);
+    const bytes = this.#parts.length === 1 ? this.#parts[0]! : Buffer.concat(this.#parts);
+    let at = 0;
+    let need = this.#needed(bytes, at);
+    while (bytes.length - at >= need) {
+      yield { type: bytes[at + 4]!, body: bytes.subarray(at + headBytes, at + need) };
+      at += need;
+      need = this.#needed(bytes, at);
     }
-    this.#parts = bytes.length === 0 ? [] : [bytes];
-    this.#have = bytes.length;
+    this.#have = bytes.length - at;
+    this.#parts = this.#have === 0 ? [] : [bytes.subarray(at)];
     this.#need = need;
   }
 
-  /** Size of the frame at the start of `bytes`, or of a head while that is not whole. */
-  #needed(bytes: Buffer): number {
-    if (bytes.length < headBytes) return headBytes;
-    const length = bytes.readUInt32LE(0);
+  /** Size of the frame at `at`, or of a head while that is not whole. */
+  #needed(bytes: Buffer, at: number): number {
+    if (bytes.length - at < headBytes) return headBytes;
+    const length = bytes.readUInt32LE(at);
     if (length === 0 || length > this.bytesMax) throw new PeerCodecError(`invalid frame length ${length}`);
     return 4 + length;
   }

@@ -2,11 +2,13 @@
  * What a member has on its disk, opened in the order that keeps a refusal without traces: the log, then level; then the
  * store is filled from level, and a new member gets its first table of members.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AgentError } from "../../base/errors.ts";
 import { Index, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { Scope } from "../../base/scope.ts";
+import { GarbageMeter } from "../../host/garbage-meter.ts";
 import { emptyConfiguration, votersOnly } from "../../raft/configuration.ts";
 import type { Configuration, SnapshotMeta } from "../../raft/entry.ts";
 import type { DataDirectory } from "../../storage/data-dir/data-directory.ts";
@@ -63,7 +65,7 @@ export async function openStorage(
       diskIsLow: () => disks.data.isLow,
       failed: fatal,
     },
-    wal: { logger: logger.child({ module: "wal" }), room: disks.log },
+    wal: { logger: logger.child({ module: "wal" }), room: disks.log, garbage: new GarbageMeter() },
     logger,
   });
   scope.defer(() => log.close());

@@ -3,6 +3,9 @@
  * ByteReaderError, which each codec turns into its own error, so that it never leaves a codec.
  */
 
+import { asBuffer } from "../../base/bytes.ts";
+import { ofHalves } from "../../base/halves.ts";
+
 const twoTo32 = 0x1_0000_0000;
 
 /** The bytes cannot be what they should be; `offset` is where. Caught by every codec. */
@@ -20,7 +23,7 @@ export class ByteReader {
   #at = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#bytes = asBuffer(bytes);
   }
 
   get remaining(): number {
@@ -48,7 +51,8 @@ export class ByteReader {
   }
 
   id(): bigint {
-    return this.#bytes.readBigUInt64LE(this.#take(8));
+    const at = this.#take(8);
+    return ofHalves(this.#bytes.readUInt32LE(at + 4), this.#bytes.readUInt32LE(at));
   }
 
   /** The next `length` bytes: a view, not a copy. */

@@ -4,8 +4,10 @@
  */
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { highHalf, lowHalf } from "../../base/halves.ts";
 
 const twoTo32 = 0x1_0000_0000;
+const idMax = 2n ** 64n - 1n;
 
 export class ByteWriter {
   #buffer: Buffer;
@@ -68,9 +70,8 @@ export class ByteWriter {
 
   /** An id that uses all its 64 bits. */
   id(value: bigint): this {
-    const at = this.#take(8);
-    this.#buffer.writeBigUInt64LE(value, at);
-    return this;
+    assert(value >= 0n && value <= idMax, "an id must be an unsigned 64-bit number");
+    return this.u32(lowHalf(value)).u32(highHalf(value));
   }
 
   /** The bytes alone, without a length. */

@@ -6,6 +6,7 @@
  * The rows are taken along on the way, as an audit would find them: nobody has to read them back to serve them.
  */
 import type { Index } from "../../base/ids.ts";
+import { GarbageMeter } from "../../host/garbage-meter.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
 import { BatchWriter } from "./batch-writer.ts";
@@ -109,6 +110,7 @@ async function writeRows(
 ): Promise<Filled & { readonly metaRow: Uint8Array }> {
   const database = await openDatabase(path);
   const sum = { rows: 0, bytes: 0 };
+  const garbage = new GarbageMeter();
   let writer: BatchWriter | undefined;
   let writing = Promise.resolve();
   try {
@@ -121,6 +123,7 @@ async function writeRows(
       sum.bytes += bytes;
       writing = writer.spill();
       writing.catch(() => {});
+      garbage.add(bytes);
     }
     await writing;
     await compactRange(database, metaKey, metaKey);

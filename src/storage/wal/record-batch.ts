@@ -1,6 +1,6 @@
 /** Encodes the records of one write into one reused buffer, continuing the chain of checksums. */
 import { ByteWriter } from "../codec/byte-writer.ts";
-import { type RecordPlace, writeRecord } from "./record.ts";
+import { beginRecord, endRecord, type RecordPlace } from "./record.ts";
 import { recordTypeOf, type WalRecord, writeBody } from "./record-body.ts";
 
 /** The log splits a batch into writes of this size. Only a single larger entry exceeds it. */
@@ -29,12 +29,13 @@ export class RecordBatch {
   encode(records: readonly WalRecord[], place: RecordPlace): Buffer {
     const writer = this.#writer;
     writer.reset();
-    let begin = true;
+    const { sequence, offset } = place;
+    const at = { sequence, offset };
     for (const record of records) {
-      const at = { sequence: place.sequence, offset: place.offset + writer.length };
-      const head = { type: recordTypeOf(record), begin, previous: this.#checksum, place: at };
-      this.#checksum = writeRecord(writer, head, (body) => writeBody(body, record));
-      begin = false;
+      const start = beginRecord(writer, recordTypeOf(record), writer.length === 0, this.#checksum);
+      writeBody(writer, record);
+      at.offset = offset + start;
+      this.#checksum = endRecord(writer, start, at);
     }
     return writer.view();
   }

@@ -93,7 +93,10 @@ function read(type: RecordType, reader: ByteReader): WalRecord {
     }
     case recordTypes.entry: {
       const head = readEntryHead(reader);
-      return { type: "entry", entry: { ...head, data: reader.rest() } };
+      return {
+        type: "entry",
+        entry: { index: head.index, term: head.term, type: head.type, data: reader.rest() },
+      };
     }
     case recordTypes.hardState: {
       const term = Term(reader.u64());

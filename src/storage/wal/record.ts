@@ -74,32 +74,24 @@ export function recordChecksum(bytes: Buffer, length: number, place: RecordPlace
   return crc32c(head, bytes, body, body + length);
 }
 
-/**
- * Appends a record to `writer`; `writeBody` writes the body behind the header. Returns its checksum, which is `previous`
- * of the next record. `writer` must stand at a multiple of 8.
- */
-export function writeRecord(
-  writer: ByteWriter,
-  head: {
-    readonly type: RecordType;
-    readonly begin: boolean;
-    readonly previous: number;
-    readonly place: RecordPlace;
-  },
-  writeBody: (writer: ByteWriter) => void,
-): number {
+/** Appends a record's header to `writer`, which must stand at a multiple of 8. The body follows, then `endRecord` with the result. */
+export function beginRecord(writer: ByteWriter, type: RecordType, begin: boolean, previous: number): number {
   const start = writer.length;
   writer
     .u32(0)
-    .u32(head.previous)
-    .u8(head.type)
-    .u8(head.begin ? flagBegin : 0)
+    .u32(previous)
+    .u8(type)
+    .u8(begin ? flagBegin : 0)
     .u16(0)
     .u32(0);
-  writeBody(writer);
+  return start;
+}
+
+/** Completes the record that begins at `start`. Returns its checksum, which is `previous` of the next record. */
+export function endRecord(writer: ByteWriter, start: number, place: RecordPlace): number {
   const length = writer.length - start - recordHeaderBytes;
   writer.patchU32(start, length);
-  const checksum = recordChecksum(writer.bytesSoFar, length, head.place, start);
+  const checksum = recordChecksum(writer.bytesSoFar, length, place, start);
   writer.patchU32(start + 12, checksum);
   writer.zeros(recordBytes(length) - recordHeaderBytes - length);
   return checksum;

@@ -51,6 +51,8 @@ export interface WalModules {
   readonly loop?: LoopTimes;
   /** Without it a full disk fails the rotation, and with it the log. */
   readonly room?: LogRoom;
+  /** Told the bytes of each write while the disk works on it. Every such byte has passed through several buffers by then. */
+  readonly garbage?: { add(bytes: number): void };
 }
 
 export interface OpenedWalState extends WalState {
@@ -80,6 +82,7 @@ export class Wal {
   readonly #logger: Logger;
   readonly #files: LogFiles;
   readonly #loop: LoopTimes;
+  readonly #garbage: WalModules["garbage"];
   readonly #policy = new WritePolicy();
   readonly #batch: RecordBatch;
   readonly #next: NextSegment;
@@ -139,6 +142,7 @@ export class Wal {
     this.#logger = modules.logger;
     this.#files = modules.files ?? realFiles;
     this.#loop = modules.loop ?? realLoop;
+    this.#garbage = modules.garbage;
     this.#batch = new RecordBatch(recovered.checksum);
     this.#next = new NextSegment(
       { directory: options.directory, bytes: segmentBytesOf(options) },
@@ -279,7 +283,9 @@ export class Wal {
     const encoded = this.#batch.encode(all, this.#segment.place);
     const size = { entries: records.length, bytes: needed };
     const started = this.#loop.now();
-    await this.#segment.write(encoded, policy.mayBlock(size));
+    const written = this.#segment.write(encoded, policy.mayBlock(size));
+    this.#garbage?.add(needed);
+    await written;
     policy.written(size, this.#loop.now() - started, this.#loop.idleMs());
     if (this.#segment.halfFull) this.#next.start(policy.writesAreSmall);
   }

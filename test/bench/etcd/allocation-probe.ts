@@ -11,7 +11,11 @@ import { isMainThread } from "node:worker_threads";
 const nextSignal = (): Promise<unknown> => new Promise((resolve) => process.once("SIGUSR2", resolve));
 
 /** Node's and V8's own functions count for the function of ours that called them. */
-function addUp(node: HeapProfiler.SamplingHeapProfileNode, caller: string, sums: Record<string, number>): void {
+function addUp(
+  node: HeapProfiler.SamplingHeapProfileNode,
+  caller: string,
+  sums: Record<string, number>,
+): void {
   const { functionName, url } = node.callFrame;
   const file = url.split("/src/")[1];
   const name = file === undefined ? caller : `${file} ${functionName}`;
