@@ -3,9 +3,25 @@
  * tables is slow for each of them. The generated text holds only the names and numbers of a table, never input.
  */
 import { assert } from "../../base/assert.ts";
-import type { Field } from "./protobuf.ts";
 import type { Reader } from "./protobuf-reader.ts";
 import type { Writer } from "./protobuf-writer.ts";
+
+/** How a field is read, written and left out. */
+export interface WireField<Value = unknown> {
+  readonly number: number;
+  readonly repeated: boolean;
+  /** A member of the message's oneof. No message of the API has two oneofs. */
+  readonly inOneof?: true;
+  /** Wire type of one value: 0 varint, 2 length-delimited. */
+  readonly wire: 0 | 2;
+  /** The value of an absent field. */
+  initial(): Value;
+  /** One value (an element, for repeated fields). `previous` is what the field held, for message merging. */
+  read(reader: Reader, previous?: unknown): unknown;
+  write(writer: Writer, value: unknown): void;
+  /** Whether proto3 leaves the (single) value out. */
+  isDefault(value: unknown): boolean;
+}
 
 export interface Compiled<Shape> {
   create(init: object): Shape;
@@ -16,16 +32,16 @@ export interface Compiled<Shape> {
 
 /** The source texts for one field. */
 interface Row {
-  readonly field: Field<unknown>;
+  readonly field: WireField;
   /** Its name as a string literal. */
   readonly name: string;
-  /** The variable that holds its `Field`. */
+  /** The variable that holds its `WireField`. */
   readonly id: string;
   readonly tag: number;
 }
 
 /** `isTagged`: messages also have `kind`, the name of the oneof member that is set. */
-export function compile<Shape>(fields: Record<string, Field<unknown>>, isTagged: boolean): Compiled<Shape> {
+export function compile<Shape>(fields: Record<string, WireField>, isTagged: boolean): Compiled<Shape> {
   const rows = Object.entries(fields).map(
     ([name, field], i): Row => ({
       field,

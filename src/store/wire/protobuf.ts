@@ -9,26 +9,13 @@
  */
 
 import { emptyBytes } from "../../base/bytes.ts";
-import { type Compiled, compile } from "./protobuf-compile.ts";
+import { type Compiled, compile, type WireField } from "./protobuf-compile.ts";
 import { type Duplicates, Reader } from "./protobuf-reader.ts";
 import { Writer } from "./protobuf-writer.ts";
 
-/** One row of a message table: how a field is read, written and left out. */
-export interface Field<Value> {
-  readonly number: number;
+/** One row of a message table. */
+export interface Field<Value> extends WireField<Value> {
   readonly kind: string;
-  readonly repeated: boolean;
-  /** A member of the message's oneof. No message of the API has two oneofs. */
-  readonly inOneof?: true;
-  /** Wire type of one value: 0 varint, 2 length-delimited. */
-  readonly wire: 0 | 2;
-  /** The value of an absent field. */
-  initial(): Value;
-  /** One value (an element, for repeated fields). `previous` is what the field held, for message merging. */
-  read(reader: Reader, previous?: unknown): unknown;
-  write(writer: Writer, value: unknown): void;
-  /** Whether proto3 leaves the (single) value out. */
-  isDefault(value: unknown): boolean;
   /** For messages: their own table (lazily, since tables may refer to themselves). */
   readonly nested?: () => Codec<object>;
   /** For enums: names by number. */
