@@ -23,17 +23,21 @@ const containerMemoryBytesMin = 6 * 2 ** 20;
 const shortLived = "export GOGC=400 GOMAXPROCS=1";
 
 /**
- * Runs a detached podman, which makes conmon the unit's main process. $0 is the run directory, and $1 the container's name.
+ * Runs a detached podman, which makes conmon the unit's main process. $0 is the run directory, $1 the container's name, and $2 its
+ * stop timeout.
  *
  * The container writes to a pipe, because it could not open the journal's socket as /dev/stdout. cat ignores SIGTERM to copy the last
- * lines, and the container must not run on without it. If conmon ends before systemd has read its PID, this shell stays the main
- * process, so it exits with the container's status.
+ * lines. If cat fails, as it does when journald is stopped, the container is stopped gracefully and restarted. This shell keeps the pipe
+ * open meanwhile, to spare it a SIGPIPE. If conmon ends before systemd has read its PID, this shell stays the main process, so it exits
+ * with the container's status.
  */
 const runDetached = [
-  `${shortLived}; name=$1; shift`,
+  `${shortLived}; name=$1 grace=$2; shift 2`,
   '[ -p "$0/output" ] || mkfifo -m 666 "$0/output" || exit 125',
-  `{ trap '' TERM; exec cat; } <"$0/output" & "$@" >"$0/output" 2>&1 || exit`,
-  'wait $! || podman kill "$name" >/dev/null',
+  'exec 4<>"$0/output" 3<"$0/output"',
+  `{ trap '' TERM; exec cat; } <&3 4>&- & "$@" >"$0/output" 2>&1 3<&- 4>&- || exit`,
+  "exec 4>&-",
+  'wait $! 2>/dev/null || { cat <&3 >/dev/null & podman stop --time="$grace" "$name" >/dev/null 2>&1; }',
   '[ -e "$0/removed" ] || exit "$(podman wait "$name" 2>/dev/null || echo 125)"',
 ].join("; ");
 
@@ -114,7 +118,7 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
   const removed = `${directory}/removed`;
   const isDetached = detaches(unit, container, host);
   const wrapper = isDetached
-    ? `${shell(runDetached, directory, name)} `
+    ? `${shell(runDetached, directory, name, `${graceSeconds}`)} `
     : container.stdinOpen
       ? `${shell(withOpenInput, `${directory}/stdin`)} `
       : "";

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { chmodSync, readFileSync } from "node:fs";
+import { chmodSync, closeSync, openSync, readFileSync } from "node:fs";
 import { test } from "tap";
 import { renderUnit } from "../../../../src/apps/replicas/core/render.ts";
 import {
@@ -188,10 +188,10 @@ esac`;
   const cwd = t.testdir({ podman, [name]: {} });
   chmodSync(`${cwd}/podman`, 0o755);
   const { commands } = load(render("", { container }, { passesOutput: true }));
-  const run = ([command], variables: object = {}) => {
+  const run = ([command], variables: object = {}, stdout: "pipe" | number = "pipe") => {
     const [program, ...words] = argvOf(command, new Map()).map((word) => word.replace("/run/r", cwd));
     const env = { PATH: `${cwd}:/usr/bin:/bin`, ...variables };
-    return spawnSync(program, words, { cwd, env, encoding: "utf8" });
+    return spawnSync(program, words, { cwd, env, encoding: "utf8", stdio: ["ignore", stdout, "pipe"] });
   };
   t.match(run(commands.start), { status: 7, stdout: "last\n" });
   run(commands.stop);
@@ -201,6 +201,10 @@ esac`;
   t.equal(readFileSync(`${cwd}/calls`, "utf8"), "run\nwait\nrm\nrun\n");
   run(commands.stopPost);
   t.match(readFileSync(`${cwd}/calls`, "utf8"), /run\nrm\n$/);
+  const brokenJournal = openSync("/dev/full", "w");
+  t.teardown(() => closeSync(brokenJournal));
+  t.equal(run(commands.start, {}, brokenJournal).status, 7);
+  t.match(readFileSync(`${cwd}/calls`, "utf8"), /run\nstop\nwait\n$/, "a lost log stops it gracefully");
 });
 
 test("a job does not end before journald has read its rate limit", async (t) => {
