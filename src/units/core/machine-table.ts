@@ -50,7 +50,7 @@ export class MachineTable {
   readonly #lost = new Map<string, LostMachine>();
   /** By machine id, who was refused last, and whether the other one has reported since: then it is no earlier boot of the same host. */
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
-  /** With their host names, because a machine may be unreachable without ever having reported to this engine. */
+  /** With their host names, because a machine may be unreachable without ever having reported to this engine. They outlast `forget`. */
   readonly #unreachable = new Map<string, string>();
 
   readonly #hasFencedUnits: (machine: string) => boolean;
@@ -102,6 +102,7 @@ export class MachineTable {
 
   markUnreachable(machine: string, name: string): void {
     this.#unreachable.set(machine, name);
+    if (this.#unreachable.size > lostMax) this.#unreachable.delete(this.#unreachable.keys().next().value!);
   }
 
   hasRoomFor(machine: string): boolean {
@@ -188,7 +189,6 @@ export class MachineTable {
     if (this.#lost.size > lostMax) this.#lost.delete(this.#lost.keys().next().value!);
     this.#machines.delete(machine);
     this.#refused.delete(machine);
-    this.#unreachable.delete(machine);
   }
 
   #suspectAfterMs(known: KnownMachine): number {
