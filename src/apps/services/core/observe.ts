@@ -148,7 +148,7 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const { name, machine, condition, report, pin } = replica;
   const lost = lostVolumeOf(replica, cluster);
   if (lost)
-    return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, ${waysOut(lost)}`;
+    return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost)}`;
   if (machine === null) {
     const verdicts = cluster.engine.explain(name)?.machines;
     if (pin?.length === 32 && cluster.table.conditionOf(pin, cluster.now) === "gone")

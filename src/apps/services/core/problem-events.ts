@@ -21,9 +21,12 @@ export function recordProblems(plan: Plan): void {
   const before = plan.state.recorded ?? {};
   const replicas = plan.replicas.filter((replica) => !plan.isLeaving(replica));
   const recorded = new Map<string, readonly number[]>();
-  for (const { name, health } of replicas)
-    if (before[name] && !(health === "stable" && plan.hasLasted(`recovery ${name}`, "", recoveryMs)))
-      recorded.set(name, before[name]);
+  for (const { name, health } of replicas) {
+    if (!before[name]) continue;
+    if (health === "stable" && plan.hasLasted(`recovery ${name}`, "", recoveryMs))
+      plan.events.push(`${name} has been healthy again for a minute`);
+    else recorded.set(name, before[name]);
+  }
   let hasChanged = recorded.size < Object.keys(before).length;
   for (const replica of replicas) {
     const known = recorded.get(replica.name);

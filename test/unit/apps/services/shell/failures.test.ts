@@ -67,6 +67,7 @@ test("a problem is one event until the replica has recovered", async (t) => {
   await world.replaceLeader();
   t.equal(await crash(), 1);
   await world.pass(61_000);
+  t.equal(world.events("web").at(-1), "web@1.service has been healthy again for a minute");
   t.equal(await crash(), 2);
   for (const text of "abcdef") await crash(text);
   t.equal(await crash(), 5, "a host cannot flood the events");
