@@ -52,10 +52,10 @@ function majorityValue(members: readonly MemberId[], reached: (member: MemberId)
   // Comparing all pairs of a few voters is much cheaper than a call to `sort`.
   const values = members.map(reached);
   let best = Number.NEGATIVE_INFINITY;
-  for (const value of values) {
+  for (let i = 0; i < values.length; i++) {
     let count = 0;
-    for (const other of values) if (other >= value) count += 1;
-    if (count >= majority(values.length)) best = Math.max(best, value);
+    for (let j = 0; j < values.length; j++) if (values[j]! >= values[i]!) count += 1;
+    if (count >= majority(values.length)) best = Math.max(best, values[i]!);
   }
   return best;
 }
