@@ -31,6 +31,12 @@ export function planSpares(plan: Plan, goal: Version): void {
     covered.add(original);
     if (!plan.isLeaving(original)) keepOne(plan, original, spare);
   }
+  // The engine would not move the original until this spare has drained.
+  for (const spare of plan.withdrawn) {
+    const original = originalOf(spare, plan.replicas);
+    if (original?.condition === "gone")
+      plan.removeNow(spare, `it was draining when ${original.name} was lost`);
+  }
   if (!plan.isEmpty) return;
   const lost = plan.replicas.filter((replica) => isLost(replica, plan) && !covered.has(replica));
   for (const [number, replicas] of Map.groupBy(lost, ({ version }) => version)) {

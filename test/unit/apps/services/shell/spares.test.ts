@@ -78,3 +78,19 @@ test("a rollout, a scale-down and a removal take the spares along", async (t) =>
   t.match(await world.status("scaled"), { status: "healthy", replicas: { length: 1 } });
   t.equal(world.hostsOf("removed"), "");
 });
+
+test("a spare that is still draining does not hold up the next failover", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await world.deploy(spec("web", "good", { rollout: { drainForMs: 300_000 } }));
+  for (const each of Object.keys(hosts)) world.confirm(each);
+  const host = world.hostsOf("web");
+  world.powerOff(host);
+  await world.pass(failoverMs);
+  await world.addHost(host, probed);
+  await world.pass(5000);
+  t.match(await world.status("web"), { replicas: [{ health: "stable" }, { health: "draining" }] });
+  world.powerOff(host);
+  await world.pass(20_000);
+  t.match(await world.status("web"), { healthy: 1, replicas: { length: 1 } });
+  t.notMatch(world.hostsOf("web"), host);
+});
