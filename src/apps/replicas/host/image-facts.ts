@@ -57,6 +57,8 @@ export async function fetchImage(
       ? images.fetch({ service, version, image, pin, signal, progress: pulling })
       : imageProblem({ image, mayPull }, host, () => pulling(0)));
     if (failure) return failure;
+    // An inspection that is under way may have begun before the image arrived.
+    host.inspections.delete(key);
     found = await inspect(key, exact ?? image, host);
   }
   if (found === null)
