@@ -164,8 +164,8 @@ export class Connection {
   }
 
   #nextTick(): Timer {
-    // All connections tick at the same instants, so the process wakes once for them. Rounding allows for a timer that fires early.
-    const at = (Math.round(this.#clock.now() / pingMs) + 1) * pingMs;
+    // All connections tick at the same instants, so the process wakes once for them. The margin allows for a timer that fires early.
+    const at = (Math.floor((this.#clock.now() + 10) / pingMs) + 1) * pingMs;
     return this.#clock.at(Instant(at), () => {
       if (!this.#socket.isPaused() && ++this.#silentTicks > silentTicksMax) {
         this.close("timed out waiting for data from the peer");
