@@ -127,7 +127,7 @@ export class EngineAccess {
       ? await own.report(report)
       : ((await this.#ask(await this.#url(), "POST", path, report)) as ReportAnswer);
     // So that the next absence is not taken for one that began long ago, when somebody last asked.
-    if (answer.confirmed) {
+    if (answer.confirmed || answer.reason === "skipped") {
       this.#absentSince = null;
       this.#lastRevision = report.revision;
     }
