@@ -92,14 +92,19 @@ export function loopDelayMetrics(registry: MetricRegistry, clock: Clock): () => 
     histogram.record(Math.round((resolutionMs + delayMs) * 1e6)),
   );
   const delay = new LoopDelay({ histogram, clock });
-  registry.summary("argosy_event_loop_delay_seconds", "Event-loop delay in the last full minute.", () =>
-    delay.quantiles().map((value, i) => ({
-      labels: { quantile: String(Number((percents[i]! / 100).toFixed(4))) },
-      value,
-    })),
+  registry.summary(
+    "argosy_event_loop_delay_seconds",
+    "Event-loop delay in the last full minute, sampled every 20 ms, or every 500 ms while the agent is idle.",
+    () =>
+      delay.quantiles().map((value, i) => ({
+        labels: { quantile: String(Number((percents[i]! / 100).toFixed(4))) },
+        value,
+      })),
   );
-  registry.gauge("argosy_event_loop_delay_longest_seconds", "Longest event-loop delay since startup.", () =>
-    delay.longest(),
+  registry.gauge(
+    "argosy_event_loop_delay_longest_seconds",
+    "Longest sampled event-loop delay since startup.",
+    () => delay.longest(),
   );
   return () => {
     delay.close();

@@ -47,14 +47,16 @@ test("quantiles of the last whole minute; the longest is never forgotten", async
 
 test("a busy event loop is sampled often, and a block is noticed", async (t) => {
   const delays = [];
-  t.teardown(sampleDelays((delayMs) => delays.push(delayMs)));
   const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
   await setImmediate();
+  t.teardown(
+    sampleDelays((delayMs) => {
+      // Runs before the next sample is due, however slow the machine is.
+      if (delays.push(delayMs) === 1) queueMicrotask(() => block(100));
+    }),
+  );
   block(700);
-  await until(() => delays.length > 0);
+  await until(() => delays.length > 1);
   t.ok(delays[0] >= 190, "the block outlasted the idle period by 200 ms");
-  block(100);
-  const count = delays.length;
-  await until(() => delays.length > count);
-  t.ok(delays[count] >= 50, "the next sample was due within 20 ms");
+  t.ok(delays[1] >= 70, "the next sample was due after 20 ms");
 });
