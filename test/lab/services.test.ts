@@ -335,8 +335,12 @@ test("services", { skip }, async (t) => {
     const pids = async () => (await h1.exec(["pgrep", "-f", "^sleep 4242"])).stdout;
     const before = await pids();
     t.match(before, /^\d+\n$/);
-    const main = await run(h1, "cat /proc/$(systemctl show -P MainPID 'fenced@*')/comm");
-    t.same([main, (await h1.exec(["pgrep", "-f", "^podman run .*4242"])).stdout], ["conmon", ""]);
+    await until(
+      "podman has exited",
+      async () => (await h1.exec(["pgrep", "-f", "^podman run .*4242"])).code === 1,
+    );
+    const main = () => run(h1, "cat /proc/$(systemctl show -P MainPID 'fenced@*')/comm");
+    await until("conmon is the main process", async () => (await main()) === "conmon");
     await h1.must("systemctl start argosy-fence.target");
     await until("the container has ended", async () => !(await pids()).includes(before));
     await until("it runs again once the host is confirmed", async () => /^\d+\n$/.test(await pids()));
