@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../../base/ports.ts";
 import type { Message } from "../../raft/message.ts";
 
 /** The longest delay. Notices are delayed only if the previous one was followed by an append within this time. */
-const delayMs = 2;
+const delayMs = 5;
 /** A follower that has forwarded a request this recently may have a client that waits for the commit. */
 const forwardedMs = 1000;
 

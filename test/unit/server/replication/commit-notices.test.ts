@@ -19,13 +19,13 @@ function leader() {
 
 test("single writes are not delayed", async (t) => {
   const { send, take, pass } = leader();
-  await pass(3);
+  await pass(6);
   send("entry");
   send("notice");
   t.same(take(), ["entry", "notice", "entry", "notice"]);
 });
 
-test("back-to-back writes send only the last notice, 2 ms later", async (t) => {
+test("back-to-back writes send only the last notice, 5 ms later", async (t) => {
   const { send, take, pass } = leader();
   take();
   for (let write = 0; write < 3; write++) {
@@ -34,7 +34,7 @@ test("back-to-back writes send only the last notice, 2 ms later", async (t) => {
     await pass(1);
   }
   t.same(take(), ["entry", "entry", "entry"]);
-  await pass(1);
+  await pass(4);
   t.same(take(), ["notice"]);
   await pass(10);
   t.same(take(), []);
