@@ -65,7 +65,7 @@ export async function openStorage(
       diskIsLow: () => disks.data.isLow,
       failed: fatal,
     },
-    wal: { logger: logger.child({ module: "wal" }), room: disks.log, garbage: new GarbageMeter() },
+    wal: { logger: logger.child({ module: "wal" }), room: disks.log, garbage: new GarbageMeter(2 * 2 ** 20) },
     logger,
   });
   scope.defer(() => log.close());
