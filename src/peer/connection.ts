@@ -12,7 +12,7 @@ import { encodeFrame, type Frame, FrameSplitter, frameBytesMax, frameTypes } fro
 
 /** Both sides send a ping this often. */
 const pingMs = 1000;
-/** Ticks without a byte from the other side after which it counts as gone: 3 seconds. */
+/** Ticks without a byte from the other side after which it counts as gone: 3 to 4 seconds. */
 const silentTicksMax = 3;
 /** A pause of this process after which the other side may have given up on it. */
 const stallMs = 2500;
