@@ -76,6 +76,24 @@ export const testFiles: readonly string[] = globSync(
   { cwd: root },
 ).sort();
 
+/**
+ * Expensive files that a full run includes only with `--long`, so that it stays within 40 minutes on two CPUs. A selection still finds
+ * them. The tests of stored data, upgrades, volumes and access always run.
+ */
+export const longFiles: readonly string[] = [
+  "test/executable/drills.test.ts",
+  "test/lab/doctor.test.ts",
+  "test/lab/firewalls.test.ts",
+  "test/lab/network-events.test.ts",
+  "test/lab/registry.test.ts",
+  "test/lab/ride.test.ts",
+  "test/mutation/mutants.test.ts",
+  "test/operator/agent.test.ts",
+  "test/operator/etcd.test.ts",
+  "test/package/npm.test.ts",
+  "test/package/release.test.ts",
+];
+
 export function groupOf(file: string): Group {
   const named = (wanted: string | undefined) => groups.find(({ name }) => name === wanted);
   return named(file.split("/")[1]) ?? named("unit")!;

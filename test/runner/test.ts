@@ -4,7 +4,7 @@ import { parseArgs } from "node:util";
 import { root } from "../../build/platform.ts";
 import { bringUpToDate, executablePath } from "../../build/up-to-date.ts";
 import { recordDurations } from "./durations.ts";
-import { groupOf, groups, testFiles } from "./groups.ts";
+import { groupOf, groups, longFiles, testFiles } from "./groups.ts";
 import { runStaticChecks } from "./static-checks.ts";
 import { printOutcomes, runFiles } from "./suite.ts";
 import { changedSince, limit, testsOf } from "./targets.ts";
@@ -13,12 +13,12 @@ import { describeTimes } from "./times.ts";
 
 const usage = `
 npm test -- [GROUP | FOLDER | FILE ...] [--changed] [--base main] [--all] [--long] [--step TEXT] [--times] [--record]
-    Without arguments, run the type checker, the linter and all tests. A source folder or file selects the tests that
-    depend on it. A selection is limited to two minutes, but a test file that is named always runs.
+    Without arguments, run the type checker, the linter and all but the most expensive tests. A source folder or file
+    selects the tests that depend on it. A selection is limited to two minutes, but a named test file always runs.
     --changed    Run the type checker, the linter and the tests that depend on changed files
     --base REF   Commit or branch that --changed compares the working tree with
     --all        Run the whole selection, without the time limit
-    --long       Run four times as many seeds in the simulations and the expensive property tests
+    --long       Also run the most expensive files, and four times as many seeds in the simulations and property tests
     --step TEXT  In lab tests that have steps, run only the steps with TEXT in their name, and the steps that they need
     --times      List the CPU time of each group and of the slowest files
     --record     Update test/runner/durations.json with the durations of this run
@@ -45,7 +45,7 @@ await runTask(usage, async () => {
     },
   });
   const isFullRun = targets.length === 0 && !values.changed;
-  const { files, notice } = isFullRun ? { files: testFiles, notice: "" } : select(targets, values);
+  const { files, notice } = isFullRun ? fullRun(values.long === true) : select(targets, values);
   process.env.TEST_SHORT = values.long ? "0" : "1";
   if (values.step !== undefined) process.env.TEST_STEP = values.step;
   if (process.getuid?.() !== 0)
@@ -60,6 +60,14 @@ await runTask(usage, async () => {
   if (notice) console.log(`\n${notice}`);
   process.exitCode = printOutcomes(outcomes, found);
 });
+
+function fullRun(isLong: boolean) {
+  if (isLong) return { files: testFiles, notice: "" };
+  return {
+    files: testFiles.filter((file) => !longFiles.includes(file)),
+    notice: `Left out to save time; npm test -- --long runs them:\n  ${longFiles.join("\n  ")}`,
+  };
+}
 
 function select(targets: readonly string[], flags: { changed?: boolean; base: string; all?: boolean }) {
   try {
