@@ -57,19 +57,19 @@ for (const [what, flags, count, bytes, snapshot] of [
   });
 }
 
-test("a follower keeps a streamed snapshot as a file, and rebuilds its database from it", async (t) => {
+test("a follower creates a file of a streamed snapshot, and rebuilds its database from it", async (t) => {
   const cluster = await started(t, { "snapshot-count": "100" });
   const { away, up } = await oneAway(cluster);
   await write(up, 6000, 10, "missed");
   await away.start();
   await same(t, away, up);
   await until(
-    "the received file has its name",
+    "the file has its name",
     () => filesOf(join(away.dataDir, "member/snap"), ".snap").length === 1,
   );
   t.strictSame(filesOf(join(away.dataDir, "member/snap"), ".part"), []);
   t.notOk(
-    cluster.agents.some(({ said }) => said.includes("saved snapshot")),
+    cluster.agents.some((agent) => agent !== away && agent.said.includes("saved snapshot")),
     "the leader wrote no file",
   );
   await write(up, 300, 10, "later");
@@ -88,14 +88,18 @@ test("after a broken stream the leader sends a file, which a restarted receiver 
   }
   await write(up, 5200, 10, "small");
   const snap = join(away.dataDir, "member/snap");
-  const there = (): number => filesOf(snap, ".part").reduce((sum, file) => sum + fs.statSync(file).size, 0);
-  for (const isFile of [false, true]) {
+  const incoming = join(away.dataDir, "member/db/2");
+  const bytesIn = (directory: string, suffix: string): number =>
+    filesOf(directory, suffix).reduce((sum, file) => sum + fs.statSync(file).size, 0);
+  const there = (): number => bytesIn(snap, ".part");
+  const streamed = (): number => (fs.existsSync(incoming) ? bytesIn(incoming, ".values") : 0);
+  for (const progress of [streamed, there]) {
     await away.start();
     // Looked at in every turn of the loop that all members share, so that no moment is missed.
-    while (there() < 4_000_000) await new Promise((resolve) => setImmediate(resolve));
+    while (progress() < 4_000_000) await new Promise((resolve) => setImmediate(resolve));
     void away.agent.server!.transport.close();
     await away.stop();
-    if (!isFile) await until("the partial stream is removed", () => there() === 0);
+    await until("the partial database is removed", () => !fs.existsSync(incoming));
   }
   const had = there();
   t.ok(had >= 4_000_000, `${had} bytes are kept`);

@@ -10,13 +10,6 @@ const edits: readonly Omit<Mutant, "judge" | "seedsMax">[] = [
     replace: "this.#trimmed.find(",
   },
   {
-    name: "streamed-file-not-synced",
-    what: "the file of a streamed snapshot is renamed before it is synced",
-    file: "src/storage/snapshot/streamed-file.ts",
-    find: "await writer.sync();",
-    replace: "",
-  },
-  {
     name: "rebuild-ends-early",
     what: "a rebuild applies only the first batch of the retained log",
     file: "src/storage/wal/recovery.ts",

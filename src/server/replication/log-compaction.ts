@@ -168,7 +168,7 @@ export class LogCompaction {
     const keepFrom = Index(alone ? index + 1 : Math.min(Math.max(1, wanted), index + 1));
     this.#shell.post({ type: "compact", now: this.#clock.now(), keepFrom });
     this.#logger.info({ index, keepFrom }, "compacted Raft log");
-    if (this.#isFileDue()) void this.#makeFile();
+    if (this.#isFileDue()) void this.makeFile();
   }
 
   #isFileDue(): boolean {
@@ -182,7 +182,7 @@ export class LogCompaction {
   }
 
   /** Goes on beside the cuts: it may take minutes. A disk that refuses it refuses nothing else. */
-  async #makeFile(): Promise<void> {
+  async makeFile(): Promise<void> {
     // Before the work, so that nothing asks for another one meanwhile; what the log grows by until then counts for the next.
     this.#pace.made();
     try {

@@ -1,8 +1,10 @@
 /**
  * Snapshots between members (Raft paper 7). The leader streams its rows from a pinned view. It sends a snapshot file instead if it has
  * a recent one, if the follower runs an older release, or if a stream to that follower broke: only a file can be resumed. Either way the
- * follower builds a new database and a snapshot file as the rows arrive, and installs them once the whole stream is verified.
+ * follower builds a new database as the rows arrive, and installs it once the whole stream is verified. After a stream, it creates its
+ * own snapshot file in the background: writing both at once would take twice as long on a slow disk.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { AgentError, messageOf } from "../../base/errors.ts";
 import { hex, Index, type MemberId, type Term } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -116,8 +118,11 @@ export class SnapshotTransfer {
       if (ok) meters.snapReceiveSeconds.observe(seconds);
     };
     try {
-      const file = await this.#take(from, offer, delivery);
-      await this.#use(file, delivery);
+      const { meta, checksum } = offer;
+      let file: SnapshotFile | null = null;
+      if (checksum === null) await this.#takeStream(from, offer, delivery);
+      else file = await this.#takeFile(from, { ...offer, checksum }, delivery);
+      await this.#use(file?.meta ?? meta, file, delivery);
       received(true);
     } catch (error) {
       received(false);
@@ -128,13 +133,28 @@ export class SnapshotTransfer {
     }
   }
 
-  /** Everything that is missing of the file, and a new database of its rows; what came of the file is kept if the rest does not. */
-  async #take(from: MemberId, offer: SnapshotOffer, delivery: SnapshotDelivery): Promise<SnapshotFile> {
+  async #takeStream(
+    from: MemberId,
+    { meta, bytes }: SnapshotOffer,
+    delivery: SnapshotDelivery,
+  ): Promise<void> {
     const { databases, files, logger } = this.#modules;
-    const { meta, bytes, checksum } = offer;
-    const file = await (checksum === null
-      ? files.streamed(meta, from, bytes)
-      : files.incoming({ ...meta, bytes, checksum }));
+    await files.makeRoom(bytes);
+    await databases.receive(
+      meta,
+      watched(delivery.from(0), () => delivery.progress()),
+    );
+    logger.info({ peer: hex(from), index: meta.index, bytes, offset: 0 }, "snapshot received");
+  }
+
+  /** Everything that is missing of the file, and a new database of its rows; what came of the file is kept if the rest does not. */
+  async #takeFile(
+    from: MemberId,
+    { meta, bytes, checksum }: SnapshotOffer & { readonly checksum: number },
+    delivery: SnapshotDelivery,
+  ): Promise<SnapshotFile> {
+    const { databases, files, logger } = this.#modules;
+    const file = await files.incoming({ ...meta, bytes, checksum });
     const { offset } = file;
     const progress = (): void => delivery.progress();
     try {
@@ -152,19 +172,23 @@ export class SnapshotTransfer {
     }
   }
 
-  async #use(file: SnapshotFile, delivery: SnapshotDelivery): Promise<void> {
-    const { raft, shell, databases, files } = this.#modules;
-    const { meta } = file;
+  async #use(meta: SnapshotMeta, file: SnapshotFile | null, delivery: SnapshotDelivery): Promise<void> {
+    const { raft, shell, databases, files, compaction } = this.#modules;
     await shell.install(meta, async () => {
       if (!isSnapshotNeeded(raft, meta)) return false;
-      this.#installing = this.#install(file, delivery);
+      this.#installing = this.#install(meta, file, delivery);
       await this.#installing;
       return true;
     });
-    if (this.#installing !== null) return;
-    // The log has brought it meanwhile.
-    await databases.discard();
-    await files.discard(file);
+    if (this.#installing === null) {
+      // The log has brought it meanwhile.
+      await databases.discard();
+      if (file !== null) await files.discard(file);
+    } else if (file === null) {
+      // The file needs the snapshot's term from Raft, which learns of the installation in the next iteration.
+      await nextTurn();
+      void compaction.makeFile();
+    }
   }
 
   async #sendStream(to: MemberId, term: Term): Promise<Index> {
@@ -257,9 +281,8 @@ export class SnapshotTransfer {
   }
 
   /** A failure in here leaves neither state whole in memory: the member stops, and finds either on its disk. */
-  async #install(file: SnapshotFile, delivery: SnapshotDelivery): Promise<void> {
+  async #install(meta: SnapshotMeta, file: SnapshotFile | null, delivery: SnapshotDelivery): Promise<void> {
     const { store, storage, databases, log, compaction, files, logger, fatal } = this.#modules;
-    const { meta } = file;
     try {
       // First of all: from here on nobody reads rows, the watch pump included.
       store.reset();
@@ -273,7 +296,7 @@ export class SnapshotTransfer {
       );
       await log.recordSnapshot(meta);
       // Not before the log knows: a file that is ahead of the log could not be gone on from.
-      await files.adopt(file);
+      if (file !== null) await files.adopt(file);
       compaction.replaced(meta.index);
       logger.info({ index: meta.index }, "snapshot installed");
     } catch (error) {

@@ -5,7 +5,6 @@
  *
  * The rows are taken along on the way, as an audit would find them: nobody has to read them back to serve them.
  */
-import type { Index } from "../../base/ids.ts";
 import { GarbageMeter } from "../../host/garbage-meter.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
@@ -13,6 +12,7 @@ import { BatchWriter } from "./batch-writer.ts";
 import { metaKey, metaRowVersions } from "./meta-row.ts";
 import { compactRange, openDatabase } from "./open-database.ts";
 import { type PackedRows, RowPacker } from "./packed-rows.ts";
+import { SortedLoader } from "./sorted-loader.ts";
 import { damaged, decodeStream, type Row } from "./stream-format.ts";
 
 /** A batch ends at either limit: filling it blocks the event loop for a few milliseconds. */
@@ -32,82 +32,68 @@ export interface Filled {
 }
 
 export interface Received extends Filled {
-  /** What the database holds, for `LevelOptions.audited`; null if the rows did not come by key. */
+  /** What the database holds, for `LevelOptions.audited`; null if a row could not be packed. */
   readonly packed: readonly PackedRows[] | null;
 }
 
 /** See `LevelStorage.receive`. */
 export async function receiveSnapshot(
-  options: FillOptions,
+  { path, meta }: FillOptions,
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<Received> {
-  const { meta } = options;
+  const database = await openDatabase(path);
+  const loader = new SortedLoader({ path }, { database });
   const along = new RowsAlong();
-  const { metaRow, ...filled } = await writeRows(options, slicesOf(chunks, meta.index, along));
-  return { ...filled, packed: along.end(metaRow) };
-}
-
-async function* slicesOf(
-  chunks: AsyncIterable<Uint8Array>,
-  index: Index,
-  along: RowsAlong,
-): AsyncGenerator<readonly Row[]> {
-  for await (const part of decodeStream(chunks)) {
-    if (part.type === "rows") {
-      const { rows } = part;
-      along.add(rows);
-      yield rows;
-    } else if (part.appliedIndex !== index)
-      throw damaged(`applied index is ${part.appliedIndex}, expected ${index}`);
+  const garbage = new GarbageMeter();
+  try {
+    for await (const part of decodeStream(chunks)) {
+      if (part.type === "rows") garbage.add(along.load(part.rows, loader));
+      else if (part.appliedIndex !== meta.index)
+        throw damaged(`applied index is ${part.appliedIndex}, expected ${meta.index}`);
+      if (loader.isFull) await loader.spill();
+    }
+    return along.end(await loader.commit({ appliedIndex: meta.index, received: meta }));
+  } finally {
+    await loader.close();
+    await database.close();
   }
 }
 
-/** Packs the rows that pass, as long as they come by key. */
+/** Checks the order of the rows that pass, and counts and packs them. */
 class RowsAlong {
   readonly #packer = new RowPacker();
   readonly #packed: Array<PackedRows | null> = [];
   #rows = 0;
-  #last: Uint8Array | null = null;
-  #isSorted = true;
+  #bytes = 0;
+  #last: Uint8Array = new Uint8Array(0);
 
-  add(rows: readonly Row[]): void {
-    if (!this.#isSorted) return;
+  /** Returns the bytes of the rows. Throws LevelError `level.stream-damaged`. */
+  load(rows: readonly Row[], loader: SortedLoader): number {
+    const before = this.#bytes;
     for (const [key, value] of rows) {
-      if (this.#last !== null && Buffer.compare(this.#last, key) >= 0) {
-        this.#isSorted = false;
-        return;
-      }
+      if (Buffer.compare(this.#last, key) >= 0) throw damaged("the rows are not in key order");
       this.#last = key;
-      this.#packer.add(key, 0, value);
+      this.#packer.add(key, 0, loader.put(key, value));
+      this.#bytes += key.length + value.length;
+      if (++this.#rows % packedRowsMax === 0) this.#packed.push(this.#packer.take());
     }
-    this.#rows += rows.length;
-    if (this.#rows >= packedRowsMax) this.#take();
+    return this.#bytes - before;
   }
 
-  end(metaRow: Uint8Array): readonly PackedRows[] | null {
-    this.#take();
-    this.#packer.add(metaKey, 0, metaRow);
-    this.#take();
-    const packed = this.#packed.filter((rows) => rows !== null);
-    return this.#isSorted && packed.length === this.#packed.length ? packed : null;
-  }
-
-  #take(): void {
+  end(metaRow: Uint8Array): Received {
     this.#packed.push(this.#packer.take());
-    this.#rows = 0;
+    this.#packer.add(metaKey, 0, metaRow);
+    this.#packed.push(this.#packer.take());
+    const packed = this.#packed.every((rows) => rows !== null) ? this.#packed : null;
+    return { rows: this.#rows, bytes: this.#bytes, packed };
   }
 }
 
 /** See `LevelStorage.fill`. */
-export async function fillDatabase(options: FillOptions, slices: Iterable<readonly Row[]>): Promise<Filled> {
-  const { rows, bytes } = await writeRows(options, slices);
-  return { rows, bytes };
-}
-
-async function writeRows(
+export async function fillDatabase(
   { path, meta }: FillOptions,
-  slices: AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>,
-): Promise<Filled & { readonly metaRow: Uint8Array }> {
+  slices: Iterable<readonly Row[]>,
+): Promise<Filled> {
   const database = await openDatabase(path);
   const sum = { rows: 0, bytes: 0 };
   const garbage = new GarbageMeter();
@@ -115,8 +101,8 @@ async function writeRows(
   let writing = Promise.resolve();
   try {
     writer = await BatchWriter.open({ path, version: metaRowVersions.inline }, { database });
-    // The next batch is received and decoded while this one is written.
-    for await (const { rows, bytes } of batchesOf(slices)) {
+    // The next batch is read while this one is written.
+    for (const { rows, bytes } of batchesOf(slices)) {
       await writing;
       for (const [key, value] of rows) writer.put(key, value);
       sum.rows += rows.length;
@@ -127,9 +113,9 @@ async function writeRows(
     }
     await writing;
     await compactRange(database, metaKey, metaKey);
-    const metaRow = await writer.commit({ appliedIndex: meta.index, received: meta });
+    await writer.commit({ appliedIndex: meta.index, received: meta });
     await syncDirectory(path);
-    return { ...sum, metaRow };
+    return sum;
   } finally {
     await writing.catch(() => {});
     await writer?.close();
@@ -137,11 +123,11 @@ async function writeRows(
   }
 }
 
-async function* batchesOf(
-  slices: AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>,
-): AsyncGenerator<{ readonly rows: readonly Row[]; readonly bytes: number }> {
+function* batchesOf(
+  slices: Iterable<readonly Row[]>,
+): Generator<{ readonly rows: readonly Row[]; readonly bytes: number }> {
   let batch = { rows: [] as Row[], bytes: 0 };
-  for await (const rows of slices) {
+  for (const rows of slices) {
     for (const row of rows) {
       batch.rows.push(row);
       batch.bytes += row[0].length + row[1].length;

@@ -131,7 +131,7 @@ async function* frames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame>
       yield { body: bytes.subarray(8, need), expected: bytes.readUInt32LE(4) };
       bytes = bytes.subarray(need);
     }
-    parts = [bytes];
+    parts = bytes.length === 0 ? [] : [bytes];
     have = bytes.length;
   }
   if (have > 0) throw damaged("truncated frame");

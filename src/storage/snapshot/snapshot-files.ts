@@ -25,7 +25,6 @@ import { encodeHead, encodeTrailer, trailerBytes } from "./format.ts";
 import { IncomingFile } from "./incoming-file.ts";
 import { halfTime } from "./pace.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
-import { StreamedFile } from "./streamed-file.ts";
 import { FileWriter, type SyncPace, syncPaces } from "./writer.ts";
 
 export interface SnapshotFilesOptions {
@@ -129,18 +128,13 @@ export class SnapshotFiles {
     }
   }
 
-  /** The file for a stream of about `bytes` that another member sends; partial files are removed. Throws SnapshotFileError. */
-  async streamed(meta: SnapshotMeta, maker: MemberId, bytes: number): Promise<StreamedFile> {
-    const { disk } = this.#modules;
-    const path = this.#path(makingName(meta));
+  /** Before a stream of about `bytes`, which goes only into the database: removes partial files. Throws SnapshotFileError. */
+  async makeRoom(bytes: number): Promise<void> {
     try {
       await this.#removeIncoming(null);
-      await remove(disk, path);
-      // The file, and the rows again in the database.
-      await this.#assertRoom(2 * bytes);
-      return await StreamedFile.create(path, { clusterId: this.#options.clusterId, maker, meta }, disk);
+      await this.#assertRoom(bytes);
     } catch (error) {
-      throw diskRefused(path, error);
+      throw diskRefused(this.#options.directory, error);
     }
   }
 

@@ -114,7 +114,7 @@ export class LoadedChanges {
   #sink(heap: number[], at: number): void {
     for (;;) {
       let first = at;
-      for (const child of [2 * at + 1, 2 * at + 2]) {
+      for (let child = 2 * at + 1; child <= 2 * at + 2; child++) {
         if (child < heap.length && this.#isBefore(heap[child]!, heap[first]!)) first = child;
       }
       if (first === at) return;

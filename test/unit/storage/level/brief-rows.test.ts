@@ -1,10 +1,12 @@
 import fs from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { test } from "tap";
 import { Index } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { auditDatabase } from "../../../../src/storage/level/audit.ts";
 import { LevelStorage } from "../../../../src/storage/level/level-storage.ts";
+import { type Row, StreamEncoder } from "../../../../src/storage/level/stream-format.ts";
 import type { Command } from "../../../../src/store/command.ts";
 import { hashStore } from "../../../../src/store/hash.ts";
 import type { StoreWrite } from "../../../../src/store/storage.ts";
@@ -71,6 +73,15 @@ test("rows taken along while a database is received are what it holds", async (t
   const other = await loaded(received, brief!, { areBrief: true });
   t.same(factsOf(other), factsOf(await loaded(received, received.rows())));
   await Promise.all([source.close(), received.close()]);
+});
+
+test("a stream whose rows are not in key order is rejected", async (t) => {
+  const encoder = new StreamEncoder();
+  const row: Row = [Buffer.from("k"), Buffer.from("v")];
+  const chunks = Readable.from([encoder.head(Index(1)), encoder.rows([row, row]), encoder.end()]);
+  await t.rejects(LevelStorage.receive({ path: t.testdir(), meta: meta(Index(1)) }, chunks), {
+    code: "level.stream-damaged",
+  });
 });
 
 test("rows that the audit does not understand are left to level", async (t) => {

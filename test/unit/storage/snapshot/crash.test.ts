@@ -115,26 +115,3 @@ test("receiving: over crashes and restarts the file becomes whole, and nothing e
   }
   t.ok(crashes > 0 && resumed > 0, `${crashes} crashes, ${resumed} times gone on, seeds from ${first}`);
 });
-
-test("streaming: a file that has its name is whole, and a partial one is removed", async (t) => {
-  let adopted = 0;
-  for (let seed = first; seed < first + runs / 3; seed++) {
-    const { random, clock, disk } = world(seed);
-    const files = await open(disk, clock);
-    const receive = async (): Promise<unknown> => {
-      const file = await files.streamed(metaAt(7), MemberId(2n), 0);
-      await Array.fromAsync(file.stream(streamOf(7, 50)));
-      return files.adopt(await file.finish());
-    };
-    const done = await settled(clock, receive(), random.chance(0.5) ? 5000 : random.below(12));
-    crash(disk, random);
-    const { newest } = await open(disk, clock);
-    if (done !== null) adopted++;
-    if (done !== null || newest !== null) t.equal(await newest?.prove(), 50, `seed ${seed}`);
-    t.strictSame(
-      disk.names.paths().filter((path) => path.endsWith(".part")),
-      [],
-    );
-  }
-  t.ok(adopted > 0 && adopted < runs / 3, `${adopted} transfers were completed`);
-});
