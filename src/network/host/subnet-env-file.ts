@@ -1,15 +1,8 @@
 /** /run/flannel/subnet.env on disk: replaced whole by rename, so that a reader sees the old file or the new one. */
-import {
-  chmodSync,
-  type FSWatcher,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  watch,
-  writeFileSync,
-} from "node:fs";
-import { basename, dirname } from "node:path";
+import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
+import { watchPath } from "../../host/watch-path.ts";
 
 /** The file could not be read or replaced; the old one, if any, is as it was. */
 export class SubnetFileError extends AgentError<{ code: "network.subnet-file"; path: string }> {
@@ -19,9 +12,6 @@ export class SubnetFileError extends AgentError<{ code: "network.subnet-file"; p
 /** Synchronous on purpose: a few hundred bytes, on tmpfs, twice in an agent's life. */
 export class SubnetEnvFile {
   readonly path: string;
-  #changed: (() => void) | null = null;
-  /** Of the directory: a file that is replaced takes its own watch along. Null while there is nothing to watch. */
-  #watcher: FSWatcher | null = null;
 
   constructor(path: string) {
     this.path = path;
@@ -40,43 +30,11 @@ export class SubnetEnvFile {
   /** Writes the file (mode 0644) and its directory (0755) unless it already has this content. Throws SubnetFileError. */
   write(content: string): void {
     if (this.read() !== content) this.#replace(content);
-    this.#watch();
   }
 
-  /**
-   * Calls back when the file may have changed or gone, our own writes included. Once its directory is gone, too, only after the
-   * next `write` again. One listener at a time.
-   */
+  /** Calls back when the file may have changed or gone, our own writes included. */
   onChange(changed: () => void): { close(): void } {
-    this.#changed = changed;
-    this.#watch();
-    return {
-      close: () => {
-        this.#changed = null;
-        this.#unwatch();
-      },
-    };
-  }
-
-  #watch(): void {
-    if (this.#watcher || !this.#changed) return;
-    const directory = dirname(this.path);
-    try {
-      this.#watcher = watch(directory, { persistent: false }, (_, name) => {
-        // The directory's own name: it is gone or has moved.
-        if (name === basename(directory)) this.#unwatch();
-        // Others' files are none of our business, and may change all the time.
-        if (name === null || name === basename(directory) || name === basename(this.path)) this.#changed?.();
-      });
-      this.#watcher.on("error", () => this.#unwatch());
-    } catch {
-      // No directory yet, or no watches left on this machine: the full check remains.
-    }
-  }
-
-  #unwatch(): void {
-    this.#watcher?.close();
-    this.#watcher = null;
+    return { close: watchPath(this.path, changed) };
   }
 
   #replace(content: string): void {
