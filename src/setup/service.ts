@@ -41,6 +41,7 @@ export function isServiceInstalled(dataDir?: string): boolean {
 
 /** Installs, enables and starts it; restarts it if it is running. */
 export async function startService(dataDir: string): Promise<void> {
+  const isNew = (await systemctl("show", "--property=LoadState", name)).includes("=not-found");
   try {
     const text = serviceUnit(await permanentExecutable(), dataDir, existsSync("/sys/fs/selinux/enforce"));
     await writeFile(`${unitPath}.tmp`, text, { flush: true });
@@ -48,8 +49,10 @@ export async function startService(dataDir: string): Promise<void> {
   } catch (cause) {
     throw new TrustError("trust.unavailable", `cannot install ${name}: ${messageOf(cause)}`, cause);
   }
+  // systemd loads a new unit on demand, so the agent can start during the slow reload that enabling causes.
+  const hasStarted = isNew && (await systemctl("start", name).catch(() => null)) !== null;
   await systemctl("enable", name);
-  await systemctl("restart", name);
+  if (!hasStarted) await systemctl("restart", name);
   // A power cut must not leave the service with a truncated executable. Done last, so that it overlaps the agent's start.
   if (existsSync(copyPath)) await run("sync", [copyPath, dirname(copyPath)]);
   await run("sync", [dirname(unitPath)]);
