@@ -3,7 +3,7 @@
 import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../base/errors.ts";
-import { defaultAdminSocket } from "../config/flags.ts";
+import { defaultAdminSocket } from "../config/admin-socket.ts";
 import { serviceMark } from "../setup/core/service-unit.ts";
 import type { Issued } from "../trust/core/messages.ts";
 import type { Arguments } from "./command.ts";

@@ -73,7 +73,7 @@ export async function parse(
     });
   declare(parser, root, root.name);
 
-  const line = withPlainSwitches(root, withRepeatsJoined(words));
+  const line = withPlainSwitches(root, await withRepeatsJoined(words));
   const top = (await parser.parseAsync(line)) as Record<string, unknown>;
   const chosen = found ?? { command: root, path: root.name, values: top };
   // A bare `help` as the last argument means --help too.

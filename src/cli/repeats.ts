@@ -1,10 +1,4 @@
 /** Flags that may be given several times. yargs keeps the last one only, so they are made one before it sees them. */
-import { flagTable } from "../config/flags.ts";
-
-/** No other command uses one of these names for a flag that cannot be repeated. */
-const repeatable: ReadonlySet<string> = new Set(
-  Object.entries(flagTable).flatMap(([name, [, , details]]) => (details?.repeatable ? [name] : [])),
-);
 
 /** Every value of an option with `isRepeatable`, as `--file a`, `--file=a` or `-f a`. */
 export function allValues(words: readonly string[], names: readonly string[]): string[] {
@@ -16,7 +10,13 @@ export function allValues(words: readonly string[], names: readonly string[]): s
 }
 
 /** The line with `--iface a --iface b` as `--iface=a b`, where the first one stood. */
-export function withRepeatsJoined(words: readonly string[]): string[] {
+export async function withRepeatsJoined(words: readonly string[]): Promise<readonly string[]> {
+  if (!words.some((word) => word.startsWith("--"))) return words;
+  const { flagTable } = await import("../config/flags.ts");
+  // No other command uses one of these names for a flag that cannot be repeated.
+  const repeatable = new Set(
+    Object.entries(flagTable).flatMap(([name, [, , details]]) => (details?.repeatable ? [name] : [])),
+  );
   const joined: string[] = [];
   const places = new Map<string, number>();
   for (let at = 0; at < words.length; at++) {

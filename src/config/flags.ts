@@ -4,6 +4,7 @@
  */
 import { serverVersion } from "../api/ops/version.ts";
 import { grpcServerDefaults as grpc } from "../api/transport/grpc-server-options.ts";
+import { defaultAdminSocket } from "./admin-socket.ts";
 import {
   boolean,
   duration,
@@ -29,8 +30,6 @@ interface Details {
 }
 
 export type Flag = readonly [value: ValueType<unknown>, help: string, details?: Details];
-
-export const defaultAdminSocket = "/run/argosy/agent.sock";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;

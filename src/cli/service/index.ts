@@ -33,7 +33,7 @@ export const service: Group = {
         ["service list", "Print the services as a table"],
         ["service list -o json", "Print the services as JSON"],
       ],
-      load: async () => (await import("./inspect.ts")).handleList,
+      load: async () => (await import("./list.ts")).handleList,
     },
     {
       name: "status",

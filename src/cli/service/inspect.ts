@@ -1,4 +1,4 @@
-/** `agent service list`, `status`, `history` and `explain`. */
+/** `agent service status`, `history` and `explain`. */
 
 import { serviceDomain } from "../../apps/spec/endpoints.ts";
 import { shortDigest } from "../../apps/spec/image.ts";
@@ -21,20 +21,6 @@ function reading<Body extends object>(
     return show(given, terminal, body, () => textOf(body));
   };
 }
-
-export const handleList: Handler = reading(
-  (client) => client.call("GET /argosy/v1/services"),
-  ({ services }) =>
-    columns(services, {
-      SERVICE: ({ name }) => name,
-      VERSION: ({ version }) => version,
-      STATUS: ({ status }) => status,
-      HEALTHY: ({ mode, healthy, wanted }) => (mode === "job" ? null : `${healthy}/${wanted}`),
-      RESTARTS: ({ restarts }) => restarts,
-      EXIT: ({ exitStatus }) => exitStatus,
-      IMAGE: ({ image }) => image,
-    }),
-);
 
 export const handleStatus: Handler = reading(
   (client, given) => client.call("GET /argosy/v1/services/:name", ofService(given.text("service"))),

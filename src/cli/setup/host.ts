@@ -2,7 +2,7 @@
 import { open } from "node:fs/promises";
 import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
 import { decodeTextFile } from "../../base/text-file.ts";
-import { defaultAdminSocket } from "../../config/flags.ts";
+import { defaultAdminSocket } from "../../config/admin-socket.ts";
 import type { SetupPorts } from "../../setup/ports.ts";
 import type { SetupOptions } from "../../setup/steps.ts";
 import { ApiClient } from "../client.ts";

@@ -1,6 +1,6 @@
 /** `agent reset`. */
 import { existsSync } from "node:fs";
-import { defaultAdminSocket } from "../../config/flags.ts";
+import { defaultAdminSocket } from "../../config/admin-socket.ts";
 import { resetHost } from "../../setup/reset.ts";
 import type { Handler } from "../command.ts";
 import { ownVolumes } from "../machine/volumes.ts";

@@ -1,7 +1,8 @@
 /** `-o json`, colour and the progress line. */
 import { mock } from "node:test";
 import { test } from "tap";
-import { agentCommands, agentFront } from "../../../src/cli/agent-front.ts";
+import { loadAllCommands } from "../../../src/cli/agent-commands.ts";
+import { agentFront } from "../../../src/cli/agent-front.ts";
 import type { Action, Group } from "../../../src/cli/command.ts";
 import { interactively } from "../../../src/cli/interactive.ts";
 import { uniqueNames } from "../../../src/cli/machine/names.ts";
@@ -10,6 +11,8 @@ import { Board } from "../../../src/cli/service/board.ts";
 import type { Front } from "../../../src/cli/terminal.ts";
 import { FakeFleet } from "./fake-fleet.ts";
 import { call } from "./fake-terminal.ts";
+
+const agentCommands = await loadAllCommands();
 
 /** Standard output is the payload of these, so they have no result of their own to format. */
 const withoutJson = {

@@ -1,11 +1,13 @@
 /** What cannot be understood is one line that names it, and exit code 2; what can be reaches the handler. */
 import { test } from "tap";
 import { nearest } from "../../../src/base/nearest.ts";
-import { agentCommands } from "../../../src/cli/agent-front.ts";
+import { loadAllCommands, loadCommand } from "../../../src/cli/agent-commands.ts";
 import { type Action, type Command, type Group, positionalsOf } from "../../../src/cli/command.ts";
 import { frontFor } from "../../../src/cli/fronts.ts";
 import { parse } from "../../../src/cli/parse.ts";
 import { call } from "./fake-terminal.ts";
+
+const agentCommands = await loadAllCommands();
 
 test("wrong command lines", async (t) => {
   const table: ReadonlyArray<readonly [given: string, line: string]> = [
@@ -165,4 +167,13 @@ test("the name called by selects the front", async (t) => {
   for (const name of ["agent", "argosy", "agent-0.1"]) {
     t.match(await call("version", {}, { front: await frontFor(name)() }), { code: 0, out: /^agent / });
   }
+});
+
+test("each command is loaded alone by its name", async (t) => {
+  const alone = await Promise.all(agentCommands.commands.map(({ name }) => loadCommand(name)));
+  t.same(
+    alone.map((root) => root?.commands.map(({ name }) => name)),
+    agentCommands.commands.map(({ name }) => [name]),
+  );
+  t.equal(await loadCommand("constructor"), null);
 });

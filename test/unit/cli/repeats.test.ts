@@ -10,5 +10,5 @@ test("flags that may be given several times become one", async (t) => {
     ["run --iface", ["run", "--iface"]],
     ["run --iface --name a", ["run", "--iface", "--name", "a"]],
   ];
-  for (const [line, expected] of rows) t.same(withRepeatsJoined(line.split(" ")), expected, line);
+  for (const [line, expected] of rows) t.same(await withRepeatsJoined(line.split(" ")), expected, line);
 });

@@ -2,9 +2,11 @@ import { glob, readFile } from "node:fs/promises";
 import { test } from "tap";
 import { flagReference, flagReferencePath } from "../../../build/docs.ts";
 import { root } from "../../../build/platform.ts";
-import { agentCommands } from "../../../src/cli/agent-front.ts";
+import { loadAllCommands } from "../../../src/cli/agent-commands.ts";
 import { parse } from "../../../src/cli/parse.ts";
 import { flagGroups, flagTable, read } from "../../../src/config/flags.ts";
+
+const agentCommands = await loadAllCommands();
 
 const rows = Object.entries(flagTable);
 
