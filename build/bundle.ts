@@ -7,6 +7,7 @@ import { basename, dirname } from "node:path";
 import * as esbuild from "esbuild";
 import { chunkFunction } from "./chunks.ts";
 import { bundleDashboard } from "./dashboard.ts";
+import { libraryPatches } from "./library-patches.ts";
 import { type Arch, platform, root } from "./platform.ts";
 import { sha256 } from "./runtime/content-file.ts";
 
@@ -78,7 +79,7 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
     define: { "import.meta.url": "__argosyFileUrl", __ARGOSY_VERSION__: JSON.stringify(options.version) },
     // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
     alias: { "string-width": "./build/runtime/string-width.ts" },
-    plugins: [argosyPlugin(), addonPlugin(options.arch, addonChunk)],
+    plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk)],
   });
   const chunks = result.outputFiles.map(({ path, text }) => {
     const stranger = /[^\0-\x7f]/.exec(text)?.index;

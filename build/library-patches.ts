@@ -1,0 +1,59 @@
+/** Removes work that libraries do at every start and that the program never needs. No patch changes what the program does. */
+import { readFile } from "node:fs/promises";
+import type { Plugin } from "esbuild";
+
+type Patch = readonly [original: string, replacement: string];
+
+/** By path below node_modules. */
+const patches: Readonly<Record<string, readonly Patch[]>> = {
+  // The router compiles a function for each of its 1,700 nodes, and two for each route.
+  "find-my-way/lib/node.js": [
+    [
+      "function compilePrefixMatch (prefix) {",
+      "function compilePrefixMatch (prefix) { if (prefix.length > 1) return (path, i) => path.startsWith(prefix, i);",
+    ],
+  ],
+  "find-my-way/lib/handler-storage.js": [
+    [
+      "_createParamsObject: this._compileCreateParamsObject(params)",
+      "_createParamsObject: (...values) => (handlerObject._createParamsObject = this._compileCreateParamsObject(params))(...values)",
+    ],
+    [
+      "this._compileGetHandlerMatchingConstraints(constrainer, constraints)",
+      `this._getHandlerMatchingConstraints = (derived) => {
+        this._compileGetHandlerMatchingConstraints(constrainer)
+        return this._getHandlerMatchingConstraints(derived)
+      }`,
+    ],
+  ],
+  // src/cli/help-page.ts writes the help. yargs would lay out its own for every command, and open standard output for the width.
+  "yargs/build/lib/command.js": [["yargs.getInternalMethods().getUsageInstance().cacheHelpMessage();", ""]],
+  "yargs/lib/platform-shims/esm.mjs": [
+    ["typeof process.stdout.columns !== 'undefined' ? process.stdout.columns : null", "null"],
+    ["import { createRequire } from 'node:module';", ""],
+    [
+      "const require = createRequire(import.meta.url);",
+      "const require = (name) => process.getBuiltinModule('node:module').createRequire(import.meta.url)(name);",
+    ],
+  ],
+};
+
+/** Fails the build if a library no longer has the text to replace. */
+export function libraryPatches(): Plugin {
+  return {
+    name: "argosy-library-patches",
+    setup(build) {
+      for (const [file, changes] of Object.entries(patches)) {
+        build.onLoad({ filter: new RegExp(`/node_modules/${file}$`) }, async ({ path }) => {
+          let contents = await readFile(path, "utf8");
+          for (const [original, replacement] of changes) {
+            if (!contents.includes(original))
+              throw new Error(`${file} no longer contains "${original}"; update build/library-patches.ts`);
+            contents = contents.replace(original, replacement);
+          }
+          return { contents };
+        });
+      }
+    },
+  };
+}
