@@ -6,7 +6,7 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import { utf8 } from "../base/bytes.ts";
 import { AgentError } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import { repeat } from "../base/repeat.ts";
+import { repeatAligned } from "../base/repeat.ts";
 import type { Scope } from "../base/scope.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { NetworkSource } from "../network/api/network.ts";
@@ -39,7 +39,7 @@ interface UpgradeModules {
 
 type Identity = Pick<LeaderModules, "name" | "dataDir">;
 
-const checkMs = 1500;
+const checkMs = 1000;
 const readTimeoutMs = 2000;
 
 export function openUpgrades(config: Identity, modules: UpgradeModules): FastifyPluginAsync[] {
@@ -81,20 +81,24 @@ function unsupported(): UpgradeError {
 function leadWhenNeeded(modules: LeaderModules): () => void {
   const { server, clock } = modules;
   let isLeading = false;
+  /** The revision at which the store had no upgrade to lead. */
+  let idleAt: number | null = null;
   const lead = async (): Promise<void> => {
-    if (isLeading || server.shell.role !== "leader") return;
+    const { revision } = server.store;
+    if (isLeading || server.shell.role !== "leader" || revision === idleAt) return;
     isLeading = true;
     try {
       const { upgrade } = await readUpgrade(server, "local");
       if (upgrade && needsLeader(upgrade))
         await (await import("../upgrade/shell/leader.ts")).leadUpgrade(modules);
+      else idleAt = revision;
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
     } finally {
       isLeading = false;
     }
   };
-  return repeat(clock, checkMs, () => void lead());
+  return repeatAligned(clock, checkMs, () => void lead());
 }
 
 async function openHost(self: Identity, security: Security, modules: UpgradeModules): Promise<HostUpgrade> {

@@ -5,8 +5,8 @@
  */
 import type { Socket } from "node:net";
 import { errnoOf } from "../base/errors.ts";
-import { Instant } from "../base/ids.ts";
 import type { Clock, Timer } from "../base/ports.ts";
+import { alignedTick } from "../base/repeat.ts";
 import { PeerCodecError } from "./errors.ts";
 import { encodeFrame, type Frame, FrameSplitter, frameBytesMax, frameTypes } from "./frame.ts";
 
@@ -164,9 +164,7 @@ export class Connection {
   }
 
   #nextTick(): Timer {
-    // All connections tick at the same instants, so the process wakes once for them. The margin allows for a timer that fires early.
-    const at = (Math.floor((this.#clock.now() + 10) / pingMs) + 1) * pingMs;
-    return this.#clock.at(Instant(at), () => {
+    return this.#clock.at(alignedTick(this.#clock, pingMs), () => {
       if (!this.#socket.isPaused() && ++this.#silentTicks > silentTicksMax) {
         this.close("timed out waiting for data from the peer");
         return;

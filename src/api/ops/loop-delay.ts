@@ -5,13 +5,15 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
+import { alignedTick } from "../../base/repeat.ts";
 import type { MetricRegistry } from "./metric-registry.ts";
 
 /** The time between two samples while the event loop is busy, and while it is idle and the agent should sleep. */
 const resolutionMs = 20;
-const idleResolutionMs = 500;
+const idleResolutionMs = 1000;
 /** The event-loop utilization from which it counts as busy. */
 const busyShare = 0.2;
+const busyWindowMs = 450;
 /** Quantiles are those of the last whole minute; of the first one until it is over. */
 const windowMs = 60_000;
 const percents = [50, 90, 99, 99.9, 100] as const;
@@ -65,36 +67,36 @@ export class LoopDelay {
 }
 
 /** Reports how late a timer fires, until the returned function is called. */
-export function sampleDelays(record: (delayMs: number) => void): () => void {
-  let periodMs = idleResolutionMs;
+export function sampleDelays(clock: Clock, record: (delayMs: number) => void): () => void {
+  let isBusy = false;
   let measured = performance.eventLoopUtilization();
-  let timer: NodeJS.Timeout;
+  let timer: Timer;
   const arm = (): void => {
-    const dueAt = performance.now() + periodMs;
-    timer = setTimeout(() => {
-      record(Math.max(0, performance.now() - dueAt));
+    const dueAt = isBusy ? Instant(clock.now() + resolutionMs) : alignedTick(clock, idleResolutionMs);
+    timer = clock.at(dueAt, () => {
+      record(Math.max(0, clock.now() - dueAt));
       const { idle, active, utilization } = performance.eventLoopUtilization(measured);
-      if (idle + active > 0.9 * idleResolutionMs) {
-        periodMs = utilization >= busyShare ? resolutionMs : idleResolutionMs;
+      if (idle + active > busyWindowMs) {
+        isBusy = utilization >= busyShare;
         measured = performance.eventLoopUtilization();
       }
       arm();
-    }, periodMs).unref();
+    });
   };
   arm();
-  return () => clearTimeout(timer);
+  return () => timer.cancel();
 }
 
 /** Registers the metrics of the loop. Returns what stops the measurement. */
 export function loopDelayMetrics(registry: MetricRegistry, clock: Clock): () => void {
   const histogram = createHistogram();
-  const stopSampling = sampleDelays((delayMs) =>
+  const stopSampling = sampleDelays(clock, (delayMs) =>
     histogram.record(Math.round((resolutionMs + delayMs) * 1e6)),
   );
   const delay = new LoopDelay({ histogram, clock });
   registry.summary(
     "argosy_event_loop_delay_seconds",
-    "Event-loop delay in the last full minute, sampled every 20 ms, or every 500 ms while the agent is idle.",
+    "Event-loop delay in the last full minute, sampled every 20 ms, or every second while the agent is idle.",
     () =>
       delay.quantiles().map((value, i) => ({
         labels: { quantile: String(Number((percents[i]! / 100).toFixed(4))) },

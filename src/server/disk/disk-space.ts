@@ -12,6 +12,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { alignedTick } from "../../base/repeat.ts";
 
 /** The disk, as storage/disk-room has it, or the simulation. Every call may throw what a file system says. */
 export interface DiskPort {
@@ -43,6 +44,8 @@ const levelSlackBytes = 6 * mebi;
 const reserveAfterMs = 3000;
 const pollMs = 1000;
 const lowPollMs = 250;
+/** With this many reserves free, the disk is checked less often. Each batch for level still measures the space. */
+const ample = { reserves: 16, pollMs: 5000 };
 
 export class DiskSpace {
   readonly #clock: Clock;
@@ -157,7 +160,10 @@ export class DiskSpace {
     }
     for (const listener of this.#listeners) listener();
     if (this.#closed) return;
-    const next = Instant(this.#clock.now() + (this.isLow ? lowPollMs : pollMs));
+    const isAmple = this.#hasReserve && this.freeBytes > ample.reserves * this.#reserveBytes;
+    const next = isAmple
+      ? alignedTick(this.#clock, ample.pollMs)
+      : Instant(this.#clock.now() + (this.isLow ? lowPollMs : pollMs));
     this.#timer = this.#clock.at(next, () => {
       this.#looking = this.#look();
     });

@@ -6,7 +6,7 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import { hex, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
-import { repeat } from "../../base/repeat.ts";
+import { repeat, repeatAligned } from "../../base/repeat.ts";
 import type { Scope } from "../../base/scope.ts";
 import { within } from "../../base/within.ts";
 import type { MaintenanceConfig } from "../../config/maintenance.ts";
@@ -147,7 +147,7 @@ export class Maintenance {
       });
       scope.defer(stop);
     }
-    scope.defer(repeat(clock, probeEveryMs, () => void this.#probePeers()));
+    scope.defer(repeatAligned(clock, probeEveryMs, () => void this.#probePeers()));
     if (corruptCheckMs > 0) scope.defer(repeat(clock, corruptCheckMs, () => void this.#monitor.check()));
     if (compactHashCheckMs > 0)
       scope.defer(repeat(clock, compactHashCheckMs, () => void this.#monitor.checkCompaction()));

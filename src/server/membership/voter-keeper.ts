@@ -5,6 +5,7 @@
  */
 import { hex, type Instant, type MemberId, type Term } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { alignedTick } from "../../base/repeat.ts";
 import { everybody } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Store } from "../../store/store.ts";
@@ -32,6 +33,8 @@ export interface VoterKeeperModules {
 const lagMax = 500;
 /** Part of the time after which a voter is replaced that a standby must have answered for. */
 const steadyShare = 1 / 3;
+/** While there is no standby to promote and no voter too many. */
+const idleLookMs = 2000;
 
 export class VoterKeeper {
   readonly #options: VoterKeeperOptions;
@@ -52,7 +55,12 @@ export class VoterKeeper {
   consider(): void {
     const { shell, clock, raft } = this.#modules;
     if (this.#closed || this.#options.voters === null || this.#timer || shell.role !== "leader") return;
-    this.#timer = clock.at((clock.now() + raft.limits.electionMs / 2) as Instant, () => {
+    const { voters, learners } = raft.configurations.inForce;
+    const hasChoice = learners.length > 0 || voters.length > this.#options.voters;
+    const next = hasChoice
+      ? ((clock.now() + raft.limits.electionMs / 2) as Instant)
+      : alignedTick(clock, idleLookMs);
+    this.#timer = clock.at(next, () => {
       this.#timer = null;
       void this.#look();
       this.consider();

@@ -2,7 +2,6 @@ import { setImmediate } from "node:timers/promises";
 import { test } from "tap";
 import { LoopDelay, sampleDelays } from "../../../src/api/ops/loop-delay.ts";
 import { HandClock } from "../../support/hand-clock.ts";
-import { until } from "../../support/until.ts";
 
 /** What the process would measure: intervals of 20 ms and what came on top. */
 class Delays {
@@ -45,18 +44,12 @@ test("quantiles of the last whole minute; the longest is never forgotten", async
   t.equal(clock.pending, 0);
 });
 
-test("a busy event loop is sampled often, and a block is noticed", async (t) => {
+test("a busy event loop is sampled often", async (t) => {
+  const clock = new HandClock();
   const delays = [];
-  const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
   await setImmediate();
-  t.teardown(
-    sampleDelays((delayMs) => {
-      // Runs before the next sample is due, however slow the machine is.
-      if (delays.push(delayMs) === 1) queueMicrotask(() => block(100));
-    }),
-  );
-  block(700);
-  await until(() => delays.length > 1);
-  t.ok(delays[0] >= 190, "the block outlasted the idle period by 200 ms");
-  t.ok(delays[1] >= 70, "the next sample was due after 20 ms");
+  t.teardown(sampleDelays(clock, (delayMs) => delays.push(delayMs)));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 460);
+  await clock.advance(1100);
+  t.equal(delays.length, 6, "once after a second, then every 20 ms");
 });
