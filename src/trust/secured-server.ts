@@ -7,7 +7,7 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import { utf8 } from "../base/bytes.ts";
 import { AgentError } from "../base/errors.ts";
 import { MemberId } from "../base/ids.ts";
-import { repeat } from "../base/repeat.ts";
+import { repeatAligned } from "../base/repeat.ts";
 import { sleep } from "../base/sleep.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
@@ -52,6 +52,8 @@ export interface SecuredServerModules extends SecurityModules {
 }
 
 const expiryWarningMs = 14 * 86_400_000;
+/** `idle` applies while the store stays the same and only expiry can make work. */
+const housekeepingMs = { usual: 2000, idle: 30_000 };
 
 export async function secureServer(modules: SecuredServerModules): Promise<Security> {
   const { server, connections, files, settings, scope, clock, logger } = modules;
@@ -83,6 +85,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     },
     renew: (publicKey) =>
       callLeader("/self/certificate", { publicKey }, () => hosts.renew(name, publicKey, "linearizable")),
+    clusterState: () => clusterStateOf(server),
     renewAlone: (publicKey) => hosts.renew(name, publicKey, "local"),
   });
   const anonymous = await openAnonymous({
@@ -180,6 +183,11 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       return { hosts: await listHosts(), problems: [...(link.problem ? [link.problem] : []), ...expiring] };
     },
   };
+}
+
+function clusterStateOf({ shell, transport }: Server): string {
+  const link = shell.leader === null ? undefined : transport.active().get(shell.leader);
+  return `${shell.term} ${shell.leader} ${shell.applied} ${link?.connectedSince}`;
 }
 
 async function hasEncryptedOverlay({ kv }: Server): Promise<boolean> {
@@ -334,22 +342,26 @@ function keepTending(
 ): void {
   let isBusy = false;
   let hasGranted = false;
-  const work = async (): Promise<void> => {
-    await roster.tend();
+  let idle = { state: "", until: 0 };
+  const work = async (state: string): Promise<void> => {
+    const hasMore = await roster.tend();
     if (roster.isLeader) await clusterKey.finishRotation();
     await clusterKey.save();
-    if (hasGranted || !roster.isLeader) return;
-    await letWorkersReadSkydns(server);
-    hasGranted = true;
+    if (!hasGranted && roster.isLeader) {
+      await letWorkersReadSkydns(server);
+      hasGranted = true;
+    }
+    if (!hasMore) idle = { state, until: clock.now() + housekeepingMs.idle };
   };
   const tend = async (): Promise<void> => {
-    if (isBusy) return;
+    const state = clusterStateOf(server);
+    if (isBusy || (state === idle.state && clock.now() < idle.until)) return;
     isBusy = true;
-    await work().catch((error: unknown) => {
+    await work(state).catch((error: unknown) => {
       if (!(error instanceof AgentError)) throw error;
       logger.debug({ error }, "housekeeping failed; will retry");
     });
     isBusy = false;
   };
-  scope.defer(repeat(clock, checkInMs, () => void tend()));
+  scope.defer(repeatAligned(clock, housekeepingMs.usual, () => void tend()));
 }

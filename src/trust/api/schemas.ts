@@ -106,7 +106,7 @@ export const host: Schema<HostView> = object(
     machineId,
     version: text("0.2.0"),
     state: choice("up", "down", "joining", "unknown"),
-    lastContactMs: nullable(number(420, "Time since the leader last received a check-in")),
+    lastContactMs: nullable(number(420, "Time since the leader last had contact with the host")),
   },
   "Host",
 );

@@ -4,6 +4,8 @@ import type { CredentialRecord, HostRole, TokenRecord } from "./records.ts";
 /** Every host checks in with the leader this often, and counts as down after `hostDownMs` without. */
 export const checkInMs = 1500;
 export const hostDownMs = 5000;
+/** For this long after a server's check-in, the leader counts its raft responses as contact. */
+export const serverCheckInMs = 15_000;
 
 /** GET /argosy/v1/join. The joining host trusts none of it until a CA matches its token's pin. */
 export interface Hello {
@@ -42,6 +44,8 @@ export type CheckedIn = Pick<Issued, "authorities" | "servers"> & {
   readonly joined: boolean;
   /** The IDs of removed servers, oldest first. A leader of an older release leaves it out. */
   readonly revoked?: readonly string[];
+  /** How long a server may wait with its next check-in while nothing changes. A leader of an older release leaves it out. */
+  readonly intervalMs?: number;
 };
 
 /** POST /argosy/v1/self/member. IDs are hexadecimal. */

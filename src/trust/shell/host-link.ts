@@ -4,10 +4,18 @@ import { AgentError, messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { alignedTick } from "../../base/repeat.ts";
 import { agentVersion } from "../../base/version.ts";
 import { isSignedBy } from "../../host/tls/trust.ts";
 import { isRenewalDue } from "../core/identity.ts";
-import { type CheckedIn, type CheckIn, checkInMs, hostDownMs, type Issued } from "../core/messages.ts";
+import {
+  type CheckedIn,
+  type CheckIn,
+  checkInMs,
+  hostDownMs,
+  type Issued,
+  serverCheckInMs,
+} from "../core/messages.ts";
 import { newKeyPair, pinOf } from "../host/ca.ts";
 import type { HostFiles, HostSettings } from "../host/host-files.ts";
 
@@ -18,6 +26,8 @@ export interface HostLinkModules {
   readonly renew: (publicKey: string) => Promise<Issued>;
   /** Only on a server: signs with the CA in its own store. This works without a quorum, and with an expired certificate. */
   readonly renewAlone?: (publicKey: string) => Promise<Issued>;
+  /** Only on a server: changes whenever a check-in could get another response, or the leader could be out of reach. */
+  readonly clusterState?: () => string;
   readonly serversChanged?: (servers: readonly string[], previous: readonly string[]) => void;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -31,6 +41,7 @@ interface Signer {
 }
 
 const retryFirstMs = 50;
+const stateCheckMs = 1000;
 const knownServersMax = 10;
 /** A host whose clock is wrong finds every new certificate due again. */
 const renewalPauseMs = 60_000;
@@ -46,6 +57,8 @@ export class HostLink {
   #renewed = { at: Number.NEGATIVE_INFINITY, serial: "" };
   #signer: Signer | null = null;
   #joined = false;
+  /** While the state stays the same, the leader expects no check-in before `until`. */
+  #quiet: { readonly state: string; readonly until: number } | null = null;
   #problem: string | null = null;
 
   constructor(settings: HostSettings, modules: HostLinkModules) {
@@ -76,6 +89,13 @@ export class HostLink {
   }
 
   start(): void {
+    const { clock, clusterState } = this.#modules;
+    if (this.#quiet && clock.now() < this.#quiet.until && clusterState?.() === this.#quiet.state) {
+      this.#contactAt = clock.now();
+      this.#timer = clock.at(alignedTick(clock, stateCheckMs), () => this.start());
+      return;
+    }
+    this.#quiet = null;
     void this.#run();
   }
 
@@ -110,7 +130,8 @@ export class HostLink {
 
   /** True if it renewed the certificate, which the leader should learn at once. */
   async #checkIn(): Promise<boolean> {
-    const { files, checkIn, renew, clock } = this.#modules;
+    const { files, checkIn, renew, clusterState, clock } = this.#modules;
+    const [state, sentAt] = [clusterState?.(), clock.now()];
     const certificate = files.certificate();
     const known = files.authorities();
     const { signer, issuer } = this.#signerOf(certificate, known);
@@ -125,6 +146,8 @@ export class HostLink {
       return true;
     }
     if (known.join() !== response.authorities.join()) await files.writeAuthorities(response.authorities);
+    if (state !== undefined && response.joined && typeof response.intervalMs === "number")
+      this.#quiet = { state, until: sentAt + Math.min(response.intervalMs, serverCheckInMs) };
     return false;
   }
 

@@ -11,7 +11,14 @@ import type { Server } from "../../server/server-types.ts";
 import { KvError } from "../../store/kv.ts";
 import { TrustError } from "../core/errors.ts";
 import { type Chore, choresOf } from "../core/housekeeping.ts";
-import { type CheckedIn, type CheckIn, checkInMs, type HostView, hostDownMs } from "../core/messages.ts";
+import {
+  type CheckedIn,
+  type CheckIn,
+  checkInMs,
+  type HostView,
+  hostDownMs,
+  serverCheckInMs,
+} from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { type HostRecord, hostsMax, revokedServersMax, votersMax } from "../core/records.ts";
 import { trustedCertificates, trustedPins } from "../host/ca.ts";
@@ -20,7 +27,7 @@ import { type Hosts, spendToken } from "./hosts.ts";
 import type { RecordStore } from "./record-store.ts";
 
 export interface RosterModules {
-  readonly server: Pick<Server, "admin" | "store" | "shell" | "transport">;
+  readonly server: Pick<Server, "admin" | "identity" | "raft" | "store" | "shell" | "transport">;
   readonly records: RecordStore;
   readonly authority: Authority;
   readonly hosts: Hosts;
@@ -83,6 +90,7 @@ export class Roster {
         .toSorted((a, b) => a.at - b.at)
         .slice(-revokedServersMax)
         .map(({ id }) => id),
+      ...(host.role === "server" && { intervalMs: serverCheckInMs }),
     };
   }
 
@@ -94,15 +102,15 @@ export class Roster {
     while (clock.now() < this.#leadingSince + warmUpMs && hosts.some(isAwaited)) await sleep(clock, 100);
     return hosts.map((host) => {
       const { name, role, address, machineId, version } = host;
-      const seenAt = this.isLeader ? this.#seenAt.get(host.id) : undefined;
+      const seenAt = this.isLeader ? this.#reportedContact(host) : undefined;
       const lastContactMs = seenAt === undefined ? null : Math.round(clock.now() - seenAt);
       return { name, role, address, machineId, version, state: this.#stateOf(host), lastContactMs };
     });
   }
 
-  /** One round of the leader's periodic work. */
-  async tend(): Promise<void> {
-    if (!this.isLeader) return;
+  /** One round of the leader's periodic work. True if the next round may have work even though the store stays the same. */
+  async tend(): Promise<boolean> {
+    if (!this.isLeader) return false;
     const { records, authority, announce, clock } = this.#modules;
     const state = await records.state("local");
     const ids = new Set(state.hosts.map(({ id }) => id));
@@ -112,7 +120,8 @@ export class Roster {
       pins: trustedPins(state.authority),
       unreachableMs: this.#stalled(state.hosts),
     };
-    for (const chore of choresOf(state, facts)) await this.#do(chore).catch(this.#failed(chore.type));
+    const chores = choresOf(state, facts);
+    for (const chore of chores) await this.#do(chore).catch(this.#failed(chore.type));
 
     const lost = state.hosts.filter((host) => host.role === "worker" && this.#stateOf(host) === "down");
     const first = this.#nextAnnouncement < lost.length ? this.#nextAnnouncement : 0;
@@ -120,13 +129,37 @@ export class Roster {
     await Promise.all(
       lost.slice(first, this.#nextAnnouncement).map((host) => announce(host, authority.serverUrls)),
     );
+    return chores.length > 0 || state.hosts.some(({ joining, role }) => joining || role === "worker");
   }
 
   #stateOf(host: HostRecord): HostView["state"] {
     if (host.joining) return "joining";
     if (!this.isLeader) return "unknown";
-    const seenAt = this.#seenAt.get(host.id) ?? Number.NEGATIVE_INFINITY;
+    const seenAt = this.#contactAt(host) ?? Number.NEGATIVE_INFINITY;
     return this.#modules.clock.now() - seenAt < hostDownMs ? "up" : "down";
+  }
+
+  /** A server that has checked in with this leader stays in contact through raft, until its next check-in is overdue. */
+  #contactAt(host: HostRecord): number | undefined {
+    const { server, hosts, clock } = this.#modules;
+    const seenAt = this.#seenAt.get(host.id);
+    const member = hosts.memberOf(host);
+    if (seenAt === undefined || seenAt < this.#leadingSince || !member) return seenAt;
+    const { progress, stalledMs } = server.raft;
+    const heardAt =
+      member.ID === server.identity.memberId
+        ? clock.now()
+        : (progress.get(MemberId(member.ID))?.heardAt ?? Number.NEGATIVE_INFINITY) + stalledMs;
+    return Math.max(seenAt, Math.min(heardAt, clock.now(), seenAt + serverCheckInMs));
+  }
+
+  /** An upgrade takes contact since a restart as proof that check-ins work, so raft does not count on a newer connection. */
+  #reportedContact(host: HostRecord): number | undefined {
+    const { server, hosts } = this.#modules;
+    const seenAt = this.#seenAt.get(host.id);
+    const member = hosts.memberOf(host);
+    const link = member && server.transport.active().get(MemberId(member.ID));
+    return link && seenAt !== undefined && link.connectedSince > seenAt ? seenAt : this.#contactAt(host);
   }
 
   /** True once the server votes, or stands by because enough others do. One at a time, so that the count holds. */
