@@ -4,6 +4,7 @@
  */
 import { Instant } from "../base/ids.ts";
 import type { Clock, Timer } from "../base/ports.ts";
+import { alignedTick } from "../base/repeat.ts";
 
 /** The process as its keeper sees it. */
 export interface MemoryHost {
@@ -11,8 +12,8 @@ export interface MemoryHost {
   anonymousBytes(): number;
   /** Share of the time since the last call in which the event loop worked. */
   busyShare(): number;
-  /** Has garbage collected in small steps; after a second or so there is more to release. */
-  beginCollection(): void;
+  /** Has garbage collected in small steps; after a second or so there is more to release. `dropsCode` includes code that no longer runs. */
+  beginCollection(options?: { dropsCode: boolean }): void;
   /** Gives back what is free, in some milliseconds. */
   release(): Promise<void>;
 }
@@ -26,9 +27,11 @@ const spareLooksMin = 3;
  * V8 compiles an idle agent's periodic work bit by bit, less and less often, and each time loads the pages of its compilers. They are
  * released after this many idle checks, and again whenever that number has doubled.
  */
-const warmUpLooks = 8;
+const warmUpLooks = 4;
 /** Event-loop utilization from which a collection would delay clients. A Kubernetes control plane never stops, but stays below it. */
 const busyShareMin = 0.5;
+/** Below this utilization the start is over, including a join. Most of the code that it compiled never runs again. */
+const idleShareMax = 0.1;
 /** Less than this is not worth the pages of the executable that have to come back. */
 const growthBytesMin = 12 * 1024 * 1024;
 
@@ -40,7 +43,8 @@ export class MemoryKeeper {
   #spareLooks = 0;
   #idleLooks = 0;
   #releaseAtLook = warmUpLooks;
-  #collecting = false;
+  #hasDroppedCode = false;
+  #next: "collect" | "release" | null = null;
   #timer: Timer;
 
   constructor(modules: { clock: Clock; host: MemoryHost }) {
@@ -49,8 +53,7 @@ export class MemoryKeeper {
     // Most pages of the executable that the start has read are never needed again.
     this.#timer = this.#clock.at(Instant(this.#clock.now() + afterStartMs), () => {
       void this.#host.release();
-      this.#collect();
-      this.#timer = this.#lookLater();
+      this.#timer = this.#lookLater(Instant(this.#clock.now() + lookEveryMs));
     });
   }
 
@@ -58,23 +61,24 @@ export class MemoryKeeper {
     this.#timer.cancel();
   }
 
-  #lookLater(): Timer {
-    return this.#clock.at(Instant(this.#clock.now() + lookEveryMs), () => {
+  #lookLater(at = alignedTick(this.#clock, lookEveryMs)): Timer {
+    return this.#clock.at(at, () => {
       this.#look();
       this.#timer = this.#lookLater();
     });
   }
 
   #look(): void {
-    if (this.#host.busyShare() >= busyShareMin) {
-      this.#spareLooks = 0;
-      return;
-    }
-    if (this.#collecting) {
-      this.#collecting = false;
-      void this.#release();
-      return;
-    }
+    const busyShare = this.#host.busyShare();
+    // Even under load, because it also makes V8 keep its code again.
+    if (this.#next === "collect") this.#collect();
+    else if (busyShare >= busyShareMin) this.#spareLooks = 0;
+    else if (this.#next === "release") void this.#release();
+    else if (!this.#hasDroppedCode && busyShare < idleShareMax) this.#dropCode();
+    else this.#measure();
+  }
+
+  #measure(): void {
     const bytes = this.#host.anonymousBytes();
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     this.#spareLooks = bytes > this.#leastBytes + growthBytesMin ? this.#spareLooks + 1 : 0;
@@ -87,11 +91,19 @@ export class MemoryKeeper {
 
   #collect(): void {
     this.#spareLooks = 0;
-    this.#collecting = true;
+    this.#next = "release";
     this.#host.beginCollection();
   }
 
+  /** This leaves holes all over the heap, which a second collection compacts. */
+  #dropCode(): void {
+    this.#hasDroppedCode = true;
+    this.#next = "collect";
+    this.#host.beginCollection({ dropsCode: true });
+  }
+
   async #release(): Promise<void> {
+    this.#next = null;
     await this.#host.release();
     // At once, since the next burst may begin before the next look.
     this.#leastBytes = this.#host.anonymousBytes();

@@ -10,6 +10,8 @@ import type { MemoryHost } from "./memory-keeper.ts";
 
 /** madvise(2). */
 const MADV_DONTNEED = 4;
+/** V8's default for the number of full collections after which it discards the bytecode of a function that has not run. */
+const usualCodeAge = 6;
 
 interface Mapping {
   readonly start: bigint;
@@ -58,7 +60,9 @@ export class ProcessMemory implements MemoryHost {
    * 25 MB of them after the start of 200 units. V8 has no call for this. But after each young collection it asks itself whether so much of
    * the room is used that it should begin, and how dear memory is, and its flags say both.
    */
-  beginCollection(): void {
+  beginCollection({ dropsCode } = { dropsCode: false }): void {
+    // V8 reads the age throughout the collection, so the next call restores it. Flags that force the flushing can crash it.
+    setFlagsFromString(`--bytecode-old-age=${dropsCode ? 1 : usualCodeAge}`);
     setFlagsFromString("--expose-gc");
     const collect = runInNewContext("gc") as (options: { type: "minor" }) => void;
     const young = { type: "minor" } as const;

@@ -19,8 +19,8 @@ class FakeHost {
     return this.busy;
   }
 
-  beginCollection(): void {
-    this.acts.push("collect");
+  beginCollection(options?: { dropsCode: boolean }): void {
+    this.acts.push(options?.dropsCode ? "drop code" : "collect");
   }
 
   release(): Promise<void> {
@@ -43,14 +43,14 @@ test("free memory is returned right after the start, and again when the loop has
   host.busy = 0.9;
   const keeper = new MemoryKeeper({ clock, host });
   await clock.advance(60_000);
-  t.same(host.acts.splice(0), ["release", "collect"], "nothing more while it is busy");
+  t.same(host.acts.splice(0), ["release"], "nothing more while it is busy");
   host.busy = 0.02;
-  await clock.advance(20_000);
-  t.same(host.acts.splice(0), ["release"]);
+  await clock.advance(9_000);
+  t.same(host.acts.splice(0), ["drop code", "collect", "release"]);
   await clock.advance(3_600_000);
   t.same(
     host.acts,
-    Array(8).fill("release"),
+    Array(9).fill("release"),
     "an idle hour has no collection, and releases at doubling intervals",
   );
   keeper.stop();
@@ -74,8 +74,8 @@ test("what a burst left is given back after it", async (t) => {
 test("a burst that begins right after a release counts as well", async (t) => {
   const [clock, host] = [new HandClock(), new FakeHost()];
   new MemoryKeeper({ clock, host });
-  await clock.advance(3_100);
-  t.same(host.acts.splice(0), ["release", "collect", "release"]);
+  await clock.advance(9_100);
+  t.same(host.acts.splice(0), ["release", "drop code", "collect", "release"]);
   host.busy = 0.9;
   host.mb = 120;
   await clock.advance(6_000);

@@ -41,7 +41,7 @@ test("V8 collects garbage that it had no reason to look for", async () => {
   const held = Array.from({ length: 10 }, () => new Array(200_000).fill(0));
   const before = used();
   held.length = 0;
-  new ProcessMemory().beginCollection();
+  new ProcessMemory().beginCollection({ dropsCode: true });
   await until("most of it is gone", () => used() < before - 10e6);
 });
 
