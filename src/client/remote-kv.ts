@@ -2,7 +2,9 @@
  * The KvClient over the network: a worker's way to the servers, and with --etcd-endpoints everyone's way to a real etcd. One
  * multiplexed connection; what may be retried is decided in retry.ts; watches resume by themselves (remote-watch.ts).
  */
+
 import type { Clock, Logger } from "../base/ports.ts";
+import { type Reply, replyWith } from "../base/reply.ts";
 import {
   type AdminClient,
   type AdminRequest,
@@ -10,7 +12,14 @@ import {
   type AdminRpc,
   adminRpcs,
 } from "../store/admin.ts";
-import { type CallOptions, type KvClient, KvError, type WatchSink, type WatchStream } from "../store/kv.ts";
+import {
+  type CallOptions,
+  type KvClient,
+  KvError,
+  type Pieces,
+  type WatchSink,
+  type WatchStream,
+} from "../store/kv.ts";
 import { checkRangeStream } from "../store/mvcc/range-stream.ts";
 import { SnapshotRequest, SnapshotResponse } from "../store/wire/admin-messages.ts";
 import * as wire from "../store/wire/messages.ts";
@@ -67,27 +76,34 @@ export class RemoteKv implements KvClient, AdminClient {
   range(request: Init<wire.RangeRequest>, options?: CallOptions): Promise<wire.RangeResponse> {
     return this.#call("read", "KV/Range", wire.RangeRequest, wire.RangeResponse, request, options);
   }
-  /** The server's bytes as they are. */
-  async rangeEncoded(
-    request: Init<wire.RangeRequest>,
-    options: CallOptions = {},
-  ): Promise<readonly Uint8Array[]> {
-    const message = options.raw ?? wire.RangeRequest.encode(request);
-    return [await this.#calls.unary("read", "/etcdserverpb.KV/Range", message, options)];
+  startRange(request: wire.RangeRequest, options: CallOptions, reply: Reply<Pieces>): void {
+    this.#relay("read", "Range", options.raw ?? wire.RangeRequest.encode(request), options, reply);
   }
-  async deleteRangeEncoded(
-    request: Init<wire.DeleteRangeRequest>,
-    options: CallOptions = {},
-  ): Promise<readonly Uint8Array[]> {
-    const message = options.raw ?? wire.DeleteRangeRequest.encode(request);
-    return [await this.#calls.unary("write", "/etcdserverpb.KV/DeleteRange", message, options)];
+  startDeleteRange(request: wire.DeleteRangeRequest, options: CallOptions, reply: Reply<Pieces>): void {
+    this.#relay(
+      "write",
+      "DeleteRange",
+      options.raw ?? wire.DeleteRangeRequest.encode(request),
+      options,
+      reply,
+    );
   }
-  async txnEncoded(
-    request: Init<wire.TxnRequest>,
-    options: CallOptions = {},
-  ): Promise<readonly Uint8Array[]> {
-    const message = options.raw ?? wire.TxnRequest.encode(request);
-    return [await this.#calls.unary(txnKind(request), "/etcdserverpb.KV/Txn", message, options)];
+  startTxn(request: wire.TxnRequest, options: CallOptions, reply: Reply<Pieces>): void {
+    this.#relay(txnKind(request), "Txn", options.raw ?? wire.TxnRequest.encode(request), options, reply);
+  }
+  /** Replies with the server's bytes as they are. */
+  #relay(
+    kind: CallKind,
+    method: string,
+    message: Uint8Array,
+    options: CallOptions,
+    reply: Reply<Pieces>,
+  ): void {
+    const response = this.#calls.unary(kind, `/etcdserverpb.KV/${method}`, message, options);
+    replyWith(
+      reply,
+      response.then((bytes) => [bytes]),
+    );
   }
   put(request: Init<wire.PutRequest>, options?: CallOptions): Promise<wire.PutResponse> {
     return this.#call("write", "KV/Put", wire.PutRequest, wire.PutResponse, request, options);

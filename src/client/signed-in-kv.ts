@@ -8,6 +8,7 @@ import {
   type CallOptions,
   type KvClient,
   KvError,
+  type KvRequests,
   type WatchSink,
   type WatchStream,
 } from "../store/kv.ts";
@@ -18,10 +19,7 @@ export interface Login {
 }
 
 /** Methods that take a request and promise an answer. */
-type Unary = Exclude<
-  keyof KvClient,
-  "openWatch" | "rangeStream" | "rangeEncoded" | "deleteRangeEncoded" | "txnEncoded"
->;
+type Unary = Exclude<keyof KvClient, "openWatch" | "rangeStream" | keyof KvRequests>;
 
 /** What a server says of a token that it does not accept any more. */
 const outdated: ReadonlySet<string> = new Set(["auth.invalid-token", "auth.old-revision", "auth.user-empty"]);

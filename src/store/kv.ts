@@ -6,6 +6,7 @@
 
 import type { CancelSignal } from "../base/cancel.ts";
 import type { Claim } from "../base/memory-account.ts";
+import type { Reply } from "../base/reply.ts";
 import type * as wire from "./wire/messages.ts";
 import type { Init } from "./wire/protobuf.ts";
 
@@ -55,14 +56,27 @@ export interface CallOptions {
   readonly memory?: Claim | undefined;
 }
 
+/** An encoded message, in consecutive pieces. */
+export type Pieces = readonly Uint8Array[];
+
+/** A response for a caller that only sends it on. A large one comes encoded, so that it is never built from objects or in one step. */
+export type KvReply<Response> = Reply<Response | Pieces>;
+
+/** The most frequent calls in the form that an API uses: the request has all its fields, and no promise is made (base/reply.ts). */
+export interface KvRequests {
+  startRange(request: wire.RangeRequest, options: CallOptions, reply: KvReply<wire.RangeResponse>): void;
+  startPut(request: wire.PutRequest, options: CallOptions, reply: KvReply<wire.PutResponse>): void;
+  startDeleteRange(
+    request: wire.DeleteRangeRequest,
+    options: CallOptions,
+    reply: KvReply<wire.DeleteRangeResponse>,
+  ): void;
+  startTxn(request: wire.TxnRequest, options: CallOptions, reply: KvReply<wire.TxnResponse>): void;
+}
+
 /** Requests take any subset of the message's fields; absent ones have proto3's defaults. Errors are KvError. */
-export interface KvClient {
+export interface KvClient extends Partial<KvRequests> {
   range(request: Init<wire.RangeRequest>, options?: CallOptions): Promise<wire.RangeResponse>;
-  /**
-   * The same answer as bytes: pieces that together are one encoded RangeResponse, of which a wide range is never made into
-   * objects. For fronts that only pass it on; who has no such form leaves it out.
-   */
-  rangeEncoded?(request: Init<wire.RangeRequest>, options?: CallOptions): Promise<readonly Uint8Array[]>;
   /** The same answer in pieces, pulled one at a time, so that a wide range is never whole in memory (etcd.md 4.3, RangeStream). */
   rangeStream(request: Init<wire.RangeRequest>, options?: CallOptions): AsyncIterable<wire.RangeResponse>;
   put(request: Init<wire.PutRequest>, options?: CallOptions): Promise<wire.PutResponse>;
@@ -70,13 +84,7 @@ export interface KvClient {
     request: Init<wire.DeleteRangeRequest>,
     options?: CallOptions,
   ): Promise<wire.DeleteRangeResponse>;
-  /** The same answer as bytes, likewise: with `prev_kv` it may be wide, too. */
-  deleteRangeEncoded?(
-    request: Init<wire.DeleteRangeRequest>,
-    options?: CallOptions,
-  ): Promise<readonly Uint8Array[]>;
   txn(request: Init<wire.TxnRequest>, options?: CallOptions): Promise<wire.TxnResponse>;
-  txnEncoded?(request: Init<wire.TxnRequest>, options?: CallOptions): Promise<readonly Uint8Array[]>;
   compact(request: Init<wire.CompactionRequest>, options?: CallOptions): Promise<wire.CompactionResponse>;
   leaseGrant(request: Init<wire.LeaseGrantRequest>, options?: CallOptions): Promise<wire.LeaseGrantResponse>;
   leaseRevoke(

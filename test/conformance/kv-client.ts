@@ -3,15 +3,19 @@
  * client to Debian's etcd, so nothing here may assume an empty store, an absolute revision or the only client: every test
  * works below a prefix of its own.
  */
+
 import { type Test, test } from "tap";
 import { prefixEnd, utf8 } from "../../src/base/bytes.ts";
+import { promised } from "../../src/base/reply.ts";
 import { type KvClient, KvError, type KvErrorCode } from "../../src/store/kv.ts";
-import type { KeyValue, TxnRequest } from "../../src/store/wire/messages.ts";
+import type { KeyValue } from "../../src/store/wire/messages.ts";
 import {
   CompareTarget,
+  RangeRequest,
   RangeResponse,
   SortOrder,
   SortTarget,
+  TxnRequest,
   TxnResponse,
 } from "../../src/store/wire/messages.ts";
 import type { Init } from "../../src/store/wire/protobuf.ts";
@@ -132,15 +136,20 @@ async function streams({ kv, key, put, all }: Bench, t: Test): Promise<void> {
       what,
     );
   };
-  if (kv.rangeEncoded !== undefined) {
-    const encoded = RangeResponse.decode(Buffer.concat(await kv.rangeEncoded(all)));
+  if (kv.startRange !== undefined) {
+    const encoded = RangeResponse.decode(
+      Buffer.concat(await promised((reply) => kv.startRange(RangeRequest.create(all), {}, reply))),
+    );
     same(encoded.kvs, "encoded, it is the same answer");
     t.same([encoded.count, encoded.more], [39, false]);
     t.ok(encoded.header!.revision >= whole.header!.revision && encoded.header!.cluster_id !== 0n);
   }
-  if (kv.txnEncoded !== undefined) {
+  if (kv.startTxn !== undefined) {
     const success = [{ request_range: all }, { request_range: { key: key("k3") } }, { request_range: all }];
-    const encoded = TxnResponse.decode(Buffer.concat(await kv.txnEncoded({ success })));
+    const request = TxnRequest.decode(TxnRequest.encode({ success }));
+    const encoded = TxnResponse.decode(
+      Buffer.concat(await promised((reply) => kv.startTxn(request, {}, reply))),
+    );
     const ranges = encoded.responses.map(({ response_range }) => response_range!);
     for (const at of [0, 2]) same(ranges[at]!.kvs, "encoded in a txn, too");
     t.same([encoded.succeeded, ...ranges.map(({ count }) => count)], [true, 39, 1, 39]);

@@ -22,8 +22,8 @@ const shell: readonly OfAgent[] = [
     name: "read-without-barrier",
     what: "every read is served from local state, as if it were serializable",
     file: "src/server/kv/member.ts",
-    find: "return !serializable || isJoining() ? this.barrier",
-    replace: "return isJoining() ? this.barrier",
+    find: "return !serializable || isJoining();",
+    replace: "return isJoining();",
   },
   {
     name: "proposed-again",

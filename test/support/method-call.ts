@@ -1,7 +1,9 @@
 /** One call of a v3 method as a transport makes it, without a transport: bytes in, messages and a status out. */
+
 import { GrpcError } from "../../src/api/transport/errors.ts";
 import type { GrpcMethod, GrpcStream, Metadata } from "../../src/api/transport/grpc-method.ts";
 import type { GrpcStatus } from "../../src/store/wire/status.ts";
+import { callUnary } from "./unary.ts";
 
 export interface MethodOutcome {
   readonly messages: readonly Uint8Array[];
@@ -18,7 +20,7 @@ export async function callMethod(
   const client = new AbortController();
   if (method.kind === "unary") {
     try {
-      const answer = await method.handle({ path, message, metadata, signal: client.signal });
+      const answer = await callUnary(method, { path, message, metadata, signal: client.signal });
       return { messages: [answer], status: { code: 0, message: "" } };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;

@@ -1,6 +1,8 @@
 /** A unary rpc through the gateway: the first JSON value of the body is the request, as for etcd; the rest is not read. */
+
 import { AssertionFailure } from "../../base/assert.ts";
 import { messageOf } from "../../base/errors.ts";
+import { promised } from "../../base/reply.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import { GrpcError } from "../transport/errors.ts";
@@ -92,10 +94,9 @@ export class UnaryCall implements CarrierListener, GatewayCall {
       signal: this.#abort.signal,
       memory: this.#carrier.memory,
     };
-    // Only the pieces of a range consist of whole fields.
-    const answered: Promise<Uint8Array | readonly Uint8Array[]> =
-      route.rpc === rangeRpc && method.handleInPieces ? method.handleInPieces(call) : method.handle(call);
-    answered.then((response) => this.#answer(response)).catch((error: unknown) => this.#fail(error));
+    promised<Uint8Array | readonly Uint8Array[]>((reply) => method.handle(call, reply))
+      .then((response) => this.#answer(response))
+      .catch((error: unknown) => this.#fail(error));
   }
 
   #answer(response: Uint8Array | readonly Uint8Array[]): void {
@@ -103,7 +104,10 @@ export class UnaryCall implements CarrierListener, GatewayCall {
     const { route } = this.#options;
     this.#context.observer.sent(route.rpc);
     this.#over(GrpcCode.OK);
-    this.#carrier.answer(jsonPieces(this.#context.writer, route.response, response));
+    // Only the pieces of a range consist of whole fields.
+    const isJoined = route.rpc !== rangeRpc && !(response instanceof Uint8Array) && response.length > 1;
+    const message = isJoined ? Buffer.concat(response) : response;
+    this.#carrier.answer(jsonPieces(this.#context.writer, route.response, message));
   }
 
   #fail(error: unknown): void {

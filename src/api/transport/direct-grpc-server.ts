@@ -17,7 +17,7 @@ import { GrpcError } from "./errors.ts";
 import { Flusher } from "./flusher.ts";
 import { type CallContext, GrpcCall } from "./grpc-call.ts";
 import { GrpcConnection, type GrpcConnectionOwner, type KeepaliveOptions } from "./grpc-connection.ts";
-import { type GrpcMethods, type GrpcObserver, noObserver, type UnaryMethod } from "./grpc-method.ts";
+import { type GrpcMethods, type GrpcObserver, noObserver } from "./grpc-method.ts";
 import type { GrpcServer } from "./grpc-server.ts";
 import { type GrpcServerOptions, grpcServerDefaults } from "./grpc-server-options.ts";
 import { parseGrpcTimeout } from "./grpc-timeout.ts";
@@ -165,10 +165,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     }
     const method = this.#methods.get(headers.path);
     const observer = method ? this.#observer : noObserver;
-    const call = new GrpcCall(
-      { headers, user: connection.user, address: connection.address },
-      { stream, context: this, observer, account: connection.account },
-    );
+    const call = new GrpcCall(headers, stream, connection, this, observer);
     stream.listener = call;
     if (!method) {
       call.end(unknownMethod(headers.path, this.#methods));
@@ -186,22 +183,13 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
       try {
         method.handle(call);
       } catch (error) {
-        this.#fail(call, error);
+        this.fail(call, error);
       }
     }
     if (ended) call.data(emptyBytes, true);
   }
 
-  serve(call: GrpcCall, method: UnaryMethod): void {
-    const refused = (error: unknown): void => this.#fail(call, error);
-    if (method.handleInPieces) {
-      method.handleInPieces(call).then((pieces) => call.answerInPieces(pieces), refused);
-    } else {
-      method.handle(call).then((response) => call.answer(response), refused);
-    }
-  }
-
-  #fail(call: GrpcCall, error: unknown): void {
+  fail(call: GrpcCall, error: unknown): void {
     if (error instanceof AssertionFailure) throw error;
     if (!(error instanceof GrpcError)) {
       this.#logger.error({ method: call.path, error: messageOf(error) }, "gRPC handler failed");

@@ -31,6 +31,7 @@ import {
   type Metadata,
   type UnaryCall,
   type UnaryMethod,
+  type UnaryReply,
 } from "./grpc-method.ts";
 import { grpcPieces } from "./grpc-pieces.ts";
 import type { Inflater } from "./inflate.ts";
@@ -53,13 +54,37 @@ export interface CallContext {
   readonly inflater: Inflater;
   /** Where one small frame after the other is put together. */
   readonly scratch: Buffer;
-  /** A unary call has its message: handles and answers it. */
-  serve(call: GrpcCall, method: UnaryMethod): void;
+  /** Ends a call whose handler has failed. */
+  fail(call: GrpcCall, error: unknown): void;
   /** The call is over, one way or the other. */
   done(call: GrpcCall): void;
 }
 
-export class GrpcCall extends Claim implements GrpcStream, UnaryCall, StreamListener {
+/** The other end of a connection. */
+export interface Client {
+  /** The user that its certificate names. */
+  readonly user: string | null;
+  readonly address: string | undefined;
+  readonly account: Account;
+}
+
+class ClientMetadata implements Metadata {
+  readonly certificateUser: string | undefined;
+  readonly address: string | undefined;
+  readonly #headers: RequestHeaders;
+
+  constructor(headers: RequestHeaders, { user, address }: Client) {
+    this.certificateUser = user ?? undefined;
+    this.address = address;
+    this.#headers = headers;
+  }
+
+  get(name: string): string | undefined {
+    return this.#headers.get(name);
+  }
+}
+
+export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply, StreamListener {
   readonly path: string;
   readonly metadata: Metadata;
   /** Of a unary call; set before the handler sees it. */
@@ -67,6 +92,8 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, StreamList
   /** Set for a unary call, which has no handler that listens: functions for each call would outweigh it. */
   unary: UnaryMethod | null = null;
   #served = false;
+  /** A reply that comes at once waits for the frames behind the message, which usually end the request. */
+  #isHandling = false;
   onMessage: (message: Uint8Array) => void = ignore;
   onHalfClose: () => void = ignore;
   onDrain: () => void = ignore;
@@ -91,20 +118,23 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, StreamList
   /** The client has half-closed, and the handler does not know yet. */
   #ended = false;
 
+  /** Without an options object, because there is one call per request. */
   constructor(
-    options: { headers: RequestHeaders; user?: string | null; address?: string | undefined },
-    modules: { stream: Http2Stream; context: CallContext; observer: GrpcObserver; account: Account },
+    headers: RequestHeaders,
+    stream: Http2Stream,
+    client: Client,
+    context: CallContext,
+    observer: GrpcObserver,
   ) {
-    super(modules.account);
-    const { headers, user = null, address } = options;
+    super(client.account);
     this.metadata =
-      user === null && headers.path !== authenticatePath
+      client.user === null && headers.path !== authenticatePath
         ? headers
-        : { get: (name) => headers.get(name), certificateUser: user ?? undefined, address };
+        : new ClientMetadata(headers, client);
     this.path = headers.path;
-    this.#stream = modules.stream;
-    this.#context = modules.context;
-    this.#observer = modules.observer;
+    this.#stream = stream;
+    this.#context = context;
+    this.#observer = observer;
     this.#startedAt = this.#observer.started(this.path, this.metadata);
     this.#isBrief = this.path.startsWith(kvService);
     if (this.#isBrief) this.hold(MemoryKind.requests, kvCallBytes + headers.bytes);
@@ -166,21 +196,32 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, StreamList
     if (!this.#paused) this.#stream.resume();
   }
 
-  /** The answer of a unary call and its success in one. */
-  answer(message: Uint8Array): void {
+  resolve(response: Uint8Array | readonly Uint8Array[]): void {
     if (this.#done) return;
+    if (this.#isHandling) this.#later(this.resolve, response);
+    else if (response instanceof Uint8Array) this.#answer(response);
+    else if (response.length <= 1) this.#answer(response[0] ?? emptyBytes);
+    else this.#answerInPieces(response);
+  }
+
+  reject(error: unknown): void {
+    if (this.#isHandling) this.#later(this.reject, error);
+    else this.#context.fail(this, error);
+  }
+
+  #later<Value>(settle: (value: Value) => void, value: Value): void {
+    queueMicrotask(() => settle.call(this, value));
+  }
+
+  /** The answer of a unary call and its success in one. */
+  #answer(message: Uint8Array): void {
     this.#observer.sent(this.path);
     this.#stream.answer(answerHeaders, grpcFrame(message), okTrailers);
     this.#finish(GrpcCode.OK, false);
   }
 
   /** The same, of one message that is in pieces; they are not joined. */
-  answerInPieces(pieces: readonly Uint8Array[]): void {
-    const [first] = pieces;
-    if (this.#done || first === undefined || pieces.length === 1) {
-      this.answer(first ?? emptyBytes);
-      return;
-    }
+  #answerInPieces(pieces: readonly Uint8Array[]): void {
     this.#observer.sent(this.path);
     this.#stream.respond(answerHeaders);
     this.#stream.write(grpcPrefix(pieces.reduce((sum, piece) => sum + piece.length, 0)));
@@ -259,8 +300,18 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, StreamList
       // A call that may last must not keep the socket's whole chunk alive.
       this.message = this.#isBrief ? message : new Uint8Array(message);
       this.hold(MemoryKind.requests, message.length);
-      this.#context.serve(this, this.unary);
+      this.#handle(this.unary);
     }
+  }
+
+  #handle(method: UnaryMethod): void {
+    this.#isHandling = true;
+    try {
+      method.handle(this, this);
+    } catch (error) {
+      this.reject(error);
+    }
+    this.#isHandling = false;
   }
 
   /** The next message, or null while there is none. */

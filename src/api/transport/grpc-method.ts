@@ -5,6 +5,7 @@
 
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { Claim } from "../../base/memory-account.ts";
+import type { Reply } from "../../base/reply.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 
 /** Request metadata; names are lower-case. A name sent several times gives its values joined by comma, as in HTTP. */
@@ -58,12 +59,12 @@ export interface GrpcStream {
   end(status: GrpcStatus): void;
 }
 
+export type UnaryReply = Reply<Uint8Array | readonly Uint8Array[]>;
+
 export interface UnaryMethod {
   readonly kind: "unary";
-  /** The response, or a rejection with GrpcError; anything else becomes Unknown. */
-  handle(call: UnaryCall): Promise<Uint8Array>;
-  /** The same response in pieces, where it may be large: whoever carries it need not join them. */
-  handleInPieces?(call: UnaryCall): Promise<readonly Uint8Array[]>;
+  /** Replies with the encoded response, a large one in pieces. An error that is no GrpcError becomes Unknown. */
+  handle(call: UnaryCall, reply: UnaryReply): void;
 }
 export interface StreamMethod {
   readonly kind: "server_stream" | "bidi_stream";

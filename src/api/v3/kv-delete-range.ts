@@ -3,11 +3,14 @@ import type { KvClient } from "../../store/kv.ts";
 import { DeleteRangeRequest, DeleteRangeResponse } from "../../store/wire/messages.ts";
 import type { UnaryMethod } from "../transport/grpc-method.ts";
 import type { Gate } from "./gate.ts";
-import { unary, withPieces } from "./unary.ts";
+import { unary } from "./unary.ts";
 
 export function kvDeleteRange(kv: KvClient, gate: Gate): UnaryMethod {
-  const method = unary(DeleteRangeRequest, DeleteRangeResponse, gate, (request, options) =>
-    kv.deleteRange(request, options),
+  return unary(
+    DeleteRangeRequest,
+    DeleteRangeResponse,
+    gate,
+    (request, options) => kv.deleteRange(request, options),
+    kv.startDeleteRange?.bind(kv),
   );
-  return withPieces(method, DeleteRangeRequest, gate, kv.deleteRangeEncoded?.bind(kv));
 }

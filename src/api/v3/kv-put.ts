@@ -6,5 +6,11 @@ import type { Gate } from "./gate.ts";
 import { unary } from "./unary.ts";
 
 export function kvPut(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(PutRequest, PutResponse, gate, (request, options) => kv.put(request, options));
+  return unary(
+    PutRequest,
+    PutResponse,
+    gate,
+    (request, options) => kv.put(request, options),
+    kv.startPut?.bind(kv),
+  );
 }

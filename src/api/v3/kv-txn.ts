@@ -3,9 +3,14 @@ import type { KvClient } from "../../store/kv.ts";
 import { TxnRequest, TxnResponse } from "../../store/wire/messages.ts";
 import type { UnaryMethod } from "../transport/grpc-method.ts";
 import type { Gate } from "./gate.ts";
-import { unary, withPieces } from "./unary.ts";
+import { unary } from "./unary.ts";
 
 export function kvTxn(kv: KvClient, gate: Gate): UnaryMethod {
-  const method = unary(TxnRequest, TxnResponse, gate, (request, options) => kv.txn(request, options));
-  return withPieces(method, TxnRequest, gate, kv.txnEncoded?.bind(kv));
+  return unary(
+    TxnRequest,
+    TxnResponse,
+    gate,
+    (request, options) => kv.txn(request, options),
+    kv.startTxn?.bind(kv),
+  );
 }

@@ -2,57 +2,34 @@
  * What all unary methods of api/v3 share: decode, call the KvClient, encode; store errors become etcd's statuses. A method
  * file says only which messages and which call.
  */
+
 import { assert } from "../../base/assert.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
-import { type Caller, type CallOptions, KvError } from "../../store/kv.ts";
+import { type Reply, replyWith, startAfter } from "../../base/reply.ts";
+import { type Caller, type CallOptions, KvError, type KvReply, type Pieces } from "../../store/kv.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import type { Codec, Init } from "../../store/wire/protobuf.ts";
 import { isAmbiguous, WireError } from "../../store/wire/protobuf-reader.ts";
 import { type GrpcStatus, statusOfKvError } from "../../store/wire/status.ts";
 import { GrpcError } from "../transport/errors.ts";
-import type { UnaryCall, UnaryMethod } from "../transport/grpc-method.ts";
+import type { UnaryCall, UnaryMethod, UnaryReply } from "../transport/grpc-method.ts";
 import type { Gate } from "./gate.ts";
 
-/** Makes the method of one rpc. `options.raw` of the call is the encoding of the decoded request. */
+type Start<Request, Response> = (request: Request, options: CallOptions, reply: KvReply<Response>) => void;
+
+/**
+ * Makes the method of one rpc. `options.raw` of the call is the encoding of the decoded request. `start` is the same call without
+ * promises, and is used if the store has it.
+ */
 export function unary<Request, Response>(
   request: Codec<Request>,
   response: Codec<Response>,
   gate: Gate,
   call: (request: Request, options: CallOptions) => Promise<Response>,
+  start: Start<Request, Response> = (decoded, options, reply) => replyWith(reply, call(decoded, options)),
 ): UnaryMethod {
-  // A whole response is a valid subset of itself; the compiler cannot see that through a type parameter.
-  const encode = (answer: Response): Uint8Array =>
-    response.encode(answer as Parameters<typeof response.encode>[0]);
-  return {
-    kind: "unary",
-    handle: admittedCall(request, gate, call, encode),
-  };
-}
-
-/** The method with a second way, for an answer that comes encoded and in pieces, where the store has one. */
-export function withPieces<Request>(
-  method: UnaryMethod,
-  request: Codec<Request>,
-  gate: Gate,
-  call: ((request: Request, options: CallOptions) => Promise<readonly Uint8Array[]>) | undefined,
-): UnaryMethod {
-  return call === undefined
-    ? method
-    : { ...method, handleInPieces: admittedCall(request, gate, call, asItIs) };
-}
-
-/**
- * Admits a call, decodes its request and makes it. Without async functions, though it would be shorter: a thousand calls are under way
- * when the collector comes, and it copies what each keeps for its return.
- */
-function admittedCall<Request, Response, Answer>(
-  request: Codec<Request>,
-  gate: Gate,
-  call: (request: Request, options: CallOptions) => Promise<Response>,
-  encode: (response: Response) => Answer,
-): (call: UnaryCall) => Promise<Answer> {
-  const make = (asked: UnaryCall, caller: Caller): Promise<Response> => {
+  const make = (asked: UnaryCall, caller: Caller, reply: KvReply<Response>): void => {
     const { message, signal, memory } = asked;
     asked.message = emptyBytes;
     let decoded: Request;
@@ -65,26 +42,49 @@ function admittedCall<Request, Response, Answer>(
       // The bytes go on to the log or to another server, where an older release would decode them differently.
       raw = request.encode(decoded as Init<Request>);
     }
-    return call(decoded, { signal, raw, caller, memory });
+    start(decoded, { signal, raw, caller, memory }, reply);
   };
-  return (asked) => {
+  const makeLater = (asked: UnaryCall, admitted: Promise<Caller>, reply: KvReply<Response>): void =>
+    startAfter(admitted, reply, (caller) => make(asked, caller, reply));
+  return {
+    kind: "unary",
+    handle(asked, encoded) {
+      const reply = new EncodingReply(response, encoded);
+      try {
+        const admitted = gate.admit(asked.path, asked.metadata);
+        if (admitted instanceof Promise) makeLater(asked, admitted, reply);
+        else make(asked, admitted, reply);
+      } catch (error) {
+        reply.reject(error);
+      }
+    },
+  };
+}
+
+/** The store may reply while it applies entries, so a failure to encode ends only this call. */
+class EncodingReply<Response> implements Reply<Response | Pieces> {
+  readonly #codec: Codec<Response>;
+  readonly #reply: UnaryReply;
+
+  constructor(codec: Codec<Response>, reply: UnaryReply) {
+    this.#codec = codec;
+    this.#reply = reply;
+  }
+
+  resolve(response: Response | Pieces): void {
     try {
-      const admitted = gate.admit(asked.path, asked.metadata);
-      const response =
-        admitted instanceof Promise ? admitted.then((caller) => make(asked, caller)) : make(asked, admitted);
-      return response.then(encode, refuse);
+      // A whole response is a valid subset of itself; the compiler cannot see that through a type parameter.
+      this.#reply.resolve(
+        Array.isArray(response) ? response : this.#codec.encode(response as Init<Response>),
+      );
     } catch (error) {
-      return Promise.reject(toGrpcError(error));
+      this.reject(error);
     }
-  };
-}
+  }
 
-function asItIs<Answer>(answer: Answer): Answer {
-  return answer;
-}
-
-function refuse(error: unknown): never {
-  throw toGrpcError(error);
+  reject(error: unknown): void {
+    this.#reply.reject(toGrpcError(error));
+  }
 }
 
 /** The decoded message of a unary call; malformed bytes are the client's Internal error, as with grpc-go. */

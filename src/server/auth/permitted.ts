@@ -3,6 +3,7 @@
  * is behind may not know yet of a permission that was just granted, or that auth was turned off. So a refused request waits for
  * a read round and is judged again. What is allowed here costs nothing, and is judged once more when it is applied (etcd.md 9.10).
  */
+import type { Reply } from "../../base/reply.ts";
 import { KvError, type KvErrorCode } from "../../store/errors.ts";
 import type { Caller } from "../../store/kv.ts";
 
@@ -29,13 +30,43 @@ const attemptsMax = 5;
  */
 export function asOfNow<Answer>(
   caller: Caller,
-  propose: () => Promise<Answer>,
-  attempt: number = 1,
-): Promise<Answer> {
-  const { authRevision } = caller;
-  return propose().catch((error: unknown) => {
-    const isOld = error instanceof KvError && error.code === "auth.old-revision";
-    if (!isOld || attempt === attemptsMax || caller.authRevision === authRevision) throw error;
-    return asOfNow(caller, propose, attempt + 1);
-  });
+  reply: Reply<Answer>,
+  propose: (reply: Reply<Answer>) => void,
+): void {
+  new Attempts(caller, reply, propose).next();
+}
+
+class Attempts<Answer> implements Reply<Answer> {
+  readonly #caller: Caller;
+  readonly #reply: Reply<Answer>;
+  readonly #propose: (reply: Reply<Answer>) => void;
+  #count = 0;
+  #authRevision = 0;
+
+  constructor(caller: Caller, reply: Reply<Answer>, propose: (reply: Reply<Answer>) => void) {
+    this.#caller = caller;
+    this.#reply = reply;
+    this.#propose = propose;
+  }
+
+  next(): void {
+    this.#count++;
+    this.#authRevision = this.#caller.authRevision;
+    this.#propose(this);
+  }
+
+  resolve(answer: Answer): void {
+    this.#reply.resolve(answer);
+  }
+
+  reject(error: unknown): void {
+    try {
+      const isOld = error instanceof KvError && error.code === "auth.old-revision";
+      if (!isOld || this.#count === attemptsMax || this.#caller.authRevision === this.#authRevision)
+        throw error;
+      this.next();
+    } catch (last) {
+      this.#reply.reject(last);
+    }
+  }
 }

@@ -8,6 +8,7 @@ import { clusterVersion } from "../../api/ops/version.ts";
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { ClusterId, LeaseId, MemberId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { promised, type Reply, replyWith, startAfter } from "../../base/reply.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Access } from "../../store/auth/access.ts";
 import {
@@ -22,7 +23,7 @@ import {
 import type { CommandKind } from "../../store/command.ts";
 import { leaseGrantCostBytes, putCost, txnCost } from "../../store/cost.ts";
 import { KvError } from "../../store/errors.ts";
-import type { CallOptions, KvClient, WatchSink, WatchStream } from "../../store/kv.ts";
+import type { CallOptions, KvClient, KvReply, Pieces, WatchSink, WatchStream } from "../../store/kv.ts";
 import { compareCostSteps } from "../../store/mvcc/compare-cost.ts";
 import type { KeyIndex } from "../../store/mvcc/key-index.ts";
 import { previousSizeSteps, returnsKeys, txnSizeSteps } from "../../store/mvcc/range-size.ts";
@@ -48,6 +49,7 @@ import type { Quota } from "./quota.ts";
 import { Reads } from "./reads.ts";
 import { reserve, reserveShortfall, reserveSteps } from "./response-memory.ts";
 import type { Slices } from "./slices.ts";
+import { WaitingRead } from "./waiting-read.ts";
 import type { WatchPump } from "./watch-pump.ts";
 
 export interface MemberOptions {
@@ -96,7 +98,7 @@ export interface MemberModules {
 /** One lease ID or key in a list, decoded and encoded. */
 const listedBytes = 200;
 
-export class Member implements KvClient {
+export class Member implements Required<KvClient> {
   readonly #options: MemberOptions;
   readonly #modules: MemberModules;
   readonly #barriers: ReadBarriers;
@@ -133,41 +135,51 @@ export class Member implements KvClient {
     });
   }
 
-  async range(init: Init<wire.RangeRequest>, options: CallOptions = {}): Promise<wire.RangeResponse> {
-    const request = wholeRequest(wire.RangeRequest, init, options);
-    checkRange(request);
-    this.counts.ranges++;
-    const later = this.readable(request.serializable, options);
-    if (later) await later;
-    this.#access.range(request, options.caller);
-    const answer = this.#reads.range(request, options);
-    return this.#withHeader(answer instanceof Promise ? await answer : answer);
+  range(init: Init<wire.RangeRequest>, options: CallOptions = {}): Promise<wire.RangeResponse> {
+    return promised((reply) =>
+      this.#range(wholeRequest(wire.RangeRequest, init, options), options, reply, this.#readDecoded),
+    );
   }
 
-  async rangeEncoded(
-    init: Init<wire.RangeRequest>,
-    options: CallOptions = {},
-  ): Promise<readonly Uint8Array[]> {
-    const request = wholeRequest(wire.RangeRequest, init, options);
-    checkRange(request);
-    this.counts.ranges++;
-    await this.readable(request.serializable, options);
-    this.#access.range(request, options.caller);
-    return this.#reads.encoded(request, options);
+  startRange(request: wire.RangeRequest, options: CallOptions, reply: KvReply<wire.RangeResponse>): void {
+    this.#range(request, options, reply, this.#readInPieces);
   }
 
-  /** No async function, as nothing else on the way of a put: what such a one keeps for its return is as large as the call itself. */
+  #range<Response>(
+    request: wire.RangeRequest,
+    options: CallOptions,
+    reply: Reply<Response>,
+    read: (request: wire.RangeRequest, options: CallOptions, reply: Reply<Response>) => void,
+  ): void {
+    checkRange(request);
+    this.counts.ranges++;
+    const waiting = new WaitingRead(request, options, reply, read, this.#modules.installing);
+    if (this.#needsBarrier(request.serializable, options)) this.#barriers.wait(waiting, options.signal);
+    else waiting.resolve();
+  }
+
+  readonly #readDecoded: Reads["range"] = (request, options, reply) => {
+    this.#access.range(request, options.caller);
+    this.#reads.range(request, options, reply);
+  };
+
+  readonly #readInPieces: Reads["rangeInPieces"] = (request, options, reply) => {
+    this.#access.range(request, options.caller);
+    this.#reads.rangeInPieces(request, options, reply);
+  };
+
   put(init: Init<wire.PutRequest>, options: CallOptions = {}): Promise<wire.PutResponse> {
-    try {
-      const request = wholeRequest(wire.PutRequest, init, options);
-      checkPut(request);
-      const full = this.#modules.quota.check(putCost(request));
-      if (full) return full;
-      this.#modules.indexLimit?.checkPut(request.key, options.caller === undefined);
-      const size = request.prev_kv ? previousSizeSteps(this.#index, request.key) : null;
-      return this.#propose("put", wire.PutRequest, request, options, size);
-    } catch (error) {
-      return Promise.reject(error);
+    return promised((reply) => this.startPut(wholeRequest(wire.PutRequest, init, options), options, reply));
+  }
+
+  startPut(request: wire.PutRequest, options: CallOptions, reply: Reply<wire.PutResponse>): void {
+    checkPut(request);
+    if (this.#isOverQuota(putCost(request), reply)) return;
+    this.#modules.indexLimit?.checkPut(request.key, options.caller === undefined);
+    if (!request.prev_kv) this.#start("put", wire.PutRequest, request, options, reply);
+    else {
+      const size = previousSizeSteps(this.#index, request.key);
+      replyWith(reply, this.#propose("put", wire.PutRequest, request, options, size));
     }
   }
 
@@ -181,51 +193,67 @@ export class Member implements KvClient {
     return this.#propose("delete-range", wire.DeleteRangeRequest, request, options, size);
   }
 
-  async deleteRangeEncoded(
-    init: Init<wire.DeleteRangeRequest>,
-    options: CallOptions = {},
-  ): Promise<readonly Uint8Array[]> {
-    const response = await this.deleteRange(init, options);
-    if (!hasManyPrevious(response)) return [wire.DeleteRangeResponse.encode(response)];
-    return this.#modules.slices.run(deletionPieces(response), options.signal);
-  }
-
-  txnEncoded(init: Init<wire.TxnRequest>, options: CallOptions = {}): Promise<readonly Uint8Array[]> {
-    return this.txn(init, options).then((response) =>
-      hasManyPairs(response)
-        ? this.#modules.slices.run(txnPieces(response), options.signal)
-        : [wire.TxnResponse.encode(response)],
-    );
+  startDeleteRange(
+    request: wire.DeleteRangeRequest,
+    options: CallOptions,
+    reply: KvReply<wire.DeleteRangeResponse>,
+  ): void {
+    const encoded = (response: wire.DeleteRangeResponse): Promise<Pieces> | wire.DeleteRangeResponse =>
+      hasManyPrevious(response)
+        ? this.#modules.slices.run(deletionPieces(response), options.signal)
+        : response;
+    replyWith(reply, this.deleteRange(request, options).then<Pieces | wire.DeleteRangeResponse>(encoded));
   }
 
   txn(init: Init<wire.TxnRequest>, options: CallOptions = {}): Promise<wire.TxnResponse> {
-    try {
+    return promised((reply) => {
       const raw = options.raw ?? wire.TxnRequest.encode(init);
-      const request = options.raw ? (init as wire.TxnRequest) : wire.TxnRequest.decode(raw);
-      checkTxn(request, this.#options);
-      const full = this.#modules.quota.check(txnCost(request));
-      if (full) return full;
-      if (isReadOnly(request)) return this.#readTxn(request, options);
-      this.#modules.indexLimit?.checkTxn(request, options.caller === undefined);
-      const write = (): Promise<wire.TxnResponse> =>
-        this.#writeTxn(request, options.raw ? options : { ...options, raw });
-      const cost = options.caller && compareCostSteps(this.#index, request);
-      return cost ? this.#modules.slices.run(cost, options.signal).then(write) : write();
-    } catch (error) {
-      return Promise.reject(error);
-    }
+      if (options.raw) this.#txn(init as wire.TxnRequest, options, reply);
+      else this.#txn(wire.TxnRequest.decode(raw), { ...options, raw }, reply);
+    });
   }
 
-  #writeTxn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
-    if (!returnsKeys(request)) return this.#propose("txn", wire.TxnRequest, request, options);
+  startTxn(request: wire.TxnRequest, options: CallOptions, reply: KvReply<wire.TxnResponse>): void {
+    if (returnsKeys(request)) replyWith(reply, this.#txnInPieces(request, options));
+    else this.#txn(request, options, reply);
+  }
+
+  async #txnInPieces(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse | Pieces> {
+    const response = await this.txn(request, options);
+    return hasManyPairs(response) ? this.#modules.slices.run(txnPieces(response), options.signal) : response;
+  }
+
+  #txn(request: wire.TxnRequest, options: CallOptions, reply: Reply<wire.TxnResponse>): void {
+    checkTxn(request, this.#options);
+    if (this.#isOverQuota(txnCost(request), reply)) return;
+    if (isReadOnly(request)) {
+      replyWith(reply, this.#readTxn(request, options));
+      return;
+    }
+    this.#modules.indexLimit?.checkTxn(request, options.caller === undefined);
+    const cost = options.caller && compareCostSteps(this.#index, request);
+    if (!cost) this.#writeTxn(request, options, reply);
+    else
+      startAfter(this.#modules.slices.run(cost, options.signal), reply, () =>
+        this.#writeTxn(request, options, reply),
+      );
+  }
+
+  #writeTxn(request: wire.TxnRequest, options: CallOptions, reply: Reply<wire.TxnResponse>): void {
+    if (returnsKeys(request)) replyWith(reply, this.#writeReadingTxn(request, options));
+    else this.#start("txn", wire.TxnRequest, request, options, reply);
+  }
+
+  async #writeReadingTxn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
     const size = txnSizeSteps(this.#index, request);
-    return this.#propose<wire.TxnRequest, wire.TxnResponse>(
-      "txn",
-      wire.TxnRequest,
-      request,
-      options,
-      size,
-    ).then((response) => reserveShortfall(response, options));
+    return reserveShortfall(await this.#propose("txn", wire.TxnRequest, request, options, size), options);
+  }
+
+  /** If so, the reply is rejected once the alarm is raised. */
+  #isOverQuota(bytes: number, reply: Reply<never>): boolean {
+    const full = this.#modules.quota.check(bytes);
+    if (full) replyWith(reply, full);
+    return full !== undefined;
   }
 
   /**
@@ -404,10 +432,17 @@ export class Member implements KvClient {
   }
 
   /** Until local state may answer: any that is whole, or all that was acknowledged before. Null: at once. Throws KvError. */
-  readable(serializable: boolean, { signal, caller }: CallOptions): Promise<unknown> | null {
-    const { isJoining, isLearner, installing } = this.#modules;
+  readable(serializable: boolean, options: CallOptions): Promise<unknown> | null {
+    const { installing } = this.#modules;
+    return this.#needsBarrier(serializable, options)
+      ? this.barrier(options.signal).then(installing)
+      : installing();
+  }
+
+  #needsBarrier(serializable: boolean, { caller }: CallOptions): boolean {
+    const { isJoining, isLearner } = this.#modules;
     if (!serializable && caller !== undefined && isLearner()) throw new KvError("kv.learner-unsupported");
-    return !serializable || isJoining() ? this.barrier(signal).then(installing) : installing();
+    return !serializable || isJoining();
   }
 
   /** A refusal counts once this member has all that was acknowledged before (auth/permitted.ts). */
@@ -417,7 +452,7 @@ export class Member implements KvClient {
 
   /** Resolves once everything acknowledged before the call is applied here; `kv.timeout` when that cannot be had. */
   barrier(signal?: CancelSignal): Promise<void> {
-    return this.#barriers.wait(signal);
+    return promised((reply) => this.#barriers.wait(reply, signal));
   }
 
   /** Read barriers that had no answer in time. */
@@ -446,8 +481,18 @@ export class Member implements KvClient {
   ): Promise<Response> {
     const reserving = responseSize && reserveSteps(responseSize, options, this.#modules.slices);
     if (reserving) return reserving.then(() => this.#propose(kind, codec, request, options));
+    return promised((reply) => this.#start(kind, codec, request, options, reply));
+  }
+
+  #start<Request extends object, Response>(
+    kind: CommandKind,
+    codec: Codec<Request>,
+    request: Request,
+    options: CallOptions,
+    reply: Reply<Response>,
+  ): void {
     const body = options.raw ?? codec.encode(request as Init<Request>);
-    return this.proposals.proposeAs<Response>(kind, request, body, options);
+    this.proposals.proposeAs(kind, request, body, options, reply);
   }
 
   /** The header of an answer computed at `revision`, or now (etcd.md 3, response header rule). */

@@ -2,8 +2,10 @@
  * Reads of the local state that may be wide: in slices (slices.ts), as objects, as encoded bytes, or piece by piece. The
  * answers are those of the moment of the call. A get of one key takes none of this way.
  */
+
 import { MemoryKind } from "../../base/memory-account.ts";
-import type { CallOptions } from "../../store/kv.ts";
+import { type Reply, replyWith } from "../../base/reply.ts";
+import type { CallOptions, KvReply, Pieces } from "../../store/kv.ts";
 import { isSmall } from "../../store/mvcc/range.ts";
 import {
   decodedForm,
@@ -34,28 +36,37 @@ export class Reads {
     this.#modules = modules;
   }
 
-  /** Throws KvError. The caller fills in the header's other fields. */
-  range(request: wire.RangeRequest, options: CallOptions): wire.RangeResponse | Promise<wire.RangeResponse> {
-    const reserving = this.#reserve(request, options, decodedForm);
-    return reserving ? reserving.then(() => this.#range(request, options)) : this.#range(request, options);
+  range(request: wire.RangeRequest, options: CallOptions, reply: Reply<wire.RangeResponse>): void {
+    if (isImmediate(request, options)) reply.resolve(this.#get(request, options));
+    else replyWith(reply, this.#decoded(request, options));
   }
 
-  #range(request: wire.RangeRequest, options: CallOptions): wire.RangeResponse | Promise<wire.RangeResponse> {
-    const { store, slices } = this.#modules;
-    return isSmall(request)
-      ? this.#get(request, options)
-      : slices.run(store.rangeSteps(request), options.signal);
+  /** The same, but a large response comes encoded. */
+  rangeInPieces(request: wire.RangeRequest, options: CallOptions, reply: KvReply<wire.RangeResponse>): void {
+    if (isSmall(request)) this.range(request, options, reply);
+    else replyWith(reply, this.#encoded(request, options));
+  }
+
+  async #decoded(request: wire.RangeRequest, options: CallOptions): Promise<wire.RangeResponse> {
+    const { store, slices, header } = this.#modules;
+    const reserving = this.#reserve(request, options, decodedForm);
+    if (reserving) await reserving;
+    if (isSmall(request)) return this.#get(request, options);
+    const response = await slices.run(store.rangeSteps(request), options.signal);
+    response.header = header(response.header?.revision);
+    return response;
   }
 
   /** One key is charged after it is read, which saves a lookup. */
   #get(request: wire.RangeRequest, { memory }: CallOptions): wire.RangeResponse {
     const response = this.#modules.store.range(request);
     memory?.hold(MemoryKind.responses, response.kvs[0]?.value.length ?? 0);
+    response.header = this.#modules.header(response.header?.revision);
     return response;
   }
 
   #reserve(request: wire.RangeRequest, options: CallOptions, form: ResponseForm): Promise<void> | null {
-    if (isSmall(request) && !options.memory?.isTight) return null;
+    if (isImmediate(request, options)) return null;
     const { store, slices } = this.#modules;
     return reserveSteps(rangeSizeSteps(store.keyspace.index, request, form), options, slices);
   }
@@ -68,14 +79,10 @@ export class Reads {
   }
 
   /** Pieces of an encoded answer, header included. */
-  async encoded(request: wire.RangeRequest, options: CallOptions): Promise<readonly Uint8Array[]> {
+  async #encoded(request: wire.RangeRequest, options: CallOptions): Promise<Pieces> {
     const { store, slices, header } = this.#modules;
     const reserving = this.#reserve(request, options, encodedForm);
     if (reserving) await reserving;
-    if (isSmall(request)) {
-      const response = this.#get(request, options);
-      return [wire.RangeResponse.encode({ ...response, header: header(response.header?.revision) })];
-    }
     const range = await slices.run(store.encodedRangeSteps(request), options.signal);
     const head = wire.RangeResponse.encode({ header: header(range.header.revision) });
     const { more, count } = range;
@@ -104,4 +111,9 @@ export class Reads {
       pieces.return(wire.RangeResponse.create());
     }
   }
+}
+
+/** One key is read at once, unless its memory must be reserved first. */
+function isImmediate(request: wire.RangeRequest, { memory }: CallOptions): boolean {
+  return isSmall(request) && !memory?.isTight;
 }

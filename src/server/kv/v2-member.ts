@@ -3,6 +3,7 @@
  * answered when they are applied here; reads are of local state, after a read round if the client wants a quorum.
  */
 
+import { promised } from "../../base/reply.ts";
 import { KvError } from "../../store/errors.ts";
 import type { Caller, CallOptions } from "../../store/kv.ts";
 import { directorySizeSteps } from "../../store/mvcc/range-size.ts";
@@ -100,9 +101,10 @@ export class V2Member implements V2Client {
       return Promise.reject(error);
     }
     const request = requestOf(change);
-    return kv.proposals
-      .proposeAs<V2Outcome>("v2-change", request, V2ChangeRequest.encode(request), options)
-      .then((outcome) => this.#answer(outcome, options.caller));
+    const body = V2ChangeRequest.encode(request);
+    return promised<V2Outcome>((reply) =>
+      kv.proposals.proposeAs("v2-change", request, body, options, reply),
+    ).then((outcome) => this.#answer(outcome, options.caller));
   }
 
   #answer(outcome: V2Outcome, caller: Caller | undefined): V2Answer {

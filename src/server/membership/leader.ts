@@ -3,8 +3,10 @@
  * propose one configuration entry whose context is the change. And the vote of members that were let in as voters: they get it
  * when they have the log.
  */
+
 import { hex, type Instant, MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { promised } from "../../base/reply.ts";
 import type { MembershipConfig } from "../../config/membership.ts";
 import { encodeConfiguration, membersPerListMax } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -251,14 +253,14 @@ export class MembershipLeader {
     const body = encodeRequest(kind, change);
     const wallMs = clock.wallMs();
     if (body.length > this.#options.requestBytesMax) throw new KvError("kv.request-too-large");
-    const response = await pending.submit<MemberAddResponse>(
-      (requestId) => encodeConfiguration(configuration, encodeCommand({ kind, requestId, wallMs }, body)),
-      undefined,
-      (data) => {
+    const requestId = pending.nextId();
+    const entry = encodeConfiguration(configuration, encodeCommand({ kind, requestId, wallMs }, body));
+    const response = await promised<MemberAddResponse>((reply) =>
+      pending.submit(requestId, entry, reply, undefined, (data) => {
         shell.propose(data, "configuration");
         // The plan holds only for the configuration that it was made from.
         return null;
-      },
+      }),
     );
     return MemberAddResponse.encode(response);
   }

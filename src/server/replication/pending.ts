@@ -10,10 +10,12 @@
  * Request ids are unique across members and restarts: 16 bits of the member id, 40 bits of the start time in
  * milliseconds, 8 bits of room; counted up from there (as etcd's idutil).
  */
+
 import type { CancelSignal } from "../../base/cancel.ts";
 import { Deadline, Deadlines } from "../../base/deadlines.ts";
 import type { MemberId, Term } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import type { Reply } from "../../base/reply.ts";
 import { ShortLivedMap } from "../../base/short-lived-map.ts";
 import { KvError } from "../../store/errors.ts";
 
@@ -43,28 +45,25 @@ const once = { once: true };
 class PendingProposal extends Deadline {
   readonly data: Uint8Array;
   readonly signal: CancelSignal | undefined;
-  readonly resolve: (response: unknown) => void;
-  readonly reject: (error: KvError) => void;
+  readonly reply: Reply<unknown>;
   /** Null while it is held, and when the fate of the last attempt cannot be known. */
   attempt: Attempt | null = null;
   readonly #requestId: bigint;
   readonly #owner: PendingProposals;
 
   constructor(
-    options: { requestId: bigint; data: Uint8Array; signal: CancelSignal | undefined },
-    modules: {
-      resolve: (response: unknown) => void;
-      reject: (error: KvError) => void;
-      owner: PendingProposals;
-    },
+    requestId: bigint,
+    data: Uint8Array,
+    signal: CancelSignal | undefined,
+    reply: Reply<unknown>,
+    owner: PendingProposals,
   ) {
     super();
-    this.data = options.data;
-    this.signal = options.signal;
-    this.resolve = modules.resolve;
-    this.reject = modules.reject;
-    this.#requestId = options.requestId;
-    this.#owner = modules.owner;
+    this.data = data;
+    this.signal = signal;
+    this.reply = reply;
+    this.#requestId = requestId;
+    this.#owner = owner;
   }
 
   expire(): void {
@@ -112,29 +111,30 @@ export class PendingProposals {
     return this.#open.size;
   }
 
+  /** The request id for the next command. */
+  nextId(): bigint {
+    return this.#nextId++;
+  }
+
   /**
-   * Proposes what `encode` makes for the new request id. Resolves with the response of the applied command; rejects with
-   * its KvError, `kv.too-many-requests` when full (nothing proposed), `kv.timeout` (maybe applied later) or
-   * `kv.canceled` when `signal` fires (likewise).
+   * Proposes `data`, a command with a new request id. Replies with the response of the applied command or its KvError, `kv.timeout`
+   * (maybe applied later) or `kv.canceled` when `signal` fires (likewise). Throws `kv.too-many-requests` when full.
    */
   submit<Response>(
-    encode: (requestId: bigint) => Uint8Array,
+    requestId: bigint,
+    data: Uint8Array,
+    reply: Reply<Response>,
     signal?: CancelSignal,
     propose: Propose = this.#propose,
-  ): Promise<Response> {
-    if (signal?.aborted) return Promise.reject(new KvError("kv.canceled"));
-    const requestId = this.#nextId++;
-    const data = encode(requestId);
-    if (this.#isFull(data.length)) return Promise.reject(new KvError("kv.too-many-requests"));
+  ): void {
+    if (signal?.aborted) throw new KvError("kv.canceled");
+    if (this.#isFull(data.length)) throw new KvError("kv.too-many-requests");
     this.#bytes += data.length;
-    const { promise, resolve, reject } = Promise.withResolvers<Response>();
-    const modules = { resolve: resolve as (response: unknown) => void, reject, owner: this };
-    const pending = new PendingProposal({ requestId, data, signal }, modules);
+    const pending = new PendingProposal(requestId, data, signal, reply, this);
     this.#deadlines.start(pending);
     signal?.addEventListener("abort", pending, once);
     this.#open.set(requestId, pending);
     pending.attempt = propose(data);
-    return promise;
   }
 
   /** Its owner stops waiting for it; null: for too long. */
@@ -157,8 +157,8 @@ export class PendingProposals {
     if (this.#held.size > 0) this.#held.delete(requestId);
     this.#deadlines.remove(pending);
     pending.signal?.removeEventListener("abort", pending);
-    if (outcome.error) pending.reject(outcome.error);
-    else pending.resolve(outcome.response);
+    if (outcome.error) pending.reply.reject(outcome.error);
+    else pending.reply.resolve(outcome.response);
   }
 
   /** The proposal was not appended and may be proposed again later. */

@@ -2,9 +2,11 @@
  * What this member proposes, for its clients and for itself: one command each, answered when its entry is applied here. A client's
  * command is judged first, so that what it may not do costs no log entry; whether it still may is judged again when it is applied.
  */
+
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { promised, type Reply, startAfter } from "../../base/reply.ts";
 import { largeRequestBytes } from "../../config/limits.ts";
 import {
   type Command,
@@ -51,31 +53,33 @@ export class Proposals {
   }
 
   /** Proposes on behalf of a client; what he may not do is refused before it costs a log entry. */
-  proposeAs<Response extends object>(
+  proposeAs<Response>(
     kind: CommandKind,
     request: object,
     body: Uint8Array,
     options: CallOptions,
-  ): Promise<Response> {
-    return this.#modules.store.auth.access.isOpen(options.caller)
-      ? this.#submit(kind, body, options)
-      : this.#proposePermitted(kind, request, body, options);
+    reply: Reply<Response>,
+  ): void {
+    if (this.#modules.store.auth.access.isOpen(options.caller)) this.#submit(kind, body, options, reply);
+    else this.#proposePermitted(kind, request, body, options, reply);
   }
 
-  async #proposePermitted<Response extends object>(
+  #proposePermitted<Response>(
     kind: CommandKind,
     request: object,
     body: Uint8Array,
     options: CallOptions,
-  ): Promise<Response> {
+    reply: Reply<Response>,
+  ): void {
     const { caller, signal } = options;
     const command = { kind, request, caller } as unknown as Command;
     const later = permitted(
       () => this.#modules.store.auth.access.command(command),
       () => this.#modules.barrier(signal),
     );
-    if (later) await later;
-    return asOfNow(caller!, () => this.#submit<Response>(kind, body, options));
+    const submit = (attempt: Reply<Response>): void => this.#submit(kind, body, options, attempt);
+    if (later) startAfter(later, reply, () => asOfNow(caller!, reply, submit));
+    else asOfNow(caller!, reply, submit);
   }
 
   /** Proposes one command; resolves with its response once it is applied here. Errors are KvError. */
@@ -84,26 +88,40 @@ export class Proposals {
     request: CommandRequests[Kind],
     options: CallOptions = {},
   ): Promise<CommandResponses[Kind] & object> {
-    return this.#submit(kind, encodeRequest(kind, request), options);
+    return this.#own(kind, encodeRequest(kind, request), options);
   }
 
-  #submit<Response extends object>(
+  #own<Response>(kind: CommandKind, body: Uint8Array, options: CallOptions = {}): Promise<Response> {
+    return promised((reply) => this.#submit(kind, body, options, reply));
+  }
+
+  #submit<Response>(
     kind: CommandKind,
     body: Uint8Array,
-    options: Pick<CallOptions, "signal" | "caller"> = {},
+    options: CallOptions,
+    reply: Reply<Response>,
     isAdmitted = body.length <= largeRequestBytes,
-  ): Promise<Response> {
-    if (this.#closed) return Promise.reject(new KvError("kv.stopped"));
-    if (body.length > this.#requestBytesMax) return Promise.reject(new KvError("kv.request-too-large"));
-    if (!isAdmitted) return this.#modules.admitLarge().then(() => this.#submit(kind, body, options, true));
-    if (this.#modules.shell.applyBacklog > applyBacklogMax)
-      return Promise.reject(new KvError("kv.too-many-requests"));
-    const { signal, caller } = options;
-    const wallMs = this.#modules.clock.wallMs();
-    return this.#modules.pending.submit<Response>(
-      (requestId) => encodeCommand({ kind, requestId, wallMs, caller }, body),
-      signal,
-    );
+  ): void {
+    if (this.#closed) throw new KvError("kv.stopped");
+    if (body.length > this.#requestBytesMax) throw new KvError("kv.request-too-large");
+    if (!isAdmitted) {
+      this.#submitLarge(kind, body, options, reply);
+      return;
+    }
+    const { shell, pending, clock } = this.#modules;
+    if (shell.applyBacklog > applyBacklogMax) throw new KvError("kv.too-many-requests");
+    const requestId = pending.nextId();
+    const data = encodeCommand({ kind, requestId, wallMs: clock.wallMs(), caller: options.caller }, body);
+    pending.submit(requestId, data, reply, options.signal);
+  }
+
+  #submitLarge<Response>(
+    kind: CommandKind,
+    body: Uint8Array,
+    options: CallOptions,
+    reply: Reply<Response>,
+  ): void {
+    startAfter(this.#modules.admitLarge(), reply, () => this.#submit(kind, body, options, reply, true));
   }
 
   /**
@@ -112,17 +130,17 @@ export class Proposals {
    */
   expireLeases(ids: readonly LeaseId[]): Promise<unknown> {
     const term = this.#modules.shell.term;
-    return this.#submit("lease-expire", wire.LeaseExpire.encode({ IDs: [...ids], term }));
+    return this.#own("lease-expire", wire.LeaseExpire.encode({ IDs: [...ids], term }));
   }
 
   /** Tells the log what remains of leases, 0 for all; counts in this term only, as an expiry does. */
   checkpointLeases(checkpoints: readonly wire.LeaseCheckpoint[]): Promise<unknown> {
     const term = this.#modules.shell.term;
-    return this.#submit("lease-checkpoint", wire.LeaseCheckpoints.encode({ checkpoints, term }));
+    return this.#own("lease-checkpoint", wire.LeaseCheckpoints.encode({ checkpoints, term }));
   }
 
   /** Tells the cluster this member's name and client URLs. */
   publish(attributes: wire.MemberAttributes): Promise<unknown> {
-    return this.#submit("member-attributes", wire.MemberAttributes.encode(attributes));
+    return this.#own("member-attributes", wire.MemberAttributes.encode(attributes));
   }
 }

@@ -2,9 +2,11 @@
  * Reads of this member that wait until everything acknowledged before them is applied here (read-rounds.ts). Each ends once: when it may
  * be served, at its deadline, or when its owner gives up.
  */
+
 import type { CancelSignal } from "../../base/cancel.ts";
 import { Deadline, Deadlines } from "../../base/deadlines.ts";
 import type { Clock } from "../../base/ports.ts";
+import type { Reply } from "../../base/reply.ts";
 import { KvError } from "../../store/errors.ts";
 import type { Read } from "./read-rounds.ts";
 
@@ -23,19 +25,14 @@ const once = { once: true };
 class Barrier extends Deadline implements Read {
   isOver = false;
   readonly signal: CancelSignal | undefined;
-  readonly resolve: () => void;
-  readonly reject: (error: KvError) => void;
+  readonly reply: Reply<void>;
   readonly #owner: ReadBarriers;
 
-  constructor(
-    signal: CancelSignal | undefined,
-    modules: { resolve: () => void; reject: (error: KvError) => void; owner: ReadBarriers },
-  ) {
+  constructor(signal: CancelSignal | undefined, reply: Reply<void>, owner: ReadBarriers) {
     super();
     this.signal = signal;
-    this.resolve = modules.resolve;
-    this.reject = modules.reject;
-    this.#owner = modules.owner;
+    this.reply = reply;
+    this.#owner = owner;
   }
 
   serve(): void {
@@ -68,19 +65,15 @@ export class ReadBarriers {
     this.#timeoutError = modules.timeoutError;
   }
 
-  /** Rejects with KvError: `kv.timeout` when that cannot be had, `kv.canceled` by `signal`, `kv.stopped`. */
-  wait(signal?: CancelSignal): Promise<void> {
-    if (this.#closed) return Promise.reject(new KvError("kv.stopped"));
-    if (signal?.aborted) return Promise.reject(new KvError("kv.canceled"));
-    if (this.#queue.readsWaiting >= readsWaitingMax) {
-      return Promise.reject(new KvError("kv.too-many-requests"));
-    }
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const barrier = new Barrier(signal, { resolve, reject, owner: this });
+  /** Fails with KvError: `kv.timeout` when that cannot be had, `kv.canceled` by `signal`, `kv.stopped`. */
+  wait(reply: Reply<void>, signal?: CancelSignal): void {
+    if (this.#closed) throw new KvError("kv.stopped");
+    if (signal?.aborted) throw new KvError("kv.canceled");
+    if (this.#queue.readsWaiting >= readsWaitingMax) throw new KvError("kv.too-many-requests");
+    const barrier = new Barrier(signal, reply, this);
     this.#deadlines.start(barrier);
     signal?.addEventListener("abort", barrier, once);
     this.#queue.read(barrier);
-    return promise;
   }
 
   expired(barrier: Barrier): void {
@@ -93,8 +86,8 @@ export class ReadBarriers {
     this.#queue.giveUp(barrier);
     this.#deadlines.remove(barrier);
     barrier.signal?.removeEventListener("abort", barrier);
-    if (error === null) barrier.resolve();
-    else barrier.reject(error);
+    if (error === null) barrier.reply.resolve();
+    else barrier.reply.reject(error);
   }
 
   close(): void {

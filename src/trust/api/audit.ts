@@ -1,11 +1,14 @@
 /** The audit log. A request is logged whatever its outcome, because an error or a lost connection does not mean that nothing was stored. */
+
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { AccessOf } from "../../api/core/access.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/ports.ts";
+import { promised, type Reply, replyWith } from "../../base/reply.ts";
 import type { AdminClient } from "../../store/admin.ts";
-import { type CallOptions, type KvClient, KvError } from "../../store/kv.ts";
+import { type CallOptions, type Init, type KvClient, KvError } from "../../store/kv.ts";
+import type { RequestOp } from "../../store/wire/messages.ts";
 import {
   auditedFields,
   clusterKeysWritten,
@@ -107,50 +110,50 @@ export function auditRpcs(admin: AdminClient, logger: Logger): AdminClient {
 }
 
 /** Logs compactions, and direct writes to the cluster's own keys. Those of workers are routine. `kv` must be a plain object. */
-export function auditKeys(kv: KvClient, isWorker: (user: string) => boolean, logger: Logger): KvClient {
-  const logged = <Result>(
-    action: string,
-    keys: Uint8Array[],
-    options: CallOptions | undefined,
-    call: Promise<Result>,
-  ): Promise<Result> => {
-    if (keys.length === 0 || isWorker(callerOf(options))) return call;
-    const details = {
-      keys: keys
-        .map((key) => toLatin1(key.subarray(0, 256)))
-        .slice(0, 128)
-        .join(),
-    };
-    return audited(logger, { caller: callerOf(options), action, details }, call);
+export function auditKeys(
+  kv: Required<KvClient>,
+  isWorker: (user: string) => boolean,
+  logger: Logger,
+): KvClient {
+  const entryOf = (action: string, write: Init<RequestOp>, options?: CallOptions): AuditEntry | null => {
+    const keys = clusterKeysWritten(write);
+    if (keys.length === 0 || isWorker(callerOf(options))) return null;
+    const names = keys.slice(0, 128).map((key) => toLatin1(key.subarray(0, 256)));
+    return { caller: callerOf(options), action, details: { keys: names.join() } };
   };
-  const { deleteRangeEncoded, txnEncoded } = kv as Required<KvClient>;
+  const logged = <Result>(entry: AuditEntry | null, call: Promise<Result>): Promise<Result> =>
+    entry === null ? call : audited(logger, entry, call);
+  const started =
+    <Request, Response>(
+      start: (request: Request, options: CallOptions, reply: Reply<Response>) => void,
+      describe: (request: Request, options: CallOptions) => AuditEntry | null,
+    ): typeof start =>
+    (request, options, reply) => {
+      const entry = describe(request, options);
+      if (entry === null) start.call(kv, request, options, reply);
+      else
+        replyWith(
+          reply,
+          logged(
+            entry,
+            promised((inner) => start.call(kv, request, options, inner)),
+          ),
+        );
+    };
+  const put = (request_put: Init<RequestOp>["request_put"], options?: CallOptions) =>
+    entryOf("Put", { request_put }, options);
+  const deletion = (request_delete_range: Init<RequestOp>["request_delete_range"], options?: CallOptions) =>
+    entryOf("DeleteRange", { request_delete_range }, options);
+  const txn = (request_txn: Init<RequestOp>["request_txn"], options?: CallOptions) =>
+    entryOf("Txn", { request_txn }, options);
   return {
     ...kv,
-    put: (request, options) =>
-      logged("Put", clusterKeysWritten({ request_put: request }), options, kv.put(request, options)),
-    deleteRange: (request, options) =>
-      logged(
-        "DeleteRange",
-        clusterKeysWritten({ request_delete_range: request }),
-        options,
-        kv.deleteRange(request, options),
-      ),
-    deleteRangeEncoded: (request, options) =>
-      logged(
-        "DeleteRange",
-        clusterKeysWritten({ request_delete_range: request }),
-        options,
-        deleteRangeEncoded.call(kv, request, options),
-      ),
-    txn: (request, options) =>
-      logged("Txn", clusterKeysWritten({ request_txn: request }), options, kv.txn(request, options)),
-    txnEncoded: (request, options) =>
-      logged(
-        "Txn",
-        clusterKeysWritten({ request_txn: request }),
-        options,
-        txnEncoded.call(kv, request, options),
-      ),
+    put: (request, options) => logged(put(request, options), kv.put(request, options)),
+    startPut: started(kv.startPut, put),
+    deleteRange: (request, options) => logged(deletion(request, options), kv.deleteRange(request, options)),
+    startDeleteRange: started(kv.startDeleteRange, deletion),
+    txn: (request, options) => logged(txn(request, options), kv.txn(request, options)),
+    startTxn: started(kv.startTxn, txn),
     compact: (request, options) =>
       audited(
         logger,

@@ -3,11 +3,12 @@
 import { equalBytes, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { replyWith } from "../../base/reply.ts";
 import { parseNetworkConfig } from "../../network/core/config.ts";
 import { contains, intervalOf } from "../../store/interval.ts";
 import { type CallOptions, type Init, type KvClient, KvError } from "../../store/kv.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
-import { TxnRequest, TxnResponse } from "../../store/wire/messages.ts";
+import { TxnRequest, type TxnResponse } from "../../store/wire/messages.ts";
 import { kvErrorOfStatus } from "../../store/wire/status.ts";
 import { registryPrefix } from "../../units/core/registry.ts";
 import { giveUpUnit } from "../../units/core/registry-writes.ts";
@@ -28,7 +29,7 @@ export interface GuardedKvModules {
 
 type Txn = Init<TxnRequest>;
 
-export function guardedKv(modules: GuardedKvModules): KvClient {
+export function guardedKv(modules: GuardedKvModules): Required<KvClient> {
   const { kv, kindOf } = modules;
   const workers = new WorkerWrites(modules);
   const workerOf = (options?: CallOptions): string | null => {
@@ -38,13 +39,15 @@ export function guardedKv(modules: GuardedKvModules): KvClient {
   };
   return {
     range: (request, options) => kv.range(request, options),
-    rangeEncoded: (request, options) => kv.rangeEncoded(request, options),
+    startRange: (request, options, reply) => kv.startRange(request, options, reply),
     rangeStream: (request, options) => kv.rangeStream(request, options),
     put: (request, options) => (touchesRecords(request) ? reserved() : kv.put(request, options)),
+    startPut: (request, options, reply) =>
+      touchesRecords(request) ? replyWith(reply, reserved()) : kv.startPut(request, options, reply),
     deleteRange: (request, options) =>
       touchesRecords(request) ? reserved() : kv.deleteRange(request, options),
-    deleteRangeEncoded: (request, options) =>
-      touchesRecords(request) ? reserved() : kv.deleteRangeEncoded(request, options),
+    startDeleteRange: (request, options, reply) =>
+      touchesRecords(request) ? replyWith(reply, reserved()) : kv.startDeleteRange(request, options, reply),
     txn(request, options) {
       if (writes(request, touchesRecords)) return reserved();
       const worker = workerOf(options);
@@ -52,10 +55,10 @@ export function guardedKv(modules: GuardedKvModules): KvClient {
         ? workers.txn(worker, request)
         : kv.txn(request, options);
     },
-    txnEncoded(request, options) {
-      if (workerOf(options) !== null)
-        return this.txn(request, options).then((response) => [TxnResponse.encode(response)]);
-      return writes(request, touchesRecords) ? reserved() : kv.txnEncoded(request, options);
+    startTxn(request, options, reply) {
+      if (workerOf(options) === null && !writes(request, touchesRecords))
+        kv.startTxn(request, options, reply);
+      else replyWith(reply, this.txn(request, options));
     },
     compact: (request, options) => kv.compact(request, options),
     leaseGrant(request, options) {

@@ -11,6 +11,7 @@ import { silent } from "../../../src/base/ports.ts";
 import { preface } from "../../../src/http/http2/frame.ts";
 import { grpcFrame } from "../../../src/store/wire/grpc-frame.ts";
 import { systemClock } from "../../compat/clock.ts";
+import { unaryOf } from "../../support/unary.ts";
 import { until } from "../../support/until.ts";
 import { data, headers, settings, windowUpdate } from "../http/http2/support.ts";
 
@@ -43,7 +44,10 @@ async function open(
 }
 
 test("the answers of one turn are one write", async (t) => {
-  const { client, server } = await open(t, { kind: "unary", handle: async ({ message }) => message });
+  const { client, server } = await open(
+    t,
+    unaryOf(async ({ message }) => message),
+  );
   const writes: number[] = [];
   const write = server.write.bind(server) as (chunk: Buffer) => boolean;
   server.write = ((chunk: Buffer) => {
@@ -96,13 +100,13 @@ test("a client that asks and does not read is not read either", async (t) => {
   // Errors have no body, so flow control does not hold them back.
   const text = "x".repeat(1000);
   let handled = 0;
-  const { client, server } = await open(t, {
-    kind: "unary",
-    handle: async () => {
+  const { client, server } = await open(
+    t,
+    unaryOf(async () => {
       handled++;
       throw new GrpcError(5, text);
-    },
-  });
+    }),
+  );
   client.pause();
   client.write(greeting);
   const all = 60_000;

@@ -1,4 +1,5 @@
 /** grpc.health.v1 as grpc-go's health server answers it. */
+
 import { test } from "tap";
 import type {
   GrpcMethod,
@@ -16,6 +17,7 @@ import {
   ServingStatus,
 } from "../../../src/store/wire/messages.ts";
 import type { GrpcStatus } from "../../../src/store/wire/status.ts";
+import { callUnary } from "../../support/unary.ts";
 
 const { SERVING, NOT_SERVING, SERVICE_UNKNOWN } = ServingStatus;
 
@@ -24,7 +26,7 @@ const anybody: Gate = { admit: () => anonymous };
 function client(health: Health, gate: Gate = anybody, metadata: Readonly<Record<string, string>> = {}) {
   const methods = new Map<string, GrpcMethod>(health.methods(gate));
   const ask = (name: string, message: Uint8Array) =>
-    (methods.get(`/grpc.health.v1.Health/${name}`) as UnaryMethod).handle({
+    callUnary(methods.get(`/grpc.health.v1.Health/${name}`) as UnaryMethod, {
       path: `/grpc.health.v1.Health/${name}`,
       message,
       metadata: { get: (field) => metadata[field] },

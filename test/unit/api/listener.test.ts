@@ -6,9 +6,10 @@ import { protocolOf } from "../../../src/api/listener.ts";
 import type { GrpcMethod } from "../../../src/api/transport/grpc-method.ts";
 import { grpcFrame } from "../../../src/store/wire/grpc-frame.ts";
 import { LoadConnection } from "../../bench/http2-load-connection.ts";
+import { unaryOf } from "../../support/unary.ts";
 import { call, openPort, openSession } from "./port.ts";
 
-const echo: GrpcMethod = { kind: "unary", handle: async ({ message }) => message };
+const echo: GrpcMethod = unaryOf(async ({ message }) => message);
 const methods = new Map([["/s.S/Echo", echo]]);
 
 test("what the first bytes say", async (t) => {

@@ -13,11 +13,12 @@ import { silent } from "../../../src/base/ports.ts";
 import { preface } from "../../../src/http/http2/frame.ts";
 import { decodeGrpcMessage, grpcFrame } from "../../../src/store/wire/grpc-frame.ts";
 import { HandClock } from "../../support/hand-clock.ts";
+import { unaryOf } from "../../support/unary.ts";
 import { until } from "../../support/until.ts";
 import { ping, settings } from "../http/http2/support.ts";
 import { openPort, openSession } from "./port.ts";
 
-const echo: GrpcMethod = { kind: "unary", handle: async ({ message }) => message };
+const echo: GrpcMethod = unaryOf(async ({ message }) => message);
 const methods = new Map([["/s.S/Echo", echo]]);
 const hello = grpcFrame(Buffer.from("hello"));
 const compressed = (bytes: Uint8Array): Buffer => {

@@ -6,9 +6,10 @@ import type { GrpcMethod } from "../../../src/api/transport/grpc-method.ts";
 import { parseGrpcTimeout } from "../../../src/api/transport/grpc-timeout.ts";
 import { abortSignalOf } from "../../../src/base/cancel.ts";
 import { grpcFrame } from "../../../src/store/wire/grpc-frame.ts";
+import { unaryOf } from "../../support/unary.ts";
 import { call, openPort, openSession } from "./port.ts";
 
-const echo: GrpcMethod = { kind: "unary", handle: async ({ message }) => message };
+const echo: GrpcMethod = unaryOf(async ({ message }) => message);
 const hello = grpcFrame(Buffer.from("hello"));
 
 function compressed(text: string | Buffer): Buffer {
@@ -18,12 +19,9 @@ function compressed(text: string | Buffer): Buffer {
 }
 
 test("a unary call, and what is refused before a handler sees it", async (t) => {
-  const failing: GrpcMethod = {
-    kind: "unary",
-    handle: async () => {
-      throw new GrpcError(5, "etcdserver: 100 % ä");
-    },
-  };
+  const failing: GrpcMethod = unaryOf(async () => {
+    throw new GrpcError(5, "etcdserver: 100 % ä");
+  });
   const methods = new Map([
     ["/s.S/Echo", echo],
     ["/s.S/Fail", failing],
@@ -71,13 +69,10 @@ test("a unary call, and what is refused before a handler sees it", async (t) => 
 
 test("a deadline ends the call and aborts the handler", async (t) => {
   const aborted = Promise.withResolvers<void>();
-  const never: GrpcMethod = {
-    kind: "unary",
-    handle: ({ signal }) => {
-      signal.addEventListener("abort", () => aborted.resolve());
-      return new Promise(() => {});
-    },
-  };
+  const never: GrpcMethod = unaryOf(({ signal }) => {
+    signal.addEventListener("abort", () => aborted.resolve());
+    return new Promise(() => {});
+  });
   const { port } = await openPort(t, new Map([["/s.S/Never", never]]));
   const answer = await call(openSession(t, port), "/s.S/Never", [hello], { "grpc-timeout": "200m" });
   t.equal(answer.status, "4");
@@ -87,13 +82,10 @@ test("a deadline ends the call and aborts the handler", async (t) => {
 
 test("a client that goes away aborts the handler", async (t) => {
   const called = Promise.withResolvers<AbortSignal>();
-  const never: GrpcMethod = {
-    kind: "unary",
-    handle: ({ signal }) => {
-      called.resolve(abortSignalOf(signal));
-      return new Promise(() => {});
-    },
-  };
+  const never: GrpcMethod = unaryOf(({ signal }) => {
+    called.resolve(abortSignalOf(signal));
+    return new Promise(() => {});
+  });
   const { port } = await openPort(t, new Map([["/s.S/Never", never]]));
   const session = openSession(t, port);
   const stream = session.request({
@@ -219,7 +211,7 @@ test("a client that half-closes is heard of once", async (t) => {
 
 test("closing: streams end with Unavailable, unary calls finish", async (t) => {
   const release = Promise.withResolvers<Uint8Array>();
-  const held: GrpcMethod = { kind: "unary", handle: () => release.promise };
+  const held: GrpcMethod = unaryOf(() => release.promise);
   const open: GrpcMethod = {
     kind: "bidi_stream",
     handle: (stream) => void stream.write(Buffer.from("open")),

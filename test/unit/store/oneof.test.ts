@@ -1,4 +1,5 @@
 /** Duplicate fields are decoded as protobuf specifies, and never leave the API layer. */
+
 import { test } from "tap";
 import { gateElsewhere } from "../../../src/api/v3/gate.ts";
 import { kvTxn } from "../../../src/api/v3/kv-txn.ts";
@@ -6,6 +7,7 @@ import { AssertionFailure } from "../../../src/base/assert.ts";
 import { ProclaimRequest } from "../../../src/store/wire/concurrency-messages.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import { field, hiddenPut, member, success } from "../../support/raw-protobuf.ts";
+import { callUnary } from "../../support/unary.ts";
 
 const { range, put, remove, txn } = member;
 const [a, b, v] = ["a", "b", "v"].map((text) => Buffer.from(text));
@@ -66,7 +68,7 @@ test("the bytes for the log or the next server have one meaning", async (t) => {
         return {};
       },
     };
-    await kvTxn(kv, gateElsewhere).handle({ message, path: "", metadata: new Map() });
+    await callUnary(kvTxn(kv, gateElsewhere), { message, path: "", metadata: new Map() });
     return bytes;
   };
   t.same(await passedOn(hiddenPut("a", "b")), success(txn(success(put("x")))));

@@ -1,4 +1,5 @@
 /** Streaming calls over HTTP and WebSocket: lines, half-close, backpressure, errors, cancellation, the server's end. */
+
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "tap";
@@ -7,6 +8,7 @@ import type { GrpcStream, StreamMethod } from "../../../../src/api/transport/grp
 import { abortSignalOf } from "../../../../src/base/cancel.ts";
 import * as wire from "../../../../src/store/wire/messages.ts";
 import { GatewayStream, post } from "../../../support/gateway-client.ts";
+import { unaryOf } from "../../../support/unary.ts";
 import { openGateway } from "./gateway-port.ts";
 
 const watch = "/etcdserverpb.Watch/Watch";
@@ -252,7 +254,7 @@ test("WebSocket: a large message is one message, a large answer of a unary call,
   const kvs = Array.from({ length: 100 }, () => wire.KeyValue.create({ value }));
   const { endpoint } = await openGateway(t, {
     [watch]: method,
-    "/etcdserverpb.KV/Range": { kind: "unary", handle: async () => wire.RangeResponse.encode({ kvs }) },
+    "/etcdserverpb.KV/Range": unaryOf(async () => wire.RangeResponse.encode({ kvs })),
   });
   const watching = new WebSocket(`ws://${endpoint}/v3/watch`);
   const watched = frames(watching);
@@ -351,13 +353,10 @@ test("WebSocket: frames both ways", async (t) => {
 test("WebSocket: a unary call, a token, rubbish, a client that goes", async (t) => {
   const held = caught("bidi_stream");
   const { endpoint } = await openGateway(t, {
-    "/etcdserverpb.KV/Put": {
-      kind: "unary",
-      handle: async ({ metadata }) => {
-        const value = Buffer.from(metadata.get("authorization") ?? "");
-        return wire.PutResponse.encode({ prev_kv: wire.KeyValue.create({ value }) });
-      },
-    },
+    "/etcdserverpb.KV/Put": unaryOf(async ({ metadata }) => {
+      const value = Buffer.from(metadata.get("authorization") ?? "");
+      return wire.PutResponse.encode({ prev_kv: wire.KeyValue.create({ value }) });
+    }),
     [keepAlive]: echo,
     [watch]: held.method,
   });

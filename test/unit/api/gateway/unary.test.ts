@@ -1,26 +1,23 @@
 /** Unary calls over HTTP: bodies, metadata, errors, limits, cancellation, large answers. */
+
 import { once } from "node:events";
 import { Agent } from "node:http";
 import { connect } from "node:net";
 import { test } from "tap";
 import { GrpcError } from "../../../../src/api/transport/errors.ts";
-import type { UnaryCall, UnaryMethod } from "../../../../src/api/transport/grpc-method.ts";
 import { abortSignalOf } from "../../../../src/base/cancel.ts";
 import { Instant } from "../../../../src/base/ids.ts";
 import { KeyValue, PutRequest, PutResponse, RangeResponse } from "../../../../src/store/wire/messages.ts";
 import { systemClock } from "../../../compat/clock.ts";
 import { post } from "../../../support/gateway-client.ts";
+import { unaryOf } from "../../../support/unary.ts";
 import { until } from "../../../support/until.ts";
 import { openGateway } from "./gateway-port.ts";
 
 const put = "/etcdserverpb.KV/Put";
 const range = "/etcdserverpb.KV/Range";
-const unary = (handle: (call: UnaryCall) => Promise<Uint8Array> | Uint8Array): UnaryMethod => ({
-  kind: "unary",
-  handle: async (call) => handle(call),
-});
 /** Answers with what it was asked, as the previous pair. */
-const echo = unary(({ message }) => {
+const echo = unaryOf(({ message }) => {
   const { key, value } = PutRequest.decode(message);
   return PutResponse.encode({ prev_kv: KeyValue.create({ key, value }) });
 });
@@ -95,7 +92,7 @@ test("what a busy port has not read of a body when the answer leaves does not ho
       return Instant(isBusy ? 0 : Number.MAX_SAFE_INTEGER);
     },
   };
-  const first = unary(() => {
+  const first = unaryOf(() => {
     called.resolve();
     return answer.promise;
   });
@@ -119,7 +116,7 @@ test("what a busy port has not read of a body when the answer leaves does not ho
 
 test("metadata", async (t) => {
   const { endpoint } = await openGateway(t, {
-    [put]: unary(({ metadata }) => {
+    [put]: unaryOf(({ metadata }) => {
       const names = ["token", "authorization", "hasleader", "content-type"];
       const value = Buffer.from(names.map((name) => metadata.get(name) ?? "-").join());
       return PutResponse.encode({ prev_kv: KeyValue.create({ value }) });
@@ -137,7 +134,7 @@ test("metadata", async (t) => {
 test("errors of the method", async (t) => {
   let failure: Error = new GrpcError(0, "");
   const { endpoint, observed } = await openGateway(t, {
-    [put]: unary(() => {
+    [put]: unaryOf(() => {
       throw failure;
     }),
   });
@@ -208,7 +205,7 @@ test("limits", async (t) => {
 test("a deadline", async (t) => {
   let aborted: Promise<unknown> | undefined;
   const { endpoint, observed } = await openGateway(t, {
-    [put]: unary((call) => {
+    [put]: unaryOf((call) => {
       aborted = once(abortSignalOf(call.signal), "abort");
       return new Promise(() => {});
     }),
@@ -226,7 +223,7 @@ test("a deadline", async (t) => {
 test("a client that goes cancels its call", async (t) => {
   const called = Promise.withResolvers<AbortSignal>();
   const { endpoint, observed } = await openGateway(t, {
-    [put]: unary((call) => {
+    [put]: unaryOf((call) => {
       called.resolve(abortSignalOf(call.signal));
       return new Promise(() => {});
     }),
@@ -246,7 +243,7 @@ test("a large answer goes in pieces, and lets others through meanwhile", async (
     KeyValue.create({ key: Buffer.from(`key-${i}`), value: Buffer.alloc(256, i), mod_revision: i + 2 }),
   );
   const encoded = RangeResponse.encode({ kvs, count: kvs.length });
-  const { endpoint } = await openGateway(t, { [range]: unary(() => encoded), [put]: echo });
+  const { endpoint } = await openGateway(t, { [range]: unaryOf(() => encoded), [put]: echo });
   const large = post(endpoint, "/v3/kv/range");
   const order: string[] = [];
   void large.then(() => order.push("large"));
@@ -265,7 +262,7 @@ test("a large answer goes in pieces, and lets others through meanwhile", async (
 });
 
 test("only a transaction has thousands of elements", async (t) => {
-  const txn = unary(() => new Uint8Array());
+  const txn = unaryOf(() => new Uint8Array());
   const { endpoint } = await openGateway(t, { [put]: echo, "/etcdserverpb.KV/Txn": txn });
   const body = (count: number): string => `{"success":[${new Array(count).fill("{}").join()}]}`;
   t.equal((await post(endpoint, "/v3/kv/put", body(400))).status, 200);
@@ -281,7 +278,7 @@ test("no turn of the loop takes all that many clients have sent", async (t) => {
   const time = { ms: 0 };
   const perTurn: number[] = [];
   let counting = false;
-  const count = unary(() => {
+  const count = unaryOf(() => {
     time.ms++;
     perTurn[perTurn.length - 1]!++;
     return new Uint8Array();

@@ -1,10 +1,15 @@
 /** A refusal by a member that may be behind, and a write that met a change on its way. */
+
 import { test } from "tap";
+import { promised, replyWith } from "../../../../src/base/reply.ts";
 import { asOfNow, permitted } from "../../../../src/server/auth/permitted.ts";
 import { KvError } from "../../../../src/store/errors.ts";
 
 const denied = new KvError("auth.permission-denied");
 const old = new KvError("auth.old-revision");
+
+const retried = (caller, propose) =>
+  promised((reply) => asOfNow(caller, reply, (attempt) => replyWith(attempt, propose())));
 
 test("what is allowed is allowed at once; a refusal is looked at again after a round", async (t) => {
   let rounds = 0;
@@ -47,7 +52,7 @@ test("a write that was refused for its age is proposed anew while its caller gro
     revision++;
     throw old;
   };
-  t.equal(await asOfNow(caller, refusedOnce), "done");
+  t.equal(await retried(caller, refusedOnce), "done");
   t.equal(proposed, 2);
   const always = (grows: boolean) => async (): Promise<never> => {
     proposed++;
@@ -55,12 +60,12 @@ test("a write that was refused for its age is proposed anew while its caller gro
     throw old;
   };
   proposed = 0;
-  await t.rejects(asOfNow(caller, always(false)), old);
+  await t.rejects(retried(caller, always(false)), old);
   t.equal(proposed, 1, "nothing is known here that was not known before");
-  await t.rejects(asOfNow(caller, always(true)), old);
+  await t.rejects(retried(caller, always(true)), old);
   t.equal(proposed, 6, "not for ever");
   await t.rejects(
-    asOfNow(caller, () => Promise.reject(denied)),
+    retried(caller, () => Promise.reject(denied)),
     denied,
   );
 });

@@ -1,8 +1,15 @@
 import { test } from "tap";
 import { MemberId } from "../../../../src/base/ids.ts";
+import { promised } from "../../../../src/base/reply.ts";
 import { PendingProposals } from "../../../../src/server/replication/pending.ts";
 import { KvError } from "../../../../src/store/errors.ts";
 import { HandClock } from "../../../support/hand-clock.ts";
+
+function submitTo(pending: PendingProposals, signal?: AbortSignal) {
+  const id = pending.nextId();
+  const data = Buffer.from(id.toString(16).padStart(16, "0"), "hex");
+  return promised((reply) => pending.submit(id, data, reply, signal));
+}
 
 function pendingOf(max = 10) {
   const clock = new HandClock();
@@ -15,12 +22,7 @@ function pendingOf(max = 10) {
       timeoutError: () => new KvError("kv.timeout"),
     },
   );
-  const submit = (signal?: AbortSignal): Promise<{ n: number }> =>
-    pending.submit((requestId) => {
-      const data = Buffer.alloc(8);
-      data.writeBigUInt64BE(requestId);
-      return data;
-    }, signal);
+  const submit = (signal?: AbortSignal): Promise<{ n: number }> => submitTo(pending, signal);
   return { clock, proposed, pending, submit };
 }
 
@@ -87,7 +89,7 @@ test("a proposal is repeated only when its last attempt can no longer commit", a
     },
   );
   const submit = (term: number | null): bigint => {
-    pending.submit((id) => Buffer.from(id.toString(16).padStart(16, "0"), "hex")).catch(() => {});
+    submitTo(pending).catch(() => {});
     attempts.at(-1).term = term;
     return attempts.at(-1).id;
   };
