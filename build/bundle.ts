@@ -9,6 +9,7 @@ import { chunkFunction } from "./chunks.ts";
 import { bundleDashboard } from "./dashboard.ts";
 import { libraryPatches } from "./library-patches.ts";
 import { type Arch, platform, root } from "./platform.ts";
+import { privateNamesPlugin } from "./private-names.ts";
 import { sha256 } from "./runtime/content-file.ts";
 
 export interface BundleOptions {
@@ -79,7 +80,7 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
     define: { "import.meta.url": "__argosyFileUrl", __ARGOSY_VERSION__: JSON.stringify(options.version) },
     // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
     alias: { "string-width": "./build/runtime/string-width.ts" },
-    plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk)],
+    plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk), privateNamesPlugin()],
   });
   const chunks = result.outputFiles.map(({ path, text }) => {
     const stranger = /[^\0-\x7f]/.exec(text)?.index;
