@@ -46,3 +46,39 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   }
   return Buffer.from([0]);
 }
+
+/* Buffer's methods for numbers validate each argument, which is most of their cost. The callers of these have checked the bounds. */
+
+export function setUint32BE(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
+}
+
+export function setUint32LE(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value;
+  bytes[at + 1] = value >>> 8;
+  bytes[at + 2] = value >>> 16;
+  bytes[at + 3] = value >>> 24;
+}
+
+export function uint32BE(bytes: Uint8Array, at: number): number {
+  return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
+}
+
+export function uint32LE(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
+}
+
+const twoTo32 = 0x1_0000_0000;
+
+/** A non-negative safe integer in eight bytes. */
+export function setCountBE(bytes: Uint8Array, at: number, count: number): void {
+  setUint32BE(bytes, at, count / twoTo32);
+  setUint32BE(bytes, at + 4, count);
+}
+
+export function countBE(bytes: Uint8Array, at: number): number {
+  return uint32BE(bytes, at) * twoTo32 + uint32BE(bytes, at + 4);
+}

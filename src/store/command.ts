@@ -13,7 +13,7 @@
  *         ..  ...  protobuf of the kind's message
  */
 import { assert } from "../base/assert.ts";
-import { asBuffer } from "../base/bytes.ts";
+import { asBuffer, countBE, setCountBE, setUint32BE, uint32BE } from "../base/bytes.ts";
 import { highHalf, lowHalf, ofHalves } from "../base/halves.ts";
 import { type AmbiguousTxn, readAmbiguousTxn } from "./ambiguous-txn.ts";
 import { CommandError } from "./errors.ts";
@@ -169,28 +169,17 @@ export function encodeCommand(header: CommandHeader & { kind: CommandKind }, bod
   const bytes = Buffer.allocUnsafe(headerBytes + body.length);
   bytes[0] = caller ? versionWithCaller : versionTrusted;
   bytes[1] = rows[header.kind].number;
-  writeHalves(bytes, 2, highHalf(requestId), lowHalf(requestId));
-  writeCount(bytes, 10, Math.trunc(header.wallMs));
+  setUint32BE(bytes, 2, highHalf(requestId));
+  setUint32BE(bytes, 6, lowHalf(requestId));
+  setCountBE(bytes, 10, Math.trunc(header.wallMs));
   if (caller) {
-    writeCount(bytes, commandHeaderBytes, caller.authRevision);
+    setCountBE(bytes, commandHeaderBytes, caller.authRevision);
     bytes[commandHeaderBytes + 8] = nameBytes >>> 8;
     bytes[commandHeaderBytes + 9] = nameBytes;
     if (nameBytes > 0) bytes.write(name, nameAt, "utf8");
   }
   bytes.set(body, headerBytes);
   return bytes;
-}
-
-const twoTo32 = 0x1_0000_0000;
-
-/** A safe integer in 64 bits. */
-function writeCount(bytes: Buffer, at: number, count: number): void {
-  writeHalves(bytes, at, Math.floor(count / twoTo32), count % twoTo32);
-}
-
-function writeHalves(bytes: Buffer, at: number, high: number, low: number): void {
-  bytes.writeUInt32BE(high, at);
-  bytes.writeUInt32BE(low, at + 4);
 }
 
 /** Encodes the request of a command that was not received as bytes. */
@@ -202,8 +191,7 @@ export function encodeRequest<Kind extends CommandKind>(kind: Kind, request: Com
 /** Only the request id, cheaply. Throws CommandError. */
 export function requestIdOf(bytes: Uint8Array): bigint {
   if (bytes.length < commandHeaderBytes) throw new CommandError(`truncated header (${bytes.length} bytes)`);
-  const view = asBuffer(bytes);
-  return ofHalves(view.readUInt32BE(2), view.readUInt32BE(6));
+  return ofHalves(uint32BE(bytes, 2), uint32BE(bytes, 6));
 }
 
 /** Throws CommandError. The request's byte fields are views into `bytes`. */
@@ -211,9 +199,9 @@ export function decodeCommand(bytes: Uint8Array): Command {
   const requestId = requestIdOf(bytes);
   const kind = kindByNumber[bytes[1]!];
   if (kind === undefined) throw new CommandError(`unknown kind ${bytes[1]}`);
-  const wallMs = countIn(asBuffer(bytes), 10);
+  const wallMs = countBE(bytes, 10);
   const bodyAt = headerBytesOf(bytes);
-  const caller = bytes[0] === versionTrusted ? undefined : decodeCaller(asBuffer(bytes), bodyAt);
+  const caller = bytes[0] === versionTrusted ? undefined : decodeCaller(bytes, bodyAt);
   try {
     const request = rows[kind].codec.decode(bytes, kind === "txn" ? "reject" : "merge", bodyAt);
     return { kind, requestId, wallMs, caller, request, skipsResponse: undefined } as Command;
@@ -244,12 +232,7 @@ function headerBytesOf(bytes: Uint8Array): number {
   return bodyAt;
 }
 
-function decodeCaller(bytes: Buffer, bodyAt: number): Caller {
-  const user = bodyAt === nameAt ? null : bytes.toString("utf8", nameAt, bodyAt);
-  return { user, authRevision: countIn(bytes, commandHeaderBytes) };
-}
-
-/** The inverse of `writeCount`. */
-function countIn(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at) * twoTo32 + bytes.readUInt32BE(at + 4);
+function decodeCaller(bytes: Uint8Array, bodyAt: number): Caller {
+  const user = bodyAt === nameAt ? null : asBuffer(bytes).toString("utf8", nameAt, bodyAt);
+  return { user, authRevision: countBE(bytes, commandHeaderBytes) };
 }

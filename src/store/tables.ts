@@ -3,6 +3,7 @@
  * it and loads in a useful order (what the store is at, who is in it, leases, then history). Described byte by byte in
  * store/DESIGN.md. Bytes 0x00 and 0xff belong to the storage layer; rows of tables not listed here are refused at load.
  */
+import { countBE, setCountBE } from "../base/bytes.ts";
 
 /** The tables. A number, once used in a released version, is never given to something else. */
 export const Table = {
@@ -32,25 +33,15 @@ export interface Position {
 export function revisionKey(main: number, sub: number): Buffer {
   const key = Buffer.allocUnsafe(revisionKeyBytes);
   key[0] = Table.revision;
-  key.writeUInt32BE(Math.floor(main / 0x1_0000_0000), 1);
-  key.writeUInt32BE(main % 0x1_0000_0000, 5);
-  key.writeUInt32BE(Math.floor(sub / 0x1_0000_0000), 9);
-  key.writeUInt32BE(sub % 0x1_0000_0000, 13);
+  setCountBE(key, 1, main);
+  setCountBE(key, 9, sub);
   return key;
 }
 
 /** The inverse of `revisionKey`. */
 export function revisionOf(key: Uint8Array): Position {
   if (key.length !== revisionKeyBytes) throw new RangeError("invalid revision key");
-  return {
-    main: uint32At(key, 1) * 0x1_0000_0000 + uint32At(key, 5),
-    sub: uint32At(key, 9) * 0x1_0000_0000 + uint32At(key, 13),
-  };
-}
-
-/** Big-endian. A start does this four times a row: no view for it. */
-function uint32At(key: Uint8Array, at: number): number {
-  return ((key[at]! << 24) | (key[at + 1]! << 16) | (key[at + 2]! << 8) | key[at + 3]!) >>> 0;
+  return { main: countBE(key, 1), sub: countBE(key, 9) };
 }
 
 /** Row key of a table whose keys are 64-bit ids (members, leases). */

@@ -3,7 +3,7 @@
  * ByteReaderError, which each codec turns into its own error, so that it never leaves a codec.
  */
 
-import { asBuffer } from "../../base/bytes.ts";
+import { asBuffer, uint32LE } from "../../base/bytes.ts";
 import { ofHalves } from "../../base/halves.ts";
 
 const twoTo32 = 0x1_0000_0000;
@@ -39,20 +39,20 @@ export class ByteReader {
   }
 
   u32(): number {
-    return this.#bytes.readUInt32LE(this.#take(4));
+    return uint32LE(this.#bytes, this.#take(4));
   }
 
   /** A count: refuses what is not a safe integer. */
   u64(): number {
     const at = this.#take(8);
-    const value = this.#bytes.readUInt32LE(at) + this.#bytes.readUInt32LE(at + 4) * twoTo32;
+    const value = uint32LE(this.#bytes, at) + uint32LE(this.#bytes, at + 4) * twoTo32;
     if (value > Number.MAX_SAFE_INTEGER) this.fail("count is too large");
     return value;
   }
 
   id(): bigint {
     const at = this.#take(8);
-    return ofHalves(this.#bytes.readUInt32LE(at + 4), this.#bytes.readUInt32LE(at));
+    return ofHalves(uint32LE(this.#bytes, at + 4), uint32LE(this.#bytes, at));
   }
 
   /** The next `length` bytes: a view, not a copy. */

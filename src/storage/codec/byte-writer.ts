@@ -3,7 +3,7 @@
  * Give it the expected size and it allocates once.
  */
 import { assert } from "../../base/assert.ts";
-import { asBuffer } from "../../base/bytes.ts";
+import { asBuffer, setUint32LE } from "../../base/bytes.ts";
 import { highHalf, lowHalf } from "../../base/halves.ts";
 
 const twoTo32 = 0x1_0000_0000;
@@ -54,8 +54,9 @@ export class ByteWriter {
   }
 
   u32(value: number): this {
+    assert(value >>> 0 === value, "the number must fit into 32 bits");
     const at = this.#take(4);
-    this.#buffer.writeUInt32LE(value, at);
+    setUint32LE(this.#buffer, at, value);
     return this;
   }
 
@@ -63,8 +64,8 @@ export class ByteWriter {
   u64(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, "a count must be a non-negative safe integer");
     const at = this.#take(8);
-    this.#buffer.writeUInt32LE(value % twoTo32, at);
-    this.#buffer.writeUInt32LE(Math.floor(value / twoTo32), at + 4);
+    setUint32LE(this.#buffer, at, value);
+    setUint32LE(this.#buffer, at + 4, value / twoTo32);
     return this;
   }
 
@@ -100,7 +101,7 @@ export class ByteWriter {
   /** Overwrites four bytes that were written before. */
   patchU32(at: number, value: number): void {
     assert(at + 4 <= this.#length, "a patch must be within the written bytes");
-    this.#buffer.writeUInt32LE(value, at);
+    setUint32LE(this.#buffer, at, value);
   }
 
   #take(count: number): number {

@@ -57,8 +57,10 @@ export interface LevelModules {
 
 /** Rows read from level at a time, and about the size of one chunk of a snapshot stream. */
 const sliceRows = 512;
-/** Pause between two batches. Long enough that level takes a few percent of the disk's syncs, short for a replay. */
-const batchIntervalMs = 100;
+/** Pause between two batches. A write to the log that meets a batch's sync waits for it, so batches are rare. */
+const batchIntervalMs = 1000;
+/** The pause while values are moved out of sparse files. */
+const moveIntervalMs = 100;
 /** Queued rows of this size end the pause. */
 const batchBytes = 2 * 1024 * 1024;
 /** Bytes of sparse value files that one batch scans. A large batch scans more, so that reclaiming keeps up with writing. */
@@ -362,7 +364,7 @@ export class LevelStorage implements StoreRecords {
 
   /** Lets rows gather for the next batch, until somebody waits for them. */
   async #pause(): Promise<void> {
-    const timer = setTimeout(() => this.#hurry.resolve(), batchIntervalMs);
+    const timer = setTimeout(() => this.#hurry.resolve(), this.#moves ? moveIntervalMs : batchIntervalMs);
     await this.#hurry.promise;
     clearTimeout(timer);
     this.#hurry = signal();

@@ -6,7 +6,7 @@
  *     write a=1, take -> writing {a=1}; write a=2 -> queued {a=2}; get a -> 2; done -> writing {}; take -> writing {a=2}
  */
 import { assert } from "../../base/assert.ts";
-import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
+import { compareBytes, fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { type RowRun, type RowWrite, runKey, runPosition, type StoreWrite } from "../../store/storage.ts";
 import { revisionKeyBytes } from "../../store/tables.ts";
 import { AscendingRows } from "./ascending-rows.ts";
@@ -98,13 +98,17 @@ class Layer {
       : { type: "put", key, value: run.value(at) };
   }
 
+  /** History comes in key order, which saves the batch writer a lookup per row. A row of its own still follows the run that has its key. */
   *all(): Generator<RowWrite> {
-    for (const run of this.#runs.values()) {
-      for (let at = 0; at < run.length; at++)
-        yield { type: "put", key: runKey(run, at), value: run.value(at) };
-    }
     const history = this.#history;
-    for (let at = 0; at < history.length; at++) yield writeOf(history.key(at), history.value(at));
+    let next = 0;
+    for (const name of [...this.#runs.keys()].sort()) {
+      const run = this.#runs.get(name)!;
+      for (; next < history.length && compareBytes(history.key(next), run.prefix) < 0; next++)
+        yield writeOf(history.key(next), history.value(next));
+      for (let at = 0; at < run.length; at++) yield writeOf(runKey(run, at), run.value(at));
+    }
+    for (; next < history.length; next++) yield writeOf(history.key(next), history.value(next));
     for (const [name, value] of this.#rows) yield writeOf(fromLatin1(name), value);
   }
 }

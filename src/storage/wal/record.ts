@@ -80,9 +80,7 @@ export function beginRecord(writer: ByteWriter, type: RecordType, begin: boolean
   writer
     .u32(0)
     .u32(previous)
-    .u8(type)
-    .u8(begin ? flagBegin : 0)
-    .u16(0)
+    .u32(type | (begin ? flagBegin << 8 : 0))
     .u32(0);
   return start;
 }

@@ -220,27 +220,14 @@ export class Wal {
     if (!batch.sync && entries.length === 0) return;
     this.#checkOrder(entries);
     let from = 0;
-    do from = await this.#writeEntries(entries, from);
-    while (from < entries.length);
-  }
-
-  /** Writes as many entries from position `from` on as fit in one write. Returns the position of the next one. */
-  async #writeEntries(entries: readonly Entry[], from: number): Promise<number> {
-    const records: WalRecord[] = [];
-    let bytes = 0;
-    let end = from;
-    for (; end < entries.length; end++) {
-      const entry = entries[end]!;
-      const size = entryRecordBytes(entry);
-      if (end > from && bytes + size > writeBytesMax - hardStateBytes - sealBytes) break;
-      records.push({ type: "entry", entry });
-      bytes += size;
-    }
-    await this.#write(records, bytes);
-    this.#bytes += bytes;
-    this.bytesWritten += bytes;
-    this.#lastIndex = entries[end - 1]?.index ?? this.#lastIndex;
-    return end;
+    do {
+      const { records, bytes } = nextWrite(entries, from);
+      await this.#write(records, bytes);
+      from += records.length;
+      this.#bytes += bytes;
+      this.bytesWritten += bytes;
+      this.#lastIndex = entries[from - 1]?.index ?? this.#lastIndex;
+    } while (from < entries.length);
   }
 
   /** What `recover` would refuse must not be written. */
@@ -350,6 +337,20 @@ export class Wal {
       this.#unfinished--;
     }
   }
+}
+
+/** As many entries from position `from` on as fit in one write. */
+function nextWrite(entries: readonly Entry[], from: number): { records: WalRecord[]; bytes: number } {
+  const records: WalRecord[] = [];
+  let bytes = 0;
+  for (let at = from; at < entries.length; at++) {
+    const entry = entries[at]!;
+    const size = entryRecordBytes(entry);
+    if (at > from && bytes + size > writeBytesMax - hardStateBytes - sealBytes) break;
+    records.push({ type: "entry", entry });
+    bytes += size;
+  }
+  return { records, bytes };
 }
 
 function missing(directory: string): WalError {

@@ -97,14 +97,7 @@ export class Leaf {
   /** A key that has no history yet, at its place in the order. */
   insert(at: number, name: string, mark: Mark, created: number, version: number): void {
     this.names.insert(at, name);
-    const { cells } = this;
-    const cell = at * cellSize;
-    for (let i = cells.push(0, 0, 0, 0, 0) - 1; i >= cell + cellSize; i--) cells[i] = cells[i - cellSize]!;
-    cells[cell] = mark.main;
-    cells[cell + 1] = mark.sub;
-    cells[cell + 2] = created;
-    cells[cell + 3] = version;
-    cells[cell + 4] = mark.valueBytes;
+    this.cells.splice(at * cellSize, 0, mark.main, mark.sub, created, version, mark.valueBytes);
     this.pasts?.splice(at, 0, null);
   }
 

@@ -62,19 +62,11 @@ export class NameList {
     return ~low;
   }
 
-  /** `name` must belong at `at`. Moves the others by hand, because `splice` allocates an array for what it removes. */
+  /** `name` must belong at `at`. */
   insert(at: number, name: string): void {
-    const names = this.#names;
-    for (let i = names.push(name) - 1; i > at; i--) names[i] = names[i - 1]!;
-    names[at] = name;
-    if (names.length === 1 || !name.startsWith(this.#prefix)) {
-      this.#refresh();
-      return;
-    }
-    const digests = this.#digests;
-    const digest = digestOf(name, this.#prefix.length);
-    for (let i = digests.push(digest) - 1; i > at; i--) digests[i] = digests[i - 1]!;
-    digests[at] = digest;
+    this.#names.splice(at, 0, name);
+    if (this.#names.length === 1 || !name.startsWith(this.#prefix)) this.#refresh();
+    else this.#digests.splice(at, 0, digestOf(name, this.#prefix.length));
   }
 
   remove(at: number): void {

@@ -1,4 +1,4 @@
-/** The rows of a finished revision, as writes: one by one where there are few, a run where there are many. */
+/** The rows of a finished revision, as writes: one by one where there are few, a run where they are many or large. */
 import type { RowRun, StoreWrite } from "../storage.ts";
 import { revisionKey, revisionKeyBytes } from "../tables.ts";
 import type { Kept } from "./recent.ts";
@@ -6,6 +6,8 @@ import { type Change, encodeChange } from "./record.ts";
 
 /** From so many changes on, their rows are encoded later. */
 const runChangesMin = 64;
+/** Also from this mean size on: until then the values stay in the log entry, and no second copy lives long enough to be promoted. */
+const runChangeBytesMin = 4096;
 /** The counter of a run is the lower half of the sub revision. */
 const runPrefixBytes = revisionKeyBytes - 4;
 
@@ -21,7 +23,7 @@ export interface FinishedRevision {
 /** Returns the rows, or the changes where they have none yet. */
 export function appendRows(revision: FinishedRevision, writes: StoreWrite[]): readonly Kept[] {
   const { main, changes } = revision;
-  if (changes.length >= runChangesMin) {
+  if (changes.length >= runChangesMin || revision.bytes >= changes.length * runChangeBytesMin) {
     writes.push(new ChangeRun(revision));
     return changes;
   }

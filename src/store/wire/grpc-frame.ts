@@ -3,7 +3,7 @@
  * length, big-endian, then the message. Frames lie across HTTP/2 DATA frames in any way. Pure, so that the front, the remote
  * client and the load generator share it; who wants compression brings the inflater.
  */
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, setUint32BE } from "../../base/bytes.ts";
 import { AgentError } from "../../base/errors.ts";
 
 export const grpcPrefixBytes = 5;
@@ -175,7 +175,7 @@ export function grpcPrefix(length: number): Buffer {
 export function grpcFrame(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(grpcPrefixBytes + message.length);
   frame[0] = 0;
-  frame.writeUInt32BE(message.length, 1);
+  setUint32BE(frame, 1, message.length);
   frame.set(message, grpcPrefixBytes);
   return frame;
 }
