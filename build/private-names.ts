@@ -13,11 +13,12 @@ import { sha256 } from "./runtime/content-file.ts";
 
 const files = [
   "api/transport/(direct-grpc-server|flusher|grpc-call|grpc-connection|input-turns)",
-  "base/(bounded-queue|cancel|deadlines|memory-account|short-lived-map|slab|turn-budget)",
+  "api/v3/unary",
+  "base/(bounded-queue|cancel|deadlines|memory-account|short-lived-map|turn-budget)",
   "http/http2/.*",
   "peer/(connection|frame|link)",
   "raft/.*",
-  "server/(kv/(member|watch-pump)|maintenance/apply-meter|replication/.*)",
+  "server/(auth/permitted|kv/(index-limit|member|quota|reads|waiting-read|watch-pump)|maintenance/apply-meter|replication/.*)",
   "storage/(codec|level|wal)/.*",
   "store/(apply|store|(mvcc|watch|wire)/.*)",
 ];

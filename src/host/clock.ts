@@ -6,15 +6,9 @@ import type { Clock, Random, Timer } from "../base/ports.ts";
 /** `setTimeout` takes at most this many milliseconds; later instants are reached in steps. */
 const timeoutMaxMs = 2_147_483_647;
 
-/** The global is a getter, which is slow, and whose first call loads a module. */
-let timing: typeof performance | undefined;
-
 /** The monotonic clock of the process and Node's timers. */
 export const systemClock: Clock = {
-  now() {
-    timing ??= performance;
-    return Instant(timing.now());
-  },
+  now: () => Instant(performance.now()),
   wallMs: () => Date.now(),
   at(at, fire): Timer {
     let timer: NodeJS.Timeout;

@@ -13,6 +13,7 @@
  *     delete [c, g)        -> ranks 1 to 3: d and f
  *     delete [d\0, f)      -> ranks 2 to 2: nothing, so it concerns nobody and is forgotten
  */
+import { bisect } from "../base/bisect.ts";
 import { toLatin1 } from "../base/bytes.ts";
 import { KvError } from "./errors.ts";
 import type * as wire from "./wire/messages.ts";
@@ -198,18 +199,6 @@ class MaximumTree {
 /** The rank of the first name that is not below `name`. */
 function firstFrom(names: readonly string[], name: string): number {
   return bisect(names.length, (rank) => names[rank]! >= name);
-}
-
-/** The first of `length` positions at which `holds` is true, given that it stays true behind it. */
-function bisect(length: number, holds: (position: number) => boolean): number {
-  let low = 0;
-  let high = length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 function refuse(): never {

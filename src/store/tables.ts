@@ -30,8 +30,11 @@ export interface Position {
 }
 
 /** Big-endian, so that rows are in the order of history. Counters stay below 2^53 (base/ids.ts). */
-export function revisionKey(main: number, sub: number): Buffer {
-  const key = Buffer.allocUnsafe(revisionKeyBytes);
+export function revisionKey(
+  main: number,
+  sub: number,
+  key: Buffer = Buffer.allocUnsafe(revisionKeyBytes),
+): Buffer {
   key[0] = Table.revision;
   setCountBE(key, 1, main);
   setCountBE(key, 9, sub);

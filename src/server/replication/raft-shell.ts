@@ -330,7 +330,7 @@ export class RaftShell {
           else this.#afterPersist.push({ sequence: this.#issuedSequence, message: effect.message });
           break;
         case "apply":
-          for (const entry of effect.entries) this.#committed.push(entry);
+          this.#committed = this.#committed.concat(effect.entries);
           break;
         case "read-ready":
           this.#reads.ready(effect.context, effect.index);
@@ -404,7 +404,7 @@ export class RaftShell {
     const first = effect.entries[0];
     if (!first) return;
     while (batch.entries.length > 0 && batch.entries.at(-1)!.index >= first.index) batch.entries.pop();
-    for (const entry of effect.entries) batch.entries.push(entry);
+    batch.entries = batch.entries.concat(effect.entries);
   }
 
   /** Starts writing what has gathered, unless a write is under way: then it gathers on. */

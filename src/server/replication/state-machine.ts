@@ -9,7 +9,7 @@ import { contextOf } from "../../raft/configuration.ts";
 import type { Entry } from "../../raft/entry.ts";
 import { type Command, decodeCommand } from "../../store/command.ts";
 import { KvError } from "../../store/errors.ts";
-import { rowsIn, type StoreWrite } from "../../store/storage.ts";
+import type { StoreWrite } from "../../store/storage.ts";
 import type { Store } from "../../store/store.ts";
 import { isWide, type WideCommand } from "../../store/wide.ts";
 import type { ApplyObserver } from "../maintenance/apply-meter.ts";
@@ -91,17 +91,15 @@ export class StateMachine {
     this.#writes = writes;
     const settled: Settled[] = [];
     let taken = 0;
-    let rows = 0;
-    let counted = 0;
     let next = entriesPerClockCheck;
+    const { index } = this.#store.keyspace;
+    const rowsBefore = index.rows;
     const started = this.#clock.now();
-    for (const entry of entries) {
-      if (!this.#applyOne(entry, settled, deadline)) break;
-      taken++;
-      for (; counted < writes.length; counted++) rows += rowsIn(writes[counted]!);
-      if (Math.max(taken, rows) < next) continue;
+    while (taken < entries.length && this.#applyOne(entries[taken]!, settled, deadline)) {
+      const work = Math.max(++taken, index.rows - rowsBefore, writes.length);
+      if (work < next) continue;
       if (this.#clock.now() >= deadline) break;
-      next = Math.max(taken, rows) + entriesPerClockCheck;
+      next = work + entriesPerClockCheck;
     }
     const spentMs = this.#spentMs + this.#clock.now() - started;
     const last = entries[taken - 1];
@@ -109,7 +107,7 @@ export class StateMachine {
     if (!last) return 0;
     this.#observer.batch(spentMs / 1000);
     this.#storage.write(writes, Index(last.index));
-    for (const { requestId, outcome } of settled) this.#settle(requestId, outcome);
+    for (let at = 0; at < settled.length; at++) this.#settle(settled[at]!.requestId, settled[at]!.outcome);
     return taken;
   }
 

@@ -100,14 +100,14 @@ export class BatchWriter {
     return (this.#moving?.file.live ?? 0) > 0 || this.table.sparsest(false) !== null;
   }
 
-  /** The bytes must not change until the batch is written. */
+  /** The value must not change until the batch is written. The key is copied. */
   put(key: Uint8Array, value: Uint8Array): void {
     let row = value;
     if (format.canPoint(key)) {
       const isNew = this.#release(key);
       const pointer = format.pointerFor(value, this.#scan);
       if (pointer !== null) {
-        if (isNew) this.#highestKey = key;
+        if (isNew) this.#highestKey = Buffer.from(key);
         row = this.#place(key, pointer, [format.recordHead(key, value), value]);
       }
     }

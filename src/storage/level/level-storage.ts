@@ -8,14 +8,16 @@
  * their applied index, are there, and no replay would notice the hole. Synced batches leave no hole. One is written per
  * `batchIntervalMs` or `batchBytes`, which keeps them out of the way of the write-ahead log.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { equalBytes } from "../../base/bytes.ts";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { Index } from "../../base/ids.ts";
 import type { Logger } from "../../base/ports.ts";
+import type { Steps } from "../../base/steps.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
-import type { RowWrite, StoreRecords, StoreWrite } from "../../store/storage.ts";
+import type { StoreRecords, StoreWrite } from "../../store/storage.ts";
 import { StorageError } from "../wal/errors.ts";
 import { BatchWriter, type BatchWriterOptions } from "./batch-writer.ts";
 import { LevelError } from "./errors.ts";
@@ -67,8 +69,6 @@ const batchBytes = 2 * 1024 * 1024;
 const moveBytes = { min: 2 * 1024 * 1024, max: 16 * 1024 * 1024, perByteWritten: 2 };
 /** So long rows are put into a batch before the loop gets its turn: fewer than come in per turn under load must not be taken. */
 const batchTurnMs = 1;
-/** The clock is looked at once in so many rows. */
-const rowsPerClockCheck = 32;
 const sliceBytes = 128 * 1024;
 
 export class LevelStorage implements StoreRecords {
@@ -343,7 +343,7 @@ export class LevelStorage implements StoreRecords {
         const wanted = Math.max(moveBytes.min, moveBytes.perByteWritten * this.#overlay.bytes);
         const toMove = this.#moves ? Math.min(moveBytes.max, wanted) : 0;
         const upTo = this.#taken;
-        await this.#writeBatch(this.#overlay.take(), this.#appliedIndex, toMove);
+        await this.#writeBatch(this.#overlay.take(this.#writer), this.#appliedIndex, toMove);
         this.#overlay.done();
         this.#written = upTo;
         this.#wakeDrained();
@@ -371,14 +371,11 @@ export class LevelStorage implements StoreRecords {
   }
 
   /** One atomic batch, handed to level in slices so that a large one does not hold the loop. */
-  async #writeBatch(writes: Iterable<RowWrite>, appliedIndex: Index, toMove: number): Promise<void> {
+  async #writeBatch(filling: Steps<void>, appliedIndex: Index, toMove: number): Promise<void> {
     const batch = this.#writer;
-    let rows = 0;
     let end = performance.now() + batchTurnMs;
-    for (const write of writes) {
-      if (write.type === "put") batch.put(write.key, write.value);
-      else batch.del(write.key);
-      if (++rows % rowsPerClockCheck !== 0 || performance.now() < end) continue;
+    while (!filling.next().done) {
+      if (performance.now() < end) continue;
       await nextTurn();
       end = performance.now() + batchTurnMs;
     }

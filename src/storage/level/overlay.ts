@@ -1,18 +1,26 @@
 /**
  * Rows that are on their way into level: what is queued, and the batch that level is writing now. Reads look here first,
  * so they see a row from the moment it was handed over. Batches merge by key, so a key written ten times while the disk
- * was busy goes down once. A run of new rows stays one thing until level takes it.
+ * was busy goes down once. History comes in runs, which stay as they are until level takes them.
  *
  *     write a=1, take -> writing {a=1}; write a=2 -> queued {a=2}; get a -> 2; done -> writing {}; take -> writing {a=2}
  */
 import { assert } from "../../base/assert.ts";
-import { compareBytes, fromLatin1, toLatin1 } from "../../base/bytes.ts";
-import { type RowRun, type RowWrite, runKey, runPosition, type StoreWrite } from "../../store/storage.ts";
-import { revisionKeyBytes } from "../../store/tables.ts";
-import { AscendingRows } from "./ascending-rows.ts";
+import { bisect } from "../../base/bisect.ts";
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { RowRun, RowWrite, StoreWrite } from "../../store/storage.ts";
+import { type Position, revisionKey, revisionKeyBytes, revisionOf, Table } from "../../store/tables.ts";
 
 /** What a row is fixed to cost beside its key and value. */
 const rowBytes = 64;
+const rowsPerStep = 32;
+
+/** A key is valid only during the call. */
+export interface RowSink {
+  put(key: Uint8Array, value: Uint8Array): void;
+  del(key: Uint8Array): void;
+}
 
 export class Overlay {
   #queued = new Layer();
@@ -42,12 +50,12 @@ export class Overlay {
     return this.#queued.get(name, key) ?? this.#writing.get(name, key);
   }
 
-  /** Moves the queued rows to the writing side; `done` ends that. */
-  take(): Iterable<RowWrite> {
+  /** Moves the queued rows to the writing side; `done` ends that. The steps give them to `sink`. */
+  take(sink: RowSink): Steps<void> {
     assert(this.#writing.isEmpty, "only one batch may be written at a time");
     this.#writing = this.#queued;
     this.#queued = new Layer();
-    return this.#writing.all();
+    return this.#writing.writeTo(sink);
   }
 
   /** What was taken is in level now. */
@@ -56,24 +64,21 @@ export class Overlay {
   }
 }
 
-/** Few objects for each row: nearly all of them are alive when the collector comes. */
 class Layer {
-  readonly #history = new AscendingRows({ keyBytes: revisionKeyBytes });
-  /** All others by key, in latin1; null: deleted. Always later than a row of history with that key. */
+  /** In key order. */
+  readonly #runs: RowRun[] = [];
+  /** By key, in latin1; null: deleted. Always later than the run that has the key. */
   readonly #rows = new Map<string, Uint8Array | null>();
-  /** By prefix. A row of its own is always later than the run that has its key. */
-  readonly #runs = new Map<string, RowRun>();
   bytes = 0;
 
   get isEmpty(): boolean {
-    return this.#history.length === 0 && this.#rows.size === 0 && this.#runs.size === 0;
+    return this.#rows.size === 0 && this.#runs.length === 0;
   }
 
   add(write: RowWrite): void {
     const { key } = write;
     const value = write.type === "put" ? write.value : null;
     this.bytes += cost(key, value);
-    if (this.#history.add(key, value)) return;
     const name = toLatin1(key);
     const former = this.#rows.get(name);
     if (former !== undefined) this.bytes -= cost(key, former);
@@ -81,40 +86,47 @@ class Layer {
   }
 
   addRun(run: RowRun): void {
-    const name = toLatin1(run.prefix);
-    assert(!this.#runs.has(name), "a run's prefix must not be added twice");
-    this.#runs.set(name, run);
+    const last = this.#runs.at(-1);
+    assert(last === undefined || last.main(last.length - 1) < run.main(0), "runs must come in key order");
+    this.#runs.push(run);
     this.bytes += run.bytes;
   }
 
   get(name: string, key: Uint8Array): RowWrite | undefined {
-    const value = this.#rows.has(name) ? this.#rows.get(name) : this.#history.get(key);
-    if (value !== undefined) return writeOf(key, value);
-    if (this.#runs.size === 0) return undefined;
-    const { prefix, at } = runPosition(key);
-    const run = this.#runs.get(toLatin1(prefix));
-    return run === undefined || at < 0 || at >= run.length
-      ? undefined
-      : { type: "put", key, value: run.value(at) };
+    const value = this.#rows.has(name) ? this.#rows.get(name) : this.#inRuns(key);
+    if (value === undefined) return undefined;
+    return value === null ? { type: "del", key } : { type: "put", key, value };
   }
 
-  /** History comes in key order, which saves the batch writer a lookup per row. A row of its own still follows the run that has its key. */
-  *all(): Generator<RowWrite> {
-    const history = this.#history;
-    let next = 0;
-    for (const name of [...this.#runs.keys()].sort()) {
-      const run = this.#runs.get(name)!;
-      for (; next < history.length && compareBytes(history.key(next), run.prefix) < 0; next++)
-        yield writeOf(history.key(next), history.value(next));
-      for (let at = 0; at < run.length; at++) yield writeOf(runKey(run, at), run.value(at));
+  *writeTo(sink: RowSink): Steps<void> {
+    const key = Buffer.allocUnsafeSlow(revisionKeyBytes);
+    let rows = 0;
+    for (const run of this.#runs) {
+      for (let at = 0; at < run.length; at++) {
+        sink.put(revisionKey(run.main(at), run.sub(at), key), run.value(at));
+        if (++rows % rowsPerStep === 0) yield;
+      }
     }
-    for (; next < history.length; next++) yield writeOf(history.key(next), history.value(next));
-    for (const [name, value] of this.#rows) yield writeOf(fromLatin1(name), value);
+    for (const [name, value] of this.#rows) {
+      if (value === null) sink.del(fromLatin1(name));
+      else sink.put(fromLatin1(name), value);
+      if (++rows % rowsPerStep === 0) yield;
+    }
+  }
+
+  #inRuns(key: Uint8Array): Uint8Array | undefined {
+    if (key[0] !== Table.revision || key.length !== revisionKeyBytes) return undefined;
+    const wanted = revisionOf(key);
+    const runs = this.#runs;
+    const run = runs[bisect(runs.length, (i) => compare(runs[i]!, runs[i]!.length - 1, wanted) >= 0)];
+    if (run === undefined) return undefined;
+    const at = bisect(run.length, (i) => compare(run, i, wanted) >= 0);
+    return compare(run, at, wanted) === 0 ? run.value(at) : undefined;
   }
 }
 
-function writeOf(key: Uint8Array, value: Uint8Array | null): RowWrite {
-  return value === null ? { type: "del", key } : { type: "put", key, value };
+function compare(run: RowRun, at: number, { main, sub }: Position): number {
+  return run.main(at) - main || run.sub(at) - sub;
 }
 
 function cost(key: Uint8Array, value: Uint8Array | null): number {

@@ -17,7 +17,7 @@ import { LoadedChanges } from "./loaded-changes.ts";
 import { type Pin, Pins } from "./pins.ts";
 import { changeOf, type Kept, Recent, type RecentOptions } from "./recent.ts";
 import { type Change, decodeChange, withoutValue } from "./record.ts";
-import { appendRows, type FinishedRevision } from "./revision-rows.ts";
+import { type FinishedRevision, RowWriter } from "./revision-rows.ts";
 import { RowScan } from "./row-scan.ts";
 
 /** Main revision of an empty store (etcd.md 4.1). */
@@ -57,6 +57,7 @@ export class Keyspace {
   readonly keysPerStep: number;
   readonly #records: StoreRecords;
   readonly #recent: Recent;
+  #rows = new RowWriter();
   /** Of the latest revisions, by number modulo their count: the keys that it changed, or null for many. */
   readonly #notedNames = new Array<string | string[] | null>(notedRevisions).fill(null);
   readonly #scan = new RowScan();
@@ -100,6 +101,7 @@ export class Keyspace {
     this.compactRevision = 0;
     this.#batch = null;
     this.#hidden = null;
+    this.#rows = new RowWriter();
     this.#recent.reset(firstRevision + 1);
   }
 
@@ -217,7 +219,7 @@ export class Keyspace {
     const { main, changes } = revision;
     this.#notedNames[main % notedRevisions] = namesToNote(changes);
     this.events.addChanges(main, changes);
-    this.#recent.close(appendRows(revision, writes), revision.bytes, this.#batchFrom);
+    this.#recent.close(this.#rows.append(revision, writes), revision.bytes, this.#batchFrom);
   }
 
   /** One change. It must exist: the index named it. Who knows the `name` of its key saves making that again. */

@@ -3,11 +3,12 @@
  * late, and everything that the storage layer cannot know yet. Bounded in bytes and revisions, except that revisions of the
  * batch being filled are never dropped, since nobody else has them.
  *
- * A change is held as its row, the same bytes that storage gets. Ten thousand of them live long enough to be carried around by
- * each small collection: as objects, of which a change has eight, that took a third of the time of the longest turns.
+ * A change is held as its row, the same bytes that storage gets, unless its revision is large (revision-rows.ts).
  */
 import { assert } from "../../base/assert.ts";
-import { type Change, decodeChange, valueBytesOf } from "./record.ts";
+import { type Change, decodeChange, storedValue } from "./record.ts";
+import type { RevisionRows } from "./revision-rows.ts";
+import { RowBlock } from "./row-block.ts";
 
 export interface RecentOptions {
   readonly recentBytesMax: number;
@@ -20,12 +21,9 @@ const overheadBytes = 200;
 /** A change, as its row if that is made already. */
 export type Kept = Change | Uint8Array;
 
-/** The changes of one revision. Most have one, whose row then stands for the revision. */
-type Slot = Uint8Array | { readonly changes: readonly Kept[]; readonly bytes: number };
-
 /** About what a change takes in memory. */
 export function memoryOf(change: Change): number {
-  return overheadBytes + change.name.length * 2 + valueBytesOf(change);
+  return overheadBytes + change.name.length * 2 + storedValue(change).length;
 }
 
 /** The change itself. */
@@ -36,7 +34,9 @@ export function changeOf(kept: Kept, name?: string): Change {
 export class Recent {
   readonly #options: RecentOptions;
   /** Slots of the revisions #first, #first + 1 ...; those before #head are dropped. */
-  #slots: (Slot | null)[] = [];
+  #slots: (RevisionRows | null)[] = [];
+  /** The memory of each slot. */
+  #sizes: number[] = [];
   #head = 0;
   #first = 0;
   #bytes = 0;
@@ -55,6 +55,7 @@ export class Recent {
   /** Empty, to be continued by revision `next`. */
   reset(next: number): void {
     this.#slots = [];
+    this.#sizes = [];
     this.#head = 0;
     this.#first = next;
     this.#bytes = 0;
@@ -74,21 +75,21 @@ export class Recent {
   }
 
   /**
-   * Ends the opened revision, whose changes take `bytes` and are to be kept as `changes`; drops old ones that are over the limits,
+   * Ends the opened revision, whose changes take `bytes` and are in `rows`; drops old ones that are over the limits,
    * but none from `keepFrom` on.
    */
-  close(changes: readonly Kept[], bytes: number, keepFrom: number): void {
+  close(rows: RevisionRows, bytes: number, keepFrom: number): void {
     this.#opened = null;
-    const only = changes.length === 1 ? changes[0]! : null;
-    const slot = only instanceof Uint8Array ? only : { changes, bytes };
-    this.#slots.push(slot);
-    this.#bytes += bytesOf(slot);
+    this.#slots.push(rows);
+    this.#sizes.push(bytes);
+    this.#bytes += bytes;
     while (this.first < keepFrom && this.#tooMuch()) {
-      this.#bytes -= bytesOf(this.#slots[this.#head]!);
+      this.#bytes -= this.#sizes[this.#head]!;
       this.#slots[this.#head++] = null;
     }
     if (this.#head > 1024 && this.#head * 2 > this.#slots.length) {
       this.#slots = this.#slots.slice(this.#head);
+      this.#sizes = this.#sizes.slice(this.#head);
       this.#first += this.#head;
       this.#head = 0;
     }
@@ -98,30 +99,24 @@ export class Recent {
   get(main: number, sub: number): Kept | undefined {
     if (main < this.first) return undefined;
     const slot = this.#slots[main - this.#first];
-    if (slot instanceof Uint8Array) return sub === 0 ? slot : undefined;
+    if (slot instanceof RowBlock) return slot.find(main, sub);
     return (slot?.changes ?? this.#opened)?.[sub];
   }
 
   /** The rows of a revision, or null if it is not held or has none yet. */
   rows(main: number): readonly Uint8Array[] | null {
     const slot = main < this.first ? undefined : this.#slots[main - this.#first];
-    if (slot instanceof Uint8Array) return [slot];
-    return slot?.changes[0] instanceof Uint8Array ? (slot.changes as readonly Uint8Array[]) : null;
+    return slot instanceof RowBlock ? slot.rowsOf(main) : null;
   }
 
   /** The changes of a revision in order, or undefined if it is not held. */
   all(main: number): readonly Change[] | undefined {
     const slot = main < this.first ? undefined : this.#slots[main - this.#first];
-    if (!slot) return undefined;
-    return slot instanceof Uint8Array ? [changeOf(slot)] : slot.changes.map((kept) => changeOf(kept));
+    return slot instanceof RowBlock ? slot.rowsOf(main).map((row) => changeOf(row)) : slot?.changes;
   }
 
   #tooMuch(): boolean {
     const { recentBytesMax, recentRevisionsMax } = this.#options;
     return this.#bytes > recentBytesMax || this.#slots.length - this.#head > recentRevisionsMax;
   }
-}
-
-function bytesOf(slot: Slot): number {
-  return slot instanceof Uint8Array ? overheadBytes + slot.length : slot.bytes;
 }

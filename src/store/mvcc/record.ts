@@ -6,7 +6,6 @@
  * one lookup per change must be enough. `last` ends that walk.
  */
 import { asBuffer, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
-import { Slab } from "../../base/slab.ts";
 import type { KeyValue } from "../wire/messages.ts";
 import { bool, bytes, type Infer, id64, int64, message, uint32 } from "../wire/protobuf.ts";
 import { Writer } from "../wire/protobuf-writer.ts";
@@ -85,27 +84,37 @@ export class Deletion implements Change {
   }
 }
 
-/** Bytes of the value, without making a deletion's key-value. */
-export function valueBytesOf(change: Change): number {
-  return change.deleted ? 0 : change.kv.value.length;
-}
-
 /** Rows are written one after the other. */
 const writer = new Writer();
-/** Ten thousand of them stay for a while (recent.ts). */
-const rows = new Slab();
 
-/** As the table says, but by hand, which needs no object for the row's fields and copies the value only once. */
 export function encodeChange(change: Change, last: boolean): Buffer {
+  const valueAt = writeFields(change, last);
+  const value = storedValue(change);
+  const row = Buffer.allocUnsafe(writer.length + value.length);
+  writer.takeAround(valueAt, value, row, 0);
+  return row;
+}
+
+/** Writes the row into `target`, and returns its end there. */
+export function encodeChangeInto(change: Change, last: boolean, target: Buffer, at: number): number {
+  return writer.takeAround(writeFields(change, last), storedValue(change), target, at);
+}
+
+/** Without making a deletion's key-value. */
+export function storedValue(change: Change): Uint8Array {
+  return change.deleted ? emptyBytes : change.kv.value;
+}
+
+/** Writes all but the value's bytes, and returns their position. By hand, which needs no object for the row's fields. */
+function writeFields(change: Change, last: boolean): number {
   const { kv, deleted, index, mark } = change;
   const { key, mod_revision, lease } = kv;
   writer.uint32(tag.key);
   writer.bytes(key);
   if (!deleted) counter(tag.create_revision, kv.create_revision);
   counter(tag.mod_revision, mod_revision);
-  const value = deleted ? emptyBytes : kv.value;
   if (!deleted) counter(tag.version, kv.version);
-  counter(tag.value, value.length);
+  counter(tag.value, storedValue(change).length);
   const valueAt = writer.length;
   if (!deleted && lease !== 0n) {
     writer.uint32(tag.lease);
@@ -117,7 +126,7 @@ export function encodeChange(change: Change, last: boolean): Buffer {
   if (index !== mod_revision) counter(tag.v2_modified_index, index);
   if (mark !== null) counter(tag.v2_action, mark.action);
   if (!deleted && mark !== null) counter(tag.v2_expires_ms, mark.expiresMs);
-  return writer.takeAround(valueAt, value, rows);
+  return valueAt;
 }
 
 /** Nothing for 0, as for every absent field. */

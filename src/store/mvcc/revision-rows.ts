@@ -1,59 +1,80 @@
-/** The rows of a finished revision, as writes: one by one where there are few, a run where they are many or large. */
+/** The rows of finished revisions, as runs: encoded into a block at once, or later where they are many or large. */
 import type { RowRun, StoreWrite } from "../storage.ts";
-import { revisionKey, revisionKeyBytes } from "../tables.ts";
-import type { Kept } from "./recent.ts";
 import { type Change, encodeChange } from "./record.ts";
+import { BlockRun, RowBlock } from "./row-block.ts";
 
 /** From so many changes on, their rows are encoded later. */
-const runChangesMin = 64;
-/** Also from this mean size on: until then the values stay in the log entry, and no second copy lives long enough to be promoted. */
-const runChangeBytesMin = 4096;
-/** The counter of a run is the lower half of the sub revision. */
-const runPrefixBytes = revisionKeyBytes - 4;
+const laterChangesMin = 64;
+/** Also from this mean size on. Until then the values stay in the log entry, and no second copy lives long enough to be promoted. */
+const laterChangeBytesMin = 4096;
 
 export interface FinishedRevision {
   readonly main: number;
   readonly changes: readonly Change[];
   /** v2's index of the last of them. */
   readonly eventIndex: number;
-  /** Memory that the changes take, about. */
+  /** Memory that the changes take, about. More than their rows take. */
   readonly bytes: number;
 }
 
-/** Returns the rows, or the changes where they have none yet. */
-export function appendRows(revision: FinishedRevision, writes: StoreWrite[]): readonly Kept[] {
-  const { main, changes } = revision;
-  if (changes.length >= runChangesMin || revision.bytes >= changes.length * runChangeBytesMin) {
-    writes.push(new ChangeRun(revision));
-    return changes;
+/** Where the changes of a revision are. */
+export type RevisionRows = RowBlock | ChangeRun;
+
+export class RowWriter {
+  #block: RowBlock | null = null;
+
+  /** Revisions must ascend. */
+  append(revision: FinishedRevision, writes: StoreWrite[]): RevisionRows {
+    const { main, changes, bytes } = revision;
+    if (changes.length >= laterChangesMin || bytes >= changes.length * laterChangeBytesMin) {
+      const run = new ChangeRun(revision);
+      writes.push(run);
+      return run;
+    }
+    if (this.#block === null || this.#block.freeBytes < bytes) this.#block = new RowBlock(bytes);
+    const run = openRun(this.#block, writes);
+    this.#block.add(main, changes);
+    run.length += changes.length;
+    return this.#block;
   }
-  const rows = new Array<Uint8Array>(changes.length);
-  for (let sub = 0; sub < changes.length; sub++) {
-    const value = encodeChange(changes[sub]!, sub === changes.length - 1);
-    writes.push({ type: "put", key: revisionKey(main, sub), value });
-    rows[sub] = value;
-  }
-  return rows;
+}
+
+/** The run that takes the block's next rows: the last write, if that ends where the block does. */
+function openRun(block: RowBlock, writes: StoreWrite[]): BlockRun {
+  const last = writes.at(-1);
+  if (last instanceof BlockRun && last.block === block && last.from + last.length === block.length)
+    return last;
+  const run = new BlockRun(block);
+  writes.push(run);
+  return run;
 }
 
 /** All changes of one revision. */
-class ChangeRun implements RowRun {
+export class ChangeRun implements RowRun {
   readonly type = "run";
-  readonly prefix: Uint8Array;
   readonly bytes: number;
-  readonly #changes: readonly Change[];
+  readonly changes: readonly Change[];
+  readonly #main: number;
 
   constructor({ main, changes, bytes }: FinishedRevision) {
-    this.prefix = revisionKey(main, 0).subarray(0, runPrefixBytes);
     this.bytes = bytes;
-    this.#changes = changes;
+    this.changes = changes;
+    this.#main = main;
   }
 
   get length(): number {
-    return this.#changes.length;
+    return this.changes.length;
+  }
+
+  main(): number {
+    return this.#main;
+  }
+
+  sub(at: number): number {
+    return at;
   }
 
   value(sub: number): Uint8Array {
-    return encodeChange(this.#changes[sub]!, sub === this.#changes.length - 1);
+    return encodeChange(this.changes[sub]!, sub === this.changes.length - 1);
   }
 }

@@ -1,6 +1,6 @@
 /** Writes the proto3 wire format; protobuf.ts says which field is written how. */
+import { assert } from "../../base/assert.ts";
 import { highHalf, lowHalf } from "../../base/halves.ts";
-import type { Slab } from "../../base/slab.ts";
 
 /** Bytes of a length as varint. */
 function varintBytes(length: number): number {
@@ -32,14 +32,15 @@ export class Writer {
     return this.#at;
   }
 
-  /** As `take`, into `slab`, with `inserted` at position `at`. A long field is then copied only once. */
-  takeAround(at: number, inserted: Uint8Array, slab: Slab): Buffer {
-    const bytes = slab.room(this.#at + inserted.length);
-    this.#copy(0, at, bytes, 0);
-    bytes.set(inserted, at);
-    this.#copy(at, this.#at, bytes, at + inserted.length);
+  /** As `take`, into `target`, with `inserted` at position `at`. A long field is then copied only once. Returns the end in `target`. */
+  takeAround(at: number, inserted: Uint8Array, target: Buffer, targetAt: number): number {
+    const end = targetAt + this.#at + inserted.length;
+    assert(end <= target.length, "the target must have room for the message");
+    this.#copy(0, at, target, targetAt);
+    target.set(inserted, targetAt + at);
+    this.#copy(at, this.#at, target, targetAt + at + inserted.length);
     this.reset();
-    return bytes;
+    return end;
   }
 
   #copy(from: number, to: number, target: Buffer, targetAt: number): void {

@@ -9,8 +9,9 @@ import type { Clock } from "../../../src/base/ports.ts";
 import type { SnapshotMeta } from "../../../src/raft/entry.ts";
 import type { StateDatabase, StateDatabases, StateView } from "../../../src/server/server-parts.ts";
 import { decodeStream, type Row, StreamEncoder } from "../../../src/storage/level/stream-format.ts";
-import { runKey, type StoreWrite } from "../../../src/store/storage.ts";
+import type { StoreWrite } from "../../../src/store/storage.ts";
 import { Table } from "../../../src/store/tables.ts";
+import { runKey } from "../../support/memory-records.ts";
 import type { SeededRandom } from "../../support/random.ts";
 
 type Rows = Map<string, Uint8Array>;

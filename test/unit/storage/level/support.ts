@@ -1,4 +1,5 @@
 /** Builders for the tests of the rows on disk. */
+
 import fs from "node:fs";
 import { Index, MemberId, Term } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -6,6 +7,7 @@ import type { SnapshotMeta } from "../../../../src/raft/entry.ts";
 import { LevelStorage } from "../../../../src/storage/level/level-storage.ts";
 import { StoredKeyValue } from "../../../../src/store/mvcc/record.ts";
 import type { RowRun, StoreWrite } from "../../../../src/store/storage.ts";
+import { revisionKey } from "../../../../src/store/tables.ts";
 
 export function openLevel(path: string, pendingBytesMax?: number): Promise<LevelStorage> {
   return LevelStorage.open(pendingBytesMax === undefined ? { path } : { path, pendingBytesMax }, {
@@ -21,19 +23,21 @@ export const put = (name: string, value: string): StoreWrite => ({
 });
 export const del = (name: string): StoreWrite => ({ type: "del", key: key(name) });
 
-/** A run of the rows `name` 0, 1 ... with these values. */
-export function run(name: string, values: readonly string[]): RowRun {
+/** A run of the changes of one revision. */
+export function run(main: number, values: readonly string[]): RowRun {
+  const { length } = values;
   return {
     type: "run",
-    prefix: key(name),
-    length: values.length,
-    bytes: values.length,
+    length,
+    bytes: length,
+    main: () => main,
+    sub: (at) => at,
     value: (at) => Buffer.from(values[at]!),
   };
 }
 
 /** The name of a row of a run. */
-export const rowOf = (name: string, at: number): string => `${name}\0\0\0${String.fromCharCode(at)}`;
+export const rowOf = (main: number, sub: number): string => revisionKey(main, sub).toString("latin1", 1);
 
 export function read(storage: LevelStorage, name: string): string | undefined {
   const value = storage.get(key(name));
