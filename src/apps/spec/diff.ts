@@ -42,7 +42,7 @@ function normalized(stored: ServiceSpec): ServiceSpec {
 
 /** Without `before`, the settings that differ from the defaults. Empty only if the specs are the same. */
 export function diffOf(before: ServiceSpec | undefined, after: ServiceSpec): string[] {
-  const [old, next] = [normalized(before ?? defaultSpec(after.name)), normalized(after)];
+  const [old, next] = [before ? normalized(before) : defaultSpec(after.name), normalized(after)];
   const [oldLines, nextLines] = [linesOf(old), linesOf(next)];
   const [oldLists, nextLists] = [listsOf(old), listsOf(next)];
   const reordered = Object.entries(nextLists).filter(([list, lines]) => isReordered(oldLists[list]!, lines));
