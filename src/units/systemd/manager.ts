@@ -3,7 +3,7 @@
 import { historyOf, type SystemdState, serviceResults, type UnitHistory } from "../core/state.ts";
 import type { DbusConnection, DbusTarget } from "./dbus/connection.ts";
 import { DbusError } from "./dbus/errors.ts";
-import type { DbusMessage } from "./dbus/message.ts";
+import type { ReceivedMessage } from "./dbus/message.ts";
 import { type DbusValue, Variant } from "./dbus/type.ts";
 
 const destination = "org.freedesktop.systemd1";
@@ -174,12 +174,12 @@ export class SystemdManager {
     }
   }
 
-  #signal(signal: DbusMessage, listener: ManagerListener): void {
+  #signal(signal: ReceivedMessage, listener: ManagerListener): void {
     if (signal.member === "PropertiesChanged") {
       const unit = this.#pathToUnit.get(signal.path);
       if (unit === undefined) return;
-      if (signal.body[0] === serviceInterface) {
-        const changed = new Map(signal.body[1] as readonly [string, Variant][]);
+      if (signal.body(1)[0] === serviceInterface) {
+        const changed = new Map(signal.body()[1] as readonly [string, Variant][]);
         this.#noteHistory(
           unit,
           historyProperties.map((name) => changed.get(name)?.value),
@@ -187,10 +187,10 @@ export class SystemdManager {
       }
       listener.unitChanged(unit);
     } else if (signal.member === "JobRemoved") {
-      const [, job, unit, result] = signal.body as [number, string, string, string];
+      const [, job, unit, result] = signal.body() as [number, string, string, string];
       this.#jobEnded(job, result);
       listener.jobRemoved(unit, result);
-    } else if (signal.member === "Reloading" && signal.body[0] === false) listener.reloaded();
+    } else if (signal.member === "Reloading" && signal.body(1)[0] === false) listener.reloaded();
   }
 
   #jobEnded(job: string, result: JobResult): void {

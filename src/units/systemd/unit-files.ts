@@ -1,21 +1,20 @@
 /**
  * The files of our units on a systemd host: the unit itself in a directory of ours (fleet's), a drop-in that puts
  * some behind the fence, and a mark that says it was started. All under /run: a reboot leaves nothing.
+ * That is in memory, where a synchronous call costs a tenth of one through the thread pool, so those of every start are synchronous.
  */
 import { createHash } from "node:crypto";
 import {
-  lstat,
-  mkdir,
-  readdir,
-  readFile,
-  readlink,
-  rename,
-  rm,
-  rmdir,
-  stat,
-  symlink,
-  writeFile,
-} from "node:fs/promises";
+  existsSync,
+  lstatSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { mkdir, readdir, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import { unitNameProblem } from "../core/unit-name.ts";
@@ -59,15 +58,12 @@ export class UnitFiles {
   async isOurs(unit: string, path: string): Promise<boolean> {
     if (path !== this.#linkOf(unit)) return path === this.path(unit);
     // A link that `systemctl link --runtime` made for another file is the host's.
-    return (
-      (await readlink(path).catch(() => null)) === this.path(unit) ||
-      (await stat(path).catch(() => null)) === null
-    );
+    return linkTarget(path) === this.path(unit) || (await stat(path).catch(() => null)) === null;
   }
 
   /** Whether `systemctl mask --runtime` has put its link where ours belongs. */
   async isMasked(unit: string): Promise<boolean> {
-    return (await readlink(this.#linkOf(unit)).catch(() => null)) === "/dev/null";
+    return linkTarget(this.#linkOf(unit)) === "/dev/null";
   }
 
   /** Whether systemd would read this file instead of ours: it comes earlier in the search path (systemd.unit(5)), or is where our link belongs. */
@@ -83,8 +79,8 @@ export class UnitFiles {
     let changed = false;
     for (const [name, text] of Object.entries(files)) {
       const path = join(systemdDirectory, name);
-      if ((await readText(path)) === text) continue;
-      await replaceFile(path, text);
+      if (readText(path) === text) continue;
+      replaceFile(path, text);
       changed = true;
     }
     return changed;
@@ -94,35 +90,35 @@ export class UnitFiles {
     const directory = this.#dropInDirectory(unit);
     if (fenced) {
       await mkdir(directory, { recursive: true, mode: 0o755 });
-      await replaceFile(join(directory, fenceDropIn), behindFence);
+      replaceFile(join(directory, fenceDropIn), behindFence);
     } else await this.#removeDropIn(unit);
-    await replaceFile(this.path(unit), text);
-    if (!(await this.isMasked(unit))) await this.#link(unit);
+    replaceFile(this.path(unit), text);
+    if (!(await this.isMasked(unit))) this.#link(unit);
   }
 
   /** As `systemctl link --runtime` does it; asked to, systemd would look through all unit files of the host for each. */
-  async #link(unit: string): Promise<void> {
+  #link(unit: string): void {
     const link = this.#linkOf(unit);
-    if ((await readlink(link).catch(() => null)) === this.path(unit)) return;
-    const found = await lstat(link).catch(() => null);
+    if (linkTarget(link) === this.path(unit)) return;
+    const found = lstatSync(link, { throwIfNoEntry: false });
     if (found && !found.isSymbolicLink())
       throw new Error(`${link} already exists and is not managed by the agent`);
     const temporary = temporaryPath(link);
-    await rm(temporary, { force: true });
-    await symlink(this.path(unit), temporary);
-    await rename(temporary, link);
+    rmSync(temporary, { force: true });
+    symlinkSync(this.path(unit), temporary);
+    renameSync(temporary, link);
   }
 
   /** Whether the unit was last written as one behind the fence. */
   async isFenced(unit: string): Promise<boolean> {
-    return (await readText(join(this.#dropInDirectory(unit), fenceDropIn))) !== null;
+    return readText(join(this.#dropInDirectory(unit), fenceDropIn)) !== null;
   }
 
   async remove(unit: string): Promise<void> {
-    await rm(this.#mark(unit), { force: true });
+    rmSync(this.#mark(unit), { force: true });
     await this.#removeDropIn(unit);
     const link = this.#linkOf(unit);
-    if ((await readlink(link).catch(() => null)) === this.path(unit)) await rm(link, { force: true });
+    if (linkTarget(link) === this.path(unit)) await rm(link, { force: true });
     // Last: while the file is there, the unit is found and unloaded again after a crash.
     await rm(this.path(unit), { force: true });
   }
@@ -130,13 +126,14 @@ export class UnitFiles {
   /** Ours alone: `systemctl edit --runtime` keeps what an operator changes in the same directory. */
   async #removeDropIn(unit: string): Promise<void> {
     const directory = this.#dropInDirectory(unit);
+    if (!existsSync(directory)) return;
     await rm(join(directory, fenceDropIn), { force: true });
-    // Fails where something is left in it, or where there is none.
+    // Fails where something is left in it.
     await rmdir(directory).catch(() => {});
   }
 
   /** The unit's file as it was written last; null if there is none. */
-  text(unit: string): Promise<string | null> {
+  async text(unit: string): Promise<string | null> {
     return readText(this.path(unit));
   }
 
@@ -146,23 +143,23 @@ export class UnitFiles {
     const units: { name: string; text: string }[] = [];
     for (const name of names.sort()) {
       if (unitNameProblem(name) !== undefined) continue;
-      const text = await readText(this.path(name));
+      const text = readText(this.path(name));
       if (text !== null) units.push({ name, text });
     }
     return units;
   }
 
   async markLaunched(unit: string, { epoch, order }: LaunchMark): Promise<void> {
-    await replaceFile(this.#mark(unit), `${epoch}\n${order}\n`);
+    replaceFile(this.#mark(unit), `${epoch}\n${order}\n`);
   }
 
   async unmarkLaunched(unit: string): Promise<void> {
-    await rm(this.#mark(unit), { force: true });
+    rmSync(this.#mark(unit), { force: true });
   }
 
   /** What `markLaunched` noted last; null if the unit was stopped by us since, or never started. */
   async markOf(unit: string): Promise<LaunchMark | null> {
-    const text = await readText(this.#mark(unit));
+    const text = readText(this.#mark(unit));
     if (text === null) return null;
     const [epoch = "", order = ""] = text.split("\n");
     return { epoch, order: Number(order) || 0 };
@@ -181,9 +178,17 @@ export class UnitFiles {
   }
 }
 
-async function readText(path: string): Promise<string | null> {
+function linkTarget(path: string): string | null {
   try {
-    return await readFile(path, "utf8");
+    return readlinkSync(path);
+  } catch {
+    return null;
+  }
+}
+
+function readText(path: string): string | null {
+  try {
+    return existsSync(path) ? readFileSync(path, "utf8") : null;
   } catch (error) {
     if (["ENOENT", "EISDIR", "ENAMETOOLONG"].includes(errnoOf(error) ?? "")) return null;
     throw error;
@@ -196,8 +201,8 @@ function temporaryPath(path: string): string {
 }
 
 /** systemd never sees half a file. */
-async function replaceFile(path: string, text: string): Promise<void> {
+function replaceFile(path: string, text: string): void {
   const temporary = temporaryPath(path);
-  await writeFile(temporary, text, { mode: 0o644 });
-  await rename(temporary, path);
+  writeFileSync(temporary, text, { mode: 0o644 });
+  renameSync(temporary, path);
 }

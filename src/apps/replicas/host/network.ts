@@ -1,6 +1,6 @@
 /** A replica's network namespace: a bind mount in its run directory, attached to the overlay like any container. */
-import { existsSync } from "node:fs";
-import { chmod, mkdir, readdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
+import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdir, readdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { isWithin } from "../../../network/core/address.ts";
@@ -71,7 +71,7 @@ async function attachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promi
   if (!overlay?.hasSubnet())
     throw new ServiceError("services.unavailable", "this host has no overlay subnet; see `agent net status`");
   if (!(await hasNamespace(unit))) {
-    await writeFile(files.namespace, "");
+    writeFileSync(files.namespace, "");
     await mustRun(host.commands, "unshare", [`--net=${files.namespace}`, "sh", "-c", namespaceSetup]);
   } else {
     const known = await readAddresses(unit);
@@ -82,7 +82,7 @@ async function attachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promi
     // A VPN replaces the default route.
     routes: configuresNetwork(settings) ? [virtualRange] : [],
   });
-  await writeFile(files.address, addresses.join(" "));
+  writeFileSync(files.address, addresses.join(" "));
   return addresses;
 }
 
@@ -108,7 +108,7 @@ chain postrouting { type nat hook postrouting priority 100; ip saddr 127.0.0.0/8
 export async function hasLink(unit: ReplicaUnit, host: ReplicaHost): Promise<boolean> {
   const hostEnd = fixedLinkName(podIdOf(unit.settings) ?? containerNameOf(unit.name));
   // An earlier release may have given the host's end another name.
-  if ((await readText("/proc/net/dev")).includes(`${hostEnd}:`)) return true;
+  if (readText("/proc/net/dev").includes(`${hostEnd}:`)) return true;
   return /^\s*eth0:/m.test(await readInside(unit, "/proc/net/dev", host));
 }
 
@@ -132,7 +132,7 @@ function readInside({ files }: ReplicaUnit, path: string, { commands }: ReplicaH
 }
 
 async function hasNamespace({ files }: ReplicaUnit): Promise<boolean> {
-  return (await unlessMissing(statfs(files.namespace)))?.type === nsfsMagic;
+  return existsSync(files.namespace) && (await unlessMissing(statfs(files.namespace)))?.type === nsfsMagic;
 }
 
 /** Writes a container's /etc/resolv.conf and, on the overlay, its /etc/hosts. Does nothing before `writeResolver`. */
@@ -145,7 +145,9 @@ export async function writeEtcFiles(
   if (!settings.container || !existsSync(files.resolver)) return;
   // A VPN container names its own resolver, and the queries of its pod must not bypass that.
   const owner = host.local.podOf(unit).find((each) => each.isReady && configuresNetwork(each.unit.settings));
-  const resolver = await readText(owner?.unit.files.containerResolver ?? files.resolver);
+  const resolver = owner
+    ? await readFile(owner.unit.files.containerResolver, "utf8").catch(() => "")
+    : readText(files.resolver);
   const addresses = await readAddresses(unit);
   const hosts =
     addresses.length === 0
@@ -156,7 +158,7 @@ export async function writeEtcFiles(
           ownNames: ownNames(settings),
           extraHosts: settings.container.extraHosts,
           gateway: (await host.overlay)?.addresses()?.gateways[0],
-          hostText: await readText("/etc/hosts"),
+          hostText: readText("/etc/hosts"),
           isService: (name) =>
             [name, fullName(name, projectOf(settings.service))].some((each) =>
               host.cluster.registry.records.has(`state/${each}`),
@@ -164,9 +166,9 @@ export async function writeEtcFiles(
         });
   await prepareEtcDirectory(unit, Buffer.byteLength(hosts), host);
   // Either file may have used up the space.
-  await writeReadable(files.hosts, "");
-  await writeReadable(files.containerResolver, resolver);
-  await writeReadable(files.hosts, hosts);
+  writeReadable(files.hosts, "");
+  writeReadable(files.containerResolver, resolver);
+  writeReadable(files.hosts, hosts);
 }
 
 /** Without the DNS server, the replica gets the host's resolvers. */
@@ -176,16 +178,16 @@ export async function writeResolver({ files, settings }: ReplicaUnit, host: Repl
   // The server recognizes a replica by its address, which one on the host's network does not have.
   const servers = !isOverlay && container?.dnsServers ? [] : ((await host.dns?.nameservers()) ?? []);
   if (servers.length === 0 && !isOverlay && !settings.container) return;
-  const texts = await Promise.all(resolverFiles.map(readText));
+  const texts = resolverFiles.map(readText);
   const fallback = isOverlay ? reachableResolver(texts) : texts[0]!;
   const text =
     servers.length > 0
       ? clusterResolver(servers, withOwnSettings(texts[0]!, container), project)
       : withOwnSettings(fallback, container);
-  await mkdir(files.resolverDirectory, { recursive: true, mode: 0o711 });
-  await chmod(files.resolverDirectory, 0o755);
+  mkdirSync(files.resolverDirectory, { recursive: true, mode: 0o711 });
+  chmodSync(files.resolverDirectory, 0o755);
   for (const path of [files.resolver, `${files.resolverDirectory}/stub-resolv.conf`])
-    await writeReadable(path, text);
+    writeReadable(path, text);
 }
 
 /** Also releases an address from before a reboot, whose namespace is gone. True if the replica was in a pod. */
@@ -215,18 +217,23 @@ export async function dropNamespace(unit: ReplicaUnit, host: ReplicaHost): Promi
 }
 
 export async function readAddresses({ files }: ReplicaUnit): Promise<readonly string[]> {
-  return (await unlessMissing(readFile(files.address, "utf8")))?.split(" ") ?? [];
+  return existsSync(files.address) ? readFileSync(files.address, "utf8").split(" ") : [];
 }
 
 export function resolverServices(): string[] {
   return ["/run/systemd/resolve", "/run/nscd"].filter((path) => existsSync(path));
 }
 
-async function writeReadable(path: string, text: string): Promise<void> {
-  await writeFile(path, text);
-  await chmod(path, 0o644);
+/** These files are small and in memory, where a synchronous call costs a tenth of one through the thread pool. */
+function writeReadable(path: string, text: string): void {
+  writeFileSync(path, text);
+  chmodSync(path, 0o644);
 }
 
-function readText(path: string): Promise<string> {
-  return readFile(path, "utf8").catch(() => "");
+function readText(path: string): string {
+  try {
+    return existsSync(path) ? readFileSync(path, "utf8") : "";
+  } catch {
+    return "";
+  }
 }

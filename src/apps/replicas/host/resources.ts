@@ -122,6 +122,7 @@ export class ReplicaResources {
 
   async #render(): Promise<string> {
     const { imageVolumes = [], instance = 1, image = null } = this.#record;
+    const { container, oneOff } = this.#unit.settings;
     return renderUnit(this.#unit, {
       ...{ imageVolumes, instance, image },
       node: { name: hostname(), id: this.#host.cluster.machine },
@@ -129,9 +130,9 @@ export class ReplicaResources {
       hasDns: this.#host.dns?.isExpected ?? false,
       resolverServices: resolverServices(),
       disablesCgroups: await podmanDisablesCgroups(),
-      passesOutput: this.#unit.settings.container !== null && (await this.#host.inspector.passesOutput()),
+      passesOutput: container !== null && (await this.#host.inspector.passesOutput()),
       controllers: cgroupControllers(),
-      initPath: findInit(this.#host.commands),
+      initPath: container?.init || oneOff ? findInit(this.#host.commands) : null,
     });
   }
 

@@ -1,5 +1,5 @@
 /** A replica's run directory and secrets. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { chmod, chown, mkdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
@@ -55,10 +55,9 @@ export async function prepareFiles(
   const owner = container || secrets.size === 0 ? null : (await processSettingsOf(unit)).owner;
   // systemd and podman read the secrets as root. With the embedded driver, the program reads them in place.
   const reader = driver === "embedded" ? owner : null;
-  await mkdir(runDirectory, { recursive: true, mode: 0o711 });
-  await mkdir(files.directory, { recursive: true, mode: reader ? 0o711 : 0o700 });
-  for (const path of [files.containerPid, files.endedPid, files.memoryEvents])
-    await rm(path, { force: true });
+  mkdirSync(runDirectory, { recursive: true, mode: 0o711 });
+  mkdirSync(files.directory, { recursive: true, mode: reader ? 0o711 : 0o700 });
+  for (const path of [files.containerPid, files.endedPid, files.memoryEvents]) rmSync(path, { force: true });
   if (secrets.size > 0) {
     if (!memoryFileSystems.includes((await statfs(files.directory)).type))
       return `secrets are only written to memory; mount a tmpfs on ${dirname(runDirectory)}`;
@@ -115,8 +114,8 @@ export async function prepareEtcDirectory(
   { commands }: ReplicaHost,
 ): Promise<void> {
   const { etcDirectory } = unit.files;
-  await mkdir(etcDirectory, { recursive: true, mode: 0o700 });
-  const isInMemory = memoryFileSystems.includes((await statfs(etcDirectory)).type);
+  mkdirSync(etcDirectory, { recursive: true, mode: 0o700 });
+  const isInMemory = memoryFileSystems.includes(statfsSync(etcDirectory).type);
   if (!isInMemory || process.geteuid?.() !== 0 || (await isMountPoint(etcDirectory))) return;
   const options = `size=${neededBytes + etcSpareBytes},nr_inodes=16,mode=700,nosuid,nodev,noexec`;
   await mustRun(commands, "mount", ["-t", "tmpfs", "-o", options, "tmpfs", etcDirectory]);

@@ -7,7 +7,13 @@ import { assert } from "../../../base/assert.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { authenticate } from "./authenticate.ts";
 import { DbusError } from "./errors.ts";
-import { type DbusMessage, decodeMessage, encodeMessage, messageLength } from "./message.ts";
+import {
+  type DbusMessage,
+  decodeMessage,
+  encodeMessage,
+  messageLength,
+  type ReceivedMessage,
+} from "./message.ts";
 import type { DbusValue } from "./type.ts";
 
 export interface DbusOptions {
@@ -43,7 +49,7 @@ export class DbusConnection {
   readonly #socket: Socket;
   readonly #bus: boolean;
   readonly #pending = new Map<number, PendingCall>();
-  readonly #signalListeners = new Set<(signal: DbusMessage) => void>();
+  readonly #signalListeners = new Set<(signal: ReceivedMessage) => void>();
   readonly #closeListeners = new Set<() => void>();
   #serial = 0;
   #received: Buffer;
@@ -99,7 +105,7 @@ export class DbusConnection {
   }
 
   /** Calls `listener` for each signal, synchronously and in order with answers. Returns how to stop that. */
-  onSignal(listener: (signal: DbusMessage) => void): () => void {
+  onSignal(listener: (signal: ReceivedMessage) => void): () => void {
     this.#signalListeners.add(listener);
     return () => this.#signalListeners.delete(listener);
   }
@@ -131,16 +137,17 @@ export class DbusConnection {
     }
   }
 
-  #dispatch(message: DbusMessage): void {
+  #dispatch(message: ReceivedMessage): void {
     if (message.kind === "signal") {
       for (const listener of this.#signalListeners) listener(message);
       return;
     }
     const call = this.#pending.get(message.replySerial);
     if (!call) return;
-    this.#pending.delete(message.replySerial);
-    if (message.kind === "return") call.resolve(message.body);
+    // The call stays pending until its reply is decoded, so a malformed one rejects it when the connection closes.
+    if (message.kind === "return") call.resolve(message.body());
     else call.reject(remoteError(message));
+    this.#pending.delete(message.replySerial);
   }
 
   #end(): void {
@@ -195,8 +202,9 @@ function openSocket(path: string): Promise<Socket> {
   });
 }
 
-function remoteError(message: DbusMessage): DbusError {
-  const text = typeof message.body[0] === "string" ? message.body[0] : message.errorName;
+function remoteError(message: ReceivedMessage): DbusError {
+  const [first] = message.body(1);
+  const text = typeof first === "string" ? first : message.errorName;
   return new DbusError(text, { code: "dbus.remote", name: message.errorName });
 }
 

@@ -135,6 +135,10 @@ export class Unmarshaller {
     this.#at = at;
   }
 
+  get at(): number {
+    return this.#at;
+  }
+
   align(to: number): void {
     const rest = this.#at % to;
     if (rest) this.#take(to - rest);

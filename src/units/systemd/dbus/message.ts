@@ -60,8 +60,14 @@ export function messageLength(bytes: Buffer): number | undefined {
   return length;
 }
 
+/** A received message. systemd sends every client large signals about all units, so the body is decoded only on demand. */
+export interface ReceivedMessage extends Omit<DbusMessage, "body"> {
+  /** The first `count` arguments, by default all. Throws `dbus.malformed`. */
+  body(count?: number): readonly DbusValue[];
+}
+
 /** One whole message from exactly its bytes. */
-export function decodeMessage(bytes: Buffer): DbusMessage {
+export function decodeMessage(bytes: Buffer): ReceivedMessage {
   const little = isLittle(bytes);
   const kind = kinds[bytes[1]!];
   if (!kind) throw malformed("unknown type");
@@ -71,6 +77,7 @@ export function decodeMessage(bytes: Buffer): DbusMessage {
   for (const entry of reader.values(headerFields)[0] as [number, Variant][])
     fields.set(entry[0], entry[1].value);
   reader.align(8);
+  const bodyAt = reader.at;
   const text = (code: number): string => {
     const value = fields.get(code);
     return typeof value === "string" ? value : "";
@@ -90,7 +97,7 @@ export function decodeMessage(bytes: Buffer): DbusMessage {
     destination: text(6),
     sender: text(7),
     signature,
-    body: reader.values(types),
+    body: (count) => new Unmarshaller(bytes, little, bodyAt).values(types.slice(0, count)),
   };
 }
 

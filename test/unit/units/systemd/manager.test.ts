@@ -18,7 +18,7 @@ test("jobs leave nothing behind, and end with the connection", async (t) => {
   for (let i = 1; i <= 20; i++) {
     const job = manager.stopAndWait("a.service");
     await new Promise((resolve) => setImmediate(resolve));
-    signal({ member: "JobRemoved", body: [i, `/job/${i}`, "a.service", "done"] });
+    signal({ member: "JobRemoved", body: () => [i, `/job/${i}`, "a.service", "done"] });
     t.equal(await job, "done");
   }
   t.equal(closeListeners.length, 1);

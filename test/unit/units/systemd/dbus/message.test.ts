@@ -43,7 +43,9 @@ test("what is written is read back", async (t) => {
   for (const [signature, body] of cases) {
     const bytes = encodeMessage({ ...call, signature, body });
     t.equal(messageLength(bytes), bytes.length, "its length is in its head");
-    t.strictSame(decodeMessage(bytes), { ...call, signature, body }, signature);
+    const decoded = decodeMessage(bytes);
+    t.strictSame(decoded.body(1), body.slice(0, 1));
+    t.strictSame({ ...decoded, body: decoded.body() }, { ...call, signature, body }, signature);
   }
   t.equal(messageLength(encodeMessage(call).subarray(0, 15)), undefined);
 });
@@ -57,7 +59,7 @@ test("any bytes are a message or malformed", async (t) => {
       for (const [at, value] of changes) if (at < end) bytes[at] = value;
       try {
         if (messageLength(bytes) === undefined) return true;
-        decodeMessage(bytes);
+        decodeMessage(bytes).body();
         return true;
       } catch (error) {
         return (error as { code?: string }).code === "dbus.malformed";
