@@ -124,7 +124,8 @@ export class LoadedChanges {
   }
 
   #isBefore(left: number, right: number): boolean {
-    const [a, b] = [this.#runs[left]!.name!, this.#runs[right]!.name!];
-    return a < b || (a === b && left < right);
+    const a = this.#runs[left]!.name!;
+    const b = this.#runs[right]!.name!;
+    return left < right ? a <= b : a < b;
   }
 }
