@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { GarbageMeter } from "../../host/garbage-meter.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
 import type { SnapshotDisk } from "./disk.ts";
 import { diskRefused, SnapshotFileError } from "./errors.ts";
@@ -85,13 +86,13 @@ export class SnapshotFiles {
     const { disk, clock } = this.#modules;
     const path = this.#path(makingName(meta));
     let pace: SyncPace = syncPaces.serving;
-    const paced = <Chunk>(items: AsyncIterable<Chunk>): AsyncIterable<Chunk> => {
+    const paced = <Chunk extends Uint8Array>(items: AsyncIterable<Chunk>): AsyncIterable<Chunk> => {
       const asked = (): boolean => {
         const busy = isBusy();
         pace = busy ? syncPaces.serving : syncPaces.idle;
         return busy;
       };
-      return halfTime(items, asked, clock);
+      return halfTime(metered(items), asked, clock);
     };
     try {
       await this.#assertRoom(bytes);
@@ -248,6 +249,15 @@ export class SnapshotFiles {
 
   #path(name: string): string {
     return join(this.#options.directory, name);
+  }
+}
+
+/** Without this, the buffers of a large file would add over 100 MB before V8 frees them. */
+async function* metered<Chunk extends Uint8Array>(chunks: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
+  const garbage = new GarbageMeter();
+  for await (const chunk of chunks) {
+    yield chunk;
+    garbage.add(chunk.length);
   }
 }
 
