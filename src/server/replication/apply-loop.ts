@@ -1,7 +1,7 @@
 /**
- * Applies committed entries in batches until the time slice of this event-loop iteration is used up. Applying an entry resolves its
- * client's promise, and the continuation (encoding and writing the response) takes longer than the entry itself. So unlike `runSlice`,
- * which is synchronous, this loop lets the continuations run after each batch before it reads the clock.
+ * Applies committed entries in batches until the time slice of this event-loop iteration is used up. Many callers wait on a promise, whose
+ * continuation can take longer than the entry itself. So unlike `runSlice`, which is synchronous, this loop lets the continuations run
+ * after each batch before it reads the clock.
  */
 import type { TurnBudget } from "../../base/turn-budget.ts";
 

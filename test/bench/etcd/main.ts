@@ -1,5 +1,6 @@
 /**
  * `npm run bench -- etcd [WORKLOAD...] [--runs 3]`: dist/agent and a current etcd by turns, each run on an empty store.
+ * With `--warm`, each server takes the load once before it is measured.
  * With `--allocations N`, prints instead the bytes allocated per request, and the N functions that allocate most.
  */
 import { existsSync } from "node:fs";
@@ -80,6 +81,7 @@ async function measure(subject: Subject, { members, load }: Workload): Promise<F
   // The disk reserve is written once, soon after the first start, and is no cost of the load.
   const hasReserve = async () => existsSync(join(cluster.directory(members - 1), "member/reserve"));
   if (subject === argosy) await within(hasReserve, 50);
+  if (values.warm) await generate(endpoint, { ...load, first: load.total });
   const usages = () => Array.from({ length: members }, (_, i) => usageOf(cluster.pid(i)));
   const before = usages();
   const { count, perSecond, p99Ms } = await generate(endpoint, load);
@@ -152,7 +154,11 @@ const ratio = ([ours, theirs]: Figures[], name: string): string => (ours![name]!
 const { values, positionals } = parseArgs({
   args: process.argv.slice(3),
   allowPositionals: true,
-  options: { runs: { type: "string", default: "3" }, allocations: { type: "string" } },
+  options: {
+    runs: { type: "string", default: "3" },
+    warm: { type: "boolean" },
+    allocations: { type: "string" },
+  },
 });
 const runs = Number(values.runs);
 const known = [...Object.keys(workloads), "keys", "catch-up"];
