@@ -1,0 +1,88 @@
+import { test } from "tap";
+import { silent } from "../../../../src/base/ports.ts";
+import { TrustError } from "../../../../src/trust/core/errors.ts";
+import { peerUrlOf } from "../../../../src/trust/core/records.ts";
+import { HostLink } from "../../../../src/trust/shell/host-link.ts";
+import { Roster } from "../../../../src/trust/shell/roster.ts";
+import { HandClock } from "../../../support/hand-clock.ts";
+
+function startLink(intervalMs: number | undefined) {
+  const clock = new HandClock();
+  const cluster = { state: "a", isUp: true, checkIns: 0 };
+  const certificate = { validFrom: new Date(clock.wallMs()).toISOString(), validTo: "2999-01-01" };
+  const link = new HostLink(
+    { role: "server", servers: [] },
+    {
+      files: { certificate: () => certificate, authorities: () => [] },
+      clusterState: () => cluster.state,
+      async checkIn() {
+        cluster.checkIns++;
+        if (!cluster.isUp) throw new TrustError("trust.unavailable", "no leader");
+        return { authorities: [], servers: [], joined: true, intervalMs };
+      },
+      clock,
+      logger: silent,
+    },
+  );
+  link.start();
+  const checkInsWithin = async (ms: number): Promise<number> => {
+    const before = cluster.checkIns;
+    for (let passed = 0; passed < ms; passed += 100) await clock.advance(100);
+    return cluster.checkIns - before;
+  };
+  return { link, cluster, checkInsWithin };
+}
+
+test("an idle server checks in rarely, and soon after a change", async (t) => {
+  const { link, cluster, checkInsWithin } = startLink(15_000);
+  t.equal(await checkInsWithin(35_000), 2);
+  t.equal(link.problem, null);
+  cluster.state = "b";
+  t.equal(await checkInsWithin(1100), 1);
+  Object.assign(cluster, { state: "c", isUp: false });
+  await checkInsWithin(7000);
+  t.match(link.problem, /no contact with the leader/);
+});
+
+test("a leader of an older release gets a check-in every 1.5 s", async (t) => {
+  t.ok((await startLink(undefined).checkInsWithin(16_500)) >= 10);
+});
+
+test("raft responses count as contact only after a recent check-in with this leader", async (t) => {
+  const clock = new HandClock();
+  const host = { id: "2", name: "h2", role: "server", address: "10.0.0.2", version: "1", issuer: "ca" };
+  const [progress, link] = [{ heardAt: 0 }, { connectedSince: clock.now() }];
+  let leaderChanged = () => {};
+  const roster = new Roster({
+    server: {
+      identity: { memberId: 1n },
+      shell: { role: "leader", onLeaderChange: (listener) => (leaderChanged = listener) },
+      raft: { progress: new Map([[2n, progress]]), stalledMs: 0 },
+      transport: { active: () => new Map([[2n, link]]) },
+    },
+    hosts: { find: async () => host, memberOf: () => ({ ID: 2n, peerURLs: [peerUrlOf(host.address)] }) },
+    records: {
+      list: async () => [],
+      authority: async () => ({ certificate: "" }),
+      state: async () => ({ hosts: [host] }),
+    },
+    authority: {},
+    clock,
+  });
+  const after = async (ms: number, { isHeard = true } = {}) => {
+    await clock.advance(ms);
+    if (isHeard) progress.heardAt = clock.now();
+    const [{ state, lastContactMs }] = await roster.list();
+    return [state, lastContactMs];
+  };
+  t.same(await after(4000), ["down", null], "before its first check-in");
+  t.match(await roster.checkIn("h2", host), { intervalMs: 15_000 });
+  t.same(await after(9000), ["up", 0]);
+  t.same(await after(5000, { isHeard: false }), ["down", 5000]);
+  t.same(await after(6000), ["down", 5000], "its check-in is overdue");
+  await roster.checkIn("h2", host);
+  link.connectedSince = clock.now() + 1000;
+  t.same(await after(6000), ["up", 6000], "a restarted agent has yet to show that its check-ins work");
+  leaderChanged();
+  t.same(await after(4000), ["down", 10_000], "a new term needs a new check-in");
+});
