@@ -4,6 +4,15 @@ import type { Plugin } from "esbuild";
 
 type Patch = readonly [original: string, replacement: string];
 
+/** Loads node:module when `require` is first called. */
+const lazyRequire = (initializer: string): Patch[] => [
+  ["import { createRequire } from 'node:module';", ""],
+  [
+    `const require = ${initializer};`,
+    "const require = (name) => process.getBuiltinModule('node:module').createRequire(import.meta.url)(name);",
+  ],
+];
+
 /** By path below node_modules. */
 const patches: Readonly<Record<string, readonly Patch[]>> = {
   // The router compiles a function for each of its 1,700 nodes, and two for each route.
@@ -30,12 +39,11 @@ const patches: Readonly<Record<string, readonly Patch[]>> = {
   "yargs/build/lib/command.js": [["yargs.getInternalMethods().getUsageInstance().cacheHelpMessage();", ""]],
   "yargs/lib/platform-shims/esm.mjs": [
     ["typeof process.stdout.columns !== 'undefined' ? process.stdout.columns : null", "null"],
-    ["import { createRequire } from 'node:module';", ""],
-    [
-      "const require = createRequire(import.meta.url);",
-      "const require = (name) => process.getBuiltinModule('node:module').createRequire(import.meta.url)(name);",
-    ],
+    ...lazyRequire("createRequire(import.meta.url)"),
   ],
+  "yargs-parser/build/lib/index.js": lazyRequire(
+    "createRequire ? createRequire(import.meta.url) : undefined",
+  ),
 };
 
 /** Fails the build if a library no longer has the text to replace. */
