@@ -12,8 +12,10 @@ export interface MemoryHost {
   anonymousBytes(): number;
   /** Share of the time since the last call in which the event loop worked. */
   busyShare(): number;
-  /** Has garbage collected in small steps; after a second or so there is more to release. `dropsCode` includes code that no longer runs. */
-  beginCollection(options?: { dropsCode: boolean }): void;
+  /** Has garbage collected in small steps; after a second or so there is more to release. */
+  beginCollection(): void;
+  /** Whether collections discard all code that has not run since the last one. */
+  dropsCode(drops: boolean): void;
   /** Gives back what is free, in some milliseconds. */
   release(): Promise<void>;
 }
@@ -53,6 +55,7 @@ export class MemoryKeeper {
     // Most pages of the executable that the start has read are never needed again.
     this.#timer = this.#clock.at(Instant(this.#clock.now() + afterStartMs), () => {
       void this.#host.release();
+      this.#collect();
       this.#timer = this.#lookLater(Instant(this.#clock.now() + lookEveryMs));
     });
   }
@@ -70,9 +73,9 @@ export class MemoryKeeper {
 
   #look(): void {
     const busyShare = this.#host.busyShare();
-    // Even under load, because it also makes V8 keep its code again.
-    if (this.#next === "collect") this.#collect();
-    else if (busyShare >= busyShareMin) this.#spareLooks = 0;
+    if (this.#next === "collect") this.#host.dropsCode(false);
+    if (busyShare >= busyShareMin) this.#spareLooks = 0;
+    else if (this.#next === "collect") this.#collect();
     else if (this.#next === "release") void this.#release();
     else if (!this.#hasDroppedCode && busyShare < idleShareMax) this.#dropCode();
     else this.#measure();
@@ -99,7 +102,8 @@ export class MemoryKeeper {
   #dropCode(): void {
     this.#hasDroppedCode = true;
     this.#next = "collect";
-    this.#host.beginCollection({ dropsCode: true });
+    this.#host.dropsCode(true);
+    this.#host.beginCollection();
   }
 
   async #release(): Promise<void> {

@@ -60,9 +60,7 @@ export class ProcessMemory implements MemoryHost {
    * 25 MB of them after the start of 200 units. V8 has no call for this. But after each young collection it asks itself whether so much of
    * the room is used that it should begin, and how dear memory is, and its flags say both.
    */
-  beginCollection({ dropsCode } = { dropsCode: false }): void {
-    // V8 reads the age throughout the collection, so the next call restores it. Flags that force the flushing can crash it.
-    setFlagsFromString(`--bytecode-old-age=${dropsCode ? 1 : usualCodeAge}`);
+  beginCollection(): void {
     setFlagsFromString("--expose-gc");
     const collect = runInNewContext("gc") as (options: { type: "minor" }) => void;
     const young = { type: "minor" } as const;
@@ -72,6 +70,11 @@ export class ProcessMemory implements MemoryHost {
     collect(young);
     setFlagsFromString("--incremental-marking-hard-trigger=0");
     setFlagsFromString("--no-memory-saver-mode");
+  }
+
+  /** V8 reads the age throughout a collection. Its flags that force the flushing can crash it. */
+  dropsCode(drops: boolean): void {
+    setFlagsFromString(`--bytecode-old-age=${drops ? 1 : usualCodeAge}`);
   }
 
   /** Loads koffi. Does nothing where /proc is not mounted or the addon does not load. */

@@ -9,6 +9,7 @@ class FakeHost {
   mb = 100;
   aliveMb = 70;
   busy = 0;
+  drops = false;
   readonly acts: string[] = [];
 
   anonymousBytes(): number {
@@ -19,8 +20,12 @@ class FakeHost {
     return this.busy;
   }
 
-  beginCollection(options?: { dropsCode: boolean }): void {
-    this.acts.push(options?.dropsCode ? "drop code" : "collect");
+  beginCollection(): void {
+    this.acts.push(this.drops ? "drop code" : "collect");
+  }
+
+  dropsCode(drops: boolean): void {
+    this.drops = drops;
   }
 
   release(): Promise<void> {
@@ -43,10 +48,10 @@ test("free memory is returned right after the start, and again when the loop has
   host.busy = 0.9;
   const keeper = new MemoryKeeper({ clock, host });
   await clock.advance(60_000);
-  t.same(host.acts.splice(0), ["release"], "nothing more while it is busy");
+  t.same(host.acts.splice(0), ["release", "collect"], "nothing more while it is busy");
   host.busy = 0.02;
-  await clock.advance(9_000);
-  t.same(host.acts.splice(0), ["drop code", "collect", "release"]);
+  await clock.advance(12_000);
+  t.same(host.acts.splice(0), ["release", "drop code", "collect", "release"]);
   await clock.advance(3_600_000);
   t.same(
     host.acts,
@@ -74,14 +79,23 @@ test("what a burst left is given back after it", async (t) => {
 test("a burst that begins right after a release counts as well", async (t) => {
   const [clock, host] = [new HandClock(), new FakeHost()];
   new MemoryKeeper({ clock, host });
-  await clock.advance(9_100);
-  t.same(host.acts.splice(0), ["release", "drop code", "collect", "release"]);
+  await clock.advance(12_100);
+  t.same(host.acts.splice(0), ["release", "collect", "release", "drop code", "collect", "release"]);
   host.busy = 0.9;
   host.mb = 120;
   await clock.advance(6_000);
   host.busy = 0.02;
   await clock.advance(20_000);
   t.same(host.acts, ["collect", "release"]);
+});
+
+test("code is kept again when work comes right after it was dropped", async (t) => {
+  const [clock, host] = [new HandClock(), new FakeHost()];
+  new MemoryKeeper({ clock, host });
+  await clock.advance(6_100);
+  host.busy = 0.9;
+  await clock.advance(3_000);
+  t.same([host.acts.at(-1), host.drops], ["drop code", false]);
 });
 
 test("work that comes while garbage is collected puts the rest off", async (t) => {
