@@ -48,9 +48,9 @@ const nothing: Touched = { isTxn: false, puts: [], deletes: [] };
  */
 export function checkTxnKeys(request: wire.TxnRequest): number {
   const { success, failure } = request;
-  if (isFewPuts(success) && isFewPuts(failure)) {
-    checkFewPuts(success);
-    checkFewPuts(failure);
+  if (isOnlyPuts(success) && isOnlyPuts(failure)) {
+    checkPuts(success);
+    checkPuts(failure);
     return success.length + failure.length;
   }
   const names = new Set<string>();
@@ -61,15 +61,17 @@ export function checkTxnKeys(request: wire.TxnRequest): number {
   return check.compared;
 }
 
-/** Most branches are a few puts and reads, for which comparing every pair is cheaper than sorting. */
-function isFewPuts(operations: readonly wire.RequestOp[]): boolean {
-  return (
-    operations.length <= fewOperationsMax &&
-    operations.every(({ request_txn, request_delete_range }) => !request_txn && !request_delete_range)
-  );
+/** Most branches have only puts and reads, which need no sorting. */
+function isOnlyPuts(operations: readonly wire.RequestOp[]): boolean {
+  return operations.every(({ request_txn, request_delete_range }) => !request_txn && !request_delete_range);
 }
 
-function checkFewPuts(operations: readonly wire.RequestOp[]): void {
+function checkPuts(operations: readonly wire.RequestOp[]): void {
+  if (operations.length > fewOperationsMax) {
+    const names = operations.flatMap(({ request_put: put }) => (put ? [toLatin1(put.key)] : []));
+    if (new Set(names).size < names.length) refuse();
+    return;
+  }
   for (let i = 1; i < operations.length; i++) {
     const put = operations[i]!.request_put;
     for (let j = 0; put && j < i; j++) {
