@@ -298,8 +298,12 @@ test("upgrade of a secured cluster", { skip: released.skip }, async (t) => {
         ).length,
         300_000,
       );
-    const dataOf = async () =>
-      fetchKey(`http://${(await json("service status store")).replicas[0].address}:8080`);
+    // The health check can pass before httpd listens.
+    const dataOf = async () => {
+      const url = `http://${(await json("service status store")).replicas[0].address}:8080`;
+      await succeeds(h1, `${curl} ${url}/key`);
+      return fetchKey(url);
+    };
     const data = await dataOf();
     await Promise.all([run(h1, "agent service restart store"), run(h1, "agent service scale web 3")]);
     t.ok((await dataOf()).startsWith(`${data}\n`), "a new replica adds to the volume");
