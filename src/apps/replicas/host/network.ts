@@ -166,9 +166,9 @@ export async function writeEtcFiles(
         });
   await prepareEtcDirectory(unit, Buffer.byteLength(hosts), host);
   // Either file may have used up the space.
-  writeReadable(files.hosts, "");
-  writeReadable(files.containerResolver, resolver);
-  writeReadable(files.hosts, hosts);
+  await writeReadable(files.hosts, "");
+  await writeReadable(files.containerResolver, resolver);
+  await writeReadable(files.hosts, hosts);
 }
 
 /** Without the DNS server, the replica gets the host's resolvers. */
@@ -187,7 +187,7 @@ export async function writeResolver({ files, settings }: ReplicaUnit, host: Repl
   mkdirSync(files.resolverDirectory, { recursive: true, mode: 0o711 });
   chmodSync(files.resolverDirectory, 0o755);
   for (const path of [files.resolver, `${files.resolverDirectory}/stub-resolv.conf`])
-    writeReadable(path, text);
+    await writeReadable(path, text);
 }
 
 /** Also releases an address from before a reboot, whose namespace is gone. True if the replica was in a pod. */
@@ -224,9 +224,9 @@ export function resolverServices(): string[] {
   return ["/run/systemd/resolve", "/run/nscd"].filter((path) => existsSync(path));
 }
 
-/** These files are small and in memory, where a synchronous call costs a tenth of one through the thread pool. */
-function writeReadable(path: string, text: string): void {
-  writeFileSync(path, text);
+/** Not synchronous: a replica can open these files, and its lease on one would block the agent (fcntl(2)). */
+async function writeReadable(path: string, text: string): Promise<void> {
+  await writeFile(path, text);
   chmodSync(path, 0o644);
 }
 
