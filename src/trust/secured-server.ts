@@ -235,7 +235,7 @@ async function hostsAsSeenByLeader(modules: {
   });
 }
 
-/** A host that went down a moment ago still counts as up, so this waits for its next check-in or for its silence to show. */
+/** A host that went down a moment ago still counts as up, so this waits for new contact or for its silence to show. The leader is always in contact. */
 async function isRunning(
   name: string,
   listHosts: () => Promise<HostView[]>,
@@ -246,7 +246,7 @@ async function isRunning(
     if (host?.state === "unknown")
       throw new TrustError("trust.unavailable", "the servers have no leader; check agent status on a server");
     if (host?.state !== "up") return false;
-    if (host.lastContactMs === null || host.lastContactMs < silentMs) return true;
+    if (host.lastContactMs === null || host.lastContactMs <= silentMs) return true;
     silentMs = host.lastContactMs;
   }
 }
