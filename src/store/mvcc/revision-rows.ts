@@ -7,6 +7,8 @@ import { BlockRun, RowBlock } from "./row-block.ts";
 const laterChangesMin = 64;
 /** Also from this mean size on. Until then the values stay in the log entry, and no second copy lives long enough to be promoted. */
 const laterChangeBytesMin = 4096;
+/** Such values keep the whole buffer of their entry alive, so it may be at most this many times their size. */
+const keptPerByteMax = 4;
 
 export interface FinishedRevision {
   readonly main: number;
@@ -26,7 +28,7 @@ export class RowWriter {
   /** Revisions must ascend. */
   append(revision: FinishedRevision, writes: StoreWrite[]): RevisionRows {
     const { main, changes, bytes } = revision;
-    if (changes.length >= laterChangesMin || bytes >= changes.length * laterChangeBytesMin) {
+    if (changes.length >= laterChangesMin || isLarge(revision)) {
       const run = new ChangeRun(revision);
       writes.push(run);
       return run;
@@ -37,6 +39,12 @@ export class RowWriter {
     run.length += changes.length;
     return this.#block;
   }
+}
+
+function isLarge({ changes, bytes }: FinishedRevision): boolean {
+  if (bytes < changes.length * laterChangeBytesMin) return false;
+  const isTight = ({ buffer }: Uint8Array): boolean => buffer.byteLength <= bytes * keptPerByteMax;
+  return changes.every((change) => change.deleted || (isTight(change.kv.key) && isTight(change.kv.value)));
 }
 
 /** The run that takes the block's next rows: the last write, if that ends where the block does. */

@@ -1,0 +1,48 @@
+import { test } from "tap";
+import { decodeChange, encodeChange } from "../../../src/store/mvcc/record.ts";
+import { ChangeRun, RowWriter } from "../../../src/store/mvcc/revision-rows.ts";
+
+/** Puts whose keys and values are views into one entry. */
+function revisionOf(main: number, { count = 1, valueBytes = 10, entryBytes = count * (valueBytes + 1) }) {
+  const entry = Buffer.alloc(entryBytes, main);
+  const changes = Array.from({ length: count }, (_, sub) => {
+    const [key, value] = [entry.subarray(sub, sub + 1), entry.subarray(0, valueBytes)];
+    const kv = { key, value, create_revision: 2, mod_revision: main, version: sub + 1, lease: 0n };
+    return { name: key.toString("latin1"), kv, deleted: false, index: 0, mark: null };
+  });
+  return { main, changes, eventIndex: main, bytes: count * (202 + valueBytes) };
+}
+
+test("runs hold every row in order, across blocks and large revisions", async (t) => {
+  const shapes = [
+    {},
+    { count: 5 },
+    { valueBytes: 3000 },
+    { valueBytes: 9000 },
+    { count: 70 },
+    { count: 30, valueBytes: 3000 },
+  ];
+  const revisions = Array.from({ length: 60 }, (_, i) => revisionOf(i + 2, shapes[i % shapes.length]));
+  const [writer, writes] = [new RowWriter(), []];
+  for (const revision of revisions) writer.append(revision, writes);
+  t.ok(writes.length < revisions.length, "neighbours share a run");
+  t.strictSame(
+    writes.flatMap((run) =>
+      Array.from(run, (_, at) => [run.main(at), run.sub(at), run.value(at).toString("hex")]),
+    ),
+    revisions.flatMap(({ main, changes }) =>
+      changes.map((change, sub) => [
+        main,
+        sub,
+        encodeChange(change, sub === changes.length - 1).toString("hex"),
+      ]),
+    ),
+  );
+});
+
+test("a large value stays in its entry, unless that keeps much more alive", async (t) => {
+  const writer = new RowWriter();
+  t.ok(writer.append(revisionOf(2, { valueBytes: 5000 }), []) instanceof ChangeRun);
+  const rows = writer.append(revisionOf(3, { valueBytes: 5000, entryBytes: 1_000_000 }), []);
+  t.ok(decodeChange(rows.find(3, 0)).change.kv.value.buffer.byteLength < 100_000);
+});
