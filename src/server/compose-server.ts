@@ -72,6 +72,7 @@ async function start(
   if (parts.disk) guardDisk(parts.disk, { identity, store, kv, quotaBytes, scope, logger });
   await maintenance.checkBeforeServing();
   shell.start();
+  compaction.resumeFile();
   maintenance.start(scope);
 }
 

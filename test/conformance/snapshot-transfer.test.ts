@@ -72,6 +72,11 @@ test("a follower creates a file of a streamed snapshot, and rebuilds its databas
     cluster.agents.some((agent) => agent !== away && agent.said.includes("saved snapshot")),
     "the leader wrote no file",
   );
+  await away.stop();
+  const files = () => filesOf(join(away.dataDir, "member/snap"), ".snap");
+  for (const file of files()) fs.rmSync(file);
+  await away.start();
+  await until("a start makes the file that is missing", () => files().length === 1);
   await write(up, 300, 10, "later");
   await same(t, away, up);
   await away.stop();

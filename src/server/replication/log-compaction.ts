@@ -171,6 +171,12 @@ export class LogCompaction {
     if (this.#isFileDue()) void this.makeFile();
   }
 
+  /** At a start: makes the file of a received or restored snapshot, if there is none yet. */
+  resumeFile(): void {
+    const received = this.#storage.current.received?.index ?? 0;
+    if (received > (this.#files.newest?.meta.index ?? 0)) void this.makeFile();
+  }
+
   #isFileDue(): boolean {
     // The log lacks the entries of a snapshot that was received or restored.
     const logStart = Math.max(this.#log.firstIndexKept - 1, this.#storage.current.received?.index ?? 0);
