@@ -26,8 +26,8 @@ export function writeUnit(
   desired: DesiredState | null,
   seen: SeenUnit | null,
 ): Init<TxnRequest> {
-  const object = `{"Name":${JSON.stringify(unit)},"UnitHash":[${Buffer.from(content.hash, "hex").join()}]}`;
-  const success = [put(registryKeys.object(unit), object)];
+  const object = { Name: unit, UnitHash: [...Buffer.from(content.hash, "hex")] };
+  const success = [put(registryKeys.object(unit), JSON.stringify(object))];
   if (content.text !== undefined)
     success.unshift(put(registryKeys.content(content.hash), JSON.stringify({ Raw: content.text })));
   if (desired !== null) success.push(put(registryKeys.targetState(unit), desired));
