@@ -53,9 +53,10 @@ function leading(members: Member[] = [member(1), member(2)]) {
   };
   const shell = { role: "leader", term: 3, propose: describe };
   const pending = {
-    submit: async (encode: (id: bigint) => Uint8Array) => {
-      describe(encode(1n));
-      return { header: undefined, member: undefined, members };
+    nextId: () => 1n,
+    submit(_id, data, reply) {
+      describe(data);
+      reply.resolve({ header: undefined, member: undefined, members });
     },
   };
   const options = {
