@@ -81,6 +81,8 @@ export const testFiles: readonly string[] = globSync(
  * them. The tests of stored data, upgrades, volumes and access always run.
  */
 export const longFiles: readonly string[] = [
+  "test/compat/suite.oracle.test.ts",
+  "test/compat/suite.proxy.test.ts",
   "test/executable/drills.test.ts",
   "test/lab/doctor.test.ts",
   "test/lab/firewalls.test.ts",
