@@ -29,7 +29,7 @@ export interface Position {
   readonly sub: number;
 }
 
-/** Big-endian, so that rows are in the order of history. Counters stay below 2^53 (base/ids.ts). */
+/** Big-endian, so that rows are in the order of history. Counters stay below 2^53 (base/ids.ts). Overwrites `key` if given. */
 export function revisionKey(
   main: number,
   sub: number,
