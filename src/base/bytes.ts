@@ -10,6 +10,15 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** Up to this length a loop copies faster than a native call. */
+const loopBytesMax = 64;
+
+/** Copies a part of `source` without making a view of it. It must fit into `target`. */
+export function copyBytes(source: Buffer, from: number, to: number, target: Uint8Array, at: number): void {
+  if (to - from > loopBytesMax) source.copy(target, at, from, to);
+  else for (let i = from; i < to; i++) target[at + i - from] = source[i]!;
+}
+
 /** The latin1 string with the same bytes. */
 export function toLatin1(bytes: Uint8Array): string {
   return asBuffer(bytes).toString("latin1");

@@ -12,6 +12,7 @@ import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
 import type { Http2Options } from "../../http/http2/options.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
 import type { Http2Stream } from "../../http/http2/stream.ts";
+import { Writer } from "../../store/wire/protobuf-writer.ts";
 import { statusTable } from "../../store/wire/status.ts";
 import { GrpcError } from "./errors.ts";
 import { Flusher } from "./flusher.ts";
@@ -50,6 +51,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   readonly #flusher: Flusher;
   readonly #input: InputTurns;
   readonly scratch: Buffer = Buffer.allocUnsafeSlow(8 * 1024);
+  readonly writer: Writer = new Writer();
   readonly inflater = new Inflater();
   readonly #connections = new Set<GrpcConnection>();
   readonly #streaming = new Set<GrpcCall>();
@@ -186,7 +188,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
         this.fail(call, error);
       }
     }
-    if (ended) call.data(emptyBytes, true);
+    if (ended) call.data(emptyBytes, 0, 0, true);
   }
 
   fail(call: GrpcCall, error: unknown): void {

@@ -6,24 +6,28 @@
  *   open --fail--> done (trailers-only)        any --RST, deadline, lost connection--> done (aborted)
  */
 
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, uint32BE } from "../../base/bytes.ts";
 import { Cancellation, type CancelSignal } from "../../base/cancel.ts";
 import { Instant } from "../../base/ids.ts";
 import { type Account, Claim, MemoryKind } from "../../base/memory-account.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
+import { copyBytesMax } from "../../http/http2/output.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
 import type { Http2Stream, StreamListener } from "../../http/http2/stream.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import {
-  GrpcDeframer,
   GrpcFrameError,
   grpcFrame,
   grpcPrefix,
   grpcPrefixBytes,
+  writeGrpcFrame,
 } from "../../store/wire/grpc-frame.ts";
+import type { Codec, Init } from "../../store/wire/protobuf.ts";
+import type { Writer } from "../../store/wire/protobuf-writer.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import { answerHeaders, okTrailers, trailersOf, trailersOnly } from "./answer-headers.ts";
 import { GrpcError } from "./errors.ts";
+import { GrpcMessages } from "./grpc-messages.ts";
 import {
   authenticatePath,
   type GrpcObserver,
@@ -54,6 +58,8 @@ export interface CallContext {
   readonly inflater: Inflater;
   /** Where one small frame after the other is put together. */
   readonly scratch: Buffer;
+  /** Where one response after the other is encoded. */
+  readonly writer: Writer;
   /** Ends a call whose handler has failed. */
   fail(call: GrpcCall, error: unknown): void;
   /** The call is over, one way or the other. */
@@ -103,11 +109,8 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   readonly #observer: GrpcObserver;
   readonly #startedAt: number;
   readonly #isBrief: boolean;
-  #deframer: GrpcDeframer | undefined;
-  /** The message that is being inflated, or was while reading was paused. Those behind it wait. */
-  #inflating: { bytes: Uint8Array; isInflated: boolean } | null = null;
-  /** Bytes of incomplete or unread messages that the claim holds. */
-  #held = 0;
+  /** Null while the body may still be one whole message, and once the call is done. */
+  #messages: GrpcMessages | null = null;
   /** Made when somebody asks for the signal: most calls end without one. */
   #cancellation: Cancellation | undefined;
   #aborted = false;
@@ -199,9 +202,19 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   resolve(response: Uint8Array | readonly Uint8Array[]): void {
     if (this.#done) return;
     if (this.#isHandling) this.#later(this.resolve, response);
-    else if (response instanceof Uint8Array) this.#answer(response);
-    else if (response.length <= 1) this.#answer(response[0] ?? emptyBytes);
+    else if (response instanceof Uint8Array) this.#answerWith(response);
+    else if (response.length <= 1) this.#answerWith(response[0] ?? emptyBytes);
     else this.#answerInPieces(response);
+  }
+
+  send<Shape>(codec: Codec<Shape>, response: Init<Shape>): void {
+    if (this.#isHandling) this.resolve(codec.encode(response));
+    else if (!this.#done) {
+      const { writer } = this.#context;
+      writeGrpcFrame(writer, codec, response);
+      this.#answer(writer.buffer, writer.length);
+      writer.reset();
+    }
   }
 
   reject(error: unknown): void {
@@ -213,10 +226,15 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
     queueMicrotask(() => settle.call(this, value));
   }
 
-  /** The answer of a unary call and its success in one. */
-  #answer(message: Uint8Array): void {
+  #answerWith(message: Uint8Array): void {
+    if (message.length > copyBytesMax) this.#answerInPieces([message]);
+    else this.#answer(grpcFrame(message), grpcPrefixBytes + message.length);
+  }
+
+  /** The answer of a unary call and its success in one. The frame is copied. */
+  #answer(frame: Buffer, length: number): void {
     this.#observer.sent(this.path);
-    this.#stream.answer(answerHeaders, grpcFrame(message), okTrailers);
+    this.#stream.answer(answerHeaders, frame, okTrailers, length);
     this.#finish(GrpcCode.OK, false);
   }
 
@@ -237,19 +255,16 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   }
 
   /** Body bytes of the client. */
-  data(bytes: Uint8Array, ended: boolean): void {
+  data(chunk: Uint8Array, start: number, end: number, ended: boolean): void {
     if (this.#done) return;
     this.#ended = ended;
-    if (this.#deframer === undefined) {
-      if (ended && !this.#paused && this.#isOneMessage(bytes)) {
-        this.#observer.received(this.path);
-        this.#take(bytes.subarray(grpcPrefixBytes));
-        this.#halfClose();
-        return;
-      }
-      this.#deframer = new GrpcDeframer(this.#context.receiveBytesMax);
+    if (this.#messages === null && ended && !this.#paused && this.#isOneMessage(chunk, start, end)) {
+      this.#take(chunk.subarray(start + grpcPrefixBytes, end));
+      this.#halfClose();
+      return;
     }
-    this.#deframer.push(bytes);
+    this.#messages ??= this.#openMessages();
+    this.#messages.push(chunk.subarray(start, end));
     this.#deliver();
   }
 
@@ -262,36 +277,40 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   }
 
   /** The usual unary request: one whole uncompressed message, with nothing before or behind it. */
-  #isOneMessage(bytes: Uint8Array): boolean {
-    const length = bytes.length - grpcPrefixBytes;
-    if (length < 0 || length > 0xffff || length > this.#context.receiveBytesMax) return false;
-    return bytes[0] === 0 && bytes[1] === 0 && bytes[2] === 0 && (bytes[3]! << 8) + bytes[4]! === length;
+  #isOneMessage(chunk: Uint8Array, start: number, end: number): boolean {
+    const length = end - start - grpcPrefixBytes;
+    if (length < 0 || length > this.#context.receiveBytesMax) return false;
+    return chunk[start] === 0 && uint32BE(chunk, start + 1) === length;
+  }
+
+  #openMessages(): GrpcMessages {
+    const { receiveBytesMax, inflater } = this.#context;
+    const inflated = (error: GrpcError | null): void => {
+      if (error) this.end(statusOfFailure(error));
+      else this.#deliver();
+    };
+    const encoding = this.metadata.get("grpc-encoding");
+    return new GrpcMessages({ receiveBytesMax, encoding }, { claim: this, inflater, inflated });
   }
 
   #deliver(): void {
-    const deframer = this.#deframer;
-    if (deframer === undefined) {
-      this.#halfClose();
-      return;
-    }
+    const messages = this.#messages;
     try {
-      while (!this.#done && !this.#paused) {
-        const message = this.#next(deframer);
+      while (messages !== null && !this.#done && !this.#paused) {
+        const message = messages.next();
         if (message === null) break;
-        this.#observer.received(this.path);
         this.#take(message);
       }
     } catch (error) {
       if (!(error instanceof GrpcFrameError) && !(error instanceof GrpcError)) throw error;
       this.end(statusOfFailure(error));
     }
-    if (this.#done) return;
-    deframer.settle();
-    this.#holdUnread(deframer.keptBytes + (this.#inflating?.bytes.length ?? 0));
+    this.#messages?.settle();
     this.#halfClose();
   }
 
   #take(message: Uint8Array): void {
+    this.#observer.received(this.path);
     if (this.unary === null) this.onMessage(message);
     else if (this.#served) this.end(moreMessages);
     else {
@@ -314,47 +333,14 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
     this.#isHandling = false;
   }
 
-  /** The next message, or null while there is none. */
-  #next(deframer: GrpcDeframer): Uint8Array | null {
-    if (this.#inflating) {
-      const { bytes, isInflated } = this.#inflating;
-      if (isInflated) this.#inflating = null;
-      return isInflated ? bytes : null;
-    }
-    const frame = deframer.next();
-    if (frame === null) return null;
-    if (!frame.compressed) return frame.bytes;
-    if (this.metadata.get("grpc-encoding") !== "gzip") {
-      throw new GrpcError(GrpcCode.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
-    }
-    const inflating = { bytes: frame.bytes, isInflated: false };
-    this.#inflating = inflating;
-    this.#context.inflater.inflate(inflating, this.#context.receiveBytesMax, (outcome) => {
-      if (this.#done) return;
-      if (outcome instanceof GrpcError) {
-        this.end(statusOfFailure(outcome));
-        return;
-      }
-      inflating.bytes = outcome;
-      inflating.isInflated = true;
-      this.#deliver();
-    });
-    return null;
-  }
-
   /** Tells the handler that nothing more comes, once it has read everything. */
   #halfClose(): void {
-    if (!this.#ended || this.#done || this.#paused || this.#inflating) return;
+    if (!this.#ended || this.#done || this.#paused || this.#messages?.isInflating) return;
     this.#ended = false;
-    if (this.#deframer === undefined || this.#deframer.atBoundary) {
+    if (this.#messages === null || this.#messages.atBoundary) {
       if (this.unary === null) this.onHalfClose();
       else if (!this.#served) this.end(noMessage);
     } else this.end({ code: GrpcCode.INTERNAL, message: "unexpected EOF" });
-  }
-
-  #holdUnread(bytes: number): void {
-    if (bytes !== this.#held) this.hold(MemoryKind.requests, bytes - this.#held);
-    this.#held = bytes;
   }
 
   /** The status is decided; nothing of the client is of interest any more. */
@@ -362,9 +348,8 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
     this.#done = true;
     this.#deadline?.cancel();
     this.release();
-    this.#deframer = undefined;
-    if (this.#inflating) this.#inflating.bytes = emptyBytes;
-    this.#inflating = null;
+    this.#messages?.close();
+    this.#messages = null;
     this.#observer.handled(this.path, code, this.#startedAt);
     if (this.#paused) this.#stream.resume();
     this.#context.done(this);

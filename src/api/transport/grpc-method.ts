@@ -6,6 +6,7 @@
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { Claim } from "../../base/memory-account.ts";
 import type { Reply } from "../../base/reply.ts";
+import type { Codec, Init } from "../../store/wire/protobuf.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 
 /** Request metadata; names are lower-case. A name sent several times gives its values joined by comma, as in HTTP. */
@@ -59,7 +60,10 @@ export interface GrpcStream {
   end(status: GrpcStatus): void;
 }
 
-export type UnaryReply = Reply<Uint8Array | readonly Uint8Array[]>;
+export interface UnaryReply extends Reply<Uint8Array | readonly Uint8Array[]> {
+  /** As `resolve`, where the carrier can encode the response into its own buffer. If encoding throws, the reply is not settled. */
+  send?<Shape>(codec: Codec<Shape>, response: Init<Shape>): void;
+}
 
 export interface UnaryMethod {
   readonly kind: "unary";

@@ -50,7 +50,8 @@ export class HttpBridge {
     this.#count(socket, 1);
     let response: IncomingMessage | undefined;
     stream.listener = {
-      data(bytes, last) {
+      data(chunk, start, end, last) {
+        const bytes = chunk.subarray(start, end);
         if (last) passed.end(bytes);
         else if (!passed.write(bytes)) stream.pause();
       },

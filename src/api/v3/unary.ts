@@ -74,9 +74,10 @@ class EncodingReply<Response> implements Reply<Response | Pieces> {
   resolve(response: Response | Pieces): void {
     try {
       // A whole response is a valid subset of itself; the compiler cannot see that through a type parameter.
-      this.#reply.resolve(
-        Array.isArray(response) ? response : this.#codec.encode(response as Init<Response>),
-      );
+      const message = response as Init<Response>;
+      if (Array.isArray(response)) this.#reply.resolve(response);
+      else if (this.#reply.send) this.#reply.send(this.#codec, message);
+      else this.#reply.resolve(this.#codec.encode(message));
     } catch (error) {
       this.reject(error);
     }

@@ -177,9 +177,9 @@ export class Http2Connection implements ReceiverHost {
     this.#sender.end(stream, block);
   }
 
-  answer(stream: Http2Stream, headers: Uint8Array, body: Uint8Array, trailers: Uint8Array): void {
+  answer(stream: Http2Stream, headers: Uint8Array, body: Buffer, trailers: Uint8Array, length: number): void {
     this.#receiver.earned();
-    this.#sender.answer(stream, headers, body, trailers);
+    this.#sender.answer(stream, headers, body, trailers, length);
   }
 
   reset(stream: Http2Stream, errorCode: number): void {

@@ -171,7 +171,7 @@ export class Receiver {
     stream.remoteEnded = ended;
     this.#host.credit(stream);
     // A stream whose answer is on its way out no longer listens.
-    if (!stream.ending) stream.listener.data(frame.bytes.subarray(frame.start, frame.end), ended);
+    if (!stream.ending) stream.listener.data(frame.bytes, frame.start, frame.end, ended);
   }
 
   /** Compares the body with its announced length (8.1.1). False: they differ, and the stream is gone. */
@@ -290,7 +290,7 @@ export class Receiver {
     }
     if (!this.#countBody(stream, 0, true)) return;
     stream.remoteEnded = true;
-    if (!stream.ending) stream.listener.data(bytes.subarray(end, end), true);
+    if (!stream.ending) stream.listener.data(bytes, end, end, true);
   }
 
   /** Priorities are deprecated; only the form is looked at (5.3.2, 6.3). */

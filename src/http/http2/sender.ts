@@ -3,6 +3,7 @@
  * pace of the transport. What may not leave yet waits in its stream's outbox; streams take turns, one frame each.
  */
 import { BoundedQueue } from "../../base/bounded-queue.ts";
+import { copyBytes } from "../../base/bytes.ts";
 import {
   defaultWindowBytes,
   Flag,
@@ -120,26 +121,26 @@ export class Sender {
   }
 
   /** A whole answer in one go where windows allow: the way of nearly every unary call. */
-  answer(stream: Http2Stream, headers: Uint8Array, body: Uint8Array, trailers: Uint8Array): void {
+  answer(stream: Http2Stream, headers: Uint8Array, body: Buffer, trailers: Uint8Array, length: number): void {
     const { id } = stream;
-    if (this.tableUpdateDue || body.length > copyBytesMax || !this.#fits(stream, body.length)) {
+    if (this.tableUpdateDue || !this.copies(stream, length)) {
       this.headers(id, headers, 0);
-      this.write(stream, body);
+      this.write(stream, Buffer.from(body.subarray(0, length)));
       this.end(stream, trailers);
       return;
     }
     const { output } = this;
-    let at = output.reserve(3 * frameHeaderBytes + headers.length + body.length + trailers.length);
+    let at = output.reserve(3 * frameHeaderBytes + headers.length + length + trailers.length);
     const { block } = output;
     at = writeFrameHeader(block, at, headers.length, FrameType.HEADERS, Flag.END_HEADERS, id);
     block.set(headers, at);
-    at = writeFrameHeader(block, at + headers.length, body.length, FrameType.DATA, 0, id);
-    block.set(body, at);
+    at = writeFrameHeader(block, at + headers.length, length, FrameType.DATA, 0, id);
+    copyBytes(body, 0, length, block, at);
     const flags = Flag.END_HEADERS | Flag.END_STREAM;
-    at = writeFrameHeader(block, at + body.length, trailers.length, FrameType.HEADERS, flags, id);
+    at = writeFrameHeader(block, at + length, trailers.length, FrameType.HEADERS, flags, id);
     block.set(trailers, at);
-    this.window -= body.length;
-    stream.sendWindow -= body.length;
+    this.window -= length;
+    stream.sendWindow -= length;
     stream.ending = true;
     this.#ended(stream);
   }

@@ -8,8 +8,8 @@ import { emptyBytes } from "../../base/bytes.ts";
 
 /** Hears of one stream. After `aborted`, and after the answer has ended, nothing is called any more. */
 export interface StreamListener {
-  /** Bytes of the request's body, in order, valid for good; `ended`: these (maybe none) were the last. */
-  data(bytes: Uint8Array, ended: boolean): void;
+  /** The next part of the request's body, from `start` to `end` of a chunk that never changes. `ended`: it is the last, and may be empty. */
+  data(chunk: Uint8Array, start: number, end: number, ended: boolean): void;
   /** Everything has left the outbox after `write` returned false. */
   drained(): void;
   /** The stream is gone before its answer was complete: reset by the peer, or its connection is lost. */
@@ -22,7 +22,7 @@ export interface StreamOwner {
   write(stream: Http2Stream, bytes: Uint8Array): boolean;
   copies(stream: Http2Stream, bytes: number): boolean;
   end(stream: Http2Stream, block: Uint8Array): void;
-  answer(stream: Http2Stream, headers: Uint8Array, body: Uint8Array, trailers: Uint8Array): void;
+  answer(stream: Http2Stream, headers: Uint8Array, body: Buffer, trailers: Uint8Array, length: number): void;
   reset(stream: Http2Stream, errorCode: number): void;
   credit(stream: Http2Stream): void;
 }
@@ -88,9 +88,9 @@ export class Http2Stream {
     if (!this.closed && !this.ending) this.#owner.end(this, block);
   }
 
-  /** respond, write and end in one. */
-  answer(headers: Uint8Array, body: Uint8Array, trailers: Uint8Array): void {
-    if (!this.closed && !this.ending) this.#owner.answer(this, headers, body, trailers);
+  /** respond, write and end in one. Sends the first `length` bytes of `body`, which the caller may overwrite afterwards. */
+  answer(headers: Uint8Array, body: Buffer, trailers: Uint8Array, length: number = body.length): void {
+    if (!this.closed && !this.ending) this.#owner.answer(this, headers, body, trailers, length);
   }
 
   /** Ends the stream at once. */

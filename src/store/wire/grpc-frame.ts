@@ -5,8 +5,11 @@
  */
 import { emptyBytes, setUint32BE } from "../../base/bytes.ts";
 import { AgentError } from "../../base/errors.ts";
+import type { Codec, Init } from "./protobuf.ts";
+import type { Writer } from "./protobuf-writer.ts";
 
 export const grpcPrefixBytes = 5;
+const blankPrefix = new Uint8Array(grpcPrefixBytes);
 
 /** Pieces of this length are kept as they came. */
 const wholeBytes = 16_384;
@@ -178,6 +181,14 @@ export function grpcFrame(message: Uint8Array): Buffer {
   setUint32BE(frame, 1, message.length);
   frame.set(message, grpcPrefixBytes);
   return frame;
+}
+
+/** Replaces the contents of `writer` with `message` as one uncompressed frame. */
+export function writeGrpcFrame<Shape>(writer: Writer, codec: Codec<Shape>, message: Init<Shape>): void {
+  writer.reset();
+  writer.raw(blankPrefix);
+  codec.encodeTo(writer, message);
+  setUint32BE(writer.buffer, 1, writer.length - grpcPrefixBytes);
 }
 
 /**

@@ -112,6 +112,6 @@ function writeStatement({ field, name, id, tag }: Row): string {
   const choose = `assert(!hasMember, "at most one member of a oneof may be set"); hasMember = true;`;
   return `if ((item = value[${name}]) !== undefined) {
     ${field.inOneof ? choose : ""}
-    ${field.repeated ? `for (const element of item) ${write("element")}` : `if (!${id}.isDefault(item)) ${write("item")}`}
+    ${field.repeated ? `for (let i = 0; i < item.length; i++) ${write("item[i]")}` : `if (!${id}.isDefault(item)) ${write("item")}`}
   }`;
 }

@@ -31,18 +31,24 @@ const maxSafe = BigInt(Number.MAX_SAFE_INTEGER);
 
 /** A cursor over bytes. Every read checks its bounds; nothing is allocated from a length that is not there. */
 export class Reader {
-  readonly #duplicates: Duplicates;
-  readonly #bytes: Uint8Array;
-  #at: number;
+  #duplicates: Duplicates = "merge";
+  #bytes: Uint8Array = emptyBytes;
+  #at = 0;
   /** Of the innermost message that was entered. */
-  #end: number;
+  #end = 0;
   #depth = 0;
 
-  constructor(bytes: Uint8Array, duplicates: Duplicates = "merge", from = 0) {
+  constructor(bytes: Uint8Array = emptyBytes) {
+    this.reset(bytes);
+  }
+
+  /** Starts again, on other bytes. */
+  reset(bytes: Uint8Array, duplicates: Duplicates = "merge", from = 0): void {
     this.#bytes = bytes;
     this.#duplicates = duplicates;
     this.#at = from;
     this.#end = bytes.length;
+    this.#depth = 0;
   }
 
   get done(): boolean {

@@ -1,5 +1,7 @@
 /** Writes the proto3 wire format; protobuf.ts says which field is written how. */
+
 import { assert } from "../../base/assert.ts";
+import { copyBytes } from "../../base/bytes.ts";
 import { highHalf, lowHalf } from "../../base/halves.ts";
 
 /** Bytes of a length as varint. */
@@ -9,8 +11,6 @@ function varintBytes(length: number): number {
   return bytes;
 }
 
-/** Up to this length a loop copies faster than a native call. */
-const loopBytesMax = 64;
 const scratchBytes = 4096;
 /** A scratch that one large message made larger is not kept. */
 const scratchBytesMax = 256 * 1024;
@@ -22,7 +22,7 @@ export class Writer {
 
   take(): Buffer {
     const bytes = Buffer.allocUnsafe(this.#at);
-    this.#copy(0, this.#at, bytes, 0);
+    copyBytes(this.#bytes, 0, this.#at, bytes, 0);
     this.reset();
     return bytes;
   }
@@ -32,21 +32,20 @@ export class Writer {
     return this.#at;
   }
 
+  /** Holds what was written, and more behind it. Valid until the next write. */
+  get buffer(): Buffer {
+    return this.#bytes;
+  }
+
   /** As `take`, into `target`, with `inserted` at position `at`. A long field is then copied only once. Returns the end in `target`. */
   takeAround(at: number, inserted: Uint8Array, target: Buffer, targetAt: number): number {
     const end = targetAt + this.#at + inserted.length;
     assert(end <= target.length, "the target must have room for the message");
-    this.#copy(0, at, target, targetAt);
+    copyBytes(this.#bytes, 0, at, target, targetAt);
     target.set(inserted, targetAt + at);
-    this.#copy(at, this.#at, target, targetAt + at + inserted.length);
+    copyBytes(this.#bytes, at, this.#at, target, targetAt + at + inserted.length);
     this.reset();
     return end;
-  }
-
-  #copy(from: number, to: number, target: Buffer, targetAt: number): void {
-    const bytes = this.#bytes;
-    if (to - from > loopBytesMax) bytes.copy(target, targetAt, from, to);
-    else for (let at = from; at < to; at++) target[targetAt + at - from] = bytes[at]!;
   }
 
   /** Forgets what was written. */

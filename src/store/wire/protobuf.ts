@@ -70,6 +70,8 @@ type Variant<Members, Kind> = {
 
 /** All messages are encoded here, one after the other: encoding never waits and never encodes another on the way. */
 const scratch = new Writer();
+/** The same for decoding. */
+const cursor = new Reader();
 
 /** Makes the codec of a table. */
 export function message<F extends Fields>(fields: F): Codec<ShapeOf<F>> {
@@ -93,7 +95,15 @@ function codecOf<F extends Fields>(fields: F, isTagged: boolean): Codec<ShapeOf<
   return {
     fields,
     create: (init) => code().create(init ?? {}),
-    decode: (bytes, duplicates, from) => code().read(new Reader(bytes, duplicates, from)),
+    decode(bytes, duplicates, from) {
+      cursor.reset(bytes, duplicates, from);
+      try {
+        return code().read(cursor);
+      } finally {
+        // The input may be large.
+        cursor.reset(emptyBytes);
+      }
+    },
     decodeFrom: (reader, into) => code().read(reader, into),
     encodeTo: (writer, value) => code().write(writer, value),
     encode(value) {

@@ -100,7 +100,8 @@ export class Harness {
           this.events.push(`opened ${stream.id} ${request.path}${ended ? " end" : ""}`);
           this.streams.set(stream.id, stream);
           stream.listener = {
-            data: (bytes, last) => {
+            data: (chunk, start, end, last) => {
+              const bytes = chunk.subarray(start, end);
               this.events.push(
                 `data ${stream.id} ${Buffer.from(bytes).toString("hex")}${last ? " end" : ""}`,
               );
