@@ -10,7 +10,7 @@ import { ByteReader, ByteReaderError } from "../storage/codec/byte-reader.ts";
 import { ByteWriter } from "../storage/codec/byte-writer.ts";
 import {
   entryHeadBytes,
-  readEntryHead,
+  readEntry,
   readSnapshotMeta,
   writeEntryHead,
   writeSnapshotMeta,
@@ -38,7 +38,8 @@ const types = [
 export function messageBytes(message: Message): number {
   if (message.type !== "append-entries" && message.type !== "propose") return 128;
   let bytes = 64;
-  for (const entry of message.entries) bytes += entry.data.length + entryHeadBytes + 4;
+  const { entries } = message;
+  for (let i = 0; i < entries.length; i++) bytes += entries[i]!.data.length + entryHeadBytes + 4;
   return bytes;
 }
 
@@ -60,7 +61,8 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
     case "append-entries":
       writer.u64(message.previousIndex).u64(message.previousTerm).u64(message.commit);
       writer.u32(message.entries.length);
-      for (const entry of message.entries) {
+      for (let i = 0; i < message.entries.length; i++) {
+        const entry = message.entries[i]!;
         writeEntryHead(writer, entry);
         writer.bytes(entry.data);
       }
@@ -168,12 +170,14 @@ function read(reader: ByteReader): Message {
   }
 }
 
+function readData(reader: ByteReader): Uint8Array {
+  return reader.bytes();
+}
+
 function readEntries(reader: ByteReader): Entry[] {
   const entries: Entry[] = [];
-  for (let left = reader.count(entryHeadBytes + 4); left > 0; left--) {
-    const { index, term, type } = readEntryHead(reader);
-    entries.push({ index, term, type, data: reader.bytes() });
-  }
+  for (let left = reader.count(entryHeadBytes + 4); left > 0; left--)
+    entries.push(readEntry(reader, readData));
   return entries;
 }
 

@@ -141,7 +141,8 @@ export class ConfigurationHistory {
   /** Takes note of appended entries. Whether the configuration in force is another one now. */
   append(entries: readonly Entry[]): boolean {
     const before = this.#dated.length;
-    for (const entry of entries) {
+    for (let i = 0; i < entries.length; i++) {
+      const entry = entries[i]!;
       if (entry.type !== "configuration") continue;
       const configuration = decodeConfiguration(entry.data);
       assert(configuration, "a configuration entry in the log must be decodable");

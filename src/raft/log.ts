@@ -112,7 +112,7 @@ export class RaftLog {
 
   /** Appends entries that directly follow the last one. */
   append(entries: readonly Entry[]): void {
-    for (const entry of entries) this.#push(entry);
+    for (let i = 0; i < entries.length; i++) this.#push(entries[i]!);
   }
 
   /** Removes every entry from `from` on. The caller has checked that none of them is committed. */

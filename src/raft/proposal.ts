@@ -47,7 +47,8 @@ export function appendProposals(raft: Raft, proposals: readonly Proposal[]): Dro
   const dropped: Dropped[] = [];
   let bytes = raft.uncommittedBytes;
   let changes = 0;
-  for (const proposal of proposals) {
+  for (let i = 0; i < proposals.length; i++) {
+    const proposal = proposals[i]!;
     const isChange = proposal.type === "configuration";
     const reason = reasonToDrop(raft, proposal, bytes, changes);
     if (reason === null) {

@@ -16,11 +16,12 @@ export function writeEntryHead(writer: ByteWriter, entry: Entry): void {
   writer.u64(entry.term).u64(entry.index).u8(entryTypes.indexOf(entry.type));
 }
 
-export function readEntryHead(reader: ByteReader): Omit<Entry, "data"> {
+/** `readData` reads the data in the way of the container. */
+export function readEntry(reader: ByteReader, readData: (reader: ByteReader) => Uint8Array): Entry {
   const term = Term(reader.u64());
   const index = Index(reader.u64());
-  const type = entryTypes[reader.u8()];
-  return type === undefined ? reader.fail("unknown entry type") : { term, index, type };
+  const type = entryTypes[reader.u8()] ?? reader.fail("unknown entry type");
+  return { index, term, type, data: readData(reader) };
 }
 
 /** index, term, and three lists of member ids: voters, outgoing voters, learners. */

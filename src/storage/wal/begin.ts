@@ -5,7 +5,7 @@ import type { HardState, SnapshotMeta } from "../../raft/entry.ts";
 import { writeZeros } from "./fill.ts";
 import type { LogFiles } from "./log-files.ts";
 import { RecordBatch } from "./record-batch.ts";
-import { formatVersion, type WalMetadata, type WalRecord } from "./record-body.ts";
+import { formatVersion, type StateRecord, type WalMetadata } from "./record-body.ts";
 import { type Recovered, recover } from "./recovery.ts";
 import type { WalState } from "./replay.ts";
 import type { SegmentName } from "./segment-name.ts";
@@ -17,7 +17,7 @@ export function headOf(
   metadata: WalMetadata,
   hardState: HardState,
   snapshot: SnapshotMeta,
-): WalRecord[] {
+): StateRecord[] {
   return [
     { type: "metadata", version: formatVersion, sequence: name.sequence, of: metadata },
     { type: "hard-state", hardState },

@@ -1,7 +1,10 @@
 /** Encodes the records of one write into one reused buffer, continuing the chain of checksums. */
+import { emptyBytes } from "../../base/bytes.ts";
+import type { Entry } from "../../raft/entry.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";
-import { beginRecord, endRecord, type RecordPlace } from "./record.ts";
-import { recordTypeOf, type WalRecord, writeBody } from "./record-body.ts";
+import { writeEntryHead } from "../codec/raft-values.ts";
+import { beginRecord, endRecord, type RecordPlace, recordTypes } from "./record.ts";
+import { recordTypeOf, type StateRecord, writeBody } from "./record-body.ts";
 
 /** The log splits a batch into writes of this size. Only a single larger entry exceeds it. */
 export const writeBytesMax: number = 2 * 1024 * 1024;
@@ -23,19 +26,25 @@ export class RecordBatch {
   }
 
   /**
-   * The bytes of `records` as one write at `place`. Valid until the next call. The chain goes on from here, so every result
-   * has to be written, in order.
+   * The bytes of `records` and then `entries` as one write at `place`. Valid until the next call. The chain goes on from here, so every
+   * result has to be written, in order.
    */
-  encode(records: readonly WalRecord[], place: RecordPlace): Buffer {
+  encode(records: readonly StateRecord[], place: RecordPlace, entries: readonly Entry[] = []): Buffer {
     const writer = this.#writer;
     writer.reset();
     const { sequence, offset } = place;
     const at = { sequence, offset };
-    for (const record of records) {
-      const start = beginRecord(writer, recordTypeOf(record), writer.length === 0, this.#checksum);
-      writeBody(writer, record);
+    for (let i = 0; i < records.length; i++) {
+      const start = beginRecord(writer, recordTypeOf(records[i]!), writer.length === 0, this.#checksum);
+      writeBody(writer, records[i]!);
       at.offset = offset + start;
-      this.#checksum = endRecord(writer, start, at);
+      this.#checksum = endRecord(writer, start, at, emptyBytes);
+    }
+    for (let i = 0; i < entries.length; i++) {
+      const start = beginRecord(writer, recordTypes.entry, writer.length === 0, this.#checksum);
+      writeEntryHead(writer, entries[i]!);
+      at.offset = offset + start;
+      this.#checksum = endRecord(writer, start, at, entries[i]!.data);
     }
     return writer.view();
   }

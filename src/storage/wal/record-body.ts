@@ -4,13 +4,7 @@ import { ClusterId, Index, MemberId, Term } from "../../base/ids.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../raft/entry.ts";
 import { ByteReader } from "../codec/byte-reader.ts";
 import type { ByteWriter } from "../codec/byte-writer.ts";
-import {
-  entryHeadBytes,
-  readEntryHead,
-  readSnapshotMeta,
-  writeEntryHead,
-  writeSnapshotMeta,
-} from "../codec/raft-values.ts";
+import { entryHeadBytes, readEntry, readSnapshotMeta, writeSnapshotMeta } from "../codec/raft-values.ts";
 import { type RecordType, recordBytes, recordTypes } from "./record.ts";
 
 /** Version of the format that this release writes, and the newest that it reads. */
@@ -36,23 +30,22 @@ export type WalRecord =
   /** The last record of every segment but the last: the segment `next` exists. */
   | { readonly type: "seal"; readonly next: number };
 
+/** Every record but an entry. Entries are written as they are, without an object around each (record-batch.ts). */
+export type StateRecord = Exclude<WalRecord, { readonly type: "entry" }>;
+
 /** The bytes that the record of `entry` takes in the file. */
 export function entryRecordBytes(entry: Entry): number {
   return recordBytes(entryHeadBytes + entry.data.length);
 }
 
-export function recordTypeOf(record: WalRecord): RecordType {
+export function recordTypeOf(record: StateRecord): RecordType {
   return record.type === "hard-state" ? recordTypes.hardState : recordTypes[record.type];
 }
 
-export function writeBody(writer: ByteWriter, record: WalRecord): void {
+export function writeBody(writer: ByteWriter, record: StateRecord): void {
   switch (record.type) {
     case "metadata":
       writer.u32(record.version).u64(record.sequence).id(record.of.clusterId).id(record.of.memberId);
-      return;
-    case "entry":
-      writeEntryHead(writer, record.entry);
-      writer.raw(record.entry.data);
       return;
     case "hard-state": {
       const { term, vote, commit } = record.hardState;
@@ -91,13 +84,8 @@ function read(type: RecordType, reader: ByteReader): WalRecord {
       if (version > formatVersion) reader.rest();
       return { type: "metadata", version, sequence, of };
     }
-    case recordTypes.entry: {
-      const head = readEntryHead(reader);
-      return {
-        type: "entry",
-        entry: { index: head.index, term: head.term, type: head.type, data: reader.rest() },
-      };
-    }
+    case recordTypes.entry:
+      return { type: "entry", entry: readEntry(reader, () => reader.rest()) };
     case recordTypes.hardState: {
       const term = Term(reader.u64());
       const vote = reader.id();

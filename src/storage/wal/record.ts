@@ -85,11 +85,15 @@ export function beginRecord(writer: ByteWriter, type: RecordType, begin: boolean
   return start;
 }
 
-/** Completes the record that begins at `start`. Returns its checksum, which is `previous` of the next record. */
-export function endRecord(writer: ByteWriter, start: number, place: RecordPlace): number {
-  const length = writer.length - start - recordHeaderBytes;
+/**
+ * Completes the record that begins at `start`, whose body ends with `data`. Returns its checksum, which is `previous` of the next record.
+ */
+export function endRecord(writer: ByteWriter, start: number, place: RecordPlace, data: Uint8Array): number {
+  const written = writer.length - start - recordHeaderBytes;
+  const length = written + data.length;
   writer.patchU32(start, length);
-  const checksum = recordChecksum(writer.bytesSoFar, length, place, start);
+  const checksum = crc32c(recordChecksum(writer.bytesSoFar, written, place, start), data);
+  writer.raw(data);
   writer.patchU32(start + 12, checksum);
   writer.zeros(recordBytes(length) - recordHeaderBytes - length);
   return checksum;

@@ -21,7 +21,7 @@ import { type LogRoom, NextSegment, noAccount } from "./next-segment.ts";
 import { realFiles, realLoop } from "./real-files.ts";
 import { recordBytes } from "./record.ts";
 import { RecordBatch, writeBytesMax } from "./record-batch.ts";
-import { entryRecordBytes, type WalMetadata, type WalRecord } from "./record-body.ts";
+import { entryRecordBytes, type StateRecord, type WalMetadata } from "./record-body.ts";
 import { holdsLog, type Recovered, type Repair, readBacklog, recover } from "./recovery.ts";
 import type { WalState } from "./replay.ts";
 import { type SegmentName, segmentFile } from "./segment-name.ts";
@@ -221,9 +221,9 @@ export class Wal {
     this.#checkOrder(entries);
     let from = 0;
     do {
-      const { records, bytes } = nextWrite(entries, from);
-      await this.#write(records, bytes);
-      from += records.length;
+      const { end, bytes } = nextWrite(entries, from);
+      await this.#write([], bytes, entries.slice(from, end));
+      from = end;
       this.#bytes += bytes;
       this.bytesWritten += bytes;
       this.#lastIndex = entries[from - 1]?.index ?? this.#lastIndex;
@@ -257,18 +257,18 @@ export class Wal {
       });
   }
 
-  /** Writes `records`, which take `bytes`, with the hard state in front if it changed. */
-  async #write(records: readonly WalRecord[], bytes = 0): Promise<void> {
+  /** Writes `records` and `entries`, which take `bytes`, with the hard state in front if it changed. */
+  async #write(records: readonly StateRecord[], bytes = 0, entries: readonly Entry[] = []): Promise<void> {
     const dirty = this.#hardStateDirty;
-    if (!dirty && records.length === 0) return;
+    if (!dirty && records.length + entries.length === 0) return;
     const needed = bytes + (dirty ? hardStateBytes : 0) + sealBytes;
     if (!this.#segment.fits(needed)) await this.#rotate(needed);
     const all = dirty ? [{ type: "hard-state", hardState: this.#hardState } as const, ...records] : records;
     this.#hardStateDirty = false;
     const policy = this.#policy;
     this.#batch.prepare(needed, policy.writesAreSmall);
-    const encoded = this.#batch.encode(all, this.#segment.place);
-    const size = { entries: records.length, bytes: needed };
+    const encoded = this.#batch.encode(all, this.#segment.place, entries);
+    const size = { entries: records.length + entries.length, bytes: needed };
     const started = this.#loop.now();
     const written = this.#segment.write(encoded, policy.mayBlock(size));
     this.#garbage?.add(needed);
@@ -339,18 +339,16 @@ export class Wal {
   }
 }
 
-/** As many entries from position `from` on as fit in one write. */
-function nextWrite(entries: readonly Entry[], from: number): { records: WalRecord[]; bytes: number } {
-  const records: WalRecord[] = [];
+/** The end of the entries from position `from` on that fit in one write, and their size. */
+function nextWrite(entries: readonly Entry[], from: number): { end: number; bytes: number } {
   let bytes = 0;
-  for (let at = from; at < entries.length; at++) {
-    const entry = entries[at]!;
-    const size = entryRecordBytes(entry);
-    if (at > from && bytes + size > writeBytesMax - hardStateBytes - sealBytes) break;
-    records.push({ type: "entry", entry });
+  let end = from;
+  for (; end < entries.length; end++) {
+    const size = entryRecordBytes(entries[end]!);
+    if (end > from && bytes + size > writeBytesMax - hardStateBytes - sealBytes) break;
     bytes += size;
   }
-  return { records, bytes };
+  return { end, bytes };
 }
 
 function missing(directory: string): WalError {
