@@ -21,6 +21,7 @@ import type { Keyspace } from "./mvcc/keyspace.ts";
 import type { V2Mark } from "./mvcc/record.ts";
 import { Revision } from "./mvcc/revision.ts";
 import {
+  branchesOf,
   checkPutKey,
   checkPutLease,
   type Plan,
@@ -28,7 +29,8 @@ import {
   planSteps,
   run,
   runSteps,
-  withoutRanges,
+  runWriteSteps,
+  runWrites,
 } from "./mvcc/txn.ts";
 import type { StoreOptions } from "./options.ts";
 import type { StoreWrite } from "./storage.ts";
@@ -188,7 +190,8 @@ export class Applier {
     const planned = plan(request, this.#modules);
     if (txnCost(request) > 0) this.#modules.alarms.checkSpace();
     const revision = new Revision(this.#modules, skipsResponse);
-    const response = run(skipsResponse ? withoutRanges(planned) : planned, this.#modules.keyspace, revision);
+    if (skipsResponse) runWrites(planned, revision);
+    const response = skipsResponse ? branchesOf(planned) : run(planned, this.#modules.keyspace, revision);
     revision.close(writes);
     return response;
   }
@@ -202,7 +205,7 @@ export class Applier {
     this.#checkTxn(request);
     const planned = yield* planSteps(request, this.#modules);
     if (txnCost(request) > 0) this.#modules.alarms.checkSpace();
-    return yield* this.#run(skipsResponse ? withoutRanges(planned) : planned, writes, skipsResponse);
+    return yield* this.#run(planned, writes, skipsResponse);
   }
 
   *#txnOverQuota(request: wire.TxnRequest, writes: StoreWrite[]): Steps<wire.TxnResponse> {
@@ -216,7 +219,10 @@ export class Applier {
 
   *#run(planned: Plan, writes: StoreWrite[], skipsResponse = false): Steps<wire.TxnResponse> {
     const revision = new Revision(this.#modules, skipsResponse);
-    const response = yield* runSteps(planned, this.#modules.keyspace, revision);
+    if (skipsResponse) yield* runWriteSteps(planned, revision);
+    const response = skipsResponse
+      ? branchesOf(planned)
+      : yield* runSteps(planned, this.#modules.keyspace, revision);
     revision.close(writes);
     return response;
   }

@@ -56,11 +56,13 @@ function checkOperations(request: wire.TxnRequest, operationsMax: number, total:
   const most = Math.max(compares.length, success.length, failure.length);
   total.left -= compares.length + success.length + failure.length;
   if (most > operationsMax || total.left < 0) throw new KvError("kv.too-many-operations");
-  for (const compare of compares) {
-    if (compare.key.length === 0) throw new KvError("kv.empty-key");
-  }
-  for (const operation of success) checkOperation(operation, operationsMax - most, total);
-  for (const operation of failure) checkOperation(operation, operationsMax - most, total);
+  if (compares.some(lacksKey)) throw new KvError("kv.empty-key");
+  for (let at = 0; at < success.length; at++) checkOperation(success[at]!, operationsMax - most, total);
+  for (let at = 0; at < failure.length; at++) checkOperation(failure[at]!, operationsMax - most, total);
+}
+
+function lacksKey({ key }: wire.Compare): boolean {
+  return key.length === 0;
 }
 
 function checkOperation(operation: wire.RequestOp, nestedMax: number, total: { left: number }): void {
@@ -73,16 +75,18 @@ function checkOperation(operation: wire.RequestOp, nestedMax: number, total: { l
 
 /** Whether the txn changes nothing whatever it finds; it is then answered like a range, without a log entry. */
 export function isReadOnly(request: wire.TxnRequest): boolean {
-  return everyOperation(request, (operation) => operation.request_range !== undefined);
+  return request.success.every(onlyReads) && request.failure.every(onlyReads);
+}
+
+function onlyReads({ request_txn, request_range }: wire.RequestOp): boolean {
+  return request_txn ? isReadOnly(request_txn) : request_range !== undefined;
 }
 
 /** Whether a read-only txn may be answered from local state: every range in it may. */
 export function isSerializable(request: wire.TxnRequest): boolean {
-  return everyOperation(request, (operation) => operation.request_range?.serializable === true);
+  return request.success.every(readsLocally) && request.failure.every(readsLocally);
 }
 
-function everyOperation(request: wire.TxnRequest, holds: (operation: wire.RequestOp) => boolean): boolean {
-  const holdsWithin = (operation: wire.RequestOp): boolean =>
-    operation.request_txn ? everyOperation(operation.request_txn, holds) : holds(operation);
-  return request.success.every(holdsWithin) && request.failure.every(holdsWithin);
+function readsLocally({ request_txn, request_range }: wire.RequestOp): boolean {
+  return request_txn ? isSerializable(request_txn) : request_range?.serializable === true;
 }

@@ -21,7 +21,8 @@ export function txnCost(request: wire.TxnRequest): number {
 
 function branchCost(operations: readonly wire.RequestOp[]): number {
   let cost = 0;
-  for (const { request_put: put, request_txn: txn } of operations) {
+  for (let at = 0; at < operations.length; at++) {
+    const { request_put: put, request_txn: txn } = operations[at]!;
     if (put) cost += putCost(put);
     else if (txn) cost += txnCost(txn);
   }

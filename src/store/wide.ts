@@ -4,7 +4,7 @@
  */
 import type { Command } from "./command.ts";
 import { isWideChange } from "./v2/change-request.ts";
-import type { TxnRequest } from "./wire/messages.ts";
+import type { RequestOp, TxnRequest } from "./wire/messages.ts";
 
 export type WideCommand = Extract<
   Command,
@@ -28,14 +28,14 @@ export function isWide(command: Command): command is WideCommand {
 }
 
 export function hasInterval({ compare, success, failure }: TxnRequest): boolean {
-  for (const { range_end } of compare) if (range_end.length > 0) return true;
-  for (const operations of [success, failure]) {
-    for (const { request_range, request_delete_range, request_txn } of operations) {
-      const { range_end } = request_range ?? request_delete_range ?? noInterval;
-      if (range_end.length > 0 || (request_txn && hasInterval(request_txn))) return true;
-    }
-  }
-  return false;
+  return compare.some(hasEnd) || success.some(namesInterval) || failure.some(namesInterval);
 }
 
-const noInterval = { range_end: new Uint8Array() };
+function namesInterval({ request_range, request_delete_range, request_txn }: RequestOp): boolean {
+  const keys = request_range ?? request_delete_range;
+  return (keys !== undefined && hasEnd(keys)) || (request_txn !== undefined && hasInterval(request_txn));
+}
+
+function hasEnd({ range_end }: { readonly range_end: Uint8Array }): boolean {
+  return range_end.length > 0;
+}

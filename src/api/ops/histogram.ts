@@ -14,12 +14,12 @@ export class Histogram {
     this.counts = bounds.map(() => 0);
   }
 
-  observe(value: number): void {
-    this.sum += value;
-    this.count++;
+  observe(value: number, times = 1): void {
+    this.sum += value * times;
+    this.count += times;
     for (let i = 0; i < this.bounds.length; i++) {
       if (value <= this.bounds[i]!) {
-        this.counts[i]!++;
+        this.counts[i]! += times;
         return;
       }
     }

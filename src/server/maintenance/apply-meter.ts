@@ -27,6 +27,12 @@ const operationNames: Readonly<Partial<Record<CommandKind, string>>> = {
   alarm: "Alarm",
 };
 
+/** The commands of the current batch that belong in one histogram. */
+interface Tally {
+  readonly histogram: Histogram;
+  count: number;
+}
+
 export class ApplyMeter implements ApplyObserver {
   puts = 0;
   putBytes = 0;
@@ -39,8 +45,9 @@ export class ApplyMeter implements ApplyObserver {
   slowBatches = 0;
   readonly #seconds: HistogramFamily;
   readonly #leaseTtlSeconds: Histogram;
-  readonly #histograms = new Map<CommandKind, { readonly ok: Histogram; readonly failed: Histogram }>();
-  readonly #batch: Histogram[] = [];
+  readonly #histograms = new Map<CommandKind, { readonly ok: Tally; readonly failed: Tally }>();
+  /** Those that the current batch has counted. */
+  readonly #batch: Tally[] = [];
 
   constructor(modules: { applySeconds: HistogramFamily; leaseTtlSeconds: Histogram }) {
     this.#seconds = modules.applySeconds;
@@ -49,7 +56,8 @@ export class ApplyMeter implements ApplyObserver {
 
   applied(command: Command, { response, error }: Outcome): void {
     const { ok, failed } = this.#histogramsOf(command.kind);
-    this.#batch.push(error ? failed : ok);
+    const tally = error ? failed : ok;
+    if (tally.count++ === 0) this.#batch.push(tally);
     if (error) return;
     switch (command.kind) {
       case "put":
@@ -77,9 +85,11 @@ export class ApplyMeter implements ApplyObserver {
   }
 
   batch(seconds: number): void {
-    const each = seconds / this.#batch.length;
-    for (const histogram of this.#batch) histogram.observe(each);
-    this.#batch.length = 0;
+    const each = seconds / this.#batch.reduce((sum, { count }) => sum + count, 0);
+    for (let tally = this.#batch.pop(); tally !== undefined; tally = this.#batch.pop()) {
+      tally.histogram.observe(each, tally.count);
+      tally.count = 0;
+    }
     if (seconds > slowBatchSeconds) this.slowBatches++;
   }
 
@@ -104,11 +114,14 @@ export class ApplyMeter implements ApplyObserver {
     }
   }
 
-  #histogramsOf(kind: CommandKind): { readonly ok: Histogram; readonly failed: Histogram } {
+  #histogramsOf(kind: CommandKind): { readonly ok: Tally; readonly failed: Tally } {
     let histograms = this.#histograms.get(kind);
     if (histograms === undefined) {
       const name = operationNames[kind] ?? kind;
-      const of = (success: string): Histogram => this.#seconds.with("v3", name, success);
+      const of = (success: string): Tally => ({
+        histogram: this.#seconds.with("v3", name, success),
+        count: 0,
+      });
       histograms = { ok: of("true"), failed: of("false") };
       this.#histograms.set(kind, histograms);
     }

@@ -25,10 +25,19 @@ export function compareCostSteps(index: KeyIndex, request: TxnRequest): Steps<vo
 }
 
 function costlyCompares({ compare, success, failure }: TxnRequest, found: Compare[]): Compare[] {
-  for (const each of compare) if (each.range_end.length > 0 || readsRows(each)) found.push(each);
-  for (const branch of [success, failure])
-    for (const { request_txn } of branch) if (request_txn) costlyCompares(request_txn, found);
+  for (let at = 0; at < compare.length; at++) {
+    if (compare[at]!.range_end.length > 0 || readsRows(compare[at]!)) found.push(compare[at]!);
+  }
+  addNested(success, found);
+  addNested(failure, found);
   return found;
+}
+
+function addNested(branch: TxnRequest["success"], found: Compare[]): void {
+  for (let at = 0; at < branch.length; at++) {
+    const { request_txn } = branch[at]!;
+    if (request_txn) costlyCompares(request_txn, found);
+  }
 }
 
 function* checkSteps(index: KeyIndex, compares: readonly Compare[]): Steps<void> {

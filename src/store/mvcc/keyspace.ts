@@ -17,7 +17,7 @@ import { LoadedChanges } from "./loaded-changes.ts";
 import { type Pin, Pins } from "./pins.ts";
 import { changeOf, type Kept, Recent, type RecentOptions } from "./recent.ts";
 import { type Change, decodeChange, withoutValue } from "./record.ts";
-import { type FinishedRevision, RowWriter } from "./revision-rows.ts";
+import { type NewRevision, RowWriter } from "./revision-rows.ts";
 import { RowScan } from "./row-scan.ts";
 
 /** Main revision of an empty store (etcd.md 4.1). */
@@ -197,13 +197,12 @@ export class Keyspace {
   }
 
   /** Opens the next revision. Its changes are visible to `read` at once. */
-  open(): { main: number; changes: Change[] } {
-    const main = this.newest + 1;
-    return { main, changes: this.#recent.open(main) };
+  open(revision: NewRevision): void {
+    this.#recent.open(revision);
   }
 
   /** Ends the opened revision: becomes history if something changed, else it never was. */
-  close(revision: FinishedRevision, writes: StoreWrite[]): void {
+  close(revision: NewRevision, writes: StoreWrite[]): void {
     if (revision.changes.length === 0) {
       this.#recent.discard();
       return;

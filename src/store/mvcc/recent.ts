@@ -7,7 +7,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { type Change, decodeChange, storedValue } from "./record.ts";
-import type { RevisionRows } from "./revision-rows.ts";
+import type { NewRevision, RevisionRows } from "./revision-rows.ts";
 import { RowBlock } from "./row-block.ts";
 
 export interface RecentOptions {
@@ -41,7 +41,7 @@ export class Recent {
   #first = 0;
   #bytes = 0;
   /** Of the revision behind the last slot, while it is being made. */
-  #opened: Change[] | null = null;
+  #opened: NewRevision | null = null;
 
   constructor(options: RecentOptions) {
     this.#options = options;
@@ -62,11 +62,10 @@ export class Recent {
     this.#opened = null;
   }
 
-  /** Opens the next revision: the caller pushes its changes onto the array, then calls `close` or `discard`. */
-  open(main: number): Change[] {
-    assert(main === this.#first + this.#slots.length, "revisions must be consecutive");
-    this.#opened = [];
-    return this.#opened;
+  /** Opens the next revision. The caller adds its changes, then calls `close` or `discard`. */
+  open(revision: NewRevision): void {
+    assert(revision.main === this.#first + this.#slots.length, "revisions must be consecutive");
+    this.#opened = revision;
   }
 
   /** Takes back an opened revision in which nothing changed. */
@@ -100,7 +99,7 @@ export class Recent {
     if (main < this.first) return undefined;
     const slot = this.#slots[main - this.#first];
     if (slot instanceof RowBlock) return slot.find(main, sub);
-    return (slot?.changes ?? this.#opened)?.[sub];
+    return (slot ?? this.#opened)?.changes[sub];
   }
 
   /** The rows of a revision, or null if it is not held or has none yet. */

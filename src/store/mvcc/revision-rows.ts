@@ -10,12 +10,12 @@ const laterChangeBytesMin = 4096;
 /** Such values keep the whole buffer of their entry alive, so it may be at most this many times their size. */
 const keptPerByteMax = 4;
 
-export interface FinishedRevision {
+export interface NewRevision {
   readonly main: number;
   readonly changes: readonly Change[];
   /** v2's index of the last of them. */
   readonly eventIndex: number;
-  /** Memory that the changes take, about. More than their rows take. */
+  /** Memory that the changes take, about. More than their rows and slots take in a block. */
   readonly bytes: number;
 }
 
@@ -26,14 +26,14 @@ export class RowWriter {
   #block: RowBlock | null = null;
 
   /** Revisions must ascend. */
-  append(revision: FinishedRevision, writes: StoreWrite[]): RevisionRows {
+  append(revision: NewRevision, writes: StoreWrite[]): RevisionRows {
     const { main, changes, bytes } = revision;
     if (changes.length >= laterChangesMin || isLarge(revision)) {
       const run = new ChangeRun(revision);
       writes.push(run);
       return run;
     }
-    if (this.#block === null || this.#block.freeBytes < bytes) this.#block = new RowBlock(bytes);
+    if (this.#block === null || this.#block.freeBytes < bytes) this.#block = new RowBlock(main, bytes);
     const run = openRun(this.#block, writes);
     this.#block.add(main, changes);
     run.length += changes.length;
@@ -41,8 +41,11 @@ export class RowWriter {
   }
 }
 
-function isLarge({ changes, bytes }: FinishedRevision): boolean {
-  if (bytes < changes.length * laterChangeBytesMin) return false;
+function isLarge(revision: NewRevision): boolean {
+  return revision.bytes >= revision.changes.length * laterChangeBytesMin && fillsItsEntry(revision);
+}
+
+function fillsItsEntry({ changes, bytes }: NewRevision): boolean {
   const isTight = ({ buffer }: Uint8Array): boolean => buffer.byteLength <= bytes * keptPerByteMax;
   return changes.every((change) => change.deleted || (isTight(change.kv.key) && isTight(change.kv.value)));
 }
@@ -64,7 +67,7 @@ export class ChangeRun implements RowRun {
   readonly changes: readonly Change[];
   readonly #main: number;
 
-  constructor({ main, changes, bytes }: FinishedRevision) {
+  constructor({ main, changes, bytes }: NewRevision) {
     this.bytes = bytes;
     this.changes = changes;
     this.#main = main;

@@ -17,33 +17,35 @@ import { latest } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { memoryOf } from "./recent.ts";
 import { type Change, Deletion, type V2Mark } from "./record.ts";
+import type { NewRevision } from "./revision-rows.ts";
 
+const noChanges: Change[] = [];
 const skippedResponse: wire.PutResponse = Object.freeze({ header: undefined, prev_kv: undefined });
 
-export class Revision {
+export class Revision implements NewRevision {
+  readonly main: number;
+  /** This field and the next two are changed by this class only. */
+  changes: Change[] = noChanges;
+  /** v2's index of the last change that it shows (v2/tree.ts). */
+  eventIndex: number;
+  bytes = 0;
   readonly #keyspace: Keyspace;
   readonly #leases: LeaseTable;
   readonly #skipsResponse: boolean;
-  readonly #main: number;
-  readonly #changes: Change[];
-  /** v2's index of the last change that it shows (v2/tree.ts). */
-  #eventIndex: number;
-  #bytes = 0;
 
   /** `skipsResponse`: the responses will not be used, so they lack previous key-values, and those of puts are empty. */
   constructor(modules: { keyspace: Keyspace; leases: LeaseTable }, skipsResponse = false) {
     this.#skipsResponse = skipsResponse;
     this.#keyspace = modules.keyspace;
     this.#leases = modules.leases;
-    const { main, changes } = this.#keyspace.open();
-    this.#main = main;
-    this.#changes = changes;
-    this.#eventIndex = this.#keyspace.newestEventIndex;
+    this.main = this.#keyspace.newest + 1;
+    this.eventIndex = this.#keyspace.newestEventIndex;
+    this.#keyspace.open(this);
   }
 
   /** What the header of an answer given now says. */
   get revision(): number {
-    return this.#changes.length > 0 ? this.#main : this.#main - 1;
+    return this.changes.length > 0 ? this.main : this.main - 1;
   }
 
   /** `mark` is what v2 has to say of it beyond a put; `name` is that of the key. */
@@ -57,14 +59,14 @@ export class Revision {
     const value = request.ignore_value ? previous!.value : request.value;
     const lease = request.ignore_lease ? this.#leases.leaseOf(name) : request.lease;
     const now = this.#keyspace.index.put(name, {
-      main: this.#main,
-      sub: this.#changes.length,
+      main: this.main,
+      sub: this.changes.length,
       valueBytes: value.length,
     });
     const kv: wire.KeyValue = {
       key: request.key,
       create_revision: now.created,
-      mod_revision: this.#main,
+      mod_revision: this.main,
       version: now.version,
       value,
       lease,
@@ -72,14 +74,14 @@ export class Revision {
     this.#add({ name, kv, deleted: false, index: this.#nextIndex(name), mark });
     this.#leases.attach(name, lease as LeaseId | 0n);
     if (this.#skipsResponse) return skippedResponse;
-    return { header: headerOf(this.#main), prev_kv: returnsPrevious ? previous : undefined };
+    return { header: headerOf(this.main), prev_kv: returnsPrevious ? previous : undefined };
   }
 
   *deleteSteps(request: wire.DeleteRangeRequest): Steps<wire.DeleteRangeResponse> {
     const { low, high } = intervalOf(request.key, request.range_end);
     const { index, keysPerStep } = this.#keyspace;
     const pairs: wire.KeyValue[] = [];
-    const before = this.#changes.length;
+    const before = this.changes.length;
     for (let from: string | null = low; from !== null; ) {
       const names: string[] = [];
       from = index.walkSome({ low: from, high }, latest, keysPerStep, ({ main, sub }, name) => {
@@ -90,7 +92,7 @@ export class Revision {
       this.delete(names, null);
       if (from !== null) yield;
     }
-    return { header: headerOf(this.revision), deleted: this.#changes.length - before, prev_kvs: pairs };
+    return { header: headerOf(this.revision), deleted: this.changes.length - before, prev_kvs: pairs };
   }
 
   /** Deletes sorted keys, all of them live. */
@@ -101,9 +103,9 @@ export class Revision {
 
   /** The same for keys that went with their directory: v2 has one event for all of them. */
   deleteSilently(names: readonly string[]): void {
-    this.#keyspace.index.tombstones(names, { main: this.#main, sub: this.#changes.length });
+    this.#keyspace.index.tombstones(names, { main: this.main, sub: this.changes.length });
     for (const name of names) {
-      this.#add(new Deletion(name, this.#main, 0, null));
+      this.#add(new Deletion(name, this.main, 0, null));
       this.#leases.attach(name, 0n);
     }
   }
@@ -121,28 +123,24 @@ export class Revision {
 
   /** Ends the revision: appends its rows, or leaves no trace if nothing changed. */
   close(writes: StoreWrite[]): void {
-    const revision = {
-      main: this.#main,
-      changes: this.#changes,
-      eventIndex: this.#eventIndex,
-      bytes: this.#bytes,
-    };
-    this.#keyspace.close(revision, writes);
+    this.#keyspace.close(this, writes);
   }
 
   #delete(names: readonly string[], mark: V2Mark | null): void {
-    this.#keyspace.index.tombstones(names, { main: this.#main, sub: this.#changes.length });
-    for (const name of names) this.#add(new Deletion(name, this.#main, this.#nextIndex(name), mark));
+    this.#keyspace.index.tombstones(names, { main: this.main, sub: this.changes.length });
+    for (const name of names) this.#add(new Deletion(name, this.main, this.#nextIndex(name), mark));
   }
 
   /** Of a key that v2 does not see: 0. */
   #nextIndex(name: string): number {
-    return isPath(name) ? ++this.#eventIndex : 0;
+    return isPath(name) ? ++this.eventIndex : 0;
   }
 
   #add(change: Change): void {
-    this.#changes.push(change);
-    this.#bytes += memoryOf(change);
+    // Most revisions have one change, and `push` on an empty array makes room for 17.
+    if (this.changes === noChanges) this.changes = [change];
+    else this.changes.push(change);
+    this.bytes += memoryOf(change);
   }
 
   #live(name: string): wire.KeyValue | undefined {

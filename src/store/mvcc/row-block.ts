@@ -2,32 +2,34 @@
  * The rows of some hundred revisions in one buffer. Rows live for a second or more, so with objects of their own they would all be
  * copied by the collector until they are old.
  *
- *     bytes  row row row row        mains  7 8 8 10        ends  end of each row
+ *     row 0 | row 1 | row 2 | free | slot 2 | slot 1 | slot 0        a slot: the row's end, and its revision less the block's first
  */
+import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
+import { setUint32LE, uint32LE } from "../../base/bytes.ts";
 import type { RowRun } from "../storage.ts";
 import { type Change, encodeChangeInto } from "./record.ts";
 
 const blockBytes = 64 * 1024;
 /** Counted for each row besides its value: its key, and what the database adds. */
 const rowOverheadBytes = 64;
+const slotBytes = 8;
 
 export class RowBlock {
+  /** Rows so far. Changed by this class only. */
+  length = 0;
   readonly #bytes: Buffer;
-  readonly #mains: number[] = [];
-  readonly #ends: number[] = [];
+  readonly #firstMain: number;
 
-  constructor(bytesMin: number) {
+  /** `bytesMin` includes the slots. */
+  constructor(firstMain: number, bytesMin: number) {
+    this.#firstMain = firstMain;
     this.#bytes = Buffer.allocUnsafeSlow(Math.max(blockBytes, bytesMin));
   }
 
-  /** Rows so far. */
-  get length(): number {
-    return this.#ends.length;
-  }
-
+  /** For rows and their slots. */
   get freeBytes(): number {
-    return this.#bytes.length - this.start(this.length);
+    return this.#slot(this.length - 1) - this.start(this.length);
   }
 
   /** Appends the rows of a later revision, which must fit. */
@@ -35,43 +37,54 @@ export class RowBlock {
     let end = this.start(this.length);
     for (let sub = 0; sub < changes.length; sub++) {
       end = encodeChangeInto(changes[sub]!, sub === changes.length - 1, this.#bytes, end);
-      this.#mains.push(main);
-      this.#ends.push(end);
+      const slot = this.#slot(this.length++);
+      assert(end <= slot, "the rows of a block must end before its slots");
+      setUint32LE(this.#bytes, slot, end);
+      setUint32LE(this.#bytes, slot + 4, main - this.#firstMain);
     }
   }
 
   main(at: number): number {
-    return this.#mains[at]!;
+    return this.#firstMain + uint32LE(this.#bytes, this.#slot(at) + 4);
   }
 
   sub(at: number): number {
+    const main = this.main(at);
     let first = at;
-    while (first > 0 && this.#mains[first - 1] === this.#mains[at]) first--;
+    while (first > 0 && this.main(first - 1) === main) first--;
     return at - first;
   }
 
   /** The offset of a row, or of the end. */
   start(at: number): number {
-    return at === 0 ? 0 : this.#ends[at - 1]!;
+    return at === 0 ? 0 : uint32LE(this.#bytes, this.#slot(at - 1));
   }
 
   row(at: number): Uint8Array {
-    return this.#bytes.subarray(this.start(at), this.#ends[at]);
+    return this.#bytes.subarray(this.start(at), this.start(at + 1));
   }
 
   find(main: number, sub: number): Uint8Array | undefined {
     const at = this.#firstOf(main) + sub;
-    return this.#mains[at] === main ? this.row(at) : undefined;
+    return this.#holds(at, main) ? this.row(at) : undefined;
   }
 
   rowsOf(main: number): Uint8Array[] {
     const rows: Uint8Array[] = [];
-    for (let at = this.#firstOf(main); this.#mains[at] === main; at++) rows.push(this.row(at));
+    for (let at = this.#firstOf(main); this.#holds(at, main); at++) rows.push(this.row(at));
     return rows;
   }
 
   #firstOf(main: number): number {
-    return bisect(this.length, (at) => this.#mains[at]! >= main);
+    return bisect(this.length, (at) => this.main(at) >= main);
+  }
+
+  #holds(at: number, main: number): boolean {
+    return at < this.length && this.main(at) === main;
+  }
+
+  #slot(at: number): number {
+    return this.#bytes.length - (at + 1) * slotBytes;
   }
 }
 

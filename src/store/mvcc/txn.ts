@@ -10,7 +10,6 @@ import { headerOf } from "../header.ts";
 import { intervalOf } from "../interval.ts";
 import type { LeaseTable } from "../lease/lease-table.ts";
 import type * as wire from "../wire/messages.ts";
-import { RangeRequest, RequestOp } from "../wire/messages.ts";
 import { holdsForKey, holdsSteps, readsRows } from "./compare.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { checkRevision, range, rangeSteps } from "./range.ts";
@@ -22,7 +21,7 @@ export interface TxnModules {
   readonly leases: LeaseTable;
 }
 
-/** A txn whose branches are chosen. `nested` runs parallel to `operations`. */
+/** A txn whose branches are chosen. `nested` runs parallel to `operations`, or is empty if none of them is a txn. */
 export interface Plan {
   readonly succeeded: boolean;
   readonly operations: readonly wire.RequestOp[];
@@ -37,11 +36,24 @@ export function plan(request: wire.TxnRequest, modules: TxnModules): Plan {
   return decided;
 }
 
+const noPlans: Plan["nested"] = [];
+
 function decide(request: wire.TxnRequest, keyspace: Keyspace, revision: number): Plan {
-  const succeeded = request.compare.every((compare) => holdsForKey(compare, keyspace, revision));
+  const { compare } = request;
+  let succeeded = true;
+  for (let at = 0; succeeded && at < compare.length; at++)
+    succeeded = holdsForKey(compare[at]!, keyspace, revision);
   const operations = succeeded ? request.success : request.failure;
-  const nested = operations.map(({ request_txn: txn }) => (txn ? decide(txn, keyspace, revision) : null));
+  const nested = operations.some(isTxn) ? decideNested(operations, keyspace, revision) : noPlans;
   return { succeeded, operations, nested };
+}
+
+function decideNested(operations: Plan["operations"], keyspace: Keyspace, revision: number): Plan["nested"] {
+  return operations.map(({ request_txn: txn }) => (txn ? decide(txn, keyspace, revision) : null));
+}
+
+function isTxn(operation: wire.RequestOp): boolean {
+  return operation.request_txn !== undefined;
 }
 
 /** The same for any txn, in steps. */
@@ -76,14 +88,28 @@ export function* decideSteps(request: wire.TxnRequest, keyspace: Keyspace, revis
 
 /** All puts before all ranges: who refuses first is etcd's order. */
 function checkPlan(plan: Plan, modules: TxnModules, present: number): void {
-  /** Everything from this key on is deleted by then. The duplicate rule lets no other delete come before a put of its keys. */
-  let deletedFrom: string | null = null;
-  forEachOperation(plan, ({ request_put: put, request_delete_range: remove }) => {
-    if (remove) {
+  checkPuts(plan, modules, null);
+  checkRanges(plan, modules.keyspace, present);
+}
+
+/**
+ * Everything from the key `deletedFrom` on is deleted before the plan runs. Returns the same for after it. The duplicate rule lets no
+ * other delete come before a put of its keys.
+ */
+function checkPuts(
+  { operations, nested }: Plan,
+  modules: TxnModules,
+  deletedFrom: string | null,
+): string | null {
+  for (let at = 0; at < operations.length; at++) {
+    const { request_put: put, request_delete_range: remove } = operations[at]!;
+    const child = nested.at(at);
+    if (child) deletedFrom = checkPuts(child, modules, deletedFrom);
+    else if (remove) {
       const { low, high } = intervalOf(remove.key, remove.range_end);
       if (high === null && (deletedFrom === null || low < deletedFrom)) deletedFrom = low;
     }
-    if (!put) return;
+    if (child || !put) continue;
     // The other way round than for a put by itself, in etcd.
     checkPutKey(put, modules);
     // Here etcd panics: it finds out when it is too late to refuse.
@@ -91,11 +117,17 @@ function checkPlan(plan: Plan, modules: TxnModules, present: number): void {
       throw new KvError("kv.key-not-found");
     }
     checkPutLease(put, modules);
-  });
-  const { keyspace } = modules;
-  forEachOperation(plan, ({ request_range: ranged }) => {
-    if (ranged) checkRevision(keyspace, ranged.revision, present);
-  });
+  }
+  return deletedFrom;
+}
+
+function checkRanges({ operations, nested }: Plan, keyspace: Keyspace, present: number): void {
+  for (let at = 0; at < operations.length; at++) {
+    const { request_range: ranged } = operations[at]!;
+    const child = nested.at(at);
+    if (child) checkRanges(child, keyspace, present);
+    else if (ranged) checkRevision(keyspace, ranged.revision, present);
+  }
 }
 
 export function forEachOperation(plan: Plan, visit: (operation: wire.RequestOp) => void): void {
@@ -176,16 +208,33 @@ function emptyResponse(): wire.ResponseOp {
   };
 }
 
-/** The checked plan with every range reduced to one lookup, which keeps the positions of the responses. */
-export function withoutRanges({ succeeded, operations, nested }: Plan): Plan {
-  return {
-    succeeded,
-    operations: operations.map((operation) => (operation.kind === "request_range" ? emptyRange : operation)),
-    nested: nested.map((each) => each && withoutRanges(each)),
-  };
+/** Runs only the writes of a plan, for a txn whose response no client waits for. Cannot fail. */
+export function runWrites(plan: Plan, revision: Revision): void {
+  for (let at = 0; at < plan.operations.length; at++) {
+    const { kind, request_put: put, request_delete_range: remove } = plan.operations[at]!;
+    if (kind === "request_put") revision.put(put);
+    else if (kind === "request_delete_range") finish(revision.deleteSteps(remove));
+    else if (kind === "request_txn") runWrites(plan.nested[at]!, revision);
+  }
 }
 
-const emptyRange = RequestOp.create({ request_range: RangeRequest.create({ count_only: true }) });
+/** The same in steps. */
+export function* runWriteSteps(plan: Plan, revision: Revision): Steps<void> {
+  for (const [at, { kind, request_put: put, request_delete_range: remove }] of plan.operations.entries()) {
+    if (kind === "request_put") revision.put(put);
+    else if (kind === "request_delete_range") yield* revision.deleteSteps(remove);
+    else if (kind === "request_txn") yield* runWriteSteps(plan.nested[at]!, revision);
+  }
+}
+
+/** Stands for the response of such a txn. It only tells which branches ran, for the metrics. */
+export function branchesOf({ succeeded, nested }: Plan): wire.TxnResponse {
+  return { header: undefined, succeeded, responses: nested.map(nestedBranches) };
+}
+
+function nestedBranches(plan: Plan | null): wire.ResponseOp {
+  return { ...emptyResponse(), response_txn: plan ? branchesOf(plan) : undefined };
+}
 
 /** Runs a plan inside `revision`, at once. Cannot fail. */
 export function run(plan: Plan, keyspace: Keyspace, revision: Revision): wire.TxnResponse {
