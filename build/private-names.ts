@@ -18,7 +18,7 @@ const files = [
   "http/http2/.*",
   "peer/(connection|frame|link)",
   "raft/.*",
-  "server/(auth/permitted|kv/(index-limit|member|quota|reads|waiting-read|watch-pump)|maintenance/apply-meter|replication/.*)",
+  "server/(auth/permitted|kv/(client-reads|index-limit|member|quota|reads|waiting-read|watch-pump|writes)|maintenance/apply-meter|replication/.*)",
   "storage/(codec|level|wal)/.*",
   "store/(apply|store|(mvcc|watch|wire)/.*)",
 ];

@@ -21,7 +21,7 @@ const shell: readonly OfAgent[] = [
   {
     name: "read-without-barrier",
     what: "every read is served from local state, as if it were serializable",
-    file: "src/server/kv/member.ts",
+    file: "src/server/kv/client-reads.ts",
     find: "return !serializable || isJoining();",
     replace: "return isJoining();",
   },

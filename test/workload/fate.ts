@@ -2,7 +2,7 @@
  * Whether an operation that failed may have happened. The list names the codes of which the product's source shows that
  * they are given before anything was proposed, or by the state machine in place of the deed; every other code means "unknown":
  *
- * - refused by a check before the proposal: the malformed requests, too large, full (server/kv/member.ts, server/kv/quota.ts,
+ * - refused by a check before the proposal: the malformed requests, too large, full (server/kv/writes.ts, server/kv/quota.ts,
  *   pending.ts when full, api/v3/gate.ts without a leader), the identity of the caller;
  * - refused by raft without an append: `kv.too-many-requests` from dropped.ts ("uncommitted-full");
  * - refused when applied, in log order: compaction, leases, the alarms (`kv.no-space`, `kv.corrupt`).

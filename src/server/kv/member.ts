@@ -1,37 +1,21 @@
 /**
- * The key-value store as this server offers it: KvClient over the raft shell and the store. Writes are checked, proposed
- * and answered when their entry is applied here; linearizable reads wait for a read round; what only the leader's clock
- * can answer (lease renewal) goes to the leader.
+ * The key-value store as this server offers it: KvClient over the raft shell and the store. Keys are read in client-reads.ts
+ * and written in writes.ts. Calls that need the leader's clock, such as lease renewals, go to the leader.
  */
 
 import { clusterVersion } from "../../api/ops/version.ts";
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { ClusterId, LeaseId, MemberId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { promised, type Reply, replyWith, startAfter } from "../../base/reply.ts";
-import type { Steps } from "../../base/steps.ts";
+import { promised } from "../../base/reply.ts";
 import type { Access } from "../../store/auth/access.ts";
-import {
-  checkDeleteRange,
-  checkLeaseGrant,
-  checkPut,
-  checkRange,
-  checkTxn,
-  isReadOnly,
-  isSerializable,
-} from "../../store/check.ts";
-import type { CommandKind } from "../../store/command.ts";
-import { leaseGrantCostBytes, putCost, txnCost } from "../../store/cost.ts";
+import { checkLeaseGrant } from "../../store/check.ts";
+import { leaseGrantCostBytes } from "../../store/cost.ts";
 import { KvError } from "../../store/errors.ts";
-import type { CallOptions, KvClient, KvReply, Pieces, WatchSink, WatchStream } from "../../store/kv.ts";
-import { compareCostSteps } from "../../store/mvcc/compare-cost.ts";
-import type { KeyIndex } from "../../store/mvcc/key-index.ts";
-import { previousSizeSteps, returnsKeys, txnSizeSteps } from "../../store/mvcc/range-size.ts";
-import { checkRangeStream } from "../../store/mvcc/range-stream.ts";
+import type { CallOptions, KvClient, KvReply, WatchSink, WatchStream } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
-import { deletionPieces, hasManyPairs, hasManyPrevious, txnPieces } from "../../store/wire/answer-pieces.ts";
 import * as wire from "../../store/wire/messages.ts";
-import type { Codec, Init } from "../../store/wire/protobuf.ts";
+import type { Init } from "../../store/wire/protobuf.ts";
 import { permitted } from "../auth/permitted.ts";
 import { watchPermit } from "../auth/watch-permit.ts";
 import type { Feature } from "../features.ts";
@@ -44,13 +28,13 @@ import type { PendingProposals } from "../replication/pending.ts";
 import { Proposals, type ProposalsModules } from "../replication/proposals.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
 import { ReadBarriers } from "../replication/read-barriers.ts";
+import { ClientReads } from "./client-reads.ts";
 import type { IndexLimit } from "./index-limit.ts";
 import type { Quota } from "./quota.ts";
-import { Reads } from "./reads.ts";
-import { reserve, reserveShortfall, reserveSteps } from "./response-memory.ts";
+import { reserve } from "./response-memory.ts";
 import type { Slices } from "./slices.ts";
-import { WaitingRead } from "./waiting-read.ts";
 import type { WatchPump } from "./watch-pump.ts";
+import { Writes } from "./writes.ts";
 
 export interface MemberOptions {
   /** The etcd version that Status tells. */
@@ -108,7 +92,8 @@ export class Member implements Required<KvClient> {
   readonly proposals: Proposals;
   /** What this member answers others while it leads. */
   readonly leaderAnswers: LeaderAnswers;
-  readonly #reads: Reads;
+  readonly #reads: ClientReads;
+  readonly #writes: Writes;
   /**
    * For the metrics: ranges asked for, txns that only read and the operations in them, events handed to watchers.
    */
@@ -128,69 +113,46 @@ export class Member implements Required<KvClient> {
       answer: (method, body) => this.leaderAnswers.answer(method, body),
     });
     this.#renewals = new LeaseRenewals({ ask: (body) => this.#askLeader("lease-renewals", body, undefined) });
-    this.#reads = new Reads({
-      store: modules.store,
-      slices: modules.slices,
+    this.#reads = new ClientReads({
+      ...modules,
+      barriers: this.#barriers,
+      counts: this.counts,
       header: (revision) => this.header(revision),
+    });
+    this.#writes = new Writes(options, {
+      ...modules,
+      proposals: this.proposals,
+      readTxn: (request, call) => this.#reads.txn(request, call),
     });
   }
 
-  range(init: Init<wire.RangeRequest>, options: CallOptions = {}): Promise<wire.RangeResponse> {
-    return promised((reply) =>
-      this.#range(wholeRequest(wire.RangeRequest, init, options), options, reply, this.#readDecoded),
-    );
+  range(init: Init<wire.RangeRequest>, options?: CallOptions): Promise<wire.RangeResponse> {
+    return this.#reads.range(init, options);
   }
 
   startRange(request: wire.RangeRequest, options: CallOptions, reply: KvReply<wire.RangeResponse>): void {
-    this.#range(request, options, reply, this.#readInPieces);
+    this.#reads.startRange(request, options, reply);
   }
 
-  #range<Response>(
-    request: wire.RangeRequest,
-    options: CallOptions,
-    reply: Reply<Response>,
-    read: (request: wire.RangeRequest, options: CallOptions, reply: Reply<Response>) => void,
-  ): void {
-    checkRange(request);
-    this.counts.ranges++;
-    const waiting = new WaitingRead(request, options, reply, read, this.#modules.installing);
-    if (this.#needsBarrier(request.serializable, options)) this.#barriers.wait(waiting, options.signal);
-    else waiting.resolve();
+  rangeStream(init: Init<wire.RangeRequest>, options?: CallOptions): AsyncIterable<wire.RangeResponse> {
+    return this.#reads.rangeStream(init, options);
   }
 
-  readonly #readDecoded: Reads["range"] = (request, options, reply) => {
-    this.#access.range(request, options.caller);
-    this.#reads.range(request, options, reply);
-  };
-
-  readonly #readInPieces: Reads["rangeInPieces"] = (request, options, reply) => {
-    this.#access.range(request, options.caller);
-    this.#reads.rangeInPieces(request, options, reply);
-  };
-
-  put(init: Init<wire.PutRequest>, options: CallOptions = {}): Promise<wire.PutResponse> {
-    return promised((reply) => this.startPut(wholeRequest(wire.PutRequest, init, options), options, reply));
+  /** See ClientReads. */
+  readable(serializable: boolean, options: CallOptions): Promise<unknown> | null {
+    return this.#reads.readable(serializable, options);
   }
 
-  startPut(request: wire.PutRequest, options: CallOptions, reply: Reply<wire.PutResponse>): void {
-    checkPut(request);
-    if (this.#isOverQuota(putCost(request), reply)) return;
-    this.#modules.indexLimit?.checkPut(request.key, options.caller === undefined);
-    if (!request.prev_kv) this.#start("put", wire.PutRequest, request, options, reply);
-    else {
-      const size = previousSizeSteps(this.#index, request.key);
-      replyWith(reply, this.#propose("put", wire.PutRequest, request, options, size));
-    }
+  put(init: Init<wire.PutRequest>, options?: CallOptions): Promise<wire.PutResponse> {
+    return this.#writes.put(init, options);
   }
 
-  async deleteRange(
-    init: Init<wire.DeleteRangeRequest>,
-    options: CallOptions = {},
-  ): Promise<wire.DeleteRangeResponse> {
-    const request = wire.DeleteRangeRequest.create(init);
-    checkDeleteRange(request);
-    const size = request.prev_kv ? previousSizeSteps(this.#index, request.key, request.range_end) : null;
-    return this.#propose("delete-range", wire.DeleteRangeRequest, request, options, size);
+  startPut(request: wire.PutRequest, options: CallOptions, reply: KvReply<wire.PutResponse>): void {
+    this.#writes.startPut(request, options, reply);
+  }
+
+  deleteRange(init: Init<wire.DeleteRangeRequest>, options?: CallOptions): Promise<wire.DeleteRangeResponse> {
+    return this.#writes.deleteRange(init, options);
   }
 
   startDeleteRange(
@@ -198,62 +160,15 @@ export class Member implements Required<KvClient> {
     options: CallOptions,
     reply: KvReply<wire.DeleteRangeResponse>,
   ): void {
-    const encoded = (response: wire.DeleteRangeResponse): Promise<Pieces> | wire.DeleteRangeResponse =>
-      hasManyPrevious(response)
-        ? this.#modules.slices.run(deletionPieces(response), options.signal)
-        : response;
-    replyWith(reply, this.deleteRange(request, options).then<Pieces | wire.DeleteRangeResponse>(encoded));
+    this.#writes.startDeleteRange(request, options, reply);
   }
 
-  txn(init: Init<wire.TxnRequest>, options: CallOptions = {}): Promise<wire.TxnResponse> {
-    return promised((reply) => {
-      const raw = options.raw ?? wire.TxnRequest.encode(init);
-      if (options.raw) this.#txn(init as wire.TxnRequest, options, reply);
-      else this.#txn(wire.TxnRequest.decode(raw), { ...options, raw }, reply);
-    });
+  txn(init: Init<wire.TxnRequest>, options?: CallOptions): Promise<wire.TxnResponse> {
+    return this.#writes.txn(init, options);
   }
 
   startTxn(request: wire.TxnRequest, options: CallOptions, reply: KvReply<wire.TxnResponse>): void {
-    if (returnsKeys(request)) replyWith(reply, this.#txnInPieces(request, options));
-    else this.#txn(request, options, reply);
-  }
-
-  async #txnInPieces(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse | Pieces> {
-    const response = await this.txn(request, options);
-    return hasManyPairs(response) ? this.#modules.slices.run(txnPieces(response), options.signal) : response;
-  }
-
-  #txn(request: wire.TxnRequest, options: CallOptions, reply: Reply<wire.TxnResponse>): void {
-    checkTxn(request, this.#options);
-    if (this.#isOverQuota(txnCost(request), reply)) return;
-    if (isReadOnly(request)) {
-      replyWith(reply, this.#readTxn(request, options));
-      return;
-    }
-    this.#modules.indexLimit?.checkTxn(request, options.caller === undefined);
-    const cost = options.caller && compareCostSteps(this.#index, request);
-    if (!cost) this.#writeTxn(request, options, reply);
-    else
-      startAfter(this.#modules.slices.run(cost, options.signal), reply, () =>
-        this.#writeTxn(request, options, reply),
-      );
-  }
-
-  #writeTxn(request: wire.TxnRequest, options: CallOptions, reply: Reply<wire.TxnResponse>): void {
-    if (returnsKeys(request)) replyWith(reply, this.#writeReadingTxn(request, options));
-    else this.#start("txn", wire.TxnRequest, request, options, reply);
-  }
-
-  async #writeReadingTxn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
-    const size = txnSizeSteps(this.#index, request);
-    return reserveShortfall(await this.#propose("txn", wire.TxnRequest, request, options, size), options);
-  }
-
-  /** If so, the reply is rejected once the alarm is raised. */
-  #isOverQuota(bytes: number, reply: Reply<never>): boolean {
-    const full = this.#modules.quota.check(bytes);
-    if (full) replyWith(reply, full);
-    return full !== undefined;
+    this.#writes.startTxn(request, options, reply);
   }
 
   /**
@@ -265,22 +180,13 @@ export class Member implements Required<KvClient> {
     return this.proposals.propose("txn-over-quota", wire.TxnRequest.decode(wire.TxnRequest.encode(init)));
   }
 
-  async #readTxn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
-    await this.readable(isSerializable(request), options);
-    this.#access.txn(request, options.caller);
-    const response = await this.#reads.txn(request, options);
-    this.counts.readTxns++;
-    this.counts.ranges += response.responses.length;
-    return this.#withHeader(response);
-  }
-
   async compact(
     init: Init<wire.CompactionRequest>,
     options: CallOptions = {},
   ): Promise<wire.CompactionResponse> {
     const request = wire.CompactionRequest.create(init);
     const { store, watches } = this.#modules;
-    const response = await this.#propose<wire.CompactionRequest, wire.CompactionResponse>(
+    const response = await this.#writes.propose<wire.CompactionRequest, wire.CompactionResponse>(
       "compact",
       wire.CompactionRequest,
       request,
@@ -300,14 +206,14 @@ export class Member implements Required<KvClient> {
     const full = this.#modules.quota.check(leaseGrantCostBytes);
     if (full) await full;
     this.#modules.indexLimit?.checkLeaseGrant(options.caller === undefined);
-    return this.#propose("lease-grant", wire.LeaseGrantRequest, request, options);
+    return this.#writes.propose("lease-grant", wire.LeaseGrantRequest, request, options);
   }
 
   async leaseRevoke(
     init: Init<wire.LeaseRevokeRequest>,
     options: CallOptions = {},
   ): Promise<wire.LeaseRevokeResponse> {
-    return this.#propose(
+    return this.#writes.propose(
       "lease-revoke",
       wire.LeaseRevokeRequest,
       wire.LeaseRevokeRequest.create(init),
@@ -391,19 +297,6 @@ export class Member implements Required<KvClient> {
     );
   }
 
-  async *rangeStream(
-    init: Init<wire.RangeRequest>,
-    options: CallOptions = {},
-  ): AsyncIterable<wire.RangeResponse> {
-    const request = wire.RangeRequest.create(init);
-    checkRange(request);
-    checkRangeStream(request);
-    this.counts.ranges++;
-    await this.readable(request.serializable, options);
-    this.#access.range(request, options.caller);
-    yield* this.#reads.pieces(request, options);
-  }
-
   openWatch(sink: WatchSink, { caller }: Pick<CallOptions, "caller"> = {}): WatchStream {
     const { store } = this.#modules;
     const permit = caller === undefined ? undefined : watchPermit(store.auth, caller);
@@ -423,26 +316,8 @@ export class Member implements Required<KvClient> {
     return this.#modules.watches.track(stream, sink);
   }
 
-  get #index(): KeyIndex {
-    return this.#modules.store.keyspace.index;
-  }
-
   get #access(): Access {
     return this.#modules.store.auth.access;
-  }
-
-  /** Until local state may answer: any that is whole, or all that was acknowledged before. Null: at once. Throws KvError. */
-  readable(serializable: boolean, options: CallOptions): Promise<unknown> | null {
-    const { installing } = this.#modules;
-    return this.#needsBarrier(serializable, options)
-      ? this.barrier(options.signal).then(installing)
-      : installing();
-  }
-
-  #needsBarrier(serializable: boolean, { caller }: CallOptions): boolean {
-    const { isJoining, isLearner } = this.#modules;
-    if (!serializable && caller !== undefined && isLearner()) throw new KvError("kv.learner-unsupported");
-    return !serializable || isJoining();
   }
 
   /** A refusal counts once this member has all that was acknowledged before (auth/permitted.ts). */
@@ -470,29 +345,6 @@ export class Member implements Required<KvClient> {
   #askLeader(method: LeaderMethod, body: Uint8Array, signal: CancelSignal | undefined): Promise<Uint8Array> {
     if (this.#closed) return Promise.reject(new KvError("kv.stopped"));
     return this.#leaderCalls.ask(method, body, signal);
-  }
-
-  #propose<Request extends object, Response extends { header: wire.ResponseHeader | undefined }>(
-    kind: CommandKind,
-    codec: Codec<Request>,
-    request: Request,
-    options: CallOptions,
-    responseSize: Steps<number> | null = null,
-  ): Promise<Response> {
-    const reserving = responseSize && reserveSteps(responseSize, options, this.#modules.slices);
-    if (reserving) return reserving.then(() => this.#propose(kind, codec, request, options));
-    return promised((reply) => this.#start(kind, codec, request, options, reply));
-  }
-
-  #start<Request extends object, Response>(
-    kind: CommandKind,
-    codec: Codec<Request>,
-    request: Request,
-    options: CallOptions,
-    reply: Reply<Response>,
-  ): void {
-    const body = options.raw ?? codec.encode(request as Init<Request>);
-    this.proposals.proposeAs(kind, request, body, options, reply);
   }
 
   /** The header of an answer computed at `revision`, or now (etcd.md 3, response header rule). */
@@ -524,13 +376,4 @@ export class Member implements Required<KvClient> {
     response.header = this.header(response.header?.revision);
     return response;
   }
-}
-
-/** With all its fields. One that came with its encoding was decoded from it, and has them. */
-function wholeRequest<Request extends object>(
-  codec: Codec<Request>,
-  init: Init<Request>,
-  options: CallOptions,
-): Request {
-  return options.raw ? (init as Request) : codec.create(init);
 }
