@@ -1,6 +1,6 @@
 /** The rules of RFC 9113, frame by frame: what is given, what the application hears, what goes out. */
 import { test } from "tap";
-import { preface } from "../../../../src/http/http2/frame.ts";
+import { FrameType, preface } from "../../../../src/http/http2/frame.ts";
 import { encodeHeaders } from "../../../../src/http/http2/hpack/encode.ts";
 import {
   answerBlock,
@@ -320,4 +320,15 @@ test("a lost transport aborts what is open, once", async (t) => {
 test("goaway says why, for whoever reads the wire", async (t) => {
   const harness = Harness.greeted().receive(data(1, uint32(1)));
   t.match(harness.take().at(-1)!.payload.subarray(8).toString(), /idle stream/);
+});
+
+test("the body of an answer may be overwritten at once, also while it waits for a window", async (t) => {
+  const harness = Harness.greeted();
+  harness.receive(headers(1, both));
+  const body = Buffer.alloc(80_000, 7);
+  harness.streams.get(1).answer(answerBlock, body, trailerBlock, 70_000);
+  body.fill(9);
+  harness.receive(windowUpdate(0, 80_000), windowUpdate(1, 80_000));
+  const sent = harness.take().flatMap(({ type, payload }) => (type === FrameType.DATA ? [payload] : []));
+  t.ok(Buffer.concat(sent).equals(Buffer.alloc(70_000, 7)));
 });

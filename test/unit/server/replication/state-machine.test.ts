@@ -1,7 +1,11 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
 import { test } from "tap";
+import { Histogram, HistogramFamily } from "../../../../src/api/ops/histogram.ts";
 import { Index, Instant, LeaseId, Term } from "../../../../src/base/ids.ts";
 import { finish } from "../../../../src/base/steps.ts";
 import type { Entry } from "../../../../src/raft/entry.ts";
+import { ApplyMeter } from "../../../../src/server/maintenance/apply-meter.ts";
 import type { Outcome } from "../../../../src/server/replication/pending.ts";
 import { StateMachine } from "../../../../src/server/replication/state-machine.ts";
 import {
@@ -164,13 +168,57 @@ for (const [name, range_end] of [
       );
       subject.apply([entry(1, "txn", txn(0)), entry(1, "txn", txn(99))], never);
       const [, outer, { response_txn: inner }] = outcomes.get(1n).response.responses;
-      const counts = [outer, inner.responses[0]].map(({ response_range }) => response_range.kvs.length);
-      t.strictSame(counts, isAwaited ? [1, 1] : [0, 0]);
+      const counts = [outer, inner.responses[0]].map((response) => response?.response_range?.kvs.length);
+      t.strictSame(counts, isAwaited ? [1, 1] : [undefined, undefined]);
       t.equal(outcomes.get(2n).error.code, "kv.future-revision");
       t.equal(store.revision, 2);
     }
   });
 }
+
+test("a txn leaves the same rows and metrics whether or not a client waits", async (t) => {
+  const key = fc.constantFrom("a", "b", "c", "/d").map((name) => Buffer.from(name));
+  const flag = fc.boolean();
+  const range_end = fc.constantFrom(undefined, undefined, undefined, Buffer.from("c"));
+  const { txn } = fc.letrec((tie) => ({
+    operation: fc.oneof(
+      { maxDepth: 2 },
+      fc.record({ request_put: fc.record({ key, value: key, prev_kv: flag }) }),
+      fc.record({ request_put: fc.record({ key, ignore_value: flag }) }),
+      fc.record({ request_delete_range: fc.record({ key, range_end, prev_kv: flag }) }),
+      fc.record({ request_range: fc.record({ key, range_end }) }),
+      fc.record({ request_txn: tie("txn") }),
+    ),
+    txn: fc.record({
+      compare: fc.array(fc.record({ key, version: fc.nat(1) }), { maxLength: 1 }),
+      success: fc.array(tie("operation"), { maxLength: 3 }),
+      failure: fc.array(tie("operation"), { maxLength: 2 }),
+    }),
+  }));
+  const outcome = (txns, isAwaited) => {
+    index = 0;
+    const applySeconds = new HistogramFamily(["version", "op", "success"], [1]);
+    const observer = new ApplyMeter({ applySeconds, leaseTtlSeconds: new Histogram([1]) });
+    const { machine: subject, store } = machine({ isAwaited: () => isAwaited, observer });
+    subject.apply(
+      txns.map((each) => entry(1, "txn", each)),
+      never,
+    );
+    const history = Array.from({ length: store.revision - 1 }, (_, i) => store.keyspace.remembered(i + 2));
+    const [ok, failed] = ["true", "false"].map((success) => applySeconds.with("v3", "Txn", success).count);
+    assert.equal(ok + failed, txns.length);
+    return { history, ok, ...observer };
+  };
+  let changes = 0;
+  fc.assert(
+    fc.property(fc.array(txn, { maxLength: 12 }), (txns) => {
+      const awaited = outcome(txns, true);
+      changes += awaited.history.flat().length;
+      assert.deepEqual(outcome(txns, false), awaited);
+    }),
+  );
+  t.ok(changes > 0, `${changes} changes`);
+});
 
 test("a member without a waiting client makes the same changes, and reads no previous values", async (t) => {
   const key = Buffer.from("a");
