@@ -78,8 +78,6 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
     logLevel: "error",
     supported: { "import-meta": false },
     define: { "import.meta.url": "__argosyFileUrl", __ARGOSY_VERSION__: JSON.stringify(options.version) },
-    // yargs measures each piece of help text with a table of all emoji, at 30 ms of every start.
-    alias: { "string-width": "./build/runtime/string-width.ts" },
     plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk), privateNamesPlugin()],
   });
   const chunks = result.outputFiles.map(({ path, text }) => {
@@ -122,12 +120,6 @@ function argosyPlugin(): esbuild.Plugin {
         }
         return { path: "classic-level", namespace: "argosy-addon" };
       });
-      // yargs builds an AssertionError at every start, for which Node loads its inspector of values and opens standard error.
-      build.onResolve({ filter: /^assert$/ }, ({ importer }) =>
-        importer.includes("/node_modules/yargs/")
-          ? { path: `${root}build/runtime/yargs-assert.ts` }
-          : undefined,
-      );
       build.onResolve({ filter: /\/lazy-module\.ts$/ }, () => ({
         path: `${root}build/runtime/lazy-module.ts`,
       }));

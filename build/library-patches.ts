@@ -4,15 +4,6 @@ import type { Plugin } from "esbuild";
 
 type Patch = readonly [original: string, replacement: string];
 
-/** Loads node:module when `require` is first called. */
-const lazyRequire = (initializer: string): Patch[] => [
-  ["import { createRequire } from 'node:module';", ""],
-  [
-    `const require = ${initializer};`,
-    "const require = (name) => process.getBuiltinModule('node:module').createRequire(import.meta.url)(name);",
-  ],
-];
-
 /** By path below node_modules. */
 const patches: Readonly<Record<string, readonly Patch[]>> = {
   // The router compiles a function for each of its 1,700 nodes, and two for each route.
@@ -35,15 +26,11 @@ const patches: Readonly<Record<string, readonly Patch[]>> = {
       }`,
     ],
   ],
-  // src/cli/help-page.ts writes the help. yargs would lay out its own for every command, and open standard output for the width.
-  "yargs/build/lib/command.js": [["yargs.getInternalMethods().getUsageInstance().cacheHelpMessage();", ""]],
-  "yargs/lib/platform-shims/esm.mjs": [
-    ["typeof process.stdout.columns !== 'undefined' ? process.stdout.columns : null", "null"],
-    ...lazyRequire("createRequire(import.meta.url)"),
+  // Only the parser is used, and it reads no configuration file. The rest would load translations, text layout and node:module.
+  "yargs/helpers/helpers.mjs": [["import shim from '../lib/platform-shims/esm.mjs';", "const shim = null;"]],
+  "yargs-parser/build/lib/index.js": [
+    ["import { createRequire } from 'node:module';", "const createRequire = null;"],
   ],
-  "yargs-parser/build/lib/index.js": lazyRequire(
-    "createRequire ? createRequire(import.meta.url) : undefined",
-  ),
 };
 
 /** Fails the build if a library no longer has the text to replace. */

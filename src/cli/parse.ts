@@ -1,13 +1,13 @@
 /**
- * Parses the command line of `agent` with yargs, into either a help page or a handler to run. yargs neither prints nor exits here.
- * A wrong command line becomes a one-line error that names the problem.
+ * Parses the command line of `agent` into either a help page or a handler to run. A wrong command line becomes a one-line error that
+ * names the problem. Only the parser of yargs is used: its command framework would cost more time than a short command's request.
  */
 
-import yargs, { type Argv } from "yargs";
+import { Parser } from "yargs/helpers";
 import { nearest } from "../base/nearest.ts";
 import { type Action, Arguments, type Command, type Group, positionalsOf } from "./command.ts";
 import { fromEnvironment, variableOf } from "./environment.ts";
-import { type CliError, usageError } from "./errors.ts";
+import { usageError } from "./errors.ts";
 import { helpPage } from "./help-page.ts";
 import { meant } from "./nearest.ts";
 import { allValues, withRepeatsJoined } from "./repeats.ts";
@@ -18,7 +18,25 @@ export type Parsed =
   | { readonly type: "help"; readonly text: string; readonly warning?: string }
   | { readonly type: "run"; readonly action: Action; readonly given: Arguments };
 
-type Found = { command: Command; path: string; values: Record<string, unknown> };
+interface Flags {
+  readonly values: Record<string, unknown>;
+  /** The flag that lacks its value. */
+  readonly incomplete: string | undefined;
+}
+
+interface Found extends Flags {
+  readonly command: Command;
+  readonly path: string;
+}
+
+const configuration = {
+  "camel-case-expansion": false,
+  "boolean-negation": false,
+  "dot-notation": false,
+  "duplicate-arguments-array": false,
+  "parse-numbers": false,
+  "parse-positional-numbers": false,
+};
 
 /**
  * Reads `words` against the commands below `root`. Without an environment no flag has a variable; `nameVariable` says what they are called.
@@ -32,54 +50,15 @@ export async function parse(
 ): Promise<Parsed> {
   // The messages of fleetctl, which shares this parser, stay as they were released.
   const isAgent = root.name === "agent";
-  let found: Found | undefined;
-  let problem: CliError | undefined;
-  const note = (command: Command, path: string) => (values: Record<string, unknown>) => {
-    found = { command, path, values };
-  };
-
-  const declare = (parser: Argv, group: Group, path: string): Argv => {
-    for (const command of group.commands) {
-      const own = `${path} ${command.name}`;
-      const build = (below: Argv): Argv => {
-        if ("commands" in command) return declare(below, command, own);
-        for (const [flag, option] of Object.entries(command.options))
-          below.option(flag, { ...option, requiresArg: option.type === "string", hidden: true });
-        return below.config(fromEnvironment(command.options, environment ?? {}, nameVariable));
-      };
-      // yargs is not told of the positionals: a misspelt flag may swallow one, and is the thing to complain about then.
-      parser.command(command.name, false, build, note(command, own));
-    }
-    return parser;
-  };
-
-  const parser = yargs([])
-    .scriptName(root.name)
-    .locale("en")
-    .parserConfiguration({
-      "camel-case-expansion": false,
-      "boolean-negation": false,
-      "dot-notation": false,
-      "duplicate-arguments-array": false,
-      "parse-numbers": false,
-      "parse-positional-numbers": false,
-    })
-    .help(false)
-    .option("help", { type: "boolean", alias: "h", hidden: true })
-    .version(false)
-    .exitProcess(false)
-    .fail((message, error) => {
-      problem ??= usageError(plain(message ?? error?.message ?? "invalid command line", isAgent));
-    });
-  declare(parser, root, root.name);
-
   const line = withPlainSwitches(root, await withRepeatsJoined(words));
-  const top = (await parser.parseAsync(line)) as Record<string, unknown>;
-  const chosen = found ?? { command: root, path: root.name, values: top };
+  const found = findCommand(root, line);
+  const options = "options" in found.command ? found.command.options : {};
+  const variables = fromEnvironment(options, environment ?? {}, nameVariable);
+  const chosen = { ...found, ...readFlags(line, options, variables) };
   // A bare `help` as the last argument means --help too.
   const endsInHelp = wordsOf(chosen.values).at(-1) === "help" && !words.includes("--");
   if (chosen.values.help === true || endsInHelp) {
-    const { command, path } = found ?? commandNamed(root, words);
+    const { command, path } = chosen;
     const text = helpPage(command, path, environment && nameVariable);
     const word = wordsOf(chosen.values)[path.split(" ").length - 1];
     if (!isAgent || !("commands" in command) || word === undefined || word === "help")
@@ -87,25 +66,58 @@ export async function parse(
     return { type: "help", text, warning: unknownCommand(command, path, word) };
   }
   if ("options" in chosen.command && chosen.command.needsDashes) requireDashes(words, chosen);
-  if (isAgent && "options" in chosen.command) refuseSingleDash(words, chosen.command.options, chosen.path);
-  if (problem) throw problem;
-  for (const [flag, { isRepeatable, alias = [] }] of "options" in chosen.command
-    ? Object.entries(chosen.command.options)
-    : []) {
+  if (isAgent) refuseSingleDash(words, options, chosen.path);
+  if (chosen.incomplete !== undefined) throw usageError(`--${chosen.incomplete} needs a value`);
+  refuseOtherChoices(chosen.values, options, isAgent);
+  for (const [flag, { isRepeatable, alias = [] }] of Object.entries(options)) {
     const values = isRepeatable ? allValues(words, [flag, alias].flat()) : [];
     if (values.length > 0) chosen.values[flag] = values;
   }
   return choose(root.name, chosen);
 }
 
-/** The command that the leading words name, for a line that yargs rejected. */
-function commandNamed(
-  command: Command,
-  [word, ...rest]: readonly string[],
-  path = command.name,
-): Omit<Found, "values"> {
-  const below = "commands" in command ? command.commands.find(({ name }) => name === word) : undefined;
-  return below ? commandNamed(below, rest, `${path} ${word}`) : { command, path };
+/** The flags are not known yet, so one that stands before a command's name takes the next word as its value. */
+function findCommand(root: Group, line: readonly string[]): Pick<Found, "command" | "path"> {
+  const beforeDashes = line.includes("--") ? line.slice(0, line.indexOf("--")) : line;
+  let command: Command = root;
+  let path = root.name;
+  for (const word of wordsOf(readFlags(beforeDashes, {}, {}).values)) {
+    if (!("commands" in command)) break;
+    const below: Command | undefined = command.commands.find(({ name }) => name === word);
+    if (!below) break;
+    command = below;
+    path += ` ${word}`;
+  }
+  return { command, path };
+}
+
+/** The line wins over `variables`, and these over the defaults. */
+function readFlags(line: readonly string[], options: Action["options"], variables: object): Flags {
+  const entries = Object.entries({ help: { type: "boolean", alias: "h" }, ...options } as Action["options"]);
+  const named = (type: string): string[] => entries.flatMap(([flag, each]) => (each.type === type ? flag : []));
+  const { argv, error } = Parser.detailed([...line], {
+    configuration,
+    boolean: named("boolean"),
+    string: named("string"),
+    narg: Object.fromEntries(named("string").map((flag) => [flag, 1])),
+    alias: Object.fromEntries(entries.flatMap(([flag, { alias }]) => (alias ? [[flag, [alias].flat()]] : []))),
+    default: Object.fromEntries(
+      entries.flatMap(([flag, each]) => (each.default === undefined ? [] : [[flag, each.default]])),
+    ),
+    configObjects: [variables],
+    // The only error that these settings allow. Its translation is the flag's name.
+    __: (_message, flag) => flag,
+  } as Parser.Options & { configObjects: object[] });
+  return { values: argv, incomplete: error?.message };
+}
+
+function refuseOtherChoices(values: Found["values"], options: Action["options"], suggests: boolean): void {
+  for (const [flag, value] of Object.entries(values)) {
+    const allowed = options[flag]?.choices?.map(String);
+    if (!allowed || allowed.includes(String(value))) continue;
+    const near = suggests ? nearest(String(value).toLowerCase(), allowed) : undefined;
+    throw usageError(`--${flag}: "${value}" is not one of ${allowed.join(", ")}${suggestion(near)}`);
+  }
 }
 
 function wordsOf(values: Found["values"]): string[] {
@@ -171,7 +183,7 @@ function refuseUnknown(
 ): void {
   const flags = Object.keys(options);
   const aliases = Object.values(options).flatMap((option) => option.alias ?? []);
-  const known = new Set(["_", "$0", "help", "h", ...flags, ...aliases]);
+  const known = new Set(["_", "help", "h", ...flags, ...aliases]);
   for (const name of Object.keys(values)) {
     if (known.has(name)) continue;
     const dashes = name.length === 1 ? "-" : "--";
@@ -191,17 +203,4 @@ function nearAlias(name: string, flags: readonly string[], aliases: readonly str
 
 function suggestion(word: string | undefined): string {
   return word ? `; did you mean ${word}?` : "";
-}
-
-/** yargs' own complaints, as one line in our words. */
-function plain(message: string, suggests: boolean): string {
-  const missing = /^Not enough arguments following: (.+)$/.exec(message);
-  if (missing) return `--${missing[1]} needs a value`;
-  const choices = /Argument: (\S+), Given: "?([^"]*)"?, Choices: (.+)/.exec(message);
-  if (choices) {
-    const allowed = choices[3]!.replaceAll('"', "");
-    const near = suggests ? nearest(choices[2]!.toLowerCase(), allowed.split(", ")) : undefined;
-    return `--${choices[1]}: "${choices[2]}" is not one of ${allowed}${suggestion(near)}`;
-  }
-  return message.replaceAll(/\s*\n\s*/g, " ");
 }
