@@ -94,19 +94,22 @@ function findCommand(root: Group, line: readonly string[]): Pick<Found, "command
 /** The line wins over `variables`, and these over the defaults. */
 function readFlags(line: readonly string[], options: Action["options"], variables: object): Flags {
   const entries = Object.entries({ help: { type: "boolean", alias: "h" }, ...options } as Action["options"]);
-  const named = (type: string): string[] => entries.flatMap(([flag, each]) => (each.type === type ? flag : []));
+  const named = (type: string): string[] =>
+    entries.flatMap(([flag, each]) => (each.type === type ? flag : []));
   const { argv, error } = Parser.detailed([...line], {
     configuration,
     boolean: named("boolean"),
     string: named("string"),
     narg: Object.fromEntries(named("string").map((flag) => [flag, 1])),
-    alias: Object.fromEntries(entries.flatMap(([flag, { alias }]) => (alias ? [[flag, [alias].flat()]] : []))),
+    alias: Object.fromEntries(
+      entries.flatMap(([flag, { alias }]) => (alias ? [[flag, [alias].flat()]] : [])),
+    ),
     default: Object.fromEntries(
       entries.flatMap(([flag, each]) => (each.default === undefined ? [] : [[flag, each.default]])),
     ),
     configObjects: [variables],
     // The only error that these settings allow. Its translation is the flag's name.
-    __: (_message, flag) => flag,
+    __: (_message: string, flag: string) => flag,
   } as Parser.Options & { configObjects: object[] });
   return { values: argv, incomplete: error?.message };
 }
