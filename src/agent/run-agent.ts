@@ -96,6 +96,9 @@ export async function runAgent(
     end(0);
   };
   const random = new SystemRandom();
+  const processMemory = new ProcessMemory();
+  // Loading has read pages of the executable that the rest of the start does not need. With them, the start would be the peak of memory.
+  await processMemory.release();
   const starting = start(config, {
     clock: systemClock,
     random,
@@ -113,7 +116,7 @@ export async function runAgent(
   if (latest !== config) agent.reconfigure(latest);
   paceCollector(memoryLimit(config.memoryLimitBytes).bytes);
   unblockSigusr1(logger);
-  const memory = new MemoryKeeper({ clock: systemClock, host: new ProcessMemory() });
+  const memory = new MemoryKeeper({ clock: systemClock, host: processMemory });
   void agent.ready.then(() => notifyReady(logger));
   const ending = await ended.promise;
   memory.stop();
