@@ -8,7 +8,6 @@ import { utf8 } from "../base/bytes.ts";
 import { AgentError } from "../base/errors.ts";
 import { MemberId } from "../base/ids.ts";
 import { repeatAligned } from "../base/repeat.ts";
-import { sleep } from "../base/sleep.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { isEncrypted } from "../network/core/config.ts";
@@ -42,6 +41,7 @@ import { Credentials } from "./shell/credentials.ts";
 import { guardedKv } from "./shell/guarded-kv.ts";
 import { HostLink } from "./shell/host-link.ts";
 import { Hosts } from "./shell/hosts.ts";
+import { isRunning } from "./shell/is-running.ts";
 import { leaderCalls } from "./shell/leader-calls.ts";
 import { RecordStore } from "./shell/record-store.ts";
 import { Roster } from "./shell/roster.ts";
@@ -94,7 +94,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       hello: async () => ({ ...(await authority.hello()), encrypted: await hasEncryptedOverlay(server) }),
       join: (request, address) =>
         hosts.join(request, {
-          isUp: (taken) => isRunning(taken, listHosts, modules),
+          isUp: (taken) => isRunning(taken, listHosts, modules.clock),
           audited: (details, change) =>
             audited(logger, { caller: `token:${request.token}`, action: "join", address, details }, change),
         }),
@@ -233,22 +233,6 @@ async function hostsAsSeenByLeader(modules: {
       member.ID === server.identity.memberId || server.transport.active().has(MemberId(member.ID));
     return { ...host, state: isConnected ? "up" : "down" };
   });
-}
-
-/** A host that went down a moment ago still counts as up, so this waits for new contact or for its silence to show. The leader is always in contact. */
-async function isRunning(
-  name: string,
-  listHosts: () => Promise<HostView[]>,
-  { clock }: SecurityModules,
-): Promise<boolean> {
-  for (let silentMs = 0; ; await sleep(clock, checkInMs / 4)) {
-    const host = (await listHosts()).find((each) => each.name === name);
-    if (host?.state === "unknown")
-      throw new TrustError("trust.unavailable", "the servers have no leader; check agent status on a server");
-    if (host?.state !== "up") return false;
-    if (host.lastContactMs === null || host.lastContactMs <= silentMs) return true;
-    silentMs = host.lastContactMs;
-  }
 }
 
 /** A server cannot finish its own removal, so it asks another one. */
