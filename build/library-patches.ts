@@ -6,6 +6,8 @@ type Patch = readonly [original: string, replacement: string];
 
 /** By path below node_modules. */
 const patches: Readonly<Record<string, readonly Patch[]>> = {
+  // HTTP/2 is served by src/http.
+  "fastify/lib/server.js": [["const http2 = require('node:http2')", ""]],
   // The router compiles a function for each of its 1,700 nodes, and two for each route.
   "find-my-way/lib/node.js": [
     [

@@ -66,7 +66,7 @@ function errorLine(line: string): string {
 }
 
 /**
- * yargs and Node's worker threads fail if the working directory was removed. Nothing can be created in the substitute, so relative paths
+ * Node's worker threads fail if the working directory was removed. Nothing can be created in the substitute, so relative paths
  * still fail, and no data ends up in an unexpected place.
  */
 function tolerateRemovedDirectory(): void {

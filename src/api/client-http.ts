@@ -11,7 +11,8 @@ export function clientHttp(options: Pick<FastifyServerOptions, "routerOptions"> 
   const http = { shouldUpgradeCallback: isWebSocketUpgrade, maxHeaderSize: headBytesMax };
   // Node's parser stops after a thousand parameters; fastify's own would hold the loop over a megabyte of them.
   const routerOptions = { ...options.routerOptions, querystringParser: (query: string) => parse(query) };
-  const app = fastify({ routerOptions, logger: false, forceCloseConnections: true, http });
+  // No plugin waits for anything, and a timeout would cost a timer for each route.
+  const app = fastify({ routerOptions, logger: false, forceCloseConnections: true, http, pluginTimeout: 0 });
   app.server.keepAliveTimeout = 0; // they do not expect an idle connection to be closed
   return app;
 }

@@ -4,7 +4,6 @@ import { utf8 } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
-import { RemoteKv } from "../client/remote-kv.ts";
 import { systemClock as clock } from "../host/clock.ts";
 import { Commands } from "../host/command/commands.ts";
 import { parseNetworkConfig } from "../network/core/config.ts";
@@ -78,6 +77,7 @@ export async function fetchNetworkConfig(files: HostFiles): Promise<string | nul
     tls: files.dialing(silent),
     requestTimeoutMs: 5000,
   };
+  const { RemoteKv } = await import("../client/remote-kv.ts");
   const kv = new RemoteKv(options, { clock, logger: silent });
   // Serializable, because the firewall may be the reason why there is no quorum.
   const request = { key: utf8.encode(`${networkPrefix}/config`), serializable: true };
