@@ -185,9 +185,9 @@ function addonModule(name: string, arch: Arch, loader: string): string {
   const file = addons[name];
   if (file === undefined) throw new Error(`build/platform.ts lists no file for the addon ${name}`);
   const [runtime, index] = [`require("${loader}")`, Object.keys(addons).indexOf(name)];
-  // Loaded by the first large checksum, which an idle agent never computes.
   if (name === "crc32")
-    return `let addon;module.exports={get crc32c(){return(addon??=${runtime}.loadOptionalAddon("${name}",${index})).crc32c}};`;
+    return `import{deferredCrc32c}from"./build/runtime/deferred-crc32c.ts";
+      export const crc32c=deferredCrc32c(()=>${runtime}.loadOptionalAddon("${name}",${index}));`;
   const load = `${runtime}.loadNativeAddon("${name}",${index},"${sha256(readFileSync(file))}")`;
   return name === "classic-level" ? `module.exports=()=>${load};` : `module.exports=${load};`;
 }

@@ -4,14 +4,9 @@ import { crc32c as portable } from "../base/crc32c.ts";
 
 /** Below this, the call costs more than it saves. */
 const nativeBytesMin = 256;
-/** The addon loads on first use, and its allocator then holds 2.5 MB. An idle agent's few records are not worth that. */
-let portableBytesLeft = 1024 * 1024;
 
 /** The checksum of `bytes` from `from` to `to`, continued from `previous`. */
 export function crc32c(previous: number, bytes: Uint8Array, from = 0, to: number = bytes.length): number {
   if (to - from < nativeBytesMin) return portable(previous, bytes, from, to);
-  if (portableBytesLeft > 0) portableBytesLeft -= to - from;
-  // The executable also runs where the addon does not load (build/runtime/native-addon.ts).
-  if (portableBytesLeft > 0 || native === undefined) return portable(previous, bytes, from, to);
   return native(to - from === bytes.length ? bytes : bytes.subarray(from, to), previous);
 }

@@ -1,5 +1,7 @@
+import * as addon from "@node-rs/crc32";
 import fc from "fast-check";
 import { test } from "tap";
+import { deferredCrc32c } from "../../../build/runtime/deferred-crc32c.ts";
 import { crc32c as portable } from "../../../src/base/crc32c.ts";
 import { crc32c } from "../../../src/host/crc32c.ts";
 
@@ -10,13 +12,22 @@ test("equals the portable checksum for any start value, offset and length", asyn
     fc.nat(100),
     fc.nat(100),
   );
-  // More than is computed without the addon.
-  const large = Buffer.alloc(2 * 1024 * 1024, "argosy");
-  t.equal(crc32c(0, large.subarray(0, 1000)), portable(0, large, 0, 1000));
-  t.equal(crc32c(0, large), portable(0, large));
   for (const [previous, bytes, from, cut] of fc.sample(cases, { numRuns: 50, seed: 1 })) {
     const to = bytes.length - cut;
     t.equal(crc32c(previous, bytes, from, to), portable(previous, bytes, from, to));
     t.equal(crc32c(previous, bytes.subarray(from)), portable(previous, bytes, from));
+  }
+});
+
+test("the executable loads the addon after the first MiB, and does without one that fails", async (t) => {
+  const bytes = Buffer.alloc(400 * 1024, "argosy");
+  for (const exports of [addon, {}]) {
+    let loads = 0;
+    const checksum = deferredCrc32c(() => {
+      loads++;
+      return exports;
+    });
+    for (const expectedLoads of [0, 0, 1, 1])
+      t.same([checksum(bytes, 7), loads], [portable(7, bytes), expectedLoads]);
   }
 });
