@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
 import { type Test, test } from "tap";
+import { program } from "../../support/program.ts";
 import { type Reply, scripted } from "./scripted.ts";
 
 const task = (phase: string, more = {}) => ({
@@ -176,9 +177,8 @@ test("a directory survives import and export; a broken download leaves nothing",
   t.match(await agent(`volume import db ${root}/a.tgz`), { code: 0 });
   t.ok(archive.equals(sent), "compression is undone");
 
-  const main = join(import.meta.dirname, "../../../src/main.ts");
-  const child = spawn(process.execPath, [
-    main,
+  const child = spawn(program[0], [
+    ...program.slice(1),
     "volume",
     "export",
     "db/data",

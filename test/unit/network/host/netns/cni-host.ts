@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { forwarderFile } from "../../../../../src/network/host/netns/forwarder.ts";
+import { program as agentProgram } from "../../../../support/program.ts";
 
-const main = fileURLToPath(new URL("../../../../../src/main.ts", import.meta.url));
 const helper = fileURLToPath(new URL("cni-agent.ts", import.meta.url));
 
 export interface Answer {
@@ -50,7 +50,8 @@ export class CniHost {
     this.run("ip", "link", "set", "lo", "up");
     writeFileSync(this.subnetFile, subnetEnv);
     for (const type of ["argosy", "flannel", "loopback"]) {
-      const program = { path: process.execPath, argv: [type, main, this.#socket] };
+      const [path, ...words] = agentProgram;
+      const program = { path, argv: [type, ...words, this.#socket] };
       writeFileSync(join(this.directory, type), forwarderFile({ socket: this.#socket, program })!, {
         mode: 0o755,
       });
