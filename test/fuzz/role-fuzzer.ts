@@ -13,7 +13,6 @@ import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
 import * as wire from "../../src/store/wire/messages.ts";
-import { initializedCluster } from "../support/initialized.ts";
 import { until } from "../support/until.ts";
 import { clusterRpcs, keyRpcs, randomRequest } from "./grpc-requests.ts";
 
@@ -22,14 +21,14 @@ const textOf = (bytes) => Buffer.from(bytes).toString("latin1");
 const prefix = (text) => [text, textOf(prefixEnd(bytesOf(text)))];
 const last = "\u{100}";
 const trust = prefix("/_argosy/trust/");
-const cluster = [prefix("/_coreos.com/fleet/"), prefix("/coreos.com/network/")];
+const clusterKeys = [prefix("/_coreos.com/fleet/"), prefix("/coreos.com/network/")];
 
 /** The table of docs/guide/security.md, as intervals. No generated value is a subnet lease, so a worker may write nothing here. */
 export const roles = {
   application: { read: [prefix("/shop/")], write: [prefix("/shop/")] },
-  viewer: { read: cluster, write: [] },
-  operator: { read: cluster, write: [] },
-  worker: { read: [...cluster, prefix("/skydns/")], write: [] },
+  viewer: { read: clusterKeys, write: [] },
+  operator: { read: clusterKeys, write: [] },
+  worker: { read: [...clusterKeys, prefix("/skydns/")], write: [] },
   admin: {
     read: [["", last]],
     write: [
@@ -76,8 +75,9 @@ function covers(intervals, key, end = "") {
   return high <= key || intervals.some(([from, to]) => from <= key && high <= to);
 }
 
-export async function roleFuzzer(t, role, executable) {
-  const { must, read, enter, address, socketOf, server } = await initializedCluster(t, [], executable);
+/** `cluster` is an `initializedCluster`. */
+export async function roleFuzzer(t, role, cluster) {
+  const { must, read, enter, address, socketOf, server } = cluster;
   const tls = await certificateOf(role, { must, read, enter });
   const session = connect(`https://${address(1)}:2379`, { ca: read("s1/tls/ca.pem"), ...tls });
   session.on("error", () => {});
@@ -155,8 +155,9 @@ async function certificateOf(role, { must, read, enter }) {
     await must("credentials create shop --prefix /shop/");
     return { cert: read("shop/cert.pem"), key: read("shop/key.pem") };
   }
-  await must(`credentials create eve --role ${role}`);
-  return { cert: read("eve.credentials"), key: read("eve.credentials") };
+  await must(`credentials create eve-${role} --role ${role}`);
+  const pem = read(`eve-${role}.credentials`);
+  return { cert: pem, key: pem };
 }
 
 async function revisions(root) {

@@ -70,7 +70,7 @@ test("the fuzzer finds the role bypass and the crash in the release", {
   skip,
   timeout: 300_000,
 }, async (t) => {
-  const { runCase } = await roleFuzzer(t, "application", released);
+  const { runCase } = await roleFuzzer(t, "application", await initializedCluster(t, [], released));
   const found = new Set();
   for (let number = 0; number < 200 && !found.has("crash"); number++)
     for (const { kind } of await runCase(seededRandom(1_000_003 + number))) found.add(kind);
