@@ -35,6 +35,10 @@ const trimSystemd = `rm -rf /lib/systemd/system-generators
 find /lib/systemd/system/*.target.wants -type l ! -name '*dbus*' ! -name 'systemd-journal*' ! -name systemd-tmpfiles-setup.service \\
   ! -name systemd-user-sessions.service ! -name systemd-sysctl.service -delete`;
 
+/** The kernel's log is this machine's: every host would store all of it at each boot, and every later message of every lab. */
+const skipKernelLog = `mkdir -p etc/systemd/journald.conf.d
+printf '[Journal]\\nReadKMsg=no\\n' >etc/systemd/journald.conf.d/lab.conf`;
+
 export interface HostScriptOptions {
   readonly name: string;
   /** 32 hexadecimal digits. */
@@ -76,6 +80,7 @@ mount -t cgroup2 none sys/fs/cgroup
 hostname ${name}
 echo ${name} >etc/hostname
 ${isStock ? mountStorage : disableServices}
+${skipKernelLog}
 echo ${machineId} >etc/machine-id
 cat >etc/hosts <<'END'
 ${hosts.join("\n")}
