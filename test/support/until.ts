@@ -39,5 +39,5 @@ export async function until(
  */
 function pauseMs(waitedMs: number, probeMs: number): number {
   const longestMs = Math.min(Math.max(20 * probeMs, 20), 1000);
-  return Math.max(Math.min(waitedMs / 10, longestMs), Math.min(2 * probeMs, 400));
+  return Math.max(Math.min(waitedMs / 10, longestMs), Math.min(2 * probeMs, longestMs));
 }
