@@ -86,10 +86,7 @@ test("agent net", { skip: reason ?? false }, async (t) => {
   await two.must(
     "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in udp dport 8472 drop'",
   );
-  const advice = new RegExp(
-    `^h2: the host responds on its public IP but not over the overlay; .*UDP port 8472`,
-    "m",
-  );
+  const advice = /^h2: the host responds on its public IP but not over the overlay; .*UDP port 8472/m;
   await shows("check", 1, row(two, "unreachable"), advice, row(three, "ok"));
 
   await two.must("nft delete table ip wall");
