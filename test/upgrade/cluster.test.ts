@@ -36,7 +36,7 @@ function startWriter(member: BuiltAgent, round: number) {
       } catch {
         token = undefined;
       }
-      await pause(30);
+      await pause(100);
     }
   })();
   return {

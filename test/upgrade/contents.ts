@@ -1,13 +1,17 @@
 /** One of everything that a store can hold, written and read through the public APIs. */
+import assert from "node:assert/strict";
 import { type BuiltAgent, base64 } from "../support/built-agent.ts";
 
 const everyKey = { key: base64("\0"), range_end: base64("\0") };
+const appKeys = { key: base64("app/"), range_end: base64("app0") };
 const engineClaim = base64("/_coreos.com/fleet/lease/engine-leader");
 const leaseId = "4242";
 
-export async function rootToken(agent: BuiltAgent): Promise<string> {
-  return (await agent.v3("auth/authenticate", { name: "root", password: "root-secret" })).token;
+async function tokenOf(agent: BuiltAgent, name: string): Promise<string> {
+  return (await agent.v3("auth/authenticate", { name, password: `${name}-secret` })).token;
 }
+
+export const rootToken = (agent: BuiltAgent): Promise<string> => tokenOf(agent, "root");
 
 async function run(agent: BuiltAgent, script: string): Promise<string> {
   const { code, stdout, stderr } = await agent.shell(`set -e\n${script}`);
@@ -26,20 +30,31 @@ export async function fill(agent: BuiltAgent): Promise<void> {
   await put("large", "x".repeat(300_000));
   await agent.v3("lease/grant", { ID: leaseId, TTL: 3600 });
   await put("leased", "value", { lease: leaseId });
+  for (const query of ["plain?value=value", "mortal?value=value&ttl=3600", "empty?dir=true"])
+    await agent.json("PUT", `/v2/keys/v2/${query}`);
   await run(
     agent,
-    `ETCDCTL_API=2 etcdctl set /v2/plain value
-    ETCDCTL_API=2 etcdctl set /v2/mortal value --ttl 3600
-    ETCDCTL_API=2 etcdctl mkdir /v2/empty
-    printf '[Service]\\nExecStart=/bin/sleep \\\\\\n 100\\n\\n[X-Fleet]\\nConflicts=web*\\n' >web.service
+    `printf '[Service]\\nExecStart=/bin/sleep \\\\\\n 100\\n\\n[X-Fleet]\\nConflicts=web*\\n' >web.service
     agent unit submit web.service
-    agent net config set '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'
-    etcdctl user add root:root-secret; etcdctl user grant-role root root
-    etcdctl user add app:app-secret; etcdctl role add app; etcdctl user grant-role app app
-    etcdctl role grant-permission app readwrite --prefix app/
-    etcdctl auth enable
-    etcdctl --user app:app-secret put app/after-auth value`,
+    agent net config set '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'`,
   );
+  await agent.v3("auth/role/add", { name: "app" });
+  await agent.v3("auth/role/grant", { name: "app", perm: { permType: "READWRITE", ...appKeys } });
+  for (const name of ["root", "app"]) {
+    await agent.v3("auth/user/add", { name, password: `${name}-secret` });
+    await agent.v3("auth/user/grant", { user: name, role: name });
+  }
+  await agent.v3("auth/enable");
+  const written = { key: base64("app/after-auth"), value: base64("value") };
+  await agent.v3("kv/put", written, await tokenOf(agent, "app"));
+}
+
+/** The keys of the user `app`, which must not be able to read others. */
+async function seenByApp(agent: BuiltAgent) {
+  const token = await tokenOf(agent, "app");
+  const { kvs } = await agent.v3("kv/range", appKeys, token);
+  await assert.rejects(agent.v3("kv/range", { key: base64("large") }, token), /permission denied/);
+  return kvs;
 }
 
 /** Everything that must be the same on every member and after every restart. */
@@ -69,10 +84,7 @@ export async function contents(agent: BuiltAgent) {
       await ask("auth/user/list"),
       await ask("auth/role/get", { role: "app" }),
     ],
-    asUser: await run(
-      agent,
-      "etcdctl --user app:app-secret get --prefix app/; ! etcdctl --user app:app-secret get large",
-    ),
+    asUser: await seenByApp(agent),
     units: await run(agent, "agent unit cat web --user root:root-secret"),
     network: await run(agent, "agent net config get --user root:root-secret"),
   };

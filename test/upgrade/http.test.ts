@@ -1,4 +1,6 @@
 /** The released builds' routes, JSON fields and metric names are all still there. All builds get the same requests on the same data. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type Test, test } from "tap";
 import { BuiltAgent, builtExecutable } from "../support/built-agent.ts";
 import { isolatedHost } from "../support/isolated-host.ts";
@@ -138,6 +140,27 @@ function metricsOf(text: string): string[] {
   });
 }
 
+/** Sends `requests` in order, and saves each response in `head-N` and `body-N`. Starting curl costs more than a request, so only a stream has its own. */
+function curlScript(endpoint: string): string {
+  const lines: string[] = [];
+  let batch: string[] = [];
+  const flush = () => {
+    lines.push(`curl ${batch.join(" --next ")}`);
+    batch = [];
+  };
+  for (const [at, request] of requests.entries()) {
+    const [method, path, body] = request.startsWith("/") ? ["GET", request] : request.split(" ");
+    const data = body ? `-H 'content-type: application/json' -d '${body}'` : "";
+    const words = `-sN -D head-${at} -X ${method} ${data} 'http://${endpoint}${path}'`;
+    if (/watch|observe|snapshot/.test(path)) {
+      flush();
+      lines.push(`head -1 <(curl ${words}) >body-${at}; kill $! 2>/dev/null`);
+    } else batch.push(`${words} -o body-${at}`);
+  }
+  flush();
+  return lines.join("\n");
+}
+
 async function observe(t: Test, executable: string): Promise<Map<string, string[]>> {
   const agent = await BuiltAgent.create("a", await isolatedHost(t));
   t.teardown(() => agent.close());
@@ -151,15 +174,15 @@ async function observe(t: Test, executable: string): Promise<Map<string, string[
   if (started.code !== 0) throw new Error(started.stderr);
   await until("the overlay is up", async () => (await agent.shell("agent net status")).code === 0);
 
+  await agent.shell(curlScript(agent.endpoint));
   const seen = new Map<string, string[]>();
-  for (const request of requests) {
-    const [method, path, body] = request.startsWith("/") ? ["GET", request] : request.split(" ");
-    const data = body ? `-H 'content-type: application/json' -d '${body}'` : "";
-    const curl = `curl -sN -D head -X ${method} ${data} 'http://${agent.endpoint}${path}'`;
-    const first = /watch|observe|snapshot/.test(path) ? `head -1 <(${curl}); kill $! 2>/dev/null` : curl;
-    const { stdout } = await agent.shell(`{ ${first}; } >body; head -1 head; cat body`);
-    const [, status, text] = /^HTTP\S+ (\d+)[^\n]*\n(.*)$/s.exec(stdout)!;
-    seen.set(request, [`status ${status}`, ...fieldsOfText(text)]);
+  for (const [at, request] of requests.entries()) {
+    const [head, body] = ["head", "body"].map((part) => join(agent.directory, `${part}-${at}`));
+    const [, status] = /^HTTP\S+ (\d+)/.exec(readFileSync(head, "utf8"))!;
+    seen.set(request, [
+      `status ${status}`,
+      ...fieldsOfText(existsSync(body) ? readFileSync(body, "utf8") : ""),
+    ]);
   }
   for (const command of commands)
     seen.set(command, fieldsOf(JSON.parse((await agent.shell(command)).stdout)));

@@ -3,6 +3,7 @@
  * with the embedded driver. Each subtest builds on the earlier ones.
  */
 import { randomBytes } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
 import tap, { test } from "tap";
 import { replicaText } from "../../src/apps/services/core/template.ts";
 import { checkedSpecs } from "../../src/apps/spec/validate.ts";
@@ -255,6 +256,8 @@ test("upgrade of a secured cluster", { skip: released.skip }, async (t) => {
           const key = `/shop/load/${String(written.length).padStart(5, "0")}`;
           await run(h1, `${others} put ${key} value`);
           written.push(key);
+          // Without a pause, the starts of etcdctl take a CPU from the upgrade.
+          await pause(500);
         }
       })();
       const upgrading = (async () => {
