@@ -9,7 +9,7 @@ import { writeNextRelease } from "../support/next-release.ts";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
-import { s3SkipReason, startS3 } from "./s3.ts";
+import { s3SkipReason, startS3, useCheapKeysInBucket } from "./s3.ts";
 import { attempt, run } from "./secured-hosts.ts";
 import { allowSsh, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
@@ -217,6 +217,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     const { url, accessKey, secretKey } = await startS3(laptop);
     const keys = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
     await sh(`${keys} agent backup setup s3:${url}/argosy --password-file shop/password.txt`);
+    await useCheapKeysInBucket(laptop, "argosy", files["shop/password.txt"]);
     await sh("agent backup run");
     t.match(await sh("agent backup list db.shop/data"), "db.shop/data");
   });

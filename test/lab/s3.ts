@@ -1,8 +1,9 @@
 /** A real S3-compatible server on a lab host: SeaweedFS. */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
-import { delimiter, join } from "node:path";
+import { basename, delimiter, join } from "node:path";
 import process from "node:process";
+import { cheapKeyFile } from "../support/restic-key.ts";
 import { type Host, until } from "./hosts.ts";
 
 /** Where .ci/run installs it. */
@@ -38,4 +39,17 @@ export async function startS3(host: Host): Promise<S3Server> {
     );
   });
   return server;
+}
+
+/** `useCheapKeys` of restic-key.ts for the repository in `bucket`, on the host of `startS3`. SeaweedFS's filer needs no signatures. */
+export async function useCheapKeysInBucket(host: Host, bucket: string, password: string): Promise<void> {
+  const keys = `http://${host.ip}:8888/buckets/${bucket}/keys`;
+  const curl = (words: string, input = "") => host.must(`curl -sSf --noproxy '*' ${words}`, { input });
+  const { Entries } = JSON.parse(await curl(`-H 'Accept: application/json' ${keys}/`));
+  for (const { FullPath } of Entries) {
+    const url = `${keys}/${basename(FullPath)}`;
+    const { name, text } = cheapKeyFile(await curl(url), password);
+    await curl(`-X PUT -H 'Content-Type: application/octet-stream' --data-binary @- ${keys}/${name}`, text);
+    await curl(`-X DELETE ${url}`);
+  }
 }

@@ -9,18 +9,19 @@ import { type Host, type Lab, until } from "./hosts.ts";
 import { recipes } from "./image-recipes.ts";
 import { installImages } from "./images.ts";
 import { createTable, Rows } from "./rows.ts";
-import { type S3Server, startS3 } from "./s3.ts";
+import { type S3Server, startS3, useCheapKeysInBucket } from "./s3.ts";
 import { call, run, shareMounts } from "./secured-hosts.ts";
 
 const guide = new URL("../../docs/guide/volumes.md", import.meta.url);
 export const drills = readDrills(guide);
 
-/** The guide's file, with further lines for `[Container]` and `[X-Deploy]`. */
+/** The guide's file, with further lines for `[Container]` and `[X-Deploy]`. Each health check starts podman, so they are rare. */
 export const dbFile = (container = "", deploy = ""): string =>
-  `${/```ini\n(.*?)```/s.exec(readFileSync(guide, "utf8"))![1]}PublishPort=5432:5432\nStopTimeout=120\n${container}
+  `${/```ini\n(.*?)```/s.exec(readFileSync(guide, "utf8"))![1]}PublishPort=5432:5432\nStopTimeout=120\nHealthInterval=30s\n${container}
 [X-Deploy]\nHealthyFor=200ms\nDrainFor=0\n${deploy}\n`;
 
 export const password = "correct horse";
+export const resticPassword = "battery staple";
 
 export class VolumeCluster {
   readonly rows: Rows;
@@ -52,7 +53,7 @@ export class VolumeCluster {
       await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
       await shareMounts(host);
     }
-    const files = { "db.container": dbFile(), "password.txt": password, "restic.txt": "battery staple" };
+    const files = { "db.container": dbFile(), "password.txt": password, "restic.txt": resticPassword };
     for (const [name, text] of Object.entries(files)) h1.write(`/root/${name}`, text);
     const container = `podman run --rm -i --network=none -v /srv/postgres:/var/lib/postgresql/data -e POSTGRES_HOST_AUTH_METHOD=trust`;
     await run(
@@ -83,8 +84,10 @@ export class VolumeCluster {
       command = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey} ${command.replace("https://s3.example.com", url)}`;
     }
     this.#output = await (line.startsWith("agent volume")
-      ? this.#runOrRepeat(host, command)
+      ? this.runOrRepeat(host, command)
       : run(host, command));
+    if (line.startsWith("agent backup setup s3:"))
+      await useCheapKeysInBucket(this.#outside, "argosy", resticPassword);
     if (line.startsWith("agent token create")) this.#token = this.#output;
     if (line.startsWith("agent init")) this.hosts = [host];
     if (line.startsWith("agent join")) this.hosts.push(host);
@@ -92,14 +95,14 @@ export class VolumeCluster {
   }
 
   agent(words: string): Promise<string> {
-    return this.#runOrRepeat(this.server, `agent ${words}`);
+    return this.runOrRepeat(this.server, `agent ${words}`);
   }
 
   /**
    * On a busy machine, a host can be silent for the 1.5 s that this cluster's short TTL allows, and a leader can lose an election. Such a
    * failure leaves the data as it was, so the command is repeated as the error advises.
    */
-  #runOrRepeat(host: Host, command: string): Promise<string> {
+  runOrRepeat(host: Host, command: string): Promise<string> {
     return until(`${command} finds its hosts up`, () =>
       run(host, command).catch((error: Error) => {
         if (!/is down or not responding; try again when it is up|the leader changed/.test(error.message))

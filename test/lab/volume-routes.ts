@@ -3,6 +3,7 @@ import { request } from "node:http";
 import { text } from "node:stream/consumers";
 import type { Test } from "tap";
 import { DocumentedApi, type Send } from "../support/openapi.ts";
+import { useCheapKeys } from "../support/restic-key.ts";
 import { sharedPath } from "./host-script.ts";
 import { type Host, until } from "./hosts.ts";
 import { run } from "./secured-hosts.ts";
@@ -52,6 +53,8 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   await call(`PUT /volume-uploads/${task}`, {});
   await taskEnds();
   await call("GET /volumes");
+  // The task is done before its host has renamed the staged directory.
+  await until("the volume exists", async () => (await send("GET", `${v1}${volume}/archive`)).status !== 404);
   await call(`GET ${volume}/archive`);
   for (const action of ["move", "reset"]) await call(`POST ${volume}/${action}`, { dryRun: true });
 
@@ -60,6 +63,7 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   const repository = `${sharedPath}/routes`;
   await run(server, `mkdir ${repository}`);
   await job("PUT /backup", { repository, credentials: { password: "routes" } });
+  useCheapKeys(server.root + repository, "routes");
   await call("DELETE /backup/schedule");
   const { backups } = await job("POST /backup/run");
   const dump = backups.find(({ kind }) => kind === "dump");

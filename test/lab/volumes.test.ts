@@ -3,6 +3,7 @@
  * are servers, and h4 and h5 workers. h6 and h7 replace them all, and h8 replaces those. h9 runs the client and the S3 server.
  */
 import tap, { type Test, test } from "tap";
+import { useCheapKeys } from "../support/restic-key.ts";
 import { skipReason } from "./cluster.ts";
 import { sharedPath } from "./host-script.ts";
 import { type Host, Lab, until } from "./hosts.ts";
@@ -10,7 +11,7 @@ import { imagesSkipReason } from "./images.ts";
 import { s3SkipReason } from "./s3.ts";
 import { attempt, call, run } from "./secured-hosts.ts";
 import { type StepOptions, Steps } from "./steps.ts";
-import { dbFile, drills, password, VolumeCluster } from "./volume-cluster.ts";
+import { dbFile, drills, password, resticPassword, VolumeCluster } from "./volume-cluster.ts";
 import { checkVolumeRoutes } from "./volume-routes.ts";
 
 tap.setTimeout(1_800_000);
@@ -199,11 +200,14 @@ test("volumes", { skip: (await skipReason()) ?? (await imagesSkipReason()) ?? fa
     await run(
       outside,
       `mkdir in; cd in; echo text >file; chown 70:71 file; chmod 4750 file; ln file hard; ln -s /etc/passwd link; truncate -s 1G hole
-      python3 -c 'import os; os.setxattr("file", "user.note", b"kept")'; cd ..
-      agent volume import files/one in ${remote}
-      agent volume export files/one - ${remote} | agent volume import files/two - ${remote}
-      agent volume export files/two out ${remote}`,
+      python3 -c 'import os; os.setxattr("file", "user.note", b"kept")'`,
     );
+    for (const command of [
+      `agent volume import files/one in ${remote}`,
+      `agent volume export files/one - ${remote} | agent volume import files/two - ${remote}`,
+      `rm -rf out; agent volume export files/two out ${remote}`,
+    ])
+      await cluster.runOrRepeat(outside, command);
     const describe = `cd out; stat -c '%u:%g %a %h' file; stat -c '%s %b' hole; readlink link; cat hard
       python3 -c 'import os; print(os.getxattr("file", "user.note").decode())'`;
     t.equal(await run(outside, describe), `70:71 4750 2\n${2 ** 30} 0\n/etc/passwd\ntext\nkept`);
@@ -311,6 +315,7 @@ test("volumes", { skip: (await skipReason()) ?? (await imagesSkipReason()) ?? fa
       await cluster.place(worker);
       await run(server, `mkdir ${directory}; agent recovery-key >recovery.key`);
       await agent(`backup setup ${directory} --password-file restic.txt`);
+      useCheapKeys(server.root + directory, resticPassword);
       rows.mark();
       await agent("volume backup db/data");
       await cluster.lose([worker]);
