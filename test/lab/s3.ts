@@ -12,6 +12,8 @@ const weed = [join(prefix, "bin"), ...(process.env.PATH ?? "").split(delimiter)]
   .map((directory) => join(directory, "weed"))
   .find((path) => existsSync(path));
 
+const attemptsMax = 4;
+
 export interface S3Server {
   readonly url: string;
   readonly accessKey: string;
@@ -27,18 +29,38 @@ export async function startS3(host: Host): Promise<S3Server> {
   const server = { url: `http://${host.ip}:8333`, accessKey: "lab-access-key", secretKey: "lab-secret-key" };
   const { accessKey, secretKey } = server;
   const identities = [{ name: "lab", credentials: [{ accessKey, secretKey }], actions: ["Admin"] }];
-  host.write("/var/lib/s3/identities.json", JSON.stringify({ identities }));
+  host.write("/etc/s3-identities.json", JSON.stringify({ identities }));
   host.provide(weed!);
-  await host.must(
-    `systemd-run --unit=s3 ${weed} server -dir=/var/lib/s3 -ip=${host.ip} -master.peers=none -master.telemetry=false \
-      -master.volumeSizeLimitMB=256 -volume.max=64 -s3 -s3.config=/var/lib/s3/identities.json`,
-  );
-  await until("the S3 server responds", async () => {
-    return (
-      (await host.exec(`curl --silent --fail --max-time 2 --noproxy '*' ${server.url}/healthz`)).code === 0
+  for (let attempt = 1; ; attempt++) {
+    const unit = `s3-${attempt}`;
+    await host.must(
+      `rm -rf /var/lib/s3; mkdir /var/lib/s3
+      systemd-run --unit=${unit} --property=KillSignal=SIGKILL ${weed} server -dir=/var/lib/s3 -ip=${host.ip} -master.peers=none \
+        -master.telemetry=false -master.volumeSizeLimitMB=256 -volume.max=64 -s3 -s3.config=/etc/s3-identities.json`,
     );
-  });
-  return server;
+    await until("the S3 server responds", async () => {
+      return (
+        (await host.exec(`curl --silent --fail --max-time 2 --noproxy '*' ${server.url}/healthz`)).code === 0
+      );
+    });
+    if (attempt === attemptsMax || !isSpinning(await host.must(`journalctl -o cat -u ${unit}`)))
+      return server;
+    await host.must(`systemctl stop ${unit}`);
+  }
+}
+
+/**
+ * If a component reconnects to the master before its old connection is removed, SeaweedFS still works, but keeps a CPU busy until it
+ * exits. https://github.com/seaweedfs/seaweedfs/issues/10892
+ */
+function isSpinning(log: string): boolean {
+  const connected = new Set<string>();
+  for (const [, sign, client] of log.matchAll(/([+-]) client (\S+)/g)) {
+    if (sign === "-") connected.delete(client!);
+    else if (connected.has(client!)) return true;
+    else connected.add(client!);
+  }
+  return false;
 }
 
 /** `useCheapKeys` of restic-key.ts for the repository in `bucket`, on the host of `startS3`. SeaweedFS's filer needs no signatures. */
