@@ -43,8 +43,7 @@ function canonical(lengths: readonly number[]): CanonicalCode {
     next <<= 1;
     first.push(next);
     offset.push(symbols.length);
-    for (const [symbol, bits] of lengths.entries()) {
-      if (bits !== length) continue;
+    for (let symbol = lengths.indexOf(length); symbol >= 0; symbol = lengths.indexOf(length, symbol + 1)) {
       symbols.push(symbol);
       if (length <= 8) short.fill(symbol * 16 + length, next << (8 - length), (next + 1) << (8 - length));
       next++;
