@@ -53,8 +53,6 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   await call(`PUT /volume-uploads/${task}`, {});
   await taskEnds();
   await call("GET /volumes");
-  // The task is done before its host has renamed the staged directory.
-  await until("the volume exists", async () => (await send("GET", `${v1}${volume}/archive`)).status !== 404);
   await call(`GET ${volume}/archive`);
   for (const action of ["move", "reset"]) await call(`POST ${volume}/${action}`, { dryRun: true });
 

@@ -65,6 +65,7 @@ export class Archives {
     if (isHostPath(volume)) throw conflict(`${volumeId(volume)} is a host path; copy it on ${volume.host}`);
     const place = directoryOf(volume, copy);
     assertReachable(place.machine, place.host, leader.cluster);
+    await leader.settle(place.machine, [volume]);
     if (!stop || copy !== null) return leader.modules.hosts.export(directoryAt(volume, place), leader.signal);
     const opened = Promise.withResolvers<Readable>();
     const choose: TaskRequest["choose"] = ({ cluster }) => {

@@ -131,11 +131,22 @@ export class VolumeLeader {
           missing.add(volumeId(volume));
       signal.throwIfAborted();
       await this.update((change) => commit(change, volumes, { filled, missing }));
-      const { revision } = catalog.registry;
-      for (const machine of new Set([to, from]))
-        for (const volume of volumes.filter((each) => !isHostPath(each)))
-          await this.#tidy(machine, (limit) => hosts.settle(machine, volume, revision, limit));
+      for (const machine of new Set([to, from])) await this.settle(machine, volumes);
     });
+  }
+
+  /**
+   * Has the host rename its directories to match the records. A task is done before that has happened, so call it before reading a
+   * volume. A failure is only logged.
+   */
+  async settle(
+    machine: string,
+    volumes: readonly Volume[],
+    signal: AbortSignal = this.signal,
+  ): Promise<void> {
+    const { revision } = this.cluster.catalog.registry;
+    for (const volume of volumes.filter((each) => !isHostPath(each)))
+      await this.#tidy(machine, () => this.modules.hosts.settle(machine, volume, revision, signal));
   }
 
   /** Resolves when the task is recorded. `procedure` then runs, and must end the task unless it throws. */

@@ -100,6 +100,7 @@ export class VolumeOperations {
   async #copy(task: RunningTask): Promise<Volume[]> {
     const { hosts } = this.leader.modules;
     const { signal } = task;
+    await this.leader.settle(task.volumes[0]!.machine, task.volumes, signal);
     const volumes: Volume[] = [];
     for (const volume of task.volumes) if (await this.#hasFiles(volume, signal)) volumes.push(volume);
     const pass = async (isFinal: boolean): Promise<number> => {

@@ -178,6 +178,24 @@ test("an import comes before the deploy, and an export can stop the replica", as
   await t.rejects(world.volume("import", "db/..", {}), { code: "services.invalid" });
 });
 
+for (const next of ["export", "move"])
+  test(`an imported volume that its host has not renamed yet is found by the next ${next}`, async (t) => {
+    const world = await servicesWorld(t, hosts);
+    const { task } = await world.volume("import", "db/data", { to: "h3" });
+    world.disks.settle = () => {};
+    void world.volumes().archives.upload(task, Readable.from(["row"]));
+    await world.pass();
+    delete world.disks.settle;
+    if (next === "move") {
+      await world.volume("move", "db/data", { to: "h2" });
+      await world.deploy(db());
+      return isOn(t, world, "h2");
+    }
+    const download = world.volumes().archives.download("db", { copy: null, stop: false });
+    await world.pass();
+    t.strictSame(await (await download).toArray(), ["row"]);
+  });
+
 test("services that share volumes run and move together", async (t) => {
   const world = await servicesWorld(t, hosts);
   const [x, y] = [mount("x", { owner: "a" }), mount("y", { owner: "b" })];
