@@ -9,8 +9,11 @@ import type { Terminal } from "./terminal.ts";
 /** Runs a command and gives the exit code. Throws AgentError for everything that the user has to read. */
 export type Handler = (given: Arguments, terminal: Terminal) => Promise<number>;
 
-/** With `noVariable`, it is not read from the environment. */
-export type Option = Options & { readonly noVariable?: boolean; readonly isRepeatable?: boolean };
+/** The settings of yargs that parse.ts and the help pages read. With `noVariable`, it is not read from the environment. */
+export type Option = Pick<
+  Options,
+  "type" | "alias" | "default" | "defaultDescription" | "choices" | "describe" | "hidden" | "group"
+> & { readonly noVariable?: boolean; readonly isRepeatable?: boolean };
 
 interface CommandCommon {
   readonly name: string;
