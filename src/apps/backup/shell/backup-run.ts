@@ -165,6 +165,7 @@ export class BackupRun {
     const obstacle = this.#obstacle(volumes);
     if (obstacle) throw obstacle;
     assertReachable(machine, host, cluster, `if it will not return, ${waysOut(volumes[0]!)}`);
+    await this.#leader.volumes.settle(machine, volumes);
     const present: Volume[] = [];
     for (const volume of volumes) {
       const found = volume.hasData ? [] : await modules.hosts.survey(machine, volume.owner, signal);

@@ -2,10 +2,12 @@
  * Runs the tasks on volumes while this agent leads. A task is not resumed after a change of leader: the next one records it as failed,
  * which restarts its replicas on the old data.
  */
+
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { within } from "../../../base/within.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/volume-hosts.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
@@ -68,6 +70,8 @@ const pollMs = 20;
 const watchMs = 500;
 /** After a host has missed its reports. */
 const silenceMs = 5000;
+/** The host first waits for the records, which never arrive if its watch is stalled. */
+const settleMsMax = 30_000;
 const retryMs = 1000;
 const problemLengthMax = 500;
 /** The longest stop timeout of a container, and some more. */
@@ -144,9 +148,14 @@ export class VolumeLeader {
     volumes: readonly Volume[],
     signal: AbortSignal = this.signal,
   ): Promise<void> {
+    const { hosts, clock } = this.modules;
     const { revision } = this.cluster.catalog.registry;
     for (const volume of volumes.filter((each) => !isHostPath(each)))
-      await this.#tidy(machine, () => this.modules.hosts.settle(machine, volume, revision, signal));
+      await this.#tidy(machine, () =>
+        within(clock, settleMsMax, (limit) =>
+          hosts.settle(machine, volume, revision, AbortSignal.any([signal, limit])),
+        ),
+      );
   }
 
   /** Resolves when the task is recorded. `procedure` then runs, and must end the task unless it throws. */

@@ -38,6 +38,9 @@ async function clusterOf(t, real = realRestic(t)) {
       return world.volumeHosts.import(call.staged, Readable.from(["row"]), { signal, progress });
     }
     if (call.type !== "files") return null;
+    for (const volume of call.volumes)
+      if (world.disks.disk(machine, volume).staged.has(volume.generation))
+        throw new Error("it is not renamed yet");
     const [time, snapshots] = [Date.now(), []];
     for (const { name, tags } of call.volumes)
       snapshots.push(
@@ -149,4 +152,17 @@ test("runs and restores", options, async (t) => {
   );
   await backups.disable().catch(() => backups.disable());
   t.same((await done(backups.run())).problems, []);
+});
+
+test("an imported volume is backed up although its host has not renamed it yet", options, async (t) => {
+  const { world, lead, done, setup } = await clusterOf(t, await initializedRestic(t));
+  const { task } = await world.volume("import", "db/a", { to: "h2" });
+  world.disks.settle = () => {};
+  void world.volumes().archives.upload(task, Readable.from(["row"]));
+  await world.pass();
+  delete world.disks.settle;
+  const backups = lead();
+  await done(backups.setUp(setup));
+  const job = await done(backups.backUp("db/a"));
+  t.strictSame([job.problems, job.backups.map(({ volume }) => volume)], [[], ["db/a"]]);
 });
