@@ -67,7 +67,9 @@ export async function parse(
   }
   if ("options" in chosen.command && chosen.command.needsDashes) requireDashes(words, chosen);
   if (isAgent) refuseSingleDash(words, options, chosen.path);
-  if (chosen.incomplete !== undefined) throw usageError(`--${chosen.incomplete} needs a value`);
+  const { incomplete } = chosen;
+  if (incomplete !== undefined)
+    throw usageError(`${isAgent && incomplete.length === 1 ? "-" : "--"}${incomplete} needs a value`);
   refuseOtherChoices(chosen.values, options, isAgent);
   for (const [flag, { isRepeatable, alias = [] }] of Object.entries(options)) {
     const values = isRepeatable ? allValues(words, [flag, alias].flat()) : [];
@@ -142,6 +144,8 @@ function choose(program: string, { command, path, values }: Found): Parsed {
 }
 
 function unknownCommand(group: Group, path: string, word: string): string {
+  if (path.startsWith("agent") && group.commands.some(({ name }) => name === word))
+    return `${path}: put the command "${word}" before any flags and --`;
   return `${path}: unknown command "${word}"${suggestion(meant(word, group))}`;
 }
 

@@ -15,6 +15,8 @@ test("wrong command lines", async (t) => {
     ["run --xyzzy", "agent run: unknown flag --xyzzy"],
     ["run -x", "agent run: unknown flag -x"],
     ["run --name", "agent: --name needs a value"],
+    ["status -o", "agent: -o needs a value"],
+    ["service -- list", 'agent service: put the command "list" before any flags and --'],
     ["run extra", 'agent run: unexpected argument "extra"; see'],
     ["--colour", "agent: unknown flag --colour"],
     ["stats", 'agent: unknown command "stats"; did you mean status?'],
