@@ -111,7 +111,7 @@ export function chooseImport(id: string, host: string | undefined, { cluster, re
     const to = placeFor(group, host, cluster);
     if (to === known.machine || group.length === 1) return { volumes: [known], to };
     throw conflict(
-      `${volumeId(known)} must stay with ${volumeId(group[1]!)}; first move them, or start them empty with agent volume restore ${volumeId(known)} --empty`,
+      `${volumeId(known)} must stay with ${volumeId(group[1]!)}; import it without --to, or first move both. If their host is lost, start them empty with agent volume restore ${volumeId(known)} --empty`,
     );
   }
   const [owner = "", source = "", ...more] = withoutDefaultProject(id).split("/");
