@@ -158,8 +158,9 @@ export const serviceMutants: readonly Mutant[] = [
     name: "volume-replaced-data-deleted",
     what: "starting empty deletes the old data",
     file: "src/apps/volumes/shell/leader.ts",
-    find: "hosts.settle(machine, volume, revision, limit)",
-    replace: 'hosts.delete({ ...volume, machine }, "any", limit)',
+    find: "await this.settle(machine, volumes);",
+    replace:
+      'for (const volume of volumes) await this.#tidy(machine, (limit) => hosts.delete({ ...volume, machine }, "any", limit));',
   },
   {
     name: "volume-task-never-ends",
