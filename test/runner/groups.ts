@@ -81,11 +81,16 @@ export const testFiles: readonly string[] = globSync(
  * them. The tests of stored data, upgrades, volumes and access always run.
  */
 export const longFiles: readonly string[] = [
+  "test/clients/java.test.ts",
+  "test/compat/etcdctl-commands.test.ts",
+  "test/compat/etcdctl-v2.test.ts",
   "test/compat/suite.oracle.test.ts",
   "test/compat/suite.proxy.test.ts",
+  "test/compat/tls-matrix.test.ts",
   "test/executable/drills.test.ts",
   "test/lab/doctor.test.ts",
   "test/lab/firewalls.test.ts",
+  "test/lab/month.test.ts",
   "test/lab/network-events.test.ts",
   "test/lab/registry.test.ts",
   "test/lab/ride.test.ts",
