@@ -3,6 +3,7 @@
  * `seed N: what does not hold`; 0 when all seeds held. A mutant counts as caught only by such a line: a crash of another
  * kind is an error of the proof.
  */
+import { randomUUID } from "node:crypto";
 import type { Judge } from "./mutant.ts";
 
 /** How a judge is started. */
@@ -33,7 +34,8 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
   },
   unit: {
     about: "the unit tests of log trimming, streamed snapshots and the rebuild from the log",
-    command: () => ["test/mutation/judge-unit.ts"],
+    // tap names its directories after the command line, and two of these may run at once.
+    command: () => ["test/mutation/judge-unit.ts", randomUUID()],
     secondsPerSeedMax: 60,
   },
   cluster: {
