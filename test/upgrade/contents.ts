@@ -1,5 +1,4 @@
 /** One of everything that a store can hold, written and read through the public APIs. */
-import assert from "node:assert/strict";
 import { type BuiltAgent, base64 } from "../support/built-agent.ts";
 
 const everyKey = { key: base64("\0"), range_end: base64("\0") };
@@ -49,14 +48,6 @@ export async function fill(agent: BuiltAgent): Promise<void> {
   await agent.v3("kv/put", written, await tokenOf(agent, "app"));
 }
 
-/** The keys of the user `app`, which must not be able to read others. */
-async function seenByApp(agent: BuiltAgent) {
-  const token = await tokenOf(agent, "app");
-  const { kvs } = await agent.v3("kv/range", appKeys, token);
-  await assert.rejects(agent.v3("kv/range", { key: base64("large") }, token), /permission denied/);
-  return kvs;
-}
-
 /** Everything that must be the same on every member and after every restart. */
 export async function contents(agent: BuiltAgent) {
   const token = await rootToken(agent);
@@ -84,7 +75,10 @@ export async function contents(agent: BuiltAgent) {
       await ask("auth/user/list"),
       await ask("auth/role/get", { role: "app" }),
     ],
-    asUser: await seenByApp(agent),
+    asUser: await run(
+      agent,
+      "etcdctl --user app:app-secret get --prefix app/; ! etcdctl --user app:app-secret get large",
+    ),
     units: await run(agent, "agent unit cat web --user root:root-secret"),
     network: await run(agent, "agent net config get --user root:root-secret"),
   };
