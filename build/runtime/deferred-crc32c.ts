@@ -1,4 +1,4 @@
-/** Stands for the function of @node-rs/crc32 in the executable. The addon's allocator holds 3 MB, which an idle agent's few records do not justify. */
+/** Replaces the function of @node-rs/crc32 in the executable. The addon's allocator holds 3 MB, which an idle agent's few records do not justify. */
 import { crc32c as portable } from "../../src/base/crc32c.ts";
 
 type Crc32c = (bytes: Uint8Array, previous: number) => number;

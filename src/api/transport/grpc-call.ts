@@ -58,7 +58,7 @@ export interface CallContext {
   readonly inflater: Inflater;
   /** Where one small frame after the other is put together. */
   readonly scratch: Buffer;
-  /** Where one response after the other is encoded. */
+  /** Reused to encode each unary response. */
   readonly writer: Writer;
   /** Ends a call whose handler has failed. */
   fail(call: GrpcCall, error: unknown): void;

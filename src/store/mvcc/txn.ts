@@ -227,7 +227,7 @@ export function* runWriteSteps(plan: Plan, revision: Revision): Steps<void> {
   }
 }
 
-/** Stands for the response of such a txn. It only tells which branches ran, for the metrics. */
+/** A placeholder for the response of such a txn. It records only which branches ran, for the metrics. */
 export function branchesOf({ succeeded, nested }: Plan): wire.TxnResponse {
   return { header: undefined, succeeded, responses: nested.map(nestedBranches) };
 }
