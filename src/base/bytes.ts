@@ -91,3 +91,14 @@ export function setCountBE(bytes: Uint8Array, at: number, count: number): void {
 export function countBE(bytes: Uint8Array, at: number): number {
   return uint32BE(bytes, at) * twoTo32 + uint32BE(bytes, at + 4);
 }
+
+export function setCountLE(bytes: Uint8Array, at: number, count: number): void {
+  setUint32LE(bytes, at, count);
+  setUint32LE(bytes, at + 4, count < twoTo32 ? 0 : count / twoTo32);
+}
+
+/** A small count stays an integer for V8, which a product with 2^32 would not. */
+export function countLE(bytes: Uint8Array, at: number): number {
+  const high = uint32LE(bytes, at + 4);
+  return high === 0 ? uint32LE(bytes, at) : high * twoTo32 + uint32LE(bytes, at);
+}

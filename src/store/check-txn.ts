@@ -13,10 +13,12 @@
  *     delete [c, g)        -> ranks 1 to 3: d and f
  *     delete [d\0, f)      -> ranks 2 to 2: nothing, so it concerns nobody and is forgotten
  */
+
 import { bisect } from "../base/bisect.ts";
 import { toLatin1 } from "../base/bytes.ts";
 import { KvError } from "./errors.ts";
 import type * as wire from "./wire/messages.ts";
+import { haveSameKey } from "./wire/put-view.ts";
 
 /** The ranks `low` <= r < `high`; never empty. */
 interface Ranks {
@@ -76,16 +78,9 @@ function checkPuts(operations: readonly wire.RequestOp[]): void {
     const put = operations[i]!.request_put;
     for (let j = 0; put && j < i; j++) {
       const other = operations[j]!.request_put;
-      if (other && isSameKey(put.key, other.key)) refuse();
+      if (other && haveSameKey(put, other)) refuse();
     }
   }
-}
-
-/** From the end, where the keys of one txn usually differ: that takes fewer steps than the call of a native comparison. */
-function isSameKey(left: Uint8Array, right: Uint8Array): boolean {
-  if (left.length !== right.length) return false;
-  for (let at = left.length - 1; at >= 0; at--) if (left[at] !== right[at]) return false;
-  return true;
 }
 
 class Check {

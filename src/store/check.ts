@@ -6,6 +6,7 @@
 import { checkTxnKeys } from "./check-txn.ts";
 import { KvError } from "./errors.ts";
 import type * as wire from "./wire/messages.ts";
+import { keyLength } from "./wire/put-view.ts";
 
 export interface CheckOptions {
   /** Compares, success operations and failure operations each (etcd.md 15.1). */
@@ -27,7 +28,7 @@ export function checkRange(request: wire.RangeRequest): void {
 }
 
 export function checkPut(request: wire.PutRequest): void {
-  if (request.key.length === 0) throw new KvError("kv.empty-key");
+  if (keyLength(request) === 0) throw new KvError("kv.empty-key");
   if (request.ignore_value && request.value.length > 0) throw new KvError("kv.value-provided");
   if (request.ignore_lease && request.lease !== 0n) throw new KvError("kv.lease-provided");
 }

@@ -12,8 +12,9 @@
  *         28  ...  user name, UTF-8
  *         ..  ...  protobuf of the kind's message
  */
+
 import { assert } from "../base/assert.ts";
-import { asBuffer, countBE, setCountBE, setUint32BE, uint32BE } from "../base/bytes.ts";
+import { asBuffer, countBE, emptyBytes, setCountBE, setUint32BE, uint32BE, utf8 } from "../base/bytes.ts";
 import { highHalf, lowHalf, ofHalves } from "../base/halves.ts";
 import { type AmbiguousTxn, readAmbiguousTxn } from "./ambiguous-txn.ts";
 import { CommandError } from "./errors.ts";
@@ -24,6 +25,7 @@ import * as admin from "./wire/admin-messages.ts";
 import * as wire from "./wire/messages.ts";
 import type { Codec } from "./wire/protobuf.ts";
 import { isAmbiguous } from "./wire/protobuf-reader.ts";
+import { PutRequestView, TxnRequestView } from "./wire/put-view.ts";
 
 /** Request type of every kind. */
 export interface CommandRequests {
@@ -125,9 +127,9 @@ const versionWithCaller = 2;
 
 /** Numbers are for ever. 31 is free. */
 const rows: { readonly [Kind in CommandKind]: { number: number; codec: Codec<CommandRequests[Kind]> } } = {
-  put: { number: 1, codec: wire.PutRequest },
+  put: { number: 1, codec: PutRequestView },
   "delete-range": { number: 2, codec: wire.DeleteRangeRequest },
-  txn: { number: 3, codec: wire.TxnRequest },
+  txn: { number: 3, codec: TxnRequestView },
   compact: { number: 4, codec: wire.CompactionRequest },
   "lease-grant": { number: 5, codec: wire.LeaseGrantRequest },
   "lease-revoke": { number: 6, codec: wire.LeaseRevokeRequest },
@@ -149,7 +151,7 @@ const rows: { readonly [Kind in CommandKind]: { number: number; codec: Codec<Com
   "role-grant-permission": { number: 27, codec: admin.AuthRoleGrantPermissionRequest },
   "role-revoke-permission": { number: 28, codec: admin.AuthRoleRevokePermissionRequest },
   "auth-enable": { number: 29, codec: admin.AuthEnableRequest },
-  "txn-over-quota": { number: 30, codec: wire.TxnRequest },
+  "txn-over-quota": { number: 30, codec: TxnRequestView },
   "v2-change": { number: 32, codec: V2ChangeRequest },
 };
 const kindByNumber: readonly (CommandKind | undefined)[] = (Object.keys(rows) as CommandKind[]).reduce<
@@ -159,26 +161,61 @@ const kindByNumber: readonly (CommandKind | undefined)[] = (Object.keys(rows) as
   return list;
 }, []);
 
-/** The entry's bytes; `body` is an encoding of the kind's request, and is copied. */
-export function encodeCommand(header: CommandHeader & { kind: CommandKind }, body: Uint8Array): Buffer {
-  const { caller, requestId } = header;
-  const name = caller?.user ?? "";
-  const nameBytes = name === "" ? 0 : Buffer.byteLength(name);
-  assert(nameBytes <= callerNameBytesMax, "the user name must have been validated when the user was added");
-  const headerBytes = commandHeaderBytes + (caller ? callerBytes + nameBytes : 0);
-  const bytes = Buffer.allocUnsafe(headerBytes + body.length);
-  bytes[0] = caller ? versionWithCaller : versionTrusted;
-  bytes[1] = rows[header.kind].number;
-  setUint32BE(bytes, 2, highHalf(requestId));
-  setUint32BE(bytes, 6, lowHalf(requestId));
-  setCountBE(bytes, 10, Math.trunc(header.wallMs));
-  if (caller) {
-    setCountBE(bytes, commandHeaderBytes, caller.authRevision);
-    bytes[commandHeaderBytes + 8] = nameBytes >>> 8;
-    bytes[commandHeaderBytes + 9] = nameBytes;
-    if (nameBytes > 0) bytes.write(name, nameAt, "utf8");
+/** A command that is about to be written into its entry. `body` is an encoding of the kind's request. */
+export class NewCommand {
+  readonly #kind: CommandKind;
+  readonly #requestId: bigint;
+  readonly #wallMs: number;
+  /** The user name in UTF-8, or null without a caller. */
+  readonly #name: Uint8Array | null;
+  readonly #authRevision: number;
+  readonly #body: Uint8Array;
+
+  /** Reads the caller here, where an error leaves no half-written entry. */
+  constructor(
+    kind: CommandKind,
+    requestId: bigint,
+    wallMs: number,
+    caller: Caller | undefined,
+    body: Uint8Array,
+  ) {
+    const user = caller?.user;
+    this.#kind = kind;
+    this.#requestId = requestId;
+    this.#wallMs = wallMs;
+    this.#name = user ? utf8.encode(user) : caller ? emptyBytes : null;
+    this.#authRevision = caller?.authRevision ?? 0;
+    this.#body = body;
+    const nameBytes = this.#name?.length ?? 0;
+    assert(nameBytes <= callerNameBytesMax, "the user name must have been validated when the user was added");
   }
-  bytes.set(body, headerBytes);
+
+  get length(): number {
+    return (this.#name === null ? commandHeaderBytes : nameAt + this.#name.length) + this.#body.length;
+  }
+
+  copy(target: Buffer, at: number): void {
+    const name = this.#name;
+    target[at] = name === null ? versionTrusted : versionWithCaller;
+    target[at + 1] = rows[this.#kind].number;
+    setUint32BE(target, at + 2, highHalf(this.#requestId));
+    setUint32BE(target, at + 6, lowHalf(this.#requestId));
+    setCountBE(target, at + 10, Math.trunc(this.#wallMs));
+    if (name !== null) {
+      setCountBE(target, at + commandHeaderBytes, this.#authRevision);
+      target[at + nameAt - 2] = name.length >>> 8;
+      target[at + nameAt - 1] = name.length;
+      if (name.length > 0) target.set(name, at + nameAt);
+    }
+    target.set(this.#body, at + this.length - this.#body.length);
+  }
+}
+
+/** The same in a buffer of its own. */
+export function encodeCommand(header: CommandHeader & { kind: CommandKind }, body: Uint8Array): Buffer {
+  const command = new NewCommand(header.kind, header.requestId, header.wallMs, header.caller, body);
+  const bytes = Buffer.allocUnsafe(command.length);
+  command.copy(bytes, 0);
   return bytes;
 }
 
@@ -189,25 +226,25 @@ export function encodeRequest<Kind extends CommandKind>(kind: Kind, request: Com
 }
 
 /** Only the request id, cheaply. Throws CommandError. */
-export function requestIdOf(bytes: Uint8Array): bigint {
-  if (bytes.length < commandHeaderBytes) throw new CommandError(`truncated header (${bytes.length} bytes)`);
-  return ofHalves(uint32BE(bytes, 2), uint32BE(bytes, 6));
+export function requestIdOf(bytes: Uint8Array, start = 0, end: number = bytes.length): bigint {
+  if (end - start < commandHeaderBytes) throw new CommandError(`truncated header (${end - start} bytes)`);
+  return ofHalves(uint32BE(bytes, start + 2), uint32BE(bytes, start + 6));
 }
 
-/** Throws CommandError. The request's byte fields are views into `bytes`. */
-export function decodeCommand(bytes: Uint8Array): Command {
-  const requestId = requestIdOf(bytes);
-  const kind = kindByNumber[bytes[1]!];
-  if (kind === undefined) throw new CommandError(`unknown kind ${bytes[1]}`);
-  const wallMs = countBE(bytes, 10);
-  const bodyAt = headerBytesOf(bytes);
-  const caller = bytes[0] === versionTrusted ? undefined : decodeCaller(bytes, bodyAt);
+/** Throws CommandError. The request's byte fields stay in `bytes`. */
+export function decodeCommand(bytes: Uint8Array, start = 0, end: number = bytes.length): Command {
+  const requestId = requestIdOf(bytes, start, end);
+  const kind = kindByNumber[bytes[start + 1]!];
+  if (kind === undefined) throw new CommandError(`unknown kind ${bytes[start + 1]}`);
+  const wallMs = countBE(bytes, start + 10);
+  const bodyAt = bodyStart(bytes, start, end);
+  const caller = bytes[start] === versionTrusted ? undefined : decodeCaller(bytes, start, bodyAt);
   try {
-    const request = rows[kind].codec.decode(bytes, kind === "txn" ? "reject" : "merge", bodyAt);
+    const request = rows[kind].codec.decode(bytes, kind === "txn" ? "reject" : "merge", bodyAt, end);
     return { kind, requestId, wallMs, caller, request, skipsResponse: undefined } as Command;
   } catch (cause) {
     if (!isAmbiguous(cause)) throw undecodable(kind, cause);
-    return decodeAmbiguousTxn({ requestId, wallMs, caller }, bytes.subarray(bodyAt));
+    return decodeAmbiguousTxn({ requestId, wallMs, caller }, bytes.subarray(bodyAt, end));
   }
 }
 
@@ -224,15 +261,19 @@ function undecodable(kind: CommandKind, cause: unknown): CommandError {
   return new CommandError(`cannot decode request of kind ${kind}`, { cause });
 }
 
-function headerBytesOf(bytes: Uint8Array): number {
-  if (bytes[0] === versionTrusted) return commandHeaderBytes;
-  if (bytes[0] !== versionWithCaller) throw new CommandError(`unknown format version ${bytes[0]}`);
-  const bodyAt = bytes.length < nameAt ? nameAt : nameAt + ((bytes[nameAt - 2]! << 8) | bytes[nameAt - 1]!);
-  if (bytes.length < bodyAt) throw new CommandError("truncated caller field");
-  return bodyAt;
+function bodyStart(bytes: Uint8Array, start: number, end: number): number {
+  if (bytes[start] === versionTrusted) return start + commandHeaderBytes;
+  if (bytes[start] !== versionWithCaller) throw new CommandError(`unknown format version ${bytes[start]}`);
+  const name = start + nameAt;
+  const body = end < name ? name : name + ((bytes[name - 2]! << 8) | bytes[name - 1]!);
+  if (end < body) throw new CommandError("truncated caller field");
+  return body;
 }
 
-function decodeCaller(bytes: Uint8Array, bodyAt: number): Caller {
-  const user = bodyAt === nameAt ? null : asBuffer(bytes).toString("utf8", nameAt, bodyAt);
-  return { user, authRevision: countBE(bytes, commandHeaderBytes) };
+const anonymous: Caller = { user: null, authRevision: 0 };
+
+function decodeCaller(bytes: Uint8Array, start: number, bodyAt: number): Caller {
+  const user = bodyAt === start + nameAt ? null : asBuffer(bytes).toString("utf8", start + nameAt, bodyAt);
+  const authRevision = countBE(bytes, start + commandHeaderBytes);
+  return user === null && authRevision === 0 ? anonymous : { user, authRevision };
 }

@@ -2,7 +2,9 @@
  * What a request may add to the database, in bytes (etcd.md 8.2): what a member holds against its quota before it proposes.
  * An estimate on purpose, the same as etcd's, so that the point at which a cluster says "no space" is the same.
  */
+
 import type * as wire from "./wire/messages.ts";
+import { putBytes } from "./wire/put-view.ts";
 
 /** What a put costs beside its key and value. */
 const putOverheadBytes = 256;
@@ -11,7 +13,7 @@ export const leaseGrantCostBytes = 64;
 
 /** Key, value and overhead. */
 export function putCost(request: wire.PutRequest): number {
-  return putOverheadBytes + request.key.length + request.value.length;
+  return putOverheadBytes + putBytes(request);
 }
 
 /** The larger branch, with all that is nested in it; 0 for a txn that puts nothing, which is never refused for space. */

@@ -2,10 +2,11 @@
  * Rejects writes before the key index outgrows its share of the memory limit. The check is local and precedes the proposal, so
  * members with different limits still apply the same entries. docs/reference/memory.md has the measurements behind the constants.
  */
-import { toLatin1 } from "../../base/bytes.ts";
+
 import { KvError } from "../../store/errors.ts";
 import type { Store } from "../../store/store.ts";
-import type { TxnRequest } from "../../store/wire/messages.ts";
+import type { PutRequest, TxnRequest } from "../../store/wire/messages.ts";
+import { keyName } from "../../store/wire/put-view.ts";
 
 const keyBytes = 120;
 /** A revision besides the key's newest. The first two of a key cost `historyBytes` more. */
@@ -54,15 +55,15 @@ export class IndexLimit {
     this.#modules = modules;
   }
 
-  checkPut(key: Uint8Array | string, isOwn: boolean): void {
+  checkPut(put: PutRequest | string, isOwn: boolean): void {
     if (!isOwn && this.#isFull)
-      this.#reject(essentialKeys.test(typeof key === "string" ? key : toLatin1(key)));
+      this.#reject(essentialKeys.test(typeof put === "string" ? put : keyName(put)));
   }
 
   checkTxn({ success, failure }: TxnRequest, isOwn: boolean): void {
     if (!this.#isFull) return;
     for (const { request_put, request_txn } of [...success, ...failure]) {
-      if (request_put) this.checkPut(request_put.key, isOwn);
+      if (request_put) this.checkPut(request_put, isOwn);
       else if (request_txn) this.checkTxn(request_txn, isOwn);
     }
   }

@@ -47,7 +47,7 @@ export class Writes {
   startPut(request: wire.PutRequest, options: CallOptions, reply: Reply<wire.PutResponse>): void {
     checkPut(request);
     if (this.#isOverQuota(putCost(request), reply)) return;
-    this.#modules.indexLimit?.checkPut(request.key, options.caller === undefined);
+    this.#modules.indexLimit?.checkPut(request, options.caller === undefined);
     if (!request.prev_kv) this.#start("put", wire.PutRequest, request, options, reply);
     else {
       const size = previousSizeSteps(this.#index, request.key);

@@ -1,7 +1,9 @@
 /** Counts what is applied, for the metrics (etcd.md section 16, rows 10, 20, 31 and 36). Fed by the state machine. */
+
 import type { Histogram, HistogramFamily } from "../../api/ops/histogram.ts";
 import type { Command, CommandKind } from "../../store/command.ts";
-import type { LeaseGrantResponse, TxnRequest, TxnResponse } from "../../store/wire/messages.ts";
+import type { LeaseGrantResponse, PutRequest, TxnRequest, TxnResponse } from "../../store/wire/messages.ts";
+import { putBytes } from "../../store/wire/put-view.ts";
 import type { Outcome } from "../replication/pending.ts";
 
 /** What the state machine tells. */
@@ -93,9 +95,9 @@ export class ApplyMeter implements ApplyObserver {
     if (seconds > slowBatchSeconds) this.slowBatches++;
   }
 
-  #put({ key, value }: { readonly key: Uint8Array; readonly value: Uint8Array }): void {
+  #put(request: PutRequest): void {
     this.puts++;
-    this.putBytes += key.length + value.length;
+    this.putBytes += putBytes(request);
   }
 
   /** Counts the branch that was run, and what is nested in it. */

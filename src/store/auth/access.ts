@@ -6,6 +6,7 @@
  * For keys, the order of refusals is etcd's: nobody said who calls, then the identity is older than the auth store, then
  * the permission itself.
  */
+
 import { toLatin1 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { AdminRequest, AdminRpc } from "../admin.ts";
@@ -18,6 +19,7 @@ import { type Directories, type Need, needsOfChange } from "../v2/needs.ts";
 import { below } from "../v2/paths.ts";
 import { AlarmAction, type AlarmRequest, type Role, type User } from "../wire/admin-messages.ts";
 import type * as wire from "../wire/messages.ts";
+import { keyName } from "../wire/put-view.ts";
 import type { AuthTable } from "./auth-table.ts";
 import { covers, holds, permissionsOf, type UserPermissions } from "./permissions.ts";
 
@@ -109,10 +111,10 @@ export class Access {
 
   put(request: wire.PutRequest, caller: MaybeCaller): void {
     if (this.isOpen(caller)) return;
-    this.#key("write", toLatin1(request.key), caller!);
+    this.#key("write", keyName(request), caller!);
     // Whoever attaches a key can have it deleted with the lease, and with it all the lease's other keys.
     if (request.lease !== 0n) this.leaseWrite(request.lease, caller);
-    if (request.prev_kv) this.#key("read", toLatin1(request.key), caller!);
+    if (request.prev_kv) this.#key("read", keyName(request), caller!);
   }
 
   deleteRange(request: wire.DeleteRangeRequest, caller: MaybeCaller): void {

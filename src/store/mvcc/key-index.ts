@@ -74,25 +74,27 @@ export class KeyIndex {
     this.#leaves = [];
   }
 
-  /** Records a put that just happened and tells what the key is now. */
-  put(name: string, mark: Mark): Live {
+  /** Records a put that just happened, and sets its `created` and `version`. */
+  put(name: string, mark: Mark & { created: number; version: number }): void {
     this.#bytes += rowBytes(name, mark.valueBytes);
     this.#rows++;
     const leaf = this.#tree.leafOf(name);
     const at = leaf.names.search(name);
-    const { main, sub } = mark;
+    const { main } = mark;
     if (at < 0) {
       this.#nameBytes += name.length;
       leaf.insert(~at, name, mark, main, 1);
       this.#tree.noted(leaf, main, 1);
       this.#tree.inserted(leaf, ~at);
-      return { main, sub, created: main, version: 1 };
+      mark.created = main;
+      mark.version = 1;
+      return;
     }
     const isNew = !leaf.isLive(at);
     if (isNew) leaf.begin(at, mark, { created: main, version: 1, ended: false });
     else leaf.extend(at, mark);
     this.#tree.noted(leaf, main, isNew ? 1 : 0);
-    return leaf.liveOf(at);
+    ({ created: mark.created, version: mark.version } = leaf.liveOf(at));
   }
 
   /** Records a deletion that just happened. The key must be live. */

@@ -20,7 +20,7 @@ import {
   markSize,
   valueBytesAt,
 } from "./generation.ts";
-import { NameList } from "./name-list.ts";
+import { NameList, splitOff } from "./name-list.ts";
 
 /** Numbers of one key in `cells`. */
 const cellSize = 5;
@@ -172,7 +172,7 @@ export class Leaf {
   splitAt(at: number): Leaf {
     const right = new Leaf();
     right.names = this.names.splitAt(at);
-    right.cells = this.cells.splice(at * cellSize);
+    right.cells = splitOff(this.cells, at * cellSize);
     if (this.pasts !== null) right.pasts = withoutNothing(this.pasts.splice(at));
     right.newest = this.newest;
     right.live = this.live;

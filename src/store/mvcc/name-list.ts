@@ -77,8 +77,8 @@ export class NameList {
   /** Moves the names from `at` on into a new list. */
   splitAt(at: number): NameList {
     const right = new NameList();
-    right.#names = this.#names.splice(at);
-    right.#digests = this.#digests.splice(at);
+    right.#names = splitOff(this.#names, at);
+    right.#digests = splitOff(this.#digests, at);
     right.#prefix = this.#prefix;
     right.#narrow();
     this.#narrow();
@@ -101,6 +101,14 @@ export class NameList {
     const { length } = this.#prefix;
     this.#digests = this.#names.map((name) => digestOf(name, length));
   }
+}
+
+/** As `splice(at)`, but both halves keep the capacity of the whole, so neither is copied again while it fills up. */
+export function splitOff<Item>(items: Item[], at: number): Item[] {
+  const right = items.slice();
+  right.splice(0, at);
+  items.length = at;
+  return right;
 }
 
 /** In the order of the names that begin equally up to `from`; equal digests say nothing. */

@@ -6,7 +6,7 @@
  * A change is held as its row, the same bytes that storage gets, unless its revision is large (revision-rows.ts).
  */
 import { assert } from "../../base/assert.ts";
-import { type Change, decodeChange, storedValue } from "./record.ts";
+import { type Change, decodeChange, valueBytesOf } from "./record.ts";
 import type { NewRevision, RevisionRows } from "./revision-rows.ts";
 import { RowBlock } from "./row-block.ts";
 
@@ -23,7 +23,7 @@ export type Kept = Change | Uint8Array;
 
 /** About what a change takes in memory. */
 export function memoryOf(change: Change): number {
-  return overheadBytes + change.name.length * 2 + storedValue(change).length;
+  return overheadBytes + change.name.length * 2 + valueBytesOf(change);
 }
 
 /** The change itself. */
@@ -33,12 +33,12 @@ export function changeOf(kept: Kept, name?: string): Change {
 
 export class Recent {
   readonly #options: RecentOptions;
-  /** Slots of the revisions #first, #first + 1 ...; those before #head are dropped. */
-  #slots: (RevisionRows | null)[] = [];
+  /** A ring of the revisions from #first to before #next, by number modulo its length. It doubles when it is full. */
+  #slots: (RevisionRows | null)[] = [null];
   /** The memory of each slot. */
-  #sizes: number[] = [];
-  #head = 0;
+  #sizes: number[] = [0];
   #first = 0;
+  #next = 0;
   #bytes = 0;
   /** Of the revision behind the last slot, while it is being made. */
   #opened: NewRevision | null = null;
@@ -49,22 +49,21 @@ export class Recent {
 
   /** Oldest revision held; the one after the newest if nothing is held. */
   get first(): number {
-    return this.#first + this.#head;
+    return this.#first;
   }
 
   /** Empty, to be continued by revision `next`. */
   reset(next: number): void {
-    this.#slots = [];
-    this.#sizes = [];
-    this.#head = 0;
-    this.#first = next;
+    this.#slots = [null];
+    this.#sizes = [0];
+    this.#first = this.#next = next;
     this.#bytes = 0;
     this.#opened = null;
   }
 
   /** Opens the next revision. The caller adds its changes, then calls `close` or `discard`. */
   open(revision: NewRevision): void {
-    assert(revision.main === this.#first + this.#slots.length, "revisions must be consecutive");
+    assert(revision.main === this.#next, "revisions must be consecutive");
     this.#opened = revision;
   }
 
@@ -79,43 +78,52 @@ export class Recent {
    */
   close(rows: RevisionRows, bytes: number, keepFrom: number): void {
     this.#opened = null;
-    this.#slots.push(rows);
-    this.#sizes.push(bytes);
+    if (this.#next - this.#first === this.#slots.length) this.#grow();
+    const at = this.#next++ % this.#slots.length;
+    this.#slots[at] = rows;
+    this.#sizes[at] = bytes;
     this.#bytes += bytes;
-    while (this.first < keepFrom && this.#tooMuch()) {
-      this.#bytes -= this.#sizes[this.#head]!;
-      this.#slots[this.#head++] = null;
-    }
-    if (this.#head > 1024 && this.#head * 2 > this.#slots.length) {
-      this.#slots = this.#slots.slice(this.#head);
-      this.#sizes = this.#sizes.slice(this.#head);
-      this.#first += this.#head;
-      this.#head = 0;
+    while (this.#first < keepFrom && this.#tooMuch()) {
+      const oldest = this.#first++ % this.#slots.length;
+      this.#bytes -= this.#sizes[oldest]!;
+      this.#slots[oldest] = null;
     }
   }
 
   /** One change, or undefined if its revision is not held (any more). */
   get(main: number, sub: number): Kept | undefined {
-    if (main < this.first) return undefined;
-    const slot = this.#slots[main - this.#first];
-    if (slot instanceof RowBlock) return slot.find(main, sub);
-    return (slot ?? this.#opened)?.changes[sub];
+    const slot = main === this.#next ? this.#opened : this.#slot(main);
+    return slot instanceof RowBlock ? slot.find(main, sub) : slot?.changes[sub];
   }
 
   /** The rows of a revision, or null if it is not held or has none yet. */
   rows(main: number): readonly Uint8Array[] | null {
-    const slot = main < this.first ? undefined : this.#slots[main - this.#first];
+    const slot = this.#slot(main);
     return slot instanceof RowBlock ? slot.rowsOf(main) : null;
   }
 
   /** The changes of a revision in order, or undefined if it is not held. */
   all(main: number): readonly Change[] | undefined {
-    const slot = main < this.first ? undefined : this.#slots[main - this.#first];
+    const slot = this.#slot(main);
     return slot instanceof RowBlock ? slot.rowsOf(main).map((row) => changeOf(row)) : slot?.changes;
+  }
+
+  #slot(main: number): RevisionRows | null {
+    return main >= this.#first && main < this.#next ? this.#slots[main % this.#slots.length]! : null;
+  }
+
+  #grow(): void {
+    const [slots, sizes] = [this.#slots, this.#sizes];
+    this.#slots = new Array<RevisionRows | null>(2 * slots.length).fill(null);
+    this.#sizes = new Array<number>(2 * slots.length).fill(0);
+    for (let main = this.#first; main < this.#next; main++) {
+      this.#slots[main % this.#slots.length] = slots[main % slots.length]!;
+      this.#sizes[main % this.#slots.length] = sizes[main % slots.length]!;
+    }
   }
 
   #tooMuch(): boolean {
     const { recentBytesMax, recentRevisionsMax } = this.#options;
-    return this.#bytes > recentBytesMax || this.#slots.length - this.#head > recentRevisionsMax;
+    return this.#bytes > recentBytesMax || this.#next - this.#first > recentRevisionsMax;
   }
 }

@@ -5,7 +5,8 @@
  * A tombstone is marked in the value and not, as in etcd, in the row key: history is read by (main, 0), (main, 1) ... and
  * one lookup per change must be enough. `last` ends that walk.
  */
-import { asBuffer, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
+import { assert } from "../../base/assert.ts";
+import { asBuffer, copyBytes, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
 import type { KeyValue } from "../wire/messages.ts";
 import { bool, bytes, type Infer, id64, int64, message, uint32 } from "../wire/protobuf.ts";
 import { Writer } from "../wire/protobuf-writer.ts";
@@ -59,13 +60,13 @@ export class Deletion implements Change {
   readonly name: string;
   readonly index: number;
   readonly mark: V2Mark | null;
-  readonly #main: number;
+  readonly main: number;
 
   constructor(name: string, main: number, index: number, mark: V2Mark | null) {
     this.name = name;
     this.index = index;
     this.mark = mark;
-    this.#main = main;
+    this.main = main;
   }
 
   get deleted(): true {
@@ -76,7 +77,7 @@ export class Deletion implements Change {
     return {
       key: fromLatin1(this.name),
       create_revision: 0,
-      mod_revision: this.#main,
+      mod_revision: this.main,
       version: 0,
       value: emptyBytes,
       lease: 0n,
@@ -84,46 +85,118 @@ export class Deletion implements Change {
   }
 }
 
+/** A put. Its value stays in the log entry until the row is written, and its key-value is made on demand, as a deletion's is. */
+export class Put implements Change {
+  readonly name: string;
+  readonly index: number;
+  readonly mark: V2Mark | null;
+  readonly main: number;
+  readonly sub: number;
+  /** Set by the key index. */
+  created = 0;
+  version = 0;
+  lease = 0n;
+  /** The value is `valueBytes` long, from `valueStart` of `buffer`. */
+  buffer: Buffer = noBytes;
+  valueStart = 0;
+  valueBytes = 0;
+
+  constructor(name: string, main: number, sub: number, index: number, mark: V2Mark | null) {
+    this.name = name;
+    this.index = index;
+    this.mark = mark;
+    this.main = main;
+    this.sub = sub;
+  }
+
+  get deleted(): false {
+    return false;
+  }
+
+  get kv(): KeyValue {
+    return {
+      key: fromLatin1(this.name),
+      create_revision: this.created,
+      mod_revision: this.main,
+      version: this.version,
+      value: this.buffer.subarray(this.valueStart, this.valueStart + this.valueBytes),
+      lease: this.lease,
+    };
+  }
+
+  setValue(bytes: Uint8Array, start = 0, length: number = bytes.length): void {
+    this.buffer = asBuffer(bytes);
+    this.valueStart = start;
+    this.valueBytes = length;
+  }
+}
+
+/** A change of the revision that is being made. */
+export type NewChange = Put | Deletion;
+
+const noBytes = asBuffer(emptyBytes);
 /** Rows are written one after the other. */
 const writer = new Writer();
 
 export function encodeChange(change: Change, last: boolean): Buffer {
-  const valueAt = writeFields(change, last);
-  const value = storedValue(change);
-  const row = Buffer.allocUnsafe(writer.length + value.length);
-  writer.takeAround(valueAt, value, row, 0);
+  const own = asNewChange(change);
+  const valueAt = writeFields(own, last);
+  const row = Buffer.allocUnsafe(writer.length + valueBytesOf(own));
+  takeRow(own, valueAt, row, 0);
   return row;
 }
 
 /** Writes the row into `target`, and returns its end there. */
-export function encodeChangeInto(change: Change, last: boolean, target: Buffer, at: number): number {
-  return writer.takeAround(writeFields(change, last), storedValue(change), target, at);
+export function encodeChangeInto(change: NewChange, last: boolean, target: Buffer, at: number): number {
+  return takeRow(change, writeFields(change, last), target, at);
 }
 
-/** Without making a deletion's key-value. */
-export function storedValue(change: Change): Uint8Array {
-  return change.deleted ? emptyBytes : change.kv.value;
+/** Without making a key-value. */
+export function valueBytesOf(change: Change): number {
+  if (change.deleted) return 0;
+  return change instanceof Put ? change.valueBytes : change.kv.value.length;
+}
+
+function asNewChange(change: Change): NewChange {
+  if (change instanceof Put || change instanceof Deletion) return change;
+  const { name, kv, index, mark } = change;
+  if (change.deleted) return new Deletion(name, kv.mod_revision, index, mark);
+  const put = new Put(name, kv.mod_revision, 0, index, mark);
+  put.setValue(kv.value);
+  return Object.assign(put, { created: kv.create_revision, version: kv.version, lease: kv.lease });
+}
+
+/** Moves the written fields into `target` with the value between them, which is so copied only once. Returns the end in `target`. */
+function takeRow(change: NewChange, valueAt: number, target: Buffer, at: number): number {
+  const valueBytes = valueBytesOf(change);
+  const end = at + writer.length + valueBytes;
+  assert(end <= target.length, "the target must have room for the row");
+  copyBytes(writer.buffer, 0, valueAt, target, at);
+  if (!change.deleted)
+    copyBytes(change.buffer, change.valueStart, change.valueStart + valueBytes, target, at + valueAt);
+  copyBytes(writer.buffer, valueAt, writer.length, target, at + valueAt + valueBytes);
+  writer.reset();
+  return end;
 }
 
 /** Writes all but the value's bytes, and returns their position. By hand, which needs no object for the row's fields. */
-function writeFields(change: Change, last: boolean): number {
-  const { kv, deleted, index, mark } = change;
-  const { key, mod_revision, lease } = kv;
+function writeFields(change: NewChange, last: boolean): number {
+  const { name, main, deleted, index, mark } = change;
   writer.uint32(tag.key);
-  writer.bytes(key);
-  if (!deleted) counter(tag.create_revision, kv.create_revision);
-  counter(tag.mod_revision, mod_revision);
-  if (!deleted) counter(tag.version, kv.version);
-  counter(tag.value, storedValue(change).length);
+  writer.latin1(name);
+  if (!deleted) counter(tag.create_revision, change.created);
+  counter(tag.mod_revision, main);
+  if (!deleted) counter(tag.version, change.version);
+  counter(tag.value, valueBytesOf(change));
   const valueAt = writer.length;
-  if (!deleted && lease !== 0n) {
+  if (!deleted && change.lease !== 0n) {
     writer.uint32(tag.lease);
-    writer.uint64(lease);
+    writer.uint64(change.lease);
   }
   counter(tag.tombstone, deleted ? 1 : 0);
   counter(tag.last, last ? 1 : 0);
   if (!deleted && mark !== null) counter(tag.v2_created_index, mark.createdIndex);
-  if (index !== mod_revision) counter(tag.v2_modified_index, index);
+  if (index !== main) counter(tag.v2_modified_index, index);
   if (mark !== null) counter(tag.v2_action, mark.action);
   if (!deleted && mark !== null) counter(tag.v2_expires_ms, mark.expiresMs);
   return valueAt;

@@ -1,6 +1,6 @@
 /** The rows of finished revisions, as runs: encoded into a block at once, or later where they are many or large. */
 import type { RowRun, StoreWrite } from "../storage.ts";
-import { type Change, encodeChange } from "./record.ts";
+import { encodeChange, type NewChange } from "./record.ts";
 import { BlockRun, RowBlock } from "./row-block.ts";
 
 /** From so many changes on, their rows are encoded later. */
@@ -12,7 +12,7 @@ const keptPerByteMax = 4;
 
 export interface NewRevision {
   readonly main: number;
-  readonly changes: readonly Change[];
+  readonly changes: readonly NewChange[];
   /** v2's index of the last of them. */
   readonly eventIndex: number;
   /** Memory that the changes take, about. More than their rows and slots take in a block. */
@@ -46,8 +46,9 @@ function isLarge(revision: NewRevision): boolean {
 }
 
 function fillsItsEntry({ changes, bytes }: NewRevision): boolean {
-  const isTight = ({ buffer }: Uint8Array): boolean => buffer.byteLength <= bytes * keptPerByteMax;
-  return changes.every((change) => change.deleted || (isTight(change.kv.key) && isTight(change.kv.value)));
+  return changes.every(
+    (change) => change.deleted || change.buffer.buffer.byteLength <= bytes * keptPerByteMax,
+  );
 }
 
 /** The run that takes the block's next rows: the last write, if that ends where the block does. */
@@ -64,7 +65,7 @@ function openRun(block: RowBlock, writes: StoreWrite[]): BlockRun {
 export class ChangeRun implements RowRun {
   readonly type = "run";
   readonly bytes: number;
-  readonly changes: readonly Change[];
+  readonly changes: readonly NewChange[];
   readonly #main: number;
 
   constructor({ main, changes, bytes }: NewRevision) {

@@ -4,7 +4,6 @@
  * except what `Evaluation` has checked before.
  */
 
-import { toLatin1 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { Steps } from "../../base/steps.ts";
 import { headerOf } from "../header.ts";
@@ -13,19 +12,20 @@ import type { LeaseTable } from "../lease/lease-table.ts";
 import type { StoreWrite } from "../storage.ts";
 import { isPath } from "../v2/paths.ts";
 import type * as wire from "../wire/messages.ts";
+import { keyName, PutView } from "../wire/put-view.ts";
 import { latest } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { memoryOf } from "./recent.ts";
-import { type Change, Deletion, type V2Mark } from "./record.ts";
+import { Deletion, type NewChange, Put, type V2Mark } from "./record.ts";
 import type { NewRevision } from "./revision-rows.ts";
 
-const noChanges: Change[] = [];
+const noChanges: NewChange[] = [];
 const skippedResponse: wire.PutResponse = Object.freeze({ header: undefined, prev_kv: undefined });
 
 export class Revision implements NewRevision {
   readonly main: number;
   /** This field and the next two are changed by this class only. */
-  changes: Change[] = noChanges;
+  changes: NewChange[] = noChanges;
   /** v2's index of the last change that it shows (v2/tree.ts). */
   eventIndex: number;
   bytes = 0;
@@ -52,27 +52,19 @@ export class Revision implements NewRevision {
   put(
     request: wire.PutRequest,
     mark: V2Mark | null = null,
-    name: string = toLatin1(request.key),
+    name: string = keyName(request),
   ): wire.PutResponse {
     const returnsPrevious = request.prev_kv && !this.#skipsResponse;
     const previous = returnsPrevious || request.ignore_value ? this.#live(name) : undefined;
-    const value = request.ignore_value ? previous!.value : request.value;
-    const lease = request.ignore_lease ? this.#leases.leaseOf(name) : request.lease;
-    const now = this.#keyspace.index.put(name, {
-      main: this.main,
-      sub: this.changes.length,
-      valueBytes: value.length,
-    });
-    const kv: wire.KeyValue = {
-      key: request.key,
-      create_revision: now.created,
-      mod_revision: this.main,
-      version: now.version,
-      value,
-      lease,
-    };
-    this.#add({ name, kv, deleted: false, index: this.#nextIndex(name), mark });
-    this.#leases.attach(name, lease as LeaseId | 0n);
+    const put = new Put(name, this.main, this.changes.length, this.#nextIndex(name), mark);
+    if (request.ignore_value) put.setValue(previous!.value);
+    else if (request instanceof PutView)
+      put.setValue(request.buffer, request.valueStart, request.valueLength);
+    else put.setValue(request.value);
+    put.lease = request.ignore_lease ? this.#leases.leaseOf(name) : request.lease;
+    this.#keyspace.index.put(name, put);
+    this.#add(put);
+    this.#leases.attach(name, put.lease as LeaseId | 0n);
     if (this.#skipsResponse) return skippedResponse;
     return { header: headerOf(this.main), prev_kv: returnsPrevious ? previous : undefined };
   }
@@ -136,7 +128,7 @@ export class Revision implements NewRevision {
     return isPath(name) ? ++this.eventIndex : 0;
   }
 
-  #add(change: Change): void {
+  #add(change: NewChange): void {
     // Most revisions have one change, and `push` on an empty array makes room for 17.
     if (this.changes === noChanges) this.changes = [change];
     else this.changes.push(change);

@@ -8,7 +8,7 @@ import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
 import { setUint32LE, uint32LE } from "../../base/bytes.ts";
 import type { RowRun } from "../storage.ts";
-import { type Change, encodeChangeInto } from "./record.ts";
+import { encodeChangeInto, type NewChange } from "./record.ts";
 
 const blockBytes = 64 * 1024;
 /** Counted for each row besides its value: its key, and what the database adds. */
@@ -33,7 +33,7 @@ export class RowBlock {
   }
 
   /** Appends the rows of a later revision, which must fit. */
-  add(main: number, changes: readonly Change[]): void {
+  add(main: number, changes: readonly NewChange[]): void {
     let end = this.start(this.length);
     for (let sub = 0; sub < changes.length; sub++) {
       end = encodeChangeInto(changes[sub]!, sub === changes.length - 1, this.#bytes, end);

@@ -80,14 +80,17 @@ export function compile<Shape>(fields: Record<string, WireField>, isTagged: bool
         ${each(writeStatement)}
       },
     };`;
-  const names = new Map(Object.entries(fields).map(([name, { number }]) => [number, name]));
-  const skip = (reader: Reader, tag: number): void => {
-    if (tag >>> 3 === 0) reader.fail("invalid field number 0");
-    const name = names.get(tag >>> 3);
-    if (name !== undefined) reader.fail(`field ${name} has unexpected wire type ${tag & 7}`);
-    reader.skip(tag & 7);
-  };
+  const skip = (reader: Reader, tag: number): void => skipField(reader, tag, fields);
   return new Function("fields", "skip", "assert", source)(Object.values(fields), skip, assert);
+}
+
+/** Skips an unknown field, and rejects a known one with the wrong wire type. */
+export function skipField(reader: Reader, tag: number, fields: Record<string, WireField>): void {
+  if (tag >>> 3 === 0) reader.fail("invalid field number 0");
+  for (const name in fields) {
+    if (fields[name]!.number === tag >>> 3) reader.fail(`field ${name} has unexpected wire type ${tag & 7}`);
+  }
+  reader.skip(tag & 7);
 }
 
 function readCases({ field, name, id, tag }: Row): string {

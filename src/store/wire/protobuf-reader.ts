@@ -43,12 +43,21 @@ export class Reader {
   }
 
   /** Starts again, on other bytes. */
-  reset(bytes: Uint8Array, duplicates: Duplicates = "merge", from = 0): void {
+  reset(bytes: Uint8Array, duplicates: Duplicates = "merge", from = 0, to: number = bytes.length): void {
     this.#bytes = bytes;
     this.#duplicates = duplicates;
     this.#at = from;
-    this.#end = bytes.length;
+    this.#end = to;
     this.#depth = 0;
+  }
+
+  get input(): Uint8Array {
+    return this.#bytes;
+  }
+
+  /** The position in `input`. */
+  get offset(): number {
+    return this.#at;
   }
 
   get done(): boolean {
@@ -142,11 +151,15 @@ export class Reader {
 
   /** Length-delimited bytes: a view, not a copy. */
   bytes(): Uint8Array {
+    const length = this.skipBytes();
+    return length === 0 ? emptyBytes : this.#bytes.subarray(this.#at - length, this.#at);
+  }
+
+  /** Steps over length-delimited bytes, and returns their length. */
+  skipBytes(): number {
     const length = this.#length();
-    if (length === 0) return emptyBytes;
-    const view = this.#bytes.subarray(this.#at, this.#at + length);
     this.#at += length;
-    return view;
+    return length;
   }
 
   /** A text in UTF-8 with its length. */
@@ -161,7 +174,7 @@ export class Reader {
   skip(wireType: number): void {
     if (wireType === 0) this.uint64();
     else if (wireType === 1) this.#advance(8);
-    else if (wireType === 2) this.bytes();
+    else if (wireType === 2) this.skipBytes();
     else if (wireType === 5) this.#advance(4);
     else this.fail(`unsupported wire type ${wireType}`);
   }

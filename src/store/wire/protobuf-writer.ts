@@ -1,6 +1,5 @@
 /** Writes the proto3 wire format; protobuf.ts says which field is written how. */
 
-import { assert } from "../../base/assert.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import { highHalf, lowHalf } from "../../base/halves.ts";
 
@@ -35,17 +34,6 @@ export class Writer {
   /** Holds what was written, and more behind it. Valid until the next write. */
   get buffer(): Buffer {
     return this.#bytes;
-  }
-
-  /** As `take`, into `target`, with `inserted` at position `at`. A long field is then copied only once. Returns the end in `target`. */
-  takeAround(at: number, inserted: Uint8Array, target: Buffer, targetAt: number): number {
-    const end = targetAt + this.#at + inserted.length;
-    assert(end <= target.length, "the target must have room for the message");
-    copyBytes(this.#bytes, 0, at, target, targetAt);
-    target.set(inserted, targetAt + at);
-    copyBytes(this.#bytes, at, this.#at, target, targetAt + at + inserted.length);
-    this.reset();
-    return end;
   }
 
   /** Forgets what was written. */
@@ -140,6 +128,13 @@ export class Writer {
     const length = this.#bytes.write(value, start + lengthBytes, most, "utf8");
     this.uint32(length);
     this.#at += length;
+  }
+
+  /** The bytes of a latin1 string, with their length. */
+  latin1(value: string): void {
+    this.uint32(value.length);
+    this.#room(value.length);
+    this.#at += this.#bytes.write(value, this.#at, "latin1");
   }
 
   /** Bytes as they are, without a length. */

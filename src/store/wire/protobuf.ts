@@ -42,8 +42,8 @@ type InitValue<Value> = Value extends Uint8Array
 /** Encoder and decoder of one message. */
 export interface Codec<Shape> {
   readonly fields: Fields;
-  /** Throws WireError on malformed bytes. `bytes` fields are views into the input. The message begins at `from`. */
-  decode(bytes: Uint8Array, duplicates?: Duplicates, from?: number): Shape;
+  /** Throws WireError on malformed bytes. `bytes` fields are views into the input. The message is `bytes[from..to)`. */
+  decode(bytes: Uint8Array, duplicates?: Duplicates, from?: number, to?: number): Shape;
   /** For a nested message. `into` is an earlier occurrence to merge into. */
   decodeFrom(reader: Reader, into?: Shape): Shape;
   encode(value: Init<Shape>): Buffer;
@@ -95,15 +95,7 @@ function codecOf<F extends Fields>(fields: F, isTagged: boolean): Codec<ShapeOf<
   return {
     fields,
     create: (init) => code().create(init ?? {}),
-    decode(bytes, duplicates, from) {
-      cursor.reset(bytes, duplicates, from);
-      try {
-        return code().read(cursor);
-      } finally {
-        // The input may be large.
-        cursor.reset(emptyBytes);
-      }
-    },
+    decode: (bytes, duplicates, from, to) => decodeWith(code().read, bytes, duplicates, from, to),
     decodeFrom: (reader, into) => code().read(reader, into),
     encodeTo: (writer, value) => code().write(writer, value),
     encode(value) {
@@ -116,6 +108,23 @@ function codecOf<F extends Fields>(fields: F, isTagged: boolean): Codec<ShapeOf<
       }
     },
   };
+}
+
+/** `Codec.decode` with the given reading function. */
+export function decodeWith<Shape>(
+  read: (reader: Reader) => Shape,
+  bytes: Uint8Array,
+  duplicates?: Duplicates,
+  from?: number,
+  to?: number,
+): Shape {
+  cursor.reset(bytes, duplicates, from, to);
+  try {
+    return read(cursor);
+  } finally {
+    // The input may be large.
+    cursor.reset(emptyBytes);
+  }
 }
 
 function scalar<Value>(

@@ -29,7 +29,9 @@ test("each kind comes back as it was", async (t) => {
   for (const [kind, request] of requests) {
     const body = encodeRequest(kind, request as never);
     const bytes = encodeCommand({ ...header, kind }, body);
-    t.same(decodeCommand(bytes), { ...header, kind, request }, kind);
+    const decoded = decodeCommand(Buffer.concat([bytes, bytes, bytes]), bytes.length, 2 * bytes.length);
+    const plain = kind === "put" ? wire.PutRequest.create(decoded.request) : decoded.request;
+    t.same({ ...decoded, request: plain }, { ...header, kind, request }, kind);
     t.equal(requestIdOf(bytes), header.requestId);
     t.strictSame(bytes.subarray(commandHeaderBytes), body, "the received bytes are the stored bytes");
   }

@@ -1,14 +1,14 @@
 import { test } from "tap";
-import { decodeChange, encodeChange } from "../../../src/store/mvcc/record.ts";
+import { decodeChange, encodeChange, Put } from "../../../src/store/mvcc/record.ts";
 import { ChangeRun, RowWriter } from "../../../src/store/mvcc/revision-rows.ts";
 
-/** Puts whose keys and values are views into one entry. */
+/** Puts whose values are in one entry. */
 function revisionOf(main: number, { count = 1, valueBytes = 10, entryBytes = count * (valueBytes + 1) }) {
   const entry = Buffer.alloc(entryBytes, main);
   const changes = Array.from({ length: count }, (_, sub) => {
-    const [key, value] = [entry.subarray(sub, sub + 1), entry.subarray(0, valueBytes)];
-    const kv = { key, value, create_revision: 2, mod_revision: main, version: sub + 1, lease: 0n };
-    return { name: key.toString("latin1"), kv, deleted: false, index: 0, mark: null };
+    const put = new Put(String.fromCharCode(sub), main, sub, 0, null);
+    put.setValue(entry, 0, valueBytes);
+    return Object.assign(put, { created: 2, version: sub + 1 });
   });
   return { main, changes, eventIndex: main, bytes: count * (202 + valueBytes) };
 }
