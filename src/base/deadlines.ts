@@ -30,7 +30,8 @@ export class Deadlines {
 
   /** Expires a new deadline after the common length, unless it is removed first. */
   start(deadline: Deadline): void {
-    deadline.at = (this.#clock.now() + this.#lengthMs) as Instant;
+    // A fraction would be an object of its own.
+    deadline.at = Math.ceil(this.#clock.now() + this.#lengthMs) as Instant;
     deadline.before = this.#last;
     if (this.#last === null) this.#first = deadline;
     else this.#last.after = deadline;

@@ -2,12 +2,12 @@
  * A map for what comes and goes by the thousand in a second: calls, requests, rounds. V8's own Map and Set make a new table now and
  * then, and the old one keeps a pointer to it. Once an old table has got into the old part of the heap, everything that is put into
  * the map later hangs on it until the next full collection, dead or alive, and each small collection copies it: measured here, 10 to 40
- * milliseconds instead of a third of one. Nothing that this map has let go of points to what it holds.
+ * milliseconds instead of a third of one. This map keeps no value that was deleted.
  */
 import { lowHalf } from "./halves.ts";
 
 interface Entry<Key, Value> {
-  readonly key: Key;
+  key: Key;
   value: Value;
   next: Chain<Key, Value>;
 }
@@ -20,6 +20,8 @@ const chainLength = 2;
 export class ShortLivedMap<Key extends number | bigint, Value> {
   #chains = emptyChains<Key, Value>(16);
   #size = 0;
+  /** Deleted entries, without their values, for the next `set`. Like the table, they stay at their largest number. */
+  #free: Chain<Key, Value> = null;
 
   get size(): number {
     return this.#size;
@@ -41,7 +43,12 @@ export class ShortLivedMap<Key extends number | bigint, Value> {
     }
     if (this.#size >= this.#chains.length * chainLength) this.#grow();
     const at = this.#chainOf(key);
-    this.#chains[at] = { key, value, next: this.#chains[at] ?? null };
+    const entry = this.#free ?? { key, value, next: null };
+    this.#free = entry.next;
+    entry.key = key;
+    entry.value = value;
+    entry.next = this.#chains[at] ?? null;
+    this.#chains[at] = entry;
     this.#size++;
   }
 
@@ -52,7 +59,9 @@ export class ShortLivedMap<Key extends number | bigint, Value> {
       if (entry.key === key) {
         if (before === null) this.#chains[at] = entry.next;
         else before.next = entry.next;
-        entry.next = null;
+        entry.value = undefined as Value;
+        entry.next = this.#free;
+        this.#free = entry;
         this.#size--;
         return true;
       }

@@ -101,7 +101,8 @@ export class Sender {
       this.#data(stream, bytes, 0, bytes.length);
       return;
     }
-    stream.outbox.push(bytes);
+    if (stream.outbox.length === 0) stream.outbox = [bytes];
+    else stream.outbox.push(bytes);
     this.#buffered(bytes, 1);
     this.#hold(stream, bytes.length);
     this.#enqueue(stream);

@@ -27,6 +27,8 @@ export interface StreamOwner {
   credit(stream: Http2Stream): void;
 }
 
+/** Most streams never wait, and share this one. */
+const noOutbox = Object.freeze([]) as never[];
 const nobody: StreamListener = { data() {}, drained() {}, aborted() {} };
 
 /** The methods are for the application; the fields belong to the connection. After the stream is closed, methods do nothing. */
@@ -43,7 +45,7 @@ export class Http2Stream {
   /** What the peer still takes on this stream; negative after it shrank its windows (RFC 9113, 6.9.2). */
   sendWindow: number;
   /** Body bytes that wait for a window or for the transport; the first is sent from `outboxAt` on. */
-  outbox: Uint8Array[] = [];
+  outbox: Uint8Array[] = noOutbox;
   outboxAt = 0;
   outboxBytes = 0;
   /** Goes out, with END_STREAM, behind the outbox. */
