@@ -2,8 +2,8 @@
 import { crc32c as native } from "@node-rs/crc32";
 import { crc32c as portable } from "../base/crc32c.ts";
 
-/** Below this, the call costs more than it saves. */
-const nativeBytesMin = 256;
+/** Below this, the call and its view cost more than they save. */
+const nativeBytesMin = 512;
 
 /** The checksum of `bytes` from `from` to `to`, continued from `previous`. */
 export function crc32c(previous: number, bytes: Uint8Array, from = 0, to: number = bytes.length): number {

@@ -4,17 +4,11 @@
  */
 import { assertNever } from "../base/assert.ts";
 import { Index, MemberId, Term } from "../base/ids.ts";
-import type { Entry } from "../raft/entry.ts";
+import { Entries } from "../raft/entries.ts";
 import type { Message, Proposal } from "../raft/message.ts";
 import { ByteReader, ByteReaderError } from "../storage/codec/byte-reader.ts";
 import { ByteWriter } from "../storage/codec/byte-writer.ts";
-import {
-  entryHeadBytes,
-  readEntry,
-  readSnapshotMeta,
-  writeEntryHead,
-  writeSnapshotMeta,
-} from "../storage/codec/raft-values.ts";
+import { readSnapshotMeta, writeSnapshotMeta } from "../storage/codec/raft-values.ts";
 import { PeerCodecError } from "./errors.ts";
 
 /** Type byte - 1 is the place in this list. */
@@ -37,10 +31,7 @@ const types = [
 /** Approximate size of the encoding, never less: allocates once. */
 export function messageBytes(message: Message): number {
   if (message.type !== "append-entries" && message.type !== "propose") return 128;
-  let bytes = 64;
-  const { entries } = message;
-  for (let i = 0; i < entries.length; i++) bytes += entries[i]!.data.length + entryHeadBytes + 4;
-  return bytes;
+  return 64 + message.entries.bytes;
 }
 
 /** Appends the encoding of `message` to `writer`. */
@@ -61,11 +52,7 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
     case "append-entries":
       writer.u64(message.previousIndex).u64(message.previousTerm).u64(message.commit);
       writer.u32(message.entries.length);
-      for (let i = 0; i < message.entries.length; i++) {
-        const entry = message.entries[i]!;
-        writeEntryHead(writer, entry);
-        writer.bytes(entry.data);
-      }
+      for (const { buffer, start, end } of message.entries.blocks) writer.part(buffer, start, end);
       return;
     case "append-entries-response":
       writer.u8(Number(message.success)).u64(message.matchIndex).u64(message.rejectedIndex);
@@ -84,7 +71,13 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
       return;
     case "propose":
       writer.u32(message.entries.length);
-      for (const { type, data } of message.entries) writer.u8(Number(type === "configuration")).bytes(data);
+      for (const proposal = message.entries.cursor(); proposal.next(); ) {
+        const { type, buffer, start, end } = proposal;
+        writer
+          .u8(Number(type === "configuration"))
+          .u32(end - start)
+          .part(buffer, start, end);
+      }
       return;
     case "read-index":
       writer.id(message.context);
@@ -103,7 +96,7 @@ export function encodeMessage(message: Message): Buffer {
   return writer.view();
 }
 
-/** Throws PeerCodecError, and nothing else, for bytes that are not one message. Entry data are views into `bytes`. */
+/** Throws PeerCodecError, and nothing else, for bytes that are not one message. The entries of an append stay in `bytes`. */
 export function decodeMessage(bytes: Uint8Array): Message {
   try {
     const reader = new ByteReader(bytes);
@@ -170,21 +163,16 @@ function read(reader: ByteReader): Message {
   }
 }
 
-function readData(reader: ByteReader): Uint8Array {
-  return reader.bytes();
+/** Entries are the last field of their message. */
+function readEntries(reader: ByteReader): Entries {
+  const length = reader.u32();
+  return Entries.parse(reader.rest(), length) ?? reader.fail("malformed entries");
 }
 
-function readEntries(reader: ByteReader): Entry[] {
-  const entries: Entry[] = [];
-  for (let left = reader.count(entryHeadBytes + 4); left > 0; left--)
-    entries.push(readEntry(reader, readData));
-  return entries;
-}
-
-function readProposals(reader: ByteReader): Proposal[] {
+function readProposals(reader: ByteReader): Entries {
   const proposals: Proposal[] = [];
   for (let left = reader.count(5); left > 0; left--) {
     proposals.push({ type: reader.boolean() ? "configuration" : "normal", data: reader.bytes() });
   }
-  return proposals;
+  return Entries.of(proposals);
 }

@@ -5,9 +5,11 @@
  * moment it is applied. Then the log alone decides who counts: a restart needs no commit index to know it, and a truncated
  * entry takes its configuration along. See DESIGN.md.
  */
+
 import { assert } from "../base/assert.ts";
 import { type Index, MemberId } from "../base/ids.ts";
-import type { Configuration, Entry, EntryId } from "./entry.ts";
+import type { Entries } from "./entries.ts";
+import type { Configuration, EntryId } from "./entry.ts";
 
 /** Versions of the encoding below: without a context, and with one. */
 const versionBare = 1;
@@ -139,10 +141,9 @@ export class ConfigurationHistory {
   }
 
   /** Takes note of appended entries. Whether the configuration in force is another one now. */
-  append(entries: readonly Entry[]): boolean {
+  append(entries: Entries): boolean {
     const before = this.#dated.length;
-    for (let i = 0; i < entries.length; i++) {
-      const entry = entries[i]!;
+    for (const entry = entries.cursor(); entry.next(); ) {
       if (entry.type !== "configuration") continue;
       const configuration = decodeConfiguration(entry.data);
       assert(configuration, "a configuration entry in the log must be decodable");

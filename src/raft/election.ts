@@ -7,9 +7,11 @@
  *
  * Raft paper 5.2 and 5.4.1, thesis 9.6 (pre-vote), 6.2 (check-quorum), 3.10 (transfer skips pre-vote).
  */
+
 import { assert } from "../base/assert.ts";
 import { Instant, type MemberId, Term } from "../base/ids.ts";
 import { address, nameOf, send, sendAfterPersist, trace } from "./effects.ts";
+import { Entries } from "./entries.ts";
 import { everybody, isAlone, isVoter, voteResult } from "./quorum.ts";
 import { configurationOf, type Raft } from "./raft.ts";
 import { nextFraction } from "./random.ts";
@@ -45,7 +47,7 @@ export function loseLeader(raft: Raft): void {
 
 /** The leader of this term spoke. */
 export function heardLeader(raft: Raft, leader: MemberId): void {
-  becomeFollower(raft, raft.term, leader);
+  if (!isFollowing(raft, leader)) becomeFollower(raft, raft.term, leader);
   raft.leaderHeardAt = raft.now;
   restartElectionTimer(raft);
 }
@@ -143,7 +145,7 @@ function becomeLeader(raft: Raft): void {
     if (member !== raft.id) raft.progress.set(member, newProgress(raft));
   }
   raft.heartbeatDeadline = Instant(raft.now + raft.limits.heartbeatMs);
-  appendOwn(raft, [{ type: "empty", data: new Uint8Array(0) }]);
+  appendOwn(raft, Entries.of([{ type: "empty", data: new Uint8Array(0) }]));
   broadcastAppend(raft);
 }
 

@@ -2,8 +2,10 @@
  * The two alphabets of the raft core: events in, effects out. The core never waits; whatever takes time comes back as an
  * event. Every event carries `now`, the shell's monotonic clock.
  */
+
 import type { Index, Instant, MemberId, Term } from "../base/ids.ts";
-import type { Entry, EntryId, HardState, SnapshotMeta } from "./entry.ts";
+import type { Entries } from "./entries.ts";
+import type { EntryId, HardState, SnapshotMeta } from "./entry.ts";
 import type { Message, Proposal } from "./message.ts";
 
 export type RaftEvent = { readonly now: Instant } & (
@@ -11,7 +13,7 @@ export type RaftEvent = { readonly now: Instant } & (
   /** The instant of the last `wake` effect has come. Late is fine; early only makes the core ask again. */
   | { readonly type: "wake" }
   | { readonly type: "receive"; readonly message: Message }
-  | { readonly type: "propose"; readonly proposals: readonly Proposal[] }
+  | { readonly type: "propose"; readonly proposals: Entries }
   /** A linearizable read wants a read index; answered by `read-ready` or `read-dropped` with the same context. */
   | { readonly type: "read"; readonly context: bigint }
   /**
@@ -50,13 +52,13 @@ export type RaftEffect =
       readonly type: "persist";
       readonly sequence: number;
       readonly hardState: HardState | null;
-      readonly entries: readonly Entry[];
+      readonly entries: Entries;
       /** False when only `commit` moved: no sync needed. */
       readonly sync: boolean;
     }
   | { readonly type: "send"; readonly message: Message }
   | { readonly type: "send-after-persist"; readonly message: Message }
-  | { readonly type: "apply"; readonly entries: readonly Entry[] }
+  | { readonly type: "apply"; readonly entries: Entries }
   /** Serve reads of this context once the state machine has applied `index`. */
   | { readonly type: "read-ready"; readonly context: bigint; readonly index: Index }
   /** No leader to ask, or leadership was lost; the caller decides whether to ask again. */

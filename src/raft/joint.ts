@@ -3,8 +3,10 @@
  * led the way in or a successor. A cluster is then never left needing two majorities because somebody crashed between
  * the steps; who proposes a joint change has nothing more to do.
  */
+
 import { encodeConfiguration } from "./configuration.ts";
 import { trace } from "./effects.ts";
+import { Entries } from "./entries.ts";
 import type { Configuration } from "./entry.ts";
 import { configurationOf, type Raft } from "./raft.ts";
 import { appendOwn, broadcastAppend } from "./replication.ts";
@@ -29,8 +31,7 @@ export function leaveJoint(raft: Raft): void {
   if (!isJoint(inForce) || inForceSince > raft.commit || raft.transfer) return;
   if (raft.log.termAt(raft.commit) !== raft.term) return;
   trace(raft, () => "joint configuration committed -> leaves it");
-  appendOwn(raft, [
-    { type: "configuration", data: encodeConfiguration(withoutOutgoing(configurationOf(raft))) },
-  ]);
+  const data = encodeConfiguration(withoutOutgoing(configurationOf(raft)));
+  appendOwn(raft, Entries.of([{ type: "configuration", data }]));
   broadcastAppend(raft);
 }

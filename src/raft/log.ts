@@ -1,62 +1,36 @@
 /**
  * The log in memory: a base (the entry that the last compaction or snapshot ended with) and what follows it. Pure data;
- * what of it is durable is `persistence.ts`' business, what is committed is the core's. What is applied is packed.
+ * what of it is durable is `persistence.ts`' business, what is committed is the core's.
  *
  * Example: base 4@2, entries 5@2 6@3. firstIndex 5, lastIndex 6, termAt(4) = 2, termAt(3) = null (forgotten).
  */
 import { assert } from "../base/assert.ts";
+import { bisect } from "../base/bisect.ts";
 import { Index, type Term } from "../base/ids.ts";
-import type { Entry, EntryId } from "./entry.ts";
-import { PackedEntries, packedEntries } from "./packed-entries.ts";
+import { blockBytes, Entries, type EntryBlock, firstIndexOf, joinBlocks, sliceBlock } from "./entries.ts";
+import type { EntryId } from "./entry.ts";
 
-/** What an entry costs besides its data, for the byte caps: roughly its object, and its header on the wire. */
-const entryOverheadBytes = 32;
-
-/** Bytes that an entry counts for in every byte cap of the core. */
-export function entryBytes(entry: { readonly data: Uint8Array }): number {
-  return entry.data.length + entryOverheadBytes;
-}
-
-/** Packs made in one step, so that a log that a start has read is packed bit by bit. */
-const packsPerStep = 2;
-
-/** The largest i such that items before it, from `start` on, fit into `bytesMax`; but past one, if there is one. */
-export function fitting(
-  items: readonly { readonly data: Uint8Array }[],
-  start: number,
-  bytesMax: number,
-): number {
-  let end = start;
-  for (let bytes = 0; end < items.length; end++) {
-    bytes += entryBytes(items[end]!);
-    if (bytes > bytesMax && end > start) break;
-  }
-  return end;
-}
+/** With few clients each entry is a block, whose objects outweigh it. So many applied blocks are joined, if they are small. */
+const joinedBlocks = 64;
+const joinedBytesMax = 64 * 1024;
 
 /** The entries after `base`, contiguous, with terms that never fall. */
 export class RaftLog {
   #base: EntryId;
-  /** From #packedFrom on; the first may begin before the base. */
-  #packs: PackedEntries[] = [];
-  #packedFrom: number;
-  /** Behind the packs. */
-  #entries: Entry[] = [];
-  /** Sum of `entryBytes` over the entries. */
+  #blocks: EntryBlock[] = [];
+  #lastIndex: Index;
   #bytes = 0;
-  /** The first trimmed entry of each term, back to the last compaction. */
-  #trimmed: EntryId[] = [];
+  /** The first entry of each term, back to the last compaction. That includes trimmed entries. */
+  #terms: EntryId[];
+  /** `pack` has dealt with the entries up to here. */
+  #packed: Index;
 
   /** Takes entries that directly follow `base`. */
-  constructor(base: EntryId, entries: readonly Entry[]) {
+  constructor(base: EntryId, entries: Entries) {
     this.#base = base;
-    this.#packedFrom = base.index + 1;
-    for (const entry of entries) this.#push(entry);
-  }
-
-  /** Index of the first entry that is not packed. */
-  get #tailFrom(): number {
-    return this.#packedFrom + this.#packs.length * packedEntries;
+    this.#lastIndex = this.#packed = base.index;
+    this.#terms = [base];
+    this.append(entries);
   }
 
   /** The entry before the first one: {0,0} in a fresh log. Its term is still known, its content is not. */
@@ -69,14 +43,14 @@ export class RaftLog {
   }
 
   get lastIndex(): Index {
-    return Index(this.#tailFrom + this.#entries.length - 1);
+    return this.#lastIndex;
   }
 
   get lastTerm(): Term {
-    return this.termAt(this.lastIndex)!;
+    return this.#terms[this.#terms.length - 1]!.term;
   }
 
-  /** Bytes of all its entries, as `entryBytes` counts them. */
+  /** Bytes of all its entries, as `Entries.bytes` counts them. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -88,16 +62,15 @@ export class RaftLog {
 
   /** Term of the entry at `index`, or null where the log does not reach: compacted away, or not yet there. */
   termAt(index: Index): Term | null {
-    if (index === this.#base.index) return this.#base.term;
-    if (index < this.#base.index || index > this.lastIndex) return null;
-    if (index >= this.#tailFrom) return this.#entries[index - this.#tailFrom]!.term;
-    return this.#packOf(index).term(this.#placeOf(index));
+    return index < this.#base.index ? null : this.knownTermAt(index);
   }
 
   /** Like `termAt`, but also for entries that were trimmed since the last compaction. */
   knownTermAt(index: Index): Term | null {
-    if (index >= this.#base.index) return this.termAt(index);
-    return this.#trimmed.findLast((first) => first.index <= index)?.term ?? null;
+    if (index > this.#lastIndex) return null;
+    const terms = this.#terms;
+    for (let i = terms.length - 1; i >= 0; i--) if (terms[i]!.index <= index) return terms[i]!.term;
+    return null;
   }
 
   /** Whether the log holds this entry, and so everything before it (Raft paper 5.3, log matching). */
@@ -111,65 +84,77 @@ export class RaftLog {
   }
 
   /** Appends entries that directly follow the last one. */
-  append(entries: readonly Entry[]): void {
-    for (let i = 0; i < entries.length; i++) this.#push(entries[i]!);
+  append(entries: Entries): void {
+    for (const entry = entries.cursor(); entry.next(); ) {
+      const { index, term } = entry;
+      assert(index === this.#lastIndex + 1, "entry indexes must be consecutive");
+      assert(term >= this.lastTerm, "entry terms must not decrease");
+      if (term > this.lastTerm) this.#terms.push({ index, term });
+      this.#lastIndex = index;
+    }
+    for (let i = 0; i < entries.blocks.length; i++) this.#blocks.push(entries.blocks[i]!);
+    this.#bytes += entries.bytes;
   }
 
   /** Removes every entry from `from` on. The caller has checked that none of them is committed. */
   truncate(from: Index): void {
     assert(from > this.#base.index, "truncation must start after the log's base index");
-    assert(from >= this.#tailFrom, "an applied entry must not be removed");
-    for (const entry of this.#entries.splice(from - this.#tailFrom)) this.#bytes -= entryBytes(entry);
+    assert(from > this.#packed, "an applied entry must not be removed");
+    if (from > this.#lastIndex) return;
+    this.#keep(this.range(this.firstIndex, Index(from - 1)));
+    this.#lastIndex = Index(from - 1);
+    this.#terms = this.#terms.filter(({ index }) => index < from);
   }
 
   /** Entries from `from` on: as many as fit into `bytesMax`, but at least one if there is one. */
-  slice(from: Index, bytesMax: number): Entry[] {
+  slice(from: Index, bytesMax: number): Entries {
     assert(from > this.#base.index, "a compacted entry must not be read");
-    const entries: Entry[] = [];
-    for (let index: number = from, bytes = 0; index <= this.lastIndex; index++) {
-      const entry = this.#get(index);
-      bytes += entryBytes(entry);
-      if (bytes > bytesMax && entries.length > 0) break;
-      entries.push(entry);
-    }
-    return entries;
+    if (from > this.#lastIndex) return Entries.none;
+    const first = this.#blockOf(from);
+    let end = first + 1;
+    for (let bytes = 0; end < this.#blocks.length && bytes < bytesMax; end++)
+      bytes += blockBytes(this.#blocks[end]!);
+    return this.#cut(first, end, from, this.#lastIndex).within(bytesMax);
   }
 
   /** Entries from `from` to `to`, both included. */
-  range(from: Index, to: Index): Entry[] {
+  range(from: Index, to: Index): Entries {
     assert(from > this.#base.index && to <= this.lastIndex, "the range must be within the log");
-    const tailFrom = this.#tailFrom;
-    if (from >= tailFrom) return this.#entries.slice(from - tailFrom, to - tailFrom + 1);
-    return Array.from({ length: Math.max(0, to - from + 1) }, (_, i) => this.#get(from + i));
+    return from > to ? Entries.none : this.#cut(this.#blockOf(from), this.#blockOf(to) + 1, from, to);
   }
 
   /** Entries up to `applied` are read by followers only, if at all: makes them small. */
   pack(applied: Index): void {
-    const whole = Math.floor((applied - this.#tailFrom + 1) / packedEntries);
-    const packs = Math.min(whole, packsPerStep);
-    if (packs <= 0) return;
-    for (let i = 0; i < packs; i++) {
-      this.#packs.push(new PackedEntries(this.#entries.slice(i * packedEntries, (i + 1) * packedEntries)));
+    while (applied - this.#packed >= joinedBlocks) {
+      const first = this.#blockOf(this.#packed + 1);
+      const last = this.#blocks[first + joinedBlocks - 1];
+      if (last === undefined || firstIndexOf(last) + last.length - 1 > applied) return;
+      this.#packed = Index(firstIndexOf(last) + last.length - 1);
+      const { blocks, bytes } = new Entries(this.#blocks.slice(first, first + joinedBlocks));
+      if (bytes <= joinedBytesMax) this.#blocks.splice(first, joinedBlocks, joinBlocks(blocks));
     }
-    this.#entries = this.#entries.slice(packs * packedEntries);
   }
 
-  #packOf(index: number): PackedEntries {
-    return this.#packs[Math.floor((index - this.#packedFrom) / packedEntries)]!;
+  /** The position of the block that holds an entry. */
+  #blockOf(index: number): number {
+    const blocks = this.#blocks;
+    if (firstIndexOf(blocks[blocks.length - 1]!) <= index) return blocks.length - 1;
+    return bisect(blocks.length, (at) => firstIndexOf(blocks[at]!) > index) - 1;
   }
 
-  #placeOf(index: number): number {
-    return (index - this.#packedFrom) % packedEntries;
+  /** The blocks from position `first` to before `end`, without their entries outside `from` to `to`. */
+  #cut(first: number, end: number, from: Index, to: Index): Entries {
+    const blocks = this.#blocks.slice(first, end);
+    for (let i = 0; i < blocks.length; i++) {
+      const index = firstIndexOf(blocks[i]!);
+      blocks[i] = sliceBlock(blocks[i]!, from - index, to + 1 - index);
+    }
+    return new Entries(blocks);
   }
 
-  #get(index: number): Entry {
-    if (index >= this.#tailFrom) return this.#entries[index - this.#tailFrom]!;
-    return this.#packOf(index).entry(this.#placeOf(index), index);
-  }
-
-  #bytesOf(index: number): number {
-    if (index >= this.#tailFrom) return entryBytes(this.#entries[index - this.#tailFrom]!);
-    return this.#packOf(index).length(this.#placeOf(index)) + entryOverheadBytes;
+  #keep({ blocks, bytes }: Entries): void {
+    this.#blocks = [...blocks];
+    this.#bytes = bytes;
   }
 
   /**
@@ -190,62 +175,34 @@ export class RaftLog {
   firstIndexWithinBytes(bytesMax: number): Index {
     let beyond = this.#bytes - bytesMax;
     let from: number = this.firstIndex;
-    while (beyond > 0 && from <= this.lastIndex) beyond -= this.#bytesOf(from++);
+    for (const entry = new Entries(this.#blocks).cursor(); beyond > 0 && entry.next(); from++)
+      beyond -= entry.bytes;
     return Index(from);
   }
 
   /** Forgets all entries before `keepFrom`. */
   compact(keepFrom: Index): void {
-    const last = Index(keepFrom - 1);
-    const term = last < this.#base.index ? this.knownTermAt(last) : null;
-    if (last >= this.#base.index) this.#trimmed = [];
-    else if (term !== null) {
-      this.#trimmed = [{ index: last, term }, ...this.#trimmed.filter(({ index }) => index > last)];
-    }
-    this.#drop(keepFrom);
+    const last = Index(Math.min(keepFrom - 1, this.#lastIndex));
+    const term = this.knownTermAt(last);
+    if (term !== null)
+      this.#terms = [{ index: last, term }, ...this.#terms.filter(({ index }) => index > last)];
+    this.trim(keepFrom);
   }
 
   /** Forgets the entries before `keepFrom` except for their terms. */
   trim(keepFrom: Index): void {
-    for (let index = this.#base.index; index < keepFrom - 1; index++) {
-      const term = this.termAt(index)!;
-      if (term !== this.#trimmed.at(-1)?.term) this.#trimmed.push({ index, term });
-    }
-    this.#drop(keepFrom);
-  }
-
-  #drop(keepFrom: Index): void {
-    const newBase = Index(Math.min(keepFrom - 1, this.lastIndex));
-    if (newBase <= this.#base.index) return;
-    const term = this.termAt(newBase)!;
-    for (let index = this.#base.index + 1; index <= newBase; index++) this.#bytes -= this.#bytesOf(index);
-    this.#base = { index: newBase, term };
-    const tailFrom = this.#tailFrom;
-    if (newBase < tailFrom) {
-      const packs = Math.floor((newBase + 1 - this.#packedFrom) / packedEntries);
-      this.#packs = this.#packs.slice(packs);
-      this.#packedFrom += packs * packedEntries;
-    } else {
-      this.#packs = [];
-      this.#packedFrom = newBase + 1;
-      this.#entries = this.#entries.slice(newBase + 1 - tailFrom);
-    }
+    const base = Index(Math.min(keepFrom - 1, this.#lastIndex));
+    if (base <= this.#base.index) return;
+    this.#keep(this.range(Index(base + 1), this.#lastIndex));
+    this.#base = { index: base, term: this.termAt(base)! };
+    this.#packed = Index(Math.max(this.#packed, base));
   }
 
   /** Forgets everything: the log starts anew after an installed snapshot. */
   reset(base: EntryId): void {
     this.#base = { index: base.index, term: base.term };
-    this.#packs = [];
-    this.#packedFrom = base.index + 1;
-    this.#entries = [];
-    this.#bytes = 0;
-    this.#trimmed = [];
-  }
-
-  #push(entry: Entry): void {
-    assert(entry.index === this.lastIndex + 1, "entry indexes must be consecutive");
-    assert(entry.term >= this.lastTerm, "entry terms must not decrease");
-    this.#entries.push(entry);
-    this.#bytes += entryBytes(entry);
+    this.#lastIndex = this.#packed = base.index;
+    this.#terms = [this.#base];
+    this.#keep(Entries.none);
   }
 }

@@ -2,7 +2,9 @@
  * What members say to each other, one type per message, in the paper's words. `term` is the sender's term except in
  * PreVote, where it is the term the candidate would use. Codec: peer/.
  */
+
 import type { Index, MemberId, Term } from "../base/ids.ts";
+import type { Entries } from "./entries.ts";
 import type { Entry, SnapshotMeta } from "./entry.ts";
 
 interface Addressed {
@@ -37,7 +39,7 @@ export interface AppendEntries extends Addressed {
   readonly type: "append-entries";
   readonly previousIndex: Index;
   readonly previousTerm: Term;
-  readonly entries: readonly Entry[];
+  readonly entries: Entries;
   readonly commit: Index;
 }
 /**
@@ -75,7 +77,7 @@ export interface TimeoutNow extends Addressed {
 /** A follower's proposals, forwarded to the leader. At most once: a lost one is the proposer's timeout. */
 export interface Propose extends Addressed {
   readonly type: "propose";
-  readonly entries: readonly Proposal[];
+  readonly entries: Entries;
 }
 /** A follower asks for a read index; `context` comes back in the answer. */
 export interface ReadIndex extends Addressed {
@@ -88,10 +90,7 @@ export interface ReadIndexResponse extends Addressed {
   readonly index: Index;
 }
 
-export interface Proposal {
-  readonly type: "normal" | "configuration";
-  readonly data: Uint8Array;
-}
+export type Proposal = Pick<Entry, "type" | "data">;
 
 export type Message =
   | PreVote

@@ -6,9 +6,11 @@
  * is durable: the disk is about to overwrite 4. So cutting the log at 4 also cuts what sequence 1 will stand for. This is
  * stricter than comparing terms: with 4@1 restored by yet another leader (paper figure 8) the terms would look right.
  */
+
 import { assert } from "../base/assert.ts";
 import { Index } from "../base/ids.ts";
-import type { Entry, EntryId, HardState } from "./entry.ts";
+import type { Entries } from "./entries.ts";
+import type { EntryId, HardState } from "./entry.ts";
 import type { RaftLog } from "./log.ts";
 
 /** A `persist` effect. */
@@ -16,7 +18,7 @@ export interface PersistBatch {
   readonly type: "persist";
   readonly sequence: number;
   readonly hardState: HardState | null;
-  readonly entries: readonly Entry[];
+  readonly entries: Entries;
   readonly sync: boolean;
 }
 
@@ -71,7 +73,7 @@ export class Persistence {
 
   /** What changed since the last batch, or null. */
   next(log: RaftLog, hardState: HardState): PersistBatch | null {
-    const entries = this.#from <= log.lastIndex ? log.range(this.#from, log.lastIndex) : [];
+    const entries = log.range(this.#from, log.lastIndex);
     const before = this.#hardState;
     const voted = before.term !== hardState.term || before.vote !== hardState.vote;
     const sync = voted || entries.length > 0;

@@ -9,8 +9,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { Index, Instant } from "../base/ids.ts";
-import type { Entry } from "./entry.ts";
-import { entryBytes } from "./log.ts";
+import type { Entries } from "./entries.ts";
 
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
@@ -71,15 +70,15 @@ export class Progress {
   }
 
   /** Takes note of an append that left with these entries, which start at `next`. */
-  sent(entries: readonly Entry[]): void {
+  sent(entries: Entries): void {
     assert(
       this.canSend || (entries.length === 0 && this.canSendEmpty),
       "a paused follower must not be sent entries",
     );
     if (this.state === "probe") this.#probing = true;
     if (this.state !== "replicate" || entries.length === 0) return;
-    const last = entries.at(-1)!.index;
-    const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+    const last = Index(entries.firstIndex + entries.length - 1);
+    const { bytes } = entries;
     this.next = Index(last + 1);
     this.#inFlight.push({ last, bytes });
     this.#inFlightBytes += bytes;

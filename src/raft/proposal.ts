@@ -6,31 +6,31 @@
 import type { MemberId } from "../base/ids.ts";
 import { decodeConfiguration, mayFollow } from "./configuration.ts";
 import { address, send, trace } from "./effects.ts";
+import type { Entries, EntryCursor } from "./entries.ts";
 import type { DropReason } from "./event.ts";
-import { entryBytes, fitting } from "./log.ts";
 import type { Proposal } from "./message.ts";
 import { configurationOf, type Raft } from "./raft.ts";
 import { appendOwn, broadcastAppend } from "./replication.ts";
 
 /** Proposals of this member's own clients. */
-export function propose(raft: Raft, proposals: readonly Proposal[]): void {
+export function propose(raft: Raft, proposals: Entries): void {
   if (raft.role === "leader") {
     for (const { reason, dropped } of appendProposals(raft, proposals)) {
       raft.effects.push({ type: "proposals-dropped", proposals: dropped, reason });
     }
   } else if (raft.leader === null) {
-    raft.effects.push({ type: "proposals-dropped", proposals, reason: "no-leader" });
+    raft.effects.push({ type: "proposals-dropped", proposals: [...proposals], reason: "no-leader" });
   } else {
     forward(raft, raft.leader, proposals);
   }
 }
 
 /** One message holds as much as an append: a turn's proposals together may be larger than the transport takes. */
-function forward(raft: Raft, leader: MemberId, proposals: readonly Proposal[]): void {
-  for (let start = 0; start < proposals.length; ) {
-    const end = fitting(proposals, start, raft.limits.maxAppendBytes);
-    send(raft, { type: "propose", ...address(raft, leader), entries: proposals.slice(start, end) });
-    start = end;
+function forward(raft: Raft, leader: MemberId, proposals: Entries): void {
+  for (let rest = proposals; rest.length > 0; ) {
+    const entries = rest.within(raft.limits.maxAppendBytes);
+    send(raft, { type: "propose", ...address(raft, leader), entries });
+    rest = rest.slice(entries.length);
   }
 }
 
@@ -41,24 +41,19 @@ export interface Dropped {
 }
 
 /** Leader: appends what it may, as one batch and so as one append message per follower, and returns the rest. */
-export function appendProposals(raft: Raft, proposals: readonly Proposal[]): Dropped[] {
+export function appendProposals(raft: Raft, proposals: Entries): Dropped[] {
   if (raft.transfer) return [{ reason: "transferring", dropped: [...proposals] }];
-  const taken: Proposal[] = [];
   const dropped: Dropped[] = [];
   let bytes = raft.uncommittedBytes;
   let changes = 0;
-  for (let i = 0; i < proposals.length; i++) {
-    const proposal = proposals[i]!;
-    const isChange = proposal.type === "configuration";
+  const taken = proposals.filter((proposal) => {
     const reason = reasonToDrop(raft, proposal, bytes, changes);
     if (reason === null) {
-      taken.push(proposal);
-      bytes += entryBytes(proposal);
-      if (isChange) changes += 1;
-    } else {
-      refuse(raft, dropped, proposal, reason);
-    }
-  }
+      bytes += proposal.bytes;
+      if (proposal.type === "configuration") changes += 1;
+    } else refuse(raft, dropped, { type: proposal.type, data: proposal.data }, reason);
+    return reason === null;
+  });
   if (taken.length > 0) {
     appendOwn(raft, taken);
     broadcastAppend(raft);
@@ -73,8 +68,8 @@ function refuse(raft: Raft, groups: Dropped[], proposal: Proposal, reason: DropR
   else groups.push({ reason, dropped: [proposal] });
 }
 
-function reasonToDrop(raft: Raft, proposal: Proposal, bytes: number, changes: number): DropReason | null {
-  if (bytes > 0 && bytes + entryBytes(proposal) > raft.limits.uncommittedBytesMax) return "uncommitted-full";
+function reasonToDrop(raft: Raft, proposal: EntryCursor, bytes: number, changes: number): DropReason | null {
+  if (bytes > 0 && bytes + proposal.bytes > raft.limits.uncommittedBytesMax) return "uncommitted-full";
   if (proposal.type === "configuration" && (changes > 0 || !mayChange(raft, proposal.data))) {
     return "configuration-refused";
   }

@@ -2,9 +2,11 @@
  * The state of the consensus core of one member, and how it begins. All of it changes only inside `step` (step.ts);
  * anybody may look. Raft paper figure 2, with pre-vote and check-quorum of the thesis (9.6, 6.2).
  */
+
 import { assert } from "../base/assert.ts";
 import { Index, Instant, type MemberId, type Term } from "../base/ids.ts";
 import { ConfigurationHistory } from "./configuration.ts";
+import { Entries } from "./entries.ts";
 import type { Configuration, Entry, EntryId, HardState } from "./entry.ts";
 import type { RaftEffect, Role } from "./event.ts";
 import { RaftLog } from "./log.ts";
@@ -139,9 +141,10 @@ export interface Raft {
 /** The member as it stands after reading its disk. Its first event is `start`. */
 export function createRaft(options: RaftOptions): Raft {
   const { id, hardState, snapshot, applied } = options;
-  const log = new RaftLog(snapshot, options.entries);
+  const entries = Entries.of(options.entries);
+  const log = new RaftLog(snapshot, entries);
   const configurations = new ConfigurationHistory(snapshot.index, options.configuration);
-  configurations.append(options.entries);
+  configurations.append(entries);
   const commit = Index(Math.max(hardState.commit, applied, snapshot.index));
   assert(id > 0n, "the member ID must not be zero");
   assert(applied >= snapshot.index, "the applied index must not precede the start of the log");

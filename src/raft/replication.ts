@@ -5,8 +5,7 @@
 import { assert } from "../base/assert.ts";
 import { Index, Instant, type MemberId } from "../base/ids.ts";
 import { address, nameOf, send, trace } from "./effects.ts";
-import type { Entry } from "./entry.ts";
-import { entryBytes } from "./log.ts";
+import { Entries } from "./entries.ts";
 import { Progress } from "./progress.ts";
 import { agreed, everybody } from "./quorum.ts";
 import { configurationOf, type Raft } from "./raft.ts";
@@ -18,10 +17,8 @@ export function newProgress(raft: Raft): Progress {
 }
 
 /** Leader: appends entries of its term to its own log. */
-export function appendOwn(raft: Raft, bodies: readonly Pick<Entry, "type" | "data">[]): void {
-  const from = raft.log.lastIndex + 1;
-  const { term } = raft;
-  const entries = bodies.map(({ type, data }, i): Entry => ({ index: Index(from + i), term, type, data }));
+export function appendOwn(raft: Raft, proposals: Entries): void {
+  const entries = proposals.numbered(Index(raft.log.lastIndex + 1), raft.term);
   raft.log.append(entries);
   raft.uncommittedBytes += proposalBytes(entries);
   if (raft.configurations.append(entries)) followConfiguration(raft);
@@ -83,8 +80,10 @@ export function truncateLog(raft: Raft, from: Index): void {
 }
 
 /** Bytes that count for the cap of uncommitted proposals; the leader's own empty entry is none. */
-function proposalBytes(entries: readonly Entry[]): number {
-  return entries.reduce((sum, entry) => (entry.type === "empty" ? sum : sum + entryBytes(entry)), 0);
+function proposalBytes(entries: Entries): number {
+  let bytes = 0;
+  for (const entry = entries.cursor(); entry.next(); ) if (entry.type !== "empty") bytes += entry.bytes;
+  return bytes;
 }
 
 /** One append, if there is something to say and the follower may be sent to. Whether entries left. */
@@ -99,7 +98,7 @@ function sendAppend(raft: Raft, to: MemberId, progress: Progress, evenEmpty: boo
     return false;
   }
   const hasNews = progress.next <= log.lastIndex;
-  const entries = mayCarry && hasNews ? log.slice(progress.next, raft.limits.maxAppendBytes) : [];
+  const entries = mayCarry && hasNews ? log.slice(progress.next, raft.limits.maxAppendBytes) : Entries.none;
   if (entries.length === 0 && !evenEmpty) return false;
   const { id: from, term, commit } = raft;
   send(raft, { type: "append-entries", from, to, term, previousIndex, previousTerm, entries, commit });

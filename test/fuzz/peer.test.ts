@@ -2,6 +2,7 @@
  * What may come on the peer port: frames, messages, the greeting, a snapshot's connection. Damaged in any way each is a value that can be
  * encoded again or a PeerCodecError; a live port stays up and believes nobody.
  */
+
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { test } from "tap";
@@ -11,6 +12,7 @@ import { PeerCodecError } from "../../src/peer/errors.ts";
 import { encodeFrame, FrameSplitter, frameTypes } from "../../src/peer/frame.ts";
 import { decodeHello, encodeHello } from "../../src/peer/handshake.ts";
 import { decodeOffer, decodePiece, encodeOffer, encodePiece } from "../../src/peer/snapshot-frames.ts";
+import { Entries } from "../../src/raft/entries.ts";
 import type { Entry } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { SeededRandom } from "../support/random.ts";
@@ -45,7 +47,7 @@ function message(random: SeededRandom): Message {
       previousIndex: index,
       previousTerm: term,
       commit: index,
-      entries: entries(random),
+      entries: Entries.of(entries(random)),
     },
     {
       ...base,
@@ -61,7 +63,7 @@ function message(random: SeededRandom): Message {
     {
       ...base,
       type: "propose",
-      entries: [{ type: "normal", data: randomBytes(random, random.below(40)) }],
+      entries: Entries.of([{ type: "normal", data: randomBytes(random, random.below(40)) }]),
     },
     { ...base, type: "read-index", context: 7n },
   ]);

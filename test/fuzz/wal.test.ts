@@ -3,10 +3,12 @@
  * refused, with nothing changed; or its end was cut, and then what comes back is what had been written, record by record,
  * up to some record of the last write or a whole earlier state of it. Never anything else, and never a crash.
  */
+
 import { test } from "tap";
 import { AgentError } from "../../src/base/errors.ts";
 import { Index, Instant, MemberId, Term } from "../../src/base/ids.ts";
 import { silent } from "../../src/base/ports.ts";
+import { Entries } from "../../src/raft/entries.ts";
 import { recordChecksum } from "../../src/storage/wal/record.ts";
 import type { WalRecord } from "../../src/storage/wal/record-body.ts";
 import { Replay, type WalState } from "../../src/storage/wal/replay.ts";
@@ -82,7 +84,7 @@ async function write(random: SeededRandom): Promise<Written> {
     }));
     if (hardState) add({ type: "hard-state", hardState });
     for (const one of entries) add({ type: "entry", entry: one });
-    await wal.append({ hardState, entries, sync: true } satisfies WalBatch);
+    await wal.append({ hardState, entries: Entries.of(entries), sync: true } satisfies WalBatch);
   }
   await wal.close();
   const files = new Map(disk.names.paths().map((path) => [path, Buffer.from(disk.names.get(path)!.bytes)]));
@@ -243,7 +245,7 @@ test("a value full of things that look like records does not hold a start", asyn
     { directory, metadata, segmentBytes: 8 << 20 },
     { logger: silent, files: disk.start() },
   );
-  await wal.append({ hardState: null, entries: [entry(1)], sync: true });
+  await wal.append({ hardState: null, entries: Entries.of([entry(1)]), sync: true });
   const data = Buffer.alloc(3 << 20);
   // Behind the 17 bytes in front of an entry's data, where records may begin.
   for (let at = 7; at + 16 < data.length; at += 16) {
@@ -251,7 +253,7 @@ test("a value full of things that look like records does not hold a start", asyn
     data[at + 8] = 2;
     data[at + 9] = 1;
   }
-  await wal.append({ hardState: null, entries: [{ ...entry(2), data }, entry(3)], sync: true });
+  await wal.append({ hardState: null, entries: Entries.of([{ ...entry(2), data }, entry(3)]), sync: true });
   await wal.close();
   const files: Files = new Map(
     disk.names.paths().map((path) => [path, Buffer.from(disk.names.get(path)!.bytes)]),

@@ -209,7 +209,7 @@ const configurations: readonly Core[] = [
     name: "proposals-vanish",
     what: "proposals without a leader are dropped silently",
     file: "src/raft/proposal.ts",
-    find: `raft.effects.push({ type: "proposals-dropped", proposals, reason: "no-leader" });`,
+    find: `raft.effects.push({ type: "proposals-dropped", proposals: [...proposals], reason: "no-leader" });`,
     replace: "return;",
   },
 ];

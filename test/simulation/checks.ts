@@ -64,7 +64,7 @@ export class Checks {
   }
 
   /** Log matching: the same id means the same entry after the same entry, and so, by induction, the same log before it. */
-  appended(previousTerm: Term | null, entries: readonly Entry[]): void {
+  appended(previousTerm: Term | null, entries: Iterable<Entry>): void {
     let before = previousTerm;
     for (const entry of entries) {
       const id = `${entry.index}@${entry.term}`;
@@ -83,7 +83,7 @@ export class Checks {
       const known = this.#committed.get(index);
       if (!known) {
         this.#committed.set(index, { term, inTerm: raft.term });
-        const entry = raft.log.range(index, index)[0]!;
+        const [entry] = raft.log.range(index, index);
         if (entry.type === "configuration") this.#configurations.set(index, textOf(entry.data));
       } else if (known.term !== term) {
         throw new Violation(

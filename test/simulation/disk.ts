@@ -2,8 +2,10 @@
  * A disk under a raft core: takes `persist` effects, works in order and late, and at a crash keeps only what had reached the
  * platter: what was synced, and any prefix of the rest.
  */
+
 import { Index, Term } from "../../src/base/ids.ts";
 import { ConfigurationHistory } from "../../src/raft/configuration.ts";
+import { Entries } from "../../src/raft/entries.ts";
 import type { Configuration, Entry, EntryId, HardState, SnapshotMeta } from "../../src/raft/entry.ts";
 import type { RaftEffect } from "../../src/raft/event.ts";
 
@@ -48,7 +50,7 @@ export class SimulatedDisk {
     const newBase = Math.min(keepFrom - 1, last);
     if (newBase <= this.base.index) return;
     const history = new ConfigurationHistory(this.base.index, this.baseConfiguration);
-    history.append(this.entries);
+    history.append(Entries.of(this.entries.filter(({ type }) => type === "configuration")));
     this.baseConfiguration = history.at(Index(newBase));
     const entry = this.entries[newBase - this.base.index - 1]!;
     this.entries = this.entries.slice(newBase - this.base.index);
@@ -64,9 +66,9 @@ export class SimulatedDisk {
 
   #write({ hardState, entries }: Persist): void {
     if (hardState) this.hardState = hardState;
-    const from = entries[0]?.index;
-    if (from === undefined) return;
+    if (entries.length === 0) return;
+    const from = entries.firstIndex;
     const kept = this.entries.slice(0, Math.max(0, from - this.base.index - 1));
-    this.entries = [...kept, ...entries.filter((entry) => entry.index > this.base.index)];
+    this.entries = [...kept, ...[...entries].filter((entry) => entry.index > this.base.index)];
   }
 }

@@ -1,6 +1,8 @@
 /** One simulated server: a raft core, its disk, its state machine, and the small shell between them. */
+
 import { Index, Instant, type MemberId } from "../../src/base/ids.ts";
-import type { Configuration, Entry, SnapshotMeta } from "../../src/raft/entry.ts";
+import { Entries } from "../../src/raft/entries.ts";
+import type { Configuration, SnapshotMeta } from "../../src/raft/entry.ts";
 import type { RaftEffect, RaftEvent } from "../../src/raft/event.ts";
 import { footprint, regressions, violations } from "../../src/raft/invariants.ts";
 import type { Message } from "../../src/raft/message.ts";
@@ -125,7 +127,7 @@ export class SimulatedMember {
 
   /** A client wants to write, if the process is awake. */
   propose(data: Uint8Array[]): void {
-    const proposals = data.map((bytes) => ({ type: "normal" as const, data: bytes }));
+    const proposals = Entries.of(data.map((bytes) => ({ type: "normal", data: bytes })));
     this.#whenAwake(() => this.step({ type: "propose", proposals }));
   }
 
@@ -200,7 +202,10 @@ export class SimulatedMember {
     const { agenda, checks, narrate, stream } = this.#surroundings;
     switch (effect.type) {
       case "persist":
-        checks.appended(raft.log.termAt(Index((effect.entries[0]?.index ?? 1) - 1)), effect.entries);
+        checks.appended(
+          raft.log.termAt(Index(effect.entries.length > 0 ? effect.entries.firstIndex - 1 : 0)),
+          effect.entries,
+        );
         this.disk.pending.push(effect);
         this.#write();
         break;
@@ -263,7 +268,7 @@ export class SimulatedMember {
     }
   }
 
-  #apply(entries: readonly Entry[]): void {
+  #apply(entries: Entries): void {
     for (const entry of entries) {
       if (entry.index !== this.applied + 1)
         throw new Violation(`m${this.id}: applies ${entry.index} out of order`);
@@ -298,10 +303,9 @@ export class SimulatedMember {
 
   #completeWrite(): void {
     const { sequence, entries } = this.disk.completeNext();
-    const last = entries.at(-1);
     const ready = this.#held.filter((held) => held.sequence <= sequence);
     this.#held = this.#held.filter((held) => held.sequence > sequence);
     for (const { message } of ready) this.#surroundings.send(message);
-    this.step({ type: "persisted", sequence, last: last ? { index: last.index, term: last.term } : null });
+    this.step({ type: "persisted", sequence, last: entries.last });
   }
 }

@@ -15,17 +15,19 @@ export function checkStep(
     if (changed) wrong.push("a pre-vote changes nothing (thesis 9.6)");
   }
   if (event.type === "propose") {
-    const known = new Set(effects.flatMap(dataOf));
-    const lost = event.proposals.filter(({ data }) => !known.has(data)).length;
+    const known = new Set(effects.flatMap((effect) => [...proposalsOf(effect)].map(textOf)));
+    const lost = [...event.proposals].filter((proposal) => !known.has(textOf(proposal))).length;
     if (lost > 0) wrong.push(`${lost} proposals are neither appended, nor passed on, nor given back`);
   }
   return wrong;
 }
 
-/** The data of the proposals that this effect is about. */
-function dataOf(effect: RaftEffect): Uint8Array[] {
-  if (effect.type === "persist") return effect.entries.map(({ data }) => data);
-  if (effect.type === "proposals-dropped") return effect.proposals.map(({ data }) => data);
-  const isForward = effect.type === "send" && effect.message.type === "propose";
-  return isForward ? effect.message.entries.map(({ data }) => data) : [];
+function proposalsOf(effect: RaftEffect) {
+  if (effect.type === "persist") return effect.entries;
+  if (effect.type === "proposals-dropped") return effect.proposals;
+  return effect.type === "send" && effect.message.type === "propose" ? effect.message.entries : [];
+}
+
+function textOf({ data }) {
+  return Buffer.from(data).toString("latin1");
 }

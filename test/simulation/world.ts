@@ -3,8 +3,10 @@
  * late, processes that crash and stall, clients, and a director who draws the faults from the seed. When the faults stop,
  * the cluster has to come to agree: safety is checked at every step, liveness at the end.
  */
+
 import { MemberId } from "../../src/base/ids.ts";
 import { emptyConfiguration, encodeConfiguration, votersOnly } from "../../src/raft/configuration.ts";
+import { Entries } from "../../src/raft/entries.ts";
 import type { Configuration } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { configurationOf } from "../../src/raft/raft.ts";
@@ -350,7 +352,7 @@ class World implements Surroundings, Stage {
   #change(leader: SimulatedMember, victim: SimulatedMember): void {
     if (!leader.raft) return;
     const data = encodeConfiguration(this.#changed(configurationOf(leader.raft), victim.id));
-    leader.event({ type: "propose", proposals: [{ type: "configuration", data }] });
+    leader.event({ type: "propose", proposals: Entries.of([{ type: "configuration", data }]) });
   }
 
   /**

@@ -44,7 +44,7 @@ function describeDetail(message: Message): string {
     case "request-vote-response":
       return message.granted ? "granted" : "refused";
     case "append-entries": {
-      const entries = message.entries.map(describeEntry).join(", ") || "nothing";
+      const entries = [...message.entries].map(describeEntry).join(", ") || "nothing";
       return `after ${message.previousIndex}@${message.previousTerm}: ${entries}; commit=${message.commit}`;
     }
     case "append-entries-response":
@@ -61,7 +61,7 @@ function describeDetail(message: Message): string {
     case "read-index":
       return "";
     case "propose":
-      return message.entries.map(({ data }) => Buffer.from(data).toString("latin1")).join(", ");
+      return [...message.entries].map(({ data }) => Buffer.from(data).toString("latin1")).join(", ");
     case "read-index-response":
       return `index=${message.index}`;
   }

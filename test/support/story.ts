@@ -14,9 +14,11 @@
  * `crash m1`, `lose m1 2` (what it has down there: its disk loses the last 2 entries), `gone m2 m1` (m2 notices that m1 crashed), `change m1 voters m1,m4 outgoing m1,m2 learners m3` (proposes that
  * configuration), `compact m1 keep 2`, `transfer m1 m2`, `stall m1 500`, `late m1 300` (disk), `quiet`, `loud`, `show`.
  */
+
 import { Index, Instant, MemberId, Term } from "../../src/base/ids.ts";
 import { encodeConfiguration, votersOnly } from "../../src/raft/configuration.ts";
 import { nameOf } from "../../src/raft/effects.ts";
+import { Entries } from "../../src/raft/entries.ts";
 import type { Configuration, Entry, SnapshotMeta } from "../../src/raft/entry.ts";
 import type { RaftEffect, RaftEvent } from "../../src/raft/event.ts";
 import { violations } from "../../src/raft/invariants.ts";
@@ -204,7 +206,7 @@ class StoryCluster {
 
   #propose(server: Server, texts: string[]): void {
     const proposals = texts.map((text) => ({ type: "normal" as const, data: Buffer.from(text) }));
-    this.#step(server, { type: "propose", proposals });
+    this.#step(server, { type: "propose", proposals: Entries.of(proposals) });
   }
 
   #change(server: Server, lists: string[]): void {
@@ -218,7 +220,7 @@ class StoryCluster {
       learners: idsOf("learners"),
     };
     const data = encodeConfiguration(configuration);
-    this.#step(server, { type: "propose", proposals: [{ type: "configuration", data }] });
+    this.#step(server, { type: "propose", proposals: Entries.of([{ type: "configuration", data }]) });
   }
 
   #compact(server: Server, keep: number): void {
@@ -281,8 +283,8 @@ class StoryCluster {
       }
       case "apply": {
         server.applied.push(...effect.entries);
-        const index = effect.entries.at(-1)!.index;
-        this.#say(`${name} applies ${effect.entries.map(describeEntry).join(", ")}`);
+        const index = effect.entries.last!.index;
+        this.#say(`${name} applies ${[...effect.entries].map(describeEntry).join(", ")}`);
         this.#later(server, 0, () => this.#step(server, { type: "applied", index }));
         break;
       }
@@ -333,7 +335,7 @@ class StoryCluster {
     const { disk } = server;
     while (disk.pending.length > 0 && disk.pending[0]!.sequence <= sequence) {
       const persist = disk.completeNext();
-      const last = persist.entries.at(-1) ?? null;
+      const { last } = persist.entries;
       for (const held of server.held) if (held.sequence === persist.sequence) this.#send(held.message);
       server.held = server.held.filter((held) => held.sequence !== persist.sequence);
       this.#step(server, { type: "persisted", sequence: persist.sequence, last });
@@ -372,9 +374,7 @@ class StoryCluster {
       return;
     }
     const { log, role, term, commit } = raft;
-    const ids = log
-      .slice(log.firstIndex, Number.POSITIVE_INFINITY)
-      .map(({ index, term: of }) => `${index}@${of}`);
+    const ids = [...log.range(log.firstIndex, log.lastIndex)].map(({ index, term: of }) => `${index}@${of}`);
     const held = `${log.base.index}@${log.base.term} | ${ids.join(" ")}`;
     this.#lines.push(`${nameOf(server.id)} ${role} term=${term} commit=${commit} log ${held}`);
   }

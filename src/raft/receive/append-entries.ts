@@ -3,7 +3,8 @@ import { Index, type MemberId } from "../../base/ids.ts";
 import { acknowledge } from "../agreed.ts";
 import { address, sendAfterPersist, trace } from "../effects.ts";
 import { heardLeader } from "../election.ts";
-import type { Entry, EntryId } from "../entry.ts";
+import type { Entries } from "../entries.ts";
+import type { EntryId } from "../entry.ts";
 import type { AppendEntries } from "../message.ts";
 import type { Raft } from "../raft.ts";
 import { commitTo, truncateLog } from "../replication.ts";
@@ -32,11 +33,11 @@ export function receiveAppendEntries(raft: Raft, message: AppendEntries): void {
 }
 
 /** Entries that are here already stay: an overtaken message must not cut off what a later one brought. */
-function appendNew(raft: Raft, entries: readonly Entry[]): void {
+function appendNew(raft: Raft, entries: Entries): void {
   const firstNew = entries.findIndex((entry) => !raft.log.matches(entry));
   if (firstNew === -1) return;
   const fresh = entries.slice(firstNew);
-  const from = fresh[0]!.index;
+  const from = fresh.firstIndex;
   if (from <= raft.log.lastIndex) {
     trace(raft, () => `replaces ${from}..${raft.log.lastIndex}`);
     truncateLog(raft, from);

@@ -1,7 +1,9 @@
 /** Brings a rebuilt or outdated database up to the log's snapshot before Raft starts, without holding those entries in memory. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { Entries } from "../../raft/entries.ts";
 import type { Entry } from "../../raft/entry.ts";
 import type { Store } from "../../store/store.ts";
 import type { WatchPump } from "../kv/watch-pump.ts";
@@ -17,7 +19,7 @@ export async function applyBacklog(
 ): Promise<void> {
   const machine = new StateMachine({ store, storage, clock, settle() {}, isAwaited: () => false });
   for (const entries of backlog) {
-    let rest = entries.filter(({ index }) => index > store.appliedIndex);
+    let rest = Entries.of(entries.filter(({ index }) => index > store.appliedIndex));
     while (rest.length > 0) {
       rest = rest.slice(machine.apply(rest, Instant(clock.now() + sliceMs)));
       // Deletes compacted history in the next event-loop iteration.

@@ -1,7 +1,9 @@
 /** What this member answers to the others, and lets in from them. */
+
 import { versionsOf } from "../../api/ops/version.ts";
 import { type ClusterId, hex } from "../../base/ids.ts";
-import type { Message, Proposal } from "../../raft/message.ts";
+import type { EntryCursor } from "../../raft/entries.ts";
+import type { Message } from "../../raft/message.ts";
 import { decodeCommand } from "../../store/command.ts";
 import { CommandError, KvError } from "../../store/errors.ts";
 import type { Store } from "../../store/store.ts";
@@ -19,10 +21,10 @@ export function readable(message: Message): Message {
   return { ...message, entries: message.entries.filter((proposal) => isReadable(proposal)) };
 }
 
-function isReadable(proposal: Proposal): boolean {
+function isReadable(proposal: EntryCursor): boolean {
   if (proposal.type !== "normal") return false;
   try {
-    decodeCommand(proposal.data);
+    decodeCommand(proposal.buffer, proposal.start, proposal.end);
     return true;
   } catch (error) {
     if (error instanceof CommandError) return false;

@@ -15,6 +15,7 @@ import { AgentError } from "../../base/errors.ts";
 import { type ClusterId, hex, Index, type MemberId, Term } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { ConfigurationHistory, encodeConfiguration, votersOnly } from "../../raft/configuration.ts";
+import { Entries } from "../../raft/entries.ts";
 import type { Configuration, Entry, HardState } from "../../raft/entry.ts";
 import { everybody } from "../../raft/quorum.ts";
 import { decodeCommand, encodeCommand, encodeRequest } from "../../store/command.ts";
@@ -93,7 +94,7 @@ export async function forceNewCluster(
     fields,
     "--force-new-cluster: permanently removing all other members; entries not replicated to this member are lost",
   );
-  await log.append({ hardState, entries, sync: true });
+  await log.append({ hardState, entries: Entries.of(entries), sync: true });
   await marker.make();
   return { ...recovered, hardState, entries: [...recovered.entries, ...entries] };
 }
@@ -121,7 +122,7 @@ export function planForce(
     );
   }
   const history = new ConfigurationHistory(recovered.snapshot.index, standing.first);
-  history.append(recovered.entries);
+  history.append(Entries.of(recovered.entries.filter(({ type }) => type === "configuration")));
   const known = new Map(members.map((member) => [member.ID, member]));
   for (const id of everybody(history.inForce)) {
     if (!known.has(id)) known.set(id, MemberCodec.create({ ID: id }));

@@ -4,6 +4,7 @@
  * when they have the log.
  */
 
+import { asBuffer } from "../../base/bytes.ts";
 import { hex, type Instant, MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { promised } from "../../base/reply.ts";
@@ -256,7 +257,7 @@ export class MembershipLeader {
     const requestId = pending.nextId();
     const entry = encodeConfiguration(configuration, encodeCommand({ kind, requestId, wallMs }, body));
     const response = await promised<MemberAddResponse>((reply) =>
-      pending.submit(requestId, entry, reply, undefined, (data) => {
+      pending.submit(requestId, asBuffer(entry), reply, undefined, (data) => {
         shell.propose(data, "configuration");
         // The plan holds only for the configuration that it was made from.
         return null;
@@ -283,7 +284,7 @@ export class MembershipLeader {
     });
     if (ready === undefined) return;
     logger.info({ member: hex(ready) }, "new member has caught up; promoting it to voter");
-    shell.propose(encodeConfiguration(promoteInRaft(inForce, ready)), "configuration");
+    shell.propose(asBuffer(encodeConfiguration(promoteInRaft(inForce, ready))), "configuration");
   }
 
   #awaiting(): MemberId[] {

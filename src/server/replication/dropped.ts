@@ -7,7 +7,7 @@ import type { PendingProposals } from "./pending.ts";
 import { commandOf } from "./state-machine.ts";
 
 /** Refuses those that must not be tried again, and holds the others until there is a leader. */
-export function dropped(pending: PendingProposals, proposals: readonly Proposal[], reason: DropReason): void {
+export function dropped(pending: PendingProposals, proposals: Iterable<Proposal>, reason: DropReason): void {
   for (const proposal of proposals) {
     const command = commandOf(proposal);
     if (command === null) continue;

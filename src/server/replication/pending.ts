@@ -17,6 +17,7 @@ import type { MemberId, Term } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Reply } from "../../base/reply.ts";
 import { ShortLivedMap } from "../../base/short-lived-map.ts";
+import type { EntryData } from "../../raft/entries.ts";
 import { KvError } from "../../store/errors.ts";
 
 /** What applying a command came to: an error, or a response (null where the command has none). */
@@ -32,7 +33,7 @@ export interface Attempt {
 }
 
 /** Hands a proposal to raft. Returns null for one that must not be repeated when its term ends. */
-type Propose = (data: Uint8Array) => Attempt | null;
+type Propose = (data: EntryData) => Attempt | null;
 
 /** Bytes of proposals that wait at once, besides their number. */
 const proposalBytesPendingMax = 64 << 20;
@@ -42,28 +43,39 @@ const once = { once: true };
  * One that waits: its own deadline, and its own listener of the signal. A thousand are under way when the collector comes, and it
  * copies whatever each is made of.
  */
-class PendingProposal extends Deadline {
-  readonly data: Uint8Array;
+class PendingProposal extends Deadline implements EntryData {
+  readonly length: number;
   readonly signal: CancelSignal | undefined;
   readonly reply: Reply<unknown>;
   /** Null while it is held, and when the fate of the last attempt cannot be known. */
   attempt: Attempt | null = null;
   readonly #requestId: bigint;
   readonly #owner: PendingProposals;
+  /** The command as it was given. From the first attempt on, the buffer of the last one, which frees the request's. */
+  #data: EntryData;
+  #start: number | null = null;
 
   constructor(
     requestId: bigint,
-    data: Uint8Array,
+    data: EntryData,
     signal: CancelSignal | undefined,
     reply: Reply<unknown>,
     owner: PendingProposals,
   ) {
     super();
-    this.data = data;
+    this.length = data.length;
+    this.#data = data;
     this.signal = signal;
     this.reply = reply;
     this.#requestId = requestId;
     this.#owner = owner;
+  }
+
+  copy(target: Buffer, at: number): void {
+    if (this.#start === null) this.#data.copy(target, at);
+    else (this.#data as Buffer).copy(target, at, this.#start, this.#start + this.length);
+    this.#data = target;
+    this.#start = at;
   }
 
   expire(): void {
@@ -122,7 +134,7 @@ export class PendingProposals {
    */
   submit<Response>(
     requestId: bigint,
-    data: Uint8Array,
+    data: EntryData,
     reply: Reply<Response>,
     signal?: CancelSignal,
     propose: Propose = this.#propose,
@@ -134,7 +146,7 @@ export class PendingProposals {
     this.#deadlines.start(pending);
     signal?.addEventListener("abort", pending, once);
     this.#open.set(requestId, pending);
-    pending.attempt = propose(data);
+    pending.attempt = propose(pending);
   }
 
   /** Its owner stops waiting for it; null: for too long. */
@@ -152,7 +164,7 @@ export class PendingProposals {
     const pending = this.#open.get(requestId);
     if (!pending) return;
     this.#open.delete(requestId);
-    this.#bytes -= pending.data.length;
+    this.#bytes -= pending.length;
     // Hashing a bigint is a call into the runtime.
     if (this.#held.size > 0) this.#held.delete(requestId);
     this.#deadlines.remove(pending);
@@ -176,13 +188,13 @@ export class PendingProposals {
     this.#held = new Set();
     for (const requestId of held) {
       const pending = this.#open.get(requestId);
-      if (pending) pending.attempt = this.#propose(pending.data);
+      if (pending) pending.attempt = this.#propose(pending);
     }
   }
 
   /** An entry of `term` was applied, and all before it are settled: repeats the proposals of earlier terms. */
   retryBefore(term: Term): void {
-    for (const pending of this.#attemptedUpTo(term - 1)) pending.attempt = this.#propose(pending.data);
+    for (const pending of this.#attemptedUpTo(term - 1)) pending.attempt = this.#propose(pending);
   }
 
   /** A snapshot that ends in `term` was installed. It may contain proposals of that term or before, so they are left to time out. */

@@ -13,8 +13,8 @@ import {
   type CommandKind,
   type CommandRequests,
   type CommandResponses,
-  encodeCommand,
   encodeRequest,
+  NewCommand,
 } from "../../store/command.ts";
 import { KvError } from "../../store/errors.ts";
 import type { CallOptions } from "../../store/kv.ts";
@@ -111,7 +111,7 @@ export class Proposals {
     const { shell, pending, clock } = this.#modules;
     if (shell.applyBacklog > applyBacklogMax) throw new KvError("kv.too-many-requests");
     const requestId = pending.nextId();
-    const data = encodeCommand({ kind, requestId, wallMs: clock.wallMs(), caller: options.caller }, body);
+    const data = new NewCommand(kind, requestId, clock.wallMs(), options.caller, body);
     pending.submit(requestId, data, reply, options.signal);
   }
 

@@ -12,7 +12,8 @@ import { assert, assertNever } from "../../base/assert.ts";
 import { hex, Index, type Instant, type MemberId, type Term } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
-import type { Entry, HardState, SnapshotMeta } from "../../raft/entry.ts";
+import { Entries, type EntryData, EntryWriter } from "../../raft/entries.ts";
+import type { HardState, SnapshotMeta } from "../../raft/entry.ts";
 import type { DropReason, RaftEffect, RaftEvent, Role } from "../../raft/event.ts";
 import type { Message, Proposal } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -24,7 +25,7 @@ import { type Read, ReadRounds } from "./read-rounds.ts";
 
 /** Where the log goes. Rejects once on a failed write or sync; the member then stops. */
 export interface LogWriter {
-  append(batch: { hardState: HardState | null; entries: readonly Entry[]; sync: boolean }): Promise<void>;
+  append(batch: { hardState: HardState | null; entries: Entries; sync: boolean }): Promise<void>;
 }
 
 /** What the shell does to the member it belongs to. All calls are synchronous and come from the shell's turn. */
@@ -33,10 +34,10 @@ export interface ReplicatedMachine {
    * Committed, durable entries in order, each once. Returns how many it took: it may stop early to yield the loop, and
    * takes none while its storage is behind; `drained` then says when to go on.
    */
-  apply(entries: readonly Entry[], deadline: Instant): number;
+  apply(entries: Entries, deadline: Instant): number;
   drained(): Promise<void>;
   roleChanged(role: Role, term: Term, leader: MemberId | null): void;
-  dropped(proposals: readonly Proposal[], reason: DropReason): void;
+  dropped(proposals: Iterable<Proposal>, reason: DropReason): void;
   /** The first entry of a later term was applied. */
   termApplied(term: Term): void;
   /** Entries up to the end of a snapshot were skipped. */
@@ -52,7 +53,7 @@ export interface RaftShellMetrics {
 
 interface LogBatch {
   hardState: HardState | null;
-  entries: Entry[];
+  entries: Entries;
   sync: boolean;
   lastSequence: number;
 }
@@ -73,7 +74,7 @@ export class RaftShell {
   readonly #reads: ReadRounds;
 
   #inbox: RaftEvent[] = [];
-  #proposals: Proposal[] = [];
+  readonly #proposals = new EntryWriter();
   #attempt: Attempt = { term: null };
   #turn: NodeJS.Immediate | undefined;
   #started = false;
@@ -89,7 +90,7 @@ export class RaftShell {
   #deferredHardState: HardState | null = null;
   #afterPersist: { sequence: number; message: Message }[] = [];
 
-  #committed: Entry[] = [];
+  #committed = Entries.none;
   #applied: Index;
   #appliedTerm = 0;
   readonly #leaderListeners = new Set<() => void>();
@@ -194,8 +195,8 @@ export class RaftShell {
   }
 
   /** Joins the batch of this turn. The caller keeps count of what is pending; see member.ts. */
-  propose(data: Uint8Array, type: Proposal["type"] = "normal"): Attempt {
-    if (!this.#stopped) this.#proposals.push({ type, data });
+  propose(data: EntryData, type: Proposal["type"] = "normal"): Attempt {
+    if (!this.#stopped) this.#proposals.add(type, data);
     this.#schedule();
     return this.#attempt;
   }
@@ -228,7 +229,7 @@ export class RaftShell {
     this.#installing = true;
     try {
       if (this.#stopped || !(await replace())) return;
-      this.#committed = [];
+      this.#committed = Entries.none;
       this.#applied = snapshot.index;
       this.#machine.snapshotInstalled(snapshot);
       this.#inbox.unshift({ type: "snapshot-installed", now: this.#clock.now(), snapshot });
@@ -254,7 +255,7 @@ export class RaftShell {
     while (this.#writing) await new Promise((resolve) => setImmediate(resolve));
     if (this.#deferredHardState) {
       await this.#log
-        .append({ hardState: this.#deferredHardState, entries: [], sync: false })
+        .append({ hardState: this.#deferredHardState, entries: Entries.none, sync: false })
         .catch(() => {});
     }
   }
@@ -266,7 +267,7 @@ export class RaftShell {
     this.#reads.close();
     if (this.#turn) clearImmediate(this.#turn);
     this.#inbox = [];
-    this.#proposals = [];
+    this.#proposals.take();
   }
 
   #schedule(): void {
@@ -307,8 +308,7 @@ export class RaftShell {
     const context = this.#reads.open(now);
     if (context !== null) this.#execute(step(this.#raft, { type: "read", now, context }));
     if (this.#proposals.length > 0) {
-      const proposals = this.#proposals;
-      this.#proposals = [];
+      const proposals = this.#proposals.take();
       this.#attempt.term = this.#raft.term;
       this.#attempt = { term: null };
       this.#execute(step(this.#raft, { type: "propose", now, proposals }));
@@ -395,16 +395,17 @@ export class RaftShell {
   }
 
   #addToBatch(effect: Extract<RaftEffect, { type: "persist" }>): void {
-    this.#batch ??= { hardState: null, entries: [], sync: false, lastSequence: 0 };
+    this.#batch ??= { hardState: null, entries: Entries.none, sync: false, lastSequence: 0 };
     const batch = this.#batch;
     this.#issuedSequence = effect.sequence;
     batch.lastSequence = effect.sequence;
     batch.hardState = effect.hardState ?? batch.hardState;
     batch.sync ||= effect.sync;
-    const first = effect.entries[0];
-    if (!first) return;
-    while (batch.entries.length > 0 && batch.entries.at(-1)!.index >= first.index) batch.entries.pop();
-    batch.entries = batch.entries.concat(effect.entries);
+    if (effect.entries.length === 0) return;
+    // Entries of a new leader may replace some that are not written yet.
+    const kept =
+      batch.entries.length === 0 ? 0 : Math.max(0, effect.entries.firstIndex - batch.entries.firstIndex);
+    batch.entries = batch.entries.slice(0, kept).concat(effect.entries);
   }
 
   /** Starts writing what has gathered, unless a write is under way: then it gathers on. */
@@ -438,13 +439,12 @@ export class RaftShell {
 
   #persisted(batch: LogBatch): void {
     this.#durableSequence = batch.lastSequence;
-    const last = batch.entries.at(-1);
     while (this.#afterPersist.length > 0 && this.#afterPersist[0]!.sequence <= this.#durableSequence) {
       this.#peers.send(this.#afterPersist.shift()!.message);
     }
-    const id = last ? { index: last.index, term: last.term } : null;
+    const { last } = batch.entries;
     const now = this.#clock.now();
-    this.#execute(step(this.#raft, { type: "persisted", now, sequence: batch.lastSequence, last: id }));
+    this.#execute(step(this.#raft, { type: "persisted", now, sequence: batch.lastSequence, last }));
   }
 
   /** Applies some of what is committed and serves reads that waited for it; whether there is more to do at once. */
@@ -463,8 +463,8 @@ export class RaftShell {
           (error) => this.#fail(error),
         );
       } else {
-        const { index, term } = this.#committed[taken - 1]!;
-        this.#applied = Index(index);
+        this.#applied = Index(this.#committed.firstIndex + taken - 1);
+        const term = this.#committed.slice(0, taken).last!.term;
         if (term > this.#appliedTerm) this.#machine.termApplied(term);
         this.#appliedTerm = term;
         this.#committed = this.#committed.slice(taken);

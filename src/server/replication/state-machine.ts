@@ -6,6 +6,7 @@ import { Index, type Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Steps } from "../../base/steps.ts";
 import { contextOf } from "../../raft/configuration.ts";
+import type { Entries, EntryCursor } from "../../raft/entries.ts";
 import type { Entry } from "../../raft/entry.ts";
 import { type Command, decodeCommand } from "../../store/command.ts";
 import { KvError } from "../../store/errors.ts";
@@ -33,11 +34,6 @@ const entriesPerClockCheck = 8;
 interface Begun {
   readonly command: WideCommand;
   readonly steps: Steps<Outcome>;
-}
-
-interface Settled {
-  readonly requestId: bigint;
-  readonly outcome: Outcome;
 }
 
 export class StateMachine {
@@ -81,86 +77,83 @@ export class StateMachine {
   }
 
   /**
-   * Applies as many of `entries` as fit before `deadline` and into level's queue; returns how many. The answers go out
-   * after the batch is queued: the log already holds the entries durably, level catches up by replay after a crash. An entry that
-   * changes very much may take several calls: it counts in the last of them, and is the first of `entries` until then.
+   * Applies as many of `entries` as fit before `deadline` and into level's queue; returns how many. Each is answered at
+   * once: the log already holds it durably, and level catches up by replay after a crash. An entry that changes very much may take
+   * several calls: it counts in the last of them, and is the first of `entries` until then.
    */
-  apply(entries: readonly Entry[], deadline: Instant): number {
+  apply(entries: Entries, deadline: Instant): number {
     if (this.#storage.pendingBytes > pendingBytesMax) return 0;
     const writes: StoreWrite[] = [];
     this.#writes = writes;
-    const settled: Settled[] = [];
     let taken = 0;
     let next = entriesPerClockCheck;
     const { index } = this.#store.keyspace;
     const rowsBefore = index.rows;
     const started = this.#clock.now();
-    while (taken < entries.length && this.#applyOne(entries[taken]!, settled, deadline)) {
+    for (const entry = entries.cursor(); entry.next() && this.#applyOne(entry, deadline); ) {
       const work = Math.max(++taken, index.rows - rowsBefore, writes.length);
       if (work < next) continue;
       if (this.#clock.now() >= deadline) break;
       next = work + entriesPerClockCheck;
     }
     const spentMs = this.#spentMs + this.#clock.now() - started;
-    const last = entries[taken - 1];
-    this.#spentMs = last ? 0 : spentMs;
-    if (!last) return 0;
+    this.#spentMs = taken > 0 ? 0 : spentMs;
+    if (taken === 0) return 0;
     this.#observer.batch(spentMs / 1000);
-    this.#storage.write(writes, Index(last.index));
-    for (let at = 0; at < settled.length; at++) this.#settle(settled[at]!.requestId, settled[at]!.outcome);
+    this.#storage.write(writes, Index(entries.firstIndex + taken - 1));
     return taken;
   }
 
   /** False if the time was up in the middle of it. */
-  #applyOne(entry: Entry, settled: Settled[], deadline: Instant): boolean {
-    if (this.#begun !== null) return this.#goOn(this.#begun, settled, deadline);
-    const data = commandOf(entry);
-    if (data === null) {
+  #applyOne(entry: EntryCursor, deadline: Instant): boolean {
+    if (this.#begun !== null) return this.#goOn(this.#begun, deadline);
+    const command = decodeEntry(entry);
+    if (command === null) {
       this.#store.skip(entry.index);
       return true;
     }
-    const command = this.#decode(data);
+    // Only the proposer has reserved memory for a response. Elsewhere, and in a replay, building it could exhaust that of every member.
+    command.skipsResponse = !this.#isAwaited(command.requestId);
     const byClock = command.kind === "lease-expire" || command.kind === "lease-checkpoint";
     if (byClock && command.request.term !== entry.term) {
       // Said by a leader that was deposed before this was appended: its successor keeps time anew.
       this.#store.skip(entry.index);
-      settled.push({ requestId: command.requestId, outcome: { error: new KvError("kv.leader-changed") } });
+      this.#settle(command.requestId, { error: new KvError("kv.leader-changed") });
       return true;
     }
     if (isWide(command)) {
       const steps = this.#store.applySteps(entry.index, command, this.#currentWrites);
-      return this.#goOn({ command, steps }, settled, deadline);
+      return this.#goOn({ command, steps }, deadline);
     }
     const previous = this.#store.compactRevision;
-    this.#applied(command, this.#store.apply(entry.index, command, this.#writes), settled);
+    this.#applied(command, this.#store.apply(entry.index, command, this.#writes));
     if (this.#store.compactRevision > previous) this.#compacted?.(this.#store.compactRevision, previous);
     return true;
   }
 
-  /** Only the proposer has reserved memory for a response. Elsewhere, and in a replay, building it could exhaust that of every member. */
-  #decode(data: Uint8Array): Command {
-    const command = decodeCommand(data);
-    command.skipsResponse = !this.#isAwaited(command.requestId);
-    return command;
-  }
-
-  #goOn(begun: Begun, settled: Settled[], deadline: Instant): boolean {
+  #goOn(begun: Begun, deadline: Instant): boolean {
     this.#begun = begun;
     for (;;) {
       const { done, value } = begun.steps.next();
       if (done) {
         this.#begun = null;
-        this.#applied(begun.command, value, settled);
+        this.#applied(begun.command, value);
         return true;
       }
       if (this.#clock.now() >= deadline || this.#pauses()) return false;
     }
   }
 
-  #applied(command: Command, outcome: Outcome, settled: Settled[]): void {
+  #applied(command: Command, outcome: Outcome): void {
     this.#observer.applied(command, outcome);
-    if (!command.skipsResponse) settled.push({ requestId: command.requestId, outcome });
+    if (!command.skipsResponse) this.#settle(command.requestId, outcome);
   }
+}
+
+function decodeEntry(entry: EntryCursor): Command | null {
+  if (entry.type === "normal") return decodeCommand(entry.buffer, entry.start, entry.end);
+  const data = commandOf(entry);
+  return data && decodeCommand(data);
 }
 
 /** The command in an entry; a change of the configuration has one as its context. Null if there is none. */

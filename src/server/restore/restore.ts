@@ -9,6 +9,7 @@
  *
  * Everything is built in a staging directory (place.ts), so that a server never starts on half of it.
  */
+
 import { symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { AgentError, errnoOf } from "../../base/errors.ts";
@@ -17,6 +18,7 @@ import type { Logger } from "../../base/ports.ts";
 import type { InitialMember } from "../../config/config.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import { votersOnly } from "../../raft/configuration.ts";
+import { Entries } from "../../raft/entries.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
 import { memberDirectory, openDataDirectory } from "../../storage/data-dir/data-directory.ts";
 import { Generations } from "../../storage/level/generations.ts";
@@ -130,7 +132,7 @@ async function fill(
     try {
       await wal.append({
         hardState: { term: firstTerm, vote: null, commit: Index(0) },
-        entries: [],
+        entries: Entries.none,
         sync: true,
       });
       await wal.recordSnapshot(meta);

@@ -3,10 +3,8 @@
  * ByteReaderError, which each codec turns into its own error, so that it never leaves a codec.
  */
 
-import { asBuffer, uint32LE } from "../../base/bytes.ts";
+import { asBuffer, countLE, uint32LE } from "../../base/bytes.ts";
 import { ofHalves } from "../../base/halves.ts";
-
-const twoTo32 = 0x1_0000_0000;
 
 /** The bytes cannot be what they should be; `offset` is where. Caught by every codec. */
 export class ByteReaderError extends Error {
@@ -45,7 +43,7 @@ export class ByteReader {
   /** A count: refuses what is not a safe integer. */
   u64(): number {
     const at = this.#take(8);
-    const value = uint32LE(this.#bytes, at) + uint32LE(this.#bytes, at + 4) * twoTo32;
+    const value = countLE(this.#bytes, at);
     if (value > Number.MAX_SAFE_INTEGER) this.fail("count is too large");
     return value;
   }

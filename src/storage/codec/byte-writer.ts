@@ -3,10 +3,9 @@
  * Give it the expected size and it allocates once.
  */
 import { assert } from "../../base/assert.ts";
-import { asBuffer, setUint32LE } from "../../base/bytes.ts";
+import { asBuffer, copyBytes, setCountLE, setUint32LE } from "../../base/bytes.ts";
 import { highHalf, lowHalf } from "../../base/halves.ts";
 
-const twoTo32 = 0x1_0000_0000;
 const idMax = 2n ** 64n - 1n;
 
 export class ByteWriter {
@@ -64,8 +63,7 @@ export class ByteWriter {
   u64(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, "a count must be a non-negative safe integer");
     const at = this.#take(8);
-    setUint32LE(this.#buffer, at, value);
-    setUint32LE(this.#buffer, at + 4, value / twoTo32);
+    setCountLE(this.#buffer, at, value);
     return this;
   }
 
@@ -79,6 +77,13 @@ export class ByteWriter {
   raw(bytes: Uint8Array): this {
     const at = this.#take(bytes.length);
     this.#buffer.set(bytes, at);
+    return this;
+  }
+
+  /** As `raw`, for a part of `source`. */
+  part(source: Buffer, from: number, to: number): this {
+    const at = this.#take(to - from);
+    copyBytes(source, from, to, this.#buffer, at);
     return this;
   }
 

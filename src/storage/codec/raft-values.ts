@@ -2,26 +2,26 @@
  * How raft's values look in bytes, in the write-ahead log and between members alike: entry types, the configuration and
  * snapshot metadata. docs/internals/format-wal.md describes them byte by byte.
  */
+
 import { Index, MemberId, Term } from "../../base/ids.ts";
+import { type EntryCursor, entryTypes } from "../../raft/entries.ts";
 import type { Configuration, Entry, SnapshotMeta } from "../../raft/entry.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 
-const entryTypes = ["normal", "configuration", "empty"] as const;
-
-/** term, index, type; the data follows in the way of the container. */
+/** In the write-ahead log: term, index and type. The data is the rest of the record. */
 export const entryHeadBytes = 17;
 
-export function writeEntryHead(writer: ByteWriter, entry: Entry): void {
+export function writeEntry(writer: ByteWriter, entry: EntryCursor): void {
   writer.u64(entry.term).u64(entry.index).u8(entryTypes.indexOf(entry.type));
+  writer.part(entry.buffer, entry.start, entry.end);
 }
 
-/** `readData` reads the data in the way of the container. */
-export function readEntry(reader: ByteReader, readData: (reader: ByteReader) => Uint8Array): Entry {
+export function readEntry(reader: ByteReader): Entry {
   const term = Term(reader.u64());
   const index = Index(reader.u64());
   const type = entryTypes[reader.u8()] ?? reader.fail("unknown entry type");
-  return { index, term, type, data: readData(reader) };
+  return { index, term, type, data: reader.rest() };
 }
 
 /** index, term, and three lists of member ids: voters, outgoing voters, learners. */

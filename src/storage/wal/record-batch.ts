@@ -1,8 +1,7 @@
 /** Encodes the records of one write into one reused buffer, continuing the chain of checksums. */
-import { emptyBytes } from "../../base/bytes.ts";
-import type { Entry } from "../../raft/entry.ts";
+import { Entries } from "../../raft/entries.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";
-import { writeEntryHead } from "../codec/raft-values.ts";
+import { writeEntry } from "../codec/raft-values.ts";
 import { beginRecord, endRecord, type RecordPlace, recordTypes } from "./record.ts";
 import { recordTypeOf, type StateRecord, writeBody } from "./record-body.ts";
 
@@ -29,7 +28,7 @@ export class RecordBatch {
    * The bytes of `records` and then `entries` as one write at `place`. Valid until the next call. The chain goes on from here, so every
    * result has to be written, in order.
    */
-  encode(records: readonly StateRecord[], place: RecordPlace, entries: readonly Entry[] = []): Buffer {
+  encode(records: readonly StateRecord[], place: RecordPlace, entries: Entries = Entries.none): Buffer {
     const writer = this.#writer;
     writer.reset();
     const { sequence, offset } = place;
@@ -38,13 +37,13 @@ export class RecordBatch {
       const start = beginRecord(writer, recordTypeOf(records[i]!), writer.length === 0, this.#checksum);
       writeBody(writer, records[i]!);
       at.offset = offset + start;
-      this.#checksum = endRecord(writer, start, at, emptyBytes);
+      this.#checksum = endRecord(writer, start, at);
     }
-    for (let i = 0; i < entries.length; i++) {
+    for (const entry = entries.cursor(); entry.next(); ) {
       const start = beginRecord(writer, recordTypes.entry, writer.length === 0, this.#checksum);
-      writeEntryHead(writer, entries[i]!);
+      writeEntry(writer, entry);
       at.offset = offset + start;
-      this.#checksum = endRecord(writer, start, at, entries[i]!.data);
+      this.#checksum = endRecord(writer, start, at);
     }
     return writer.view();
   }

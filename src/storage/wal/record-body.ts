@@ -33,9 +33,9 @@ export type WalRecord =
 /** Every record but an entry. Entries are written as they are, without an object around each (record-batch.ts). */
 export type StateRecord = Exclude<WalRecord, { readonly type: "entry" }>;
 
-/** The bytes that the record of `entry` takes in the file. */
-export function entryRecordBytes(entry: Entry): number {
-  return recordBytes(entryHeadBytes + entry.data.length);
+/** The bytes that the record of an entry with so much data takes in the file. */
+export function entryRecordBytes(dataBytes: number): number {
+  return recordBytes(entryHeadBytes + dataBytes);
 }
 
 export function recordTypeOf(record: StateRecord): RecordType {
@@ -85,7 +85,7 @@ function read(type: RecordType, reader: ByteReader): WalRecord {
       return { type: "metadata", version, sequence, of };
     }
     case recordTypes.entry:
-      return { type: "entry", entry: readEntry(reader, () => reader.rest()) };
+      return { type: "entry", entry: readEntry(reader) };
     case recordTypes.hardState: {
       const term = Term(reader.u64());
       const vote = reader.id();

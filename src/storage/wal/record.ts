@@ -85,15 +85,11 @@ export function beginRecord(writer: ByteWriter, type: RecordType, begin: boolean
   return start;
 }
 
-/**
- * Completes the record that begins at `start`, whose body ends with `data`. Returns its checksum, which is `previous` of the next record.
- */
-export function endRecord(writer: ByteWriter, start: number, place: RecordPlace, data: Uint8Array): number {
-  const written = writer.length - start - recordHeaderBytes;
-  const length = written + data.length;
+/** Completes the record that begins at `start`. Returns its checksum, which is `previous` of the next record. */
+export function endRecord(writer: ByteWriter, start: number, place: RecordPlace): number {
+  const length = writer.length - start - recordHeaderBytes;
   writer.patchU32(start, length);
-  const checksum = crc32c(recordChecksum(writer.bytesSoFar, written, place, start), data);
-  writer.raw(data);
+  const checksum = recordChecksum(writer.bytesSoFar, length, place, start);
   writer.patchU32(start + 12, checksum);
   writer.zeros(recordBytes(length) - recordHeaderBytes - length);
   return checksum;

@@ -93,7 +93,7 @@ export class Replay {
       hardState: { ...this.#hardState, commit },
       snapshot: this.#snapshot,
       entries: this.#entries,
-      bytes: this.#entries.reduce((sum, entry) => sum + entryRecordBytes(entry), 0),
+      bytes: this.#entries.reduce((sum, entry) => sum + entryRecordBytes(entry.data.length), 0),
       recorded: this.#recorded,
     };
   }

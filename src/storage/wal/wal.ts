@@ -12,6 +12,7 @@ import { AssertionFailure, assert } from "../../base/assert.ts";
 import { AgentError, errnoOf } from "../../base/errors.ts";
 import { Index } from "../../base/ids.ts";
 import type { Logger } from "../../base/ports.ts";
+import { Entries } from "../../raft/entries.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../raft/entry.ts";
 import { beginLog, headOf } from "./begin.ts";
 import { confirm } from "./confirm.ts";
@@ -64,8 +65,8 @@ export interface OpenedWalState extends WalState {
 /** What raft wants durable. */
 export interface WalBatch {
   readonly hardState: HardState | null;
-  /** Consecutive; the first is at most one behind the last appended and replaces the tail from its index. */
-  readonly entries: readonly Entry[];
+  /** The first is at most one behind the last appended and replaces the tail from its index. */
+  readonly entries: Entries;
   /** False when only `commit` moved: it rides along with the next batch that syncs, or with `close`. */
   readonly sync: boolean;
 }
@@ -219,26 +220,25 @@ export class Wal {
     }
     if (!batch.sync && entries.length === 0) return;
     this.#checkOrder(entries);
-    let from = 0;
+    let rest = entries;
     do {
-      const { end, bytes } = nextWrite(entries, from);
-      await this.#write([], bytes, entries.slice(from, end));
-      from = end;
+      const { length, bytes } = nextWrite(rest);
+      await this.#write([], bytes, rest.slice(0, length));
       this.#bytes += bytes;
       this.bytesWritten += bytes;
-      this.#lastIndex = entries[from - 1]?.index ?? this.#lastIndex;
-    } while (from < entries.length);
+      if (length > 0) this.#lastIndex = Index(rest.firstIndex + length - 1);
+      rest = rest.slice(length);
+    } while (rest.length > 0);
   }
 
   /** What `recover` would refuse must not be written. */
-  #checkOrder(entries: readonly Entry[]): void {
-    const first = entries[0]?.index ?? Index(this.#lastIndex + 1);
+  #checkOrder(entries: Entries): void {
+    const first = entries.length > 0 ? entries.firstIndex : this.#lastIndex + 1;
     assert(first <= this.#lastIndex + 1, "appended entries must follow the log without a gap");
     assert(first > this.#snapshot.index, "appended entries must come after the snapshot");
-    assert(
-      entries.every((entry, i) => entry.index === first + i),
-      "appended entries must be consecutive",
-    );
+    for (let entry = entries.cursor(), index: number = first; entry.next(); index++) {
+      assert(entry.index === index, "appended entries must be consecutive");
+    }
   }
 
   async #recordSnapshot(meta: SnapshotMeta, keepBehind: Index): Promise<void> {
@@ -258,7 +258,7 @@ export class Wal {
   }
 
   /** Writes `records` and `entries`, which take `bytes`, with the hard state in front if it changed. */
-  async #write(records: readonly StateRecord[], bytes = 0, entries: readonly Entry[] = []): Promise<void> {
+  async #write(records: readonly StateRecord[], bytes = 0, entries = Entries.none): Promise<void> {
     const dirty = this.#hardStateDirty;
     if (!dirty && records.length + entries.length === 0) return;
     const needed = bytes + (dirty ? hardStateBytes : 0) + sealBytes;
@@ -339,16 +339,16 @@ export class Wal {
   }
 }
 
-/** The end of the entries from position `from` on that fit in one write, and their size. */
-function nextWrite(entries: readonly Entry[], from: number): { end: number; bytes: number } {
+/** The number and size of the first entries that fit in one write. */
+function nextWrite(entries: Entries): { length: number; bytes: number } {
   let bytes = 0;
-  let end = from;
-  for (; end < entries.length; end++) {
-    const size = entryRecordBytes(entries[end]!);
-    if (end > from && bytes + size > writeBytesMax - hardStateBytes - sealBytes) break;
+  let length = 0;
+  for (const entry = entries.cursor(); entry.next(); length++) {
+    const size = entryRecordBytes(entry.end - entry.start);
+    if (length > 0 && bytes + size > writeBytesMax - hardStateBytes - sealBytes) break;
     bytes += size;
   }
-  return { end, bytes };
+  return { length, bytes };
 }
 
 function missing(directory: string): WalError {

@@ -1,8 +1,10 @@
 /** `agent debug wal`: what it shows, what it never shows, and that it changes nothing. */
+
 import fs from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
 import { Index, MemberId, Term } from "../../../src/base/ids.ts";
+import { Entries } from "../../../src/raft/entries.ts";
 import { encodeCommand, encodeRequest } from "../../../src/store/command.ts";
 import { batch, contents, entry, openWal, segmentPaths, snapshot } from "../storage/wal/support.ts";
 import { call } from "./fake-terminal.ts";
@@ -23,7 +25,7 @@ async function logIn(directory: string): Promise<string> {
   const { wal } = await openWal(directory, { segmentBytes: 2048 });
   await wal.append({
     hardState: { term: Term(2), vote: MemberId(0xa1n), commit: Index(0) },
-    entries: [{ ...entry(1, 2), data: put }],
+    entries: Entries.of([{ ...entry(1, 2), data: put }]),
     sync: true,
   });
   for (let index = 2; index < 8; index++) await wal.append(batch(entry(index, 2, "x".repeat(600))));

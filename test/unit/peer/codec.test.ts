@@ -4,6 +4,7 @@ import { Index, MemberId, Term } from "../../../src/base/ids.ts";
 import { decodeMessage, encodeMessage, messageBytes } from "../../../src/peer/codec.ts";
 import { PeerCodecError } from "../../../src/peer/errors.ts";
 import { encodeFrame, FrameSplitter, frameTypes } from "../../../src/peer/frame.ts";
+import { Entries } from "../../../src/raft/entries.ts";
 import type { Message } from "../../../src/raft/message.ts";
 
 /** Records with the ordinary prototype, to be compared with decoded objects. */
@@ -15,7 +16,7 @@ const index = fc.maxSafeNat().map(Index);
 const term = fc.maxSafeNat().map(Term);
 const context = fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn });
 const data = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes));
-const entry = record({ type: fc.constantFrom("normal", "configuration", "empty"), index, term, data });
+const entry = record({ type: fc.constantFrom("normal", "configuration", "empty"), term, data });
 const proposal = record({ type: fc.constantFrom("normal", "configuration"), data });
 const ids = fc.array(id, { maxLength: 5 });
 const snapshot = record({
@@ -34,7 +35,9 @@ const bodies: { readonly [Type in Message["type"]]: object } = {
     previousIndex: index,
     previousTerm: term,
     commit: index,
-    entries: fc.array(entry, { maxLength: 6 }),
+    entries: fc
+      .tuple(fc.integer({ min: 0, max: 2 ** 52 }), fc.array(entry, { maxLength: 6 }))
+      .map(([first, list]) => Entries.of(list.map((one, i) => ({ ...one, index: first + i })))),
   },
   "append-entries-response": {
     success: fc.boolean(),
@@ -47,7 +50,7 @@ const bodies: { readonly [Type in Message["type"]]: object } = {
   "heartbeat-response": { round: fc.maxSafeNat() },
   "install-snapshot": { snapshot },
   "timeout-now": {},
-  propose: { entries: fc.array(proposal, { maxLength: 6 }) },
+  propose: { entries: fc.array(proposal, { maxLength: 6 }).map(Entries.of) },
   "read-index": { context },
   "read-index-response": { context, index },
 };
@@ -58,11 +61,13 @@ const message = fc.oneof(
   ),
 ) as unknown as fc.Arbitrary<Message>;
 
+const listed = (given) => (given.entries ? { ...given, entries: [...given.entries] } : given);
+
 test("law: every message survives the round trip, and its size is foreseen", async (t) => {
   fc.assert(
     fc.property(message, (given) => {
       const bytes = encodeMessage(given);
-      t.strictSame(decodeMessage(bytes), given);
+      t.strictSame(listed(decodeMessage(bytes)), listed(given));
       const small = given.type !== "install-snapshot";
       return !small || bytes.length <= messageBytes(given);
     }),

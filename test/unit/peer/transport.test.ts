@@ -1,4 +1,5 @@
 /** Two real transports on loopback. */
+
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { type Test, test } from "tap";
@@ -7,6 +8,7 @@ import { ClusterId, hex, Index, MemberId, Term } from "../../../src/base/ids.ts"
 import { silent } from "../../../src/base/ports.ts";
 import { frameBytesMax } from "../../../src/peer/frame.ts";
 import { encodeHello } from "../../../src/peer/handshake.ts";
+import { Entries } from "../../../src/raft/entries.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import { until } from "../../support/until.ts";
 import { clusterId, introduce, startMember, type TestMember } from "./support.ts";
@@ -63,11 +65,11 @@ test("a large append-entries arrives whole", async (t) => {
     previousIndex: Index(0),
     previousTerm: Term(0),
     commit: Index(0),
-    entries,
+    entries: Entries.of(entries),
   };
   one.transport.send(message);
   await until(() => two.received.length === 1);
-  t.strictSame(two.received[0], message);
+  t.strictSame({ ...two.received[0], entries: [...two.received[0].entries] }, { ...message, entries });
 });
 
 test("a message that no frame may hold is refused, and the connection stands", async (t) => {
@@ -75,7 +77,7 @@ test("a message that no frame may hold is refused, and the connection stands", a
   const since = one.transport.active().get(two.id)?.connectedSince;
   const data = Buffer.alloc(frameBytesMax);
   const head = { from: one.id, to: two.id, term: Term(1) };
-  one.transport.send({ type: "propose", ...head, entries: [{ type: "normal", data }] });
+  one.transport.send({ type: "propose", ...head, entries: Entries.of([{ type: "normal", data }]) });
   t.same(one.unreachable.slice(-1), [two.id]);
   one.transport.send(heartbeat(one, two, 1));
   await until(() => two.received.length === 1 || !connected(one, two));

@@ -9,6 +9,7 @@ import {
   isValid,
   mayFollow,
 } from "../../../src/raft/configuration.ts";
+import { Entries } from "../../../src/raft/entries.ts";
 import { configuration, entry } from "./support.ts";
 
 test("the encoding, byte by byte", async (t) => {
@@ -91,8 +92,8 @@ test("the history follows the log: appended is in force, cut is not, compacted i
   const change = (id: string, voters: number[]) =>
     entry(id, "configuration", encodeConfiguration(configuration(voters)));
   const history = new ConfigurationHistory(Index(0), configuration([1]));
-  t.notOk(history.append([entry("1@1")]));
-  t.ok(history.append([change("2@1", [1, 2]), entry("3@1"), change("4@1", [1, 2, 3])]));
+  t.notOk(history.append(Entries.of([entry("1@1")])));
+  t.ok(history.append(Entries.of([change("2@1", [1, 2]), entry("3@1"), change("4@1", [1, 2, 3])])));
   t.equal(history.inForce.voters.length, 3);
   t.same(
     [1, 2, 3, 4].map((index) => history.at(Index(index)).voters.length),

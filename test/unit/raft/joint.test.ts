@@ -26,7 +26,7 @@ test("left when committed by both majorities, not before, and once", async (t) =
   t.same(bench.raft.configurations.inForce, joint, "the old majority has not answered");
   const effects = bench.has(2, 2);
   t.same(bench.raft.configurations.inForce, left);
-  t.match(only(effects, "persist")[0]?.entries, [{ index: 3, type: "configuration" }]);
+  t.match([...only(effects, "persist")[0].entries], [{ index: 3, type: "configuration" }]);
   t.equal(bench.raft.log.lastIndex, 3);
   t.notOk(bench.raft.progress.has(m(2)), "who is out gets nothing any more");
   t.ok(bench.raft.progress.has(m(3)), "who is a learner now does");

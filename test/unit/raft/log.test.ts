@@ -1,10 +1,11 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { Index, Term } from "../../../src/base/ids.ts";
-import { entryBytes, RaftLog } from "../../../src/raft/log.ts";
-import { entries, entry, entryId } from "./support.ts";
+import { Entries } from "../../../src/raft/entries.ts";
+import { RaftLog } from "../../../src/raft/log.ts";
+import { batch, entry, entryId } from "./support.ts";
 
-const logOf = (base: string, ids: string): RaftLog => new RaftLog(entryId(base), entries(ids));
+const logOf = (base: string, ids: string): RaftLog => new RaftLog(entryId(base), batch(ids));
 
 test("what a log knows: base, entries, nothing beyond", async (t) => {
   const log = logOf("4@2", "5@2 6@3");
@@ -51,11 +52,11 @@ test("where two logs agree at best: whole terms are skipped (thesis 5.3)", async
 test("slices end at the byte cap but are never empty", async (t) => {
   const log = new RaftLog(
     entryId("0@0"),
-    [1, 2, 3].map((i) => entry(`${i}@1`, "normal", Buffer.alloc(68))),
+    Entries.of([1, 2, 3].map((i) => entry(`${i}@1`, "normal", Buffer.alloc(68)))),
   );
   const lengths = [1, 100, 199, 200, 250, 1000].map((bytes) => log.slice(Index(1), bytes).length);
   t.same(lengths, [1, 1, 1, 2, 2, 3], "an entry counts for 100 bytes here");
-  t.same(log.slice(Index(4), 1000), []);
+  t.equal(log.slice(Index(4), 1000).length, 0);
 });
 
 test("cutting the tail, forgetting the head, starting anew", async (t) => {
@@ -68,10 +69,10 @@ test("cutting the tail, forgetting the head, starting anew", async (t) => {
   t.equal(log.firstIndex, 3, "compaction never goes back");
   t.throws(() => log.truncate(Index(2)), "the base is not removed");
   log.reset(entryId("10@5"));
-  log.append(entries("11@5"));
+  log.append(batch("11@5"));
   t.same([log.firstIndex, log.lastIndex], [11, 11]);
-  t.throws(() => log.append(entries("13@5")), "no gap");
-  t.throws(() => log.append(entries("12@4")), "no falling term");
+  t.throws(() => log.append(batch("13@5")), "no gap");
+  t.throws(() => log.append(batch("12@4")), "no falling term");
 });
 
 test("law: compaction and truncation keep the terms of what stays", async () => {
@@ -83,7 +84,7 @@ test("law: compaction and truncation keep the terms of what stays", async () => 
         term += increment;
         return entry(`${i + 1}@${term}`);
       });
-      const log = new RaftLog(entryId("0@0"), all);
+      const log = new RaftLog(entryId("0@0"), Entries.of(all));
       log.compact(Index(Math.min(head, all.length)));
       if (tail > log.base.index) log.truncate(Index(tail));
       return all.every(({ index, term: expected }) => [null, expected].includes(log.termAt(index)));
@@ -97,8 +98,9 @@ test("what is packed reads as before, and is forgotten from anywhere", async (t)
     const data = i % 150 === 7 ? `long ${i}`.padEnd(5000) : `data ${i}`.slice(0, i % 9);
     return entry(`${i + 1}@${1 + Math.floor(i / 300)}`, type, Buffer.from(data));
   });
-  const log = new RaftLog(entryId("0@0"), all);
-  const plain = new RaftLog(entryId("0@0"), all);
+  const log = new RaftLog(entryId("0@0"), Entries.none);
+  for (const one of all) log.append(Entries.of([one]));
+  const plain = new RaftLog(entryId("0@0"), Entries.of(all));
   const same = (): void => {
     const from = log.firstIndex;
     t.same([log.last, log.bytes, log.base], [plain.last, plain.bytes, plain.base]);
@@ -107,9 +109,9 @@ test("what is packed reads as before, and is forgotten from anywhere", async (t)
       [Math.min(from + 3, 1200), Math.min(from + 300, 1200)],
       [1190, 1200],
     ] as [number, number][]) {
-      t.same(log.range(Index(first), Index(last)), plain.range(Index(first), Index(last)));
+      t.same([...log.range(Index(first), Index(last))], all.slice(first - 1, last));
     }
-    t.same(log.slice(from, 5000), plain.slice(from, 5000));
+    t.same([...log.slice(from, 5000)], [...plain.slice(from, 5000)]);
     t.same(log.firstIndexWithinBytes(9000), plain.firstIndexWithinBytes(9000));
     t.same(log.lastNotAbove(Index(1100), Term(2)), plain.lastNotAbove(Index(1100), Term(2)));
     t.equal(log.termAt(Index(from - 2)), null);
@@ -118,13 +120,14 @@ test("what is packed reads as before, and is forgotten from anywhere", async (t)
     log.pack(Index(applied));
     same();
   }
+  t.ok(log.range(Index(1), Index(1088)).blocks.length <= 17, "applied blocks are joined");
   t.throws(() => log.truncate(Index(1000)), "an applied entry is never removed");
   for (const from of [2, 257, 600, 1024, 1025, 1150]) {
     log.compact(Index(from));
     plain.compact(Index(from));
     same();
   }
-  log.append([entry("1201@9")]);
+  log.append(Entries.of([entry("1201@9")]));
   t.equal(log.lastTerm, 9);
 });
 
@@ -136,18 +139,18 @@ test("law: the bytes are those of the entries, and what fits into a cap is the l
   );
   fc.assert(
     fc.property(fc.array(act, { maxLength: 20 }), fc.nat(2000), (acts, bytesMax) => {
-      const log = new RaftLog(entryId("0@0"), []);
+      const log = new RaftLog(entryId("0@0"), Entries.none);
       for (const one of acts) {
         if (one.type === "append") {
           for (const size of one.sizes) {
-            log.append([entry(`${log.lastIndex + 1}@1`, "normal", Buffer.alloc(size))]);
+            log.append(Entries.of([entry(`${log.lastIndex + 1}@1`, "normal", Buffer.alloc(size))]));
           }
         } else if (one.type === "reset") log.reset({ index: Index(one.at), term: Term(1) });
         else if (one.type === "compact") log.compact(Index(one.at));
         else if (one.at > log.base.index) log.truncate(Index(one.at));
       }
       const bytesFrom = (from: number): number =>
-        log.range(Index(from), log.lastIndex).reduce((sum, one) => sum + entryBytes(one), 0);
+        [...log.range(Index(from), log.lastIndex)].reduce((sum, { data }) => sum + data.length + 32, 0);
       const first = log.firstIndexWithinBytes(bytesMax);
       return (
         log.bytes === bytesFrom(log.firstIndex) &&

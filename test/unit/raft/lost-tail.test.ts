@@ -3,7 +3,7 @@ import { test } from "tap";
 import { Index, Term } from "../../../src/base/ids.ts";
 import type { RaftEffect } from "../../../src/raft/event.ts";
 import type { AppendEntriesResponse, Message } from "../../../src/raft/message.ts";
-import { Bench, entries, entry, m, only } from "./support.ts";
+import { Bench, batch, entries, entry, m, only } from "./support.ts";
 
 const fromLeader = { from: m(2), to: m(1), term: Term(2) };
 
@@ -14,7 +14,7 @@ function heartbeat(bench: Bench, commit: number): RaftEffect[] {
 
 function append(bench: Bench, previous: string, ids: string, commit: number): RaftEffect[] {
   const { index: previousIndex, term: previousTerm } = entry(previous);
-  const head = { ...fromLeader, previousIndex, previousTerm, entries: entries(ids), commit: Index(commit) };
+  const head = { ...fromLeader, previousIndex, previousTerm, entries: batch(ids), commit: Index(commit) };
   return bench.step({ type: "receive", message: { type: "append-entries", ...head } });
 }
 

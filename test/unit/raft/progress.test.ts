@@ -1,7 +1,8 @@
 import { test } from "tap";
 import { Index, Instant } from "../../../src/base/ids.ts";
+import { Entries } from "../../../src/raft/entries.ts";
 import { Progress } from "../../../src/raft/progress.ts";
-import { entries, entry } from "./support.ts";
+import { batch, entry } from "./support.ts";
 
 const progress = (next: number, messagesMax = 2, bytesMax = 1000): Progress =>
   new Progress(Index(next), Instant(0), { messagesMax, bytesMax });
@@ -11,7 +12,7 @@ const first = Index(1);
 test("probe: one append at a time, then the pipeline opens", async (t) => {
   const follower = progress(5);
   t.ok(follower.canSend);
-  follower.sent(entries("5@1 6@1"));
+  follower.sent(batch("5@1 6@1"));
   t.notOk(follower.canSend);
   t.equal(follower.next, 5, "nothing is assumed while probing");
   t.ok(follower.succeeded(Index(6), first));
@@ -20,18 +21,18 @@ test("probe: one append at a time, then the pipeline opens", async (t) => {
 
 test("probe: a refusal moves back, an outdated one does not", async (t) => {
   const follower = progress(10);
-  follower.sent([]);
+  follower.sent(Entries.none);
   t.notOk(follower.rejected(Index(8), Index(3)), "that was about another append");
   t.ok(follower.rejected(Index(9), Index(3)));
   t.same([follower.next, follower.canSend], [4, true]);
-  follower.sent([]);
+  follower.sent(Entries.none);
   t.ok(follower.rejected(Index(3), Index(9)), "a hint never moves forward");
   t.equal(follower.next, 3);
 });
 
 test("probe: an empty log that matches at zero opens the pipeline too", async (t) => {
   const follower = progress(1);
-  follower.sent([]);
+  follower.sent(Entries.none);
   t.ok(follower.succeeded(Index(0), first));
   t.equal(follower.state, "replicate");
 });
@@ -39,14 +40,14 @@ test("probe: an empty log that matches at zero opens the pipeline too", async (t
 test("replicate: the window of messages and of bytes", async (t) => {
   const follower = progress(1);
   follower.succeeded(Index(0), first);
-  follower.sent(entries("1@1"));
-  follower.sent(entries("2@1 3@1"));
+  follower.sent(batch("1@1"));
+  follower.sent(batch("2@1 3@1"));
   t.notOk(follower.canSend, "two messages");
   t.ok(follower.canSendEmpty);
   t.equal(follower.next, 4);
   t.ok(follower.succeeded(Index(1), first));
   t.ok(follower.canSend);
-  follower.sent([entry("4@1", "normal", Buffer.alloc(5000))]);
+  follower.sent(Entries.of([entry("4@1", "normal", Buffer.alloc(5000))]));
   follower.succeeded(Index(3), first);
   t.notOk(follower.canSend, "too many bytes, though one message");
   follower.succeeded(Index(4), first);
@@ -57,11 +58,11 @@ test("replicate: the window of messages and of bytes", async (t) => {
 test("replicate: a refusal, or a broken way, goes back to probing after what matched", async (t) => {
   const follower = progress(1);
   follower.succeeded(Index(3), first);
-  follower.sent(entries("4@1 5@1"));
+  follower.sent(batch("4@1 5@1"));
   t.ok(follower.rejected(Index(5), Index(5)));
   t.same([follower.state, follower.next], ["probe", 4]);
   follower.succeeded(Index(3), first);
-  follower.sent(entries("4@1"));
+  follower.sent(batch("4@1"));
   follower.unreachable();
   t.same([follower.state, follower.next], ["probe", 4]);
 });
@@ -96,15 +97,15 @@ test("lost acknowledged entries: a refusal of what matched is asked again, and t
   follower.succeeded(Index(9), first);
   t.ok(follower.rejected(Index(7), Index(5)), "as an answer to a heartbeat");
   t.same([follower.state, follower.match, follower.next, follower.canSend], ["probe", 9, 10, true]);
-  follower.sent([]);
+  follower.sent(Entries.none);
   t.notOk(follower.rejected(Index(7), Index(5)), "of another question");
   t.equal(follower.match, 9);
   t.ok(follower.rejected(Index(9), Index(5)));
   t.same([follower.match, follower.next, follower.canSend], [5, 6, true]);
-  follower.sent([]);
+  follower.sent(Entries.none);
   t.ok(follower.rejected(Index(5), Index(9)), "a hint never moves forward");
   t.same([follower.match, follower.next], [4, 5]);
-  follower.sent([]);
+  follower.sent(Entries.none);
   t.ok(follower.succeeded(Index(9), first));
   t.same([follower.state, follower.match, follower.next], ["replicate", 9, 10]);
 });

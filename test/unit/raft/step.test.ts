@@ -257,12 +257,16 @@ test("a follower's proposals of one turn leave in messages no larger than an app
   // An entry counts for its data and 32 bytes.
   const proposals = [68, 68, 68, 68, 1000, 10, 250].map(normal);
   const sends = only(bench.step({ type: "propose", proposals }), "send").map(({ message }) => message);
-  const batches = sends.map((message) => (message.type === "propose" ? message.entries : []));
+  const batches = sends.map((message) => (message.type === "propose" ? [...message.entries] : []));
   t.same(
     batches.map((entries) => entries.map(({ data }) => data.length)),
     [[68, 68, 68], [68], [1000], [10], [250]],
   );
-  t.same(batches.flat(), proposals, "all of them, in order");
+  t.same(
+    batches.flat().map(({ type, data }) => ({ type, data })),
+    proposals,
+    "all of them, in order",
+  );
   t.same(only(bench.step({ type: "propose", proposals: [] }), "send"), [], "nothing is nothing");
 });
 

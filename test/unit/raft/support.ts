@@ -1,6 +1,8 @@
 /** Short ways to write members, entries and raft cores in the tables of this folder. */
+
 import { Index, Instant, MemberId, Term } from "../../../src/base/ids.ts";
 import { votersOnly } from "../../../src/raft/configuration.ts";
+import { Entries } from "../../../src/raft/entries.ts";
 import type { Configuration, Entry } from "../../../src/raft/entry.ts";
 import type { RaftEffect } from "../../../src/raft/event.ts";
 import { createRaft, type Raft, type RaftOptions } from "../../../src/raft/raft.ts";
@@ -33,6 +35,10 @@ export function entries(ids: string): Entry[] {
   return ids === "" ? [] : ids.split(" ").map((id) => entry(id));
 }
 
+export function batch(ids: string): Entries {
+  return Entries.of(entries(ids));
+}
+
 /** Member 1 of three, unless told otherwise. */
 export function raftOf(options: Partial<RaftOptions> = {}): Raft {
   const recovered = options.entries ?? [];
@@ -58,7 +64,9 @@ export class Bench {
     this.step({ type: "start" });
   }
 
-  step(event: UnstampedEvent): RaftEffect[] {
+  /** Takes proposals as an array. */
+  step(given: UnstampedEvent): RaftEffect[] {
+    const event = given.type === "propose" ? { ...given, proposals: Entries.of(given.proposals) } : given;
     return step(this.raft, { ...event, now: Instant(this.now) } as Parameters<typeof step>[1]);
   }
 

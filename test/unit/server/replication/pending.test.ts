@@ -11,6 +11,13 @@ function submitTo(pending: PendingProposals, signal?: AbortSignal) {
   return promised((reply) => pending.submit(id, data, reply, signal));
 }
 
+/** Copies the proposal into a batch, as the shell does. */
+function idIn(data) {
+  const batch = Buffer.alloc(3 + data.length + 3);
+  data.copy(batch, 3);
+  return batch.readBigUInt64BE(3);
+}
+
 function pendingOf(max = 10) {
   const clock = new HandClock();
   const proposed: bigint[] = [];
@@ -18,7 +25,7 @@ function pendingOf(max = 10) {
     { memberId: MemberId(0xabcdn), proposalsPendingMax: max, timeoutMs: 7000 },
     {
       clock,
-      propose: (data) => proposed.push(Buffer.from(data).readBigUInt64BE()),
+      propose: (data) => proposed.push(idIn(data)),
       timeoutError: () => new KvError("kv.timeout"),
     },
   );
@@ -84,7 +91,7 @@ test("a proposal is repeated only when its last attempt can no longer commit", a
     { memberId: MemberId(1n), proposalsPendingMax: 10, timeoutMs: 7000 },
     {
       clock: new HandClock(),
-      propose: (data) => attempts[attempts.push({ id: Buffer.from(data).readBigUInt64BE(), term: null }) - 1],
+      propose: (data) => attempts[attempts.push({ id: idIn(data), term: null }) - 1],
       timeoutError: () => new KvError("kv.timeout"),
     },
   );

@@ -22,7 +22,7 @@ function world() {
         drained: async () => {},
         roleChanged() {},
         dropped: (proposals) =>
-          void proposed.push(...proposals.map(({ data }) => Buffer.from(data).toString())),
+          void proposed.push(...[...proposals].map(({ data }) => Buffer.from(data).toString())),
         sendSnapshot() {},
         termApplied() {},
         snapshotInstalled() {},

@@ -4,6 +4,7 @@ import { test } from "tap";
 import { Histogram, HistogramFamily } from "../../../../src/api/ops/histogram.ts";
 import { Index, Instant, LeaseId, Term } from "../../../../src/base/ids.ts";
 import { finish } from "../../../../src/base/steps.ts";
+import { Entries } from "../../../../src/raft/entries.ts";
 import type { Entry } from "../../../../src/raft/entry.ts";
 import { ApplyMeter } from "../../../../src/server/maintenance/apply-meter.ts";
 import type { Outcome } from "../../../../src/server/replication/pending.ts";
@@ -36,12 +37,13 @@ function machine(more = {}) {
   store.loaded(Index(0));
   const clock = new HandClock();
   const settle = (requestId: bigint, outcome: Outcome): void => void outcomes.set(requestId, outcome);
+  const subject = new StateMachine({ store, storage, clock, settle, ...more });
   return {
     store,
     storage,
     batches,
     outcomes,
-    machine: new StateMachine({ store, storage, clock, settle, ...more }),
+    machine: { apply: (entries, deadline) => subject.apply(Entries.of(entries), deadline) },
   };
 }
 

@@ -3,8 +3,10 @@
  * of them an opening that is compared with a model. The model is a list of records; what may come back is the state after
  * any prefix of it that is no shorter than what was acknowledged.
  */
+
 import { Index, MemberId, Term } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import { Entries } from "../../../../src/raft/entries.ts";
 import { StorageError } from "../../../../src/storage/wal/errors.ts";
 import type { WalRecord } from "../../../../src/storage/wal/record-body.ts";
 import { Replay, type WalState } from "../../../../src/storage/wal/replay.ts";
@@ -190,7 +192,7 @@ class Life {
     const hardState = changed
       ? { term: Term(term), vote: random.chance(0.5) ? MemberId(7n) : null, commit: Index(0) }
       : null;
-    return { hardState, entries, sync: true };
+    return { hardState, entries: Entries.of(entries), sync: true };
   }
 
   /** Lets time pass until the promise is settled, for so many steps at most. */

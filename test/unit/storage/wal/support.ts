@@ -1,8 +1,10 @@
 /** Builders for the log's tests. */
+
 import fs from "node:fs";
 import { join } from "node:path";
 import { ClusterId, Index, MemberId, Term } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import { Entries } from "../../../../src/raft/entries.ts";
 import type { Entry, SnapshotMeta } from "../../../../src/raft/entry.ts";
 import type { LogFiles } from "../../../../src/storage/wal/log-files.ts";
 import type { WalMetadata } from "../../../../src/storage/wal/record-body.ts";
@@ -30,7 +32,7 @@ export function entry(index: number, term = 1, data = `entry ${index} of ${term}
 }
 
 export function batch(...entries: Entry[]): WalBatch {
-  return { hardState: null, entries, sync: true };
+  return { hardState: null, entries: Entries.of(entries), sync: true };
 }
 
 export function snapshot(index: number, term = 1): SnapshotMeta {

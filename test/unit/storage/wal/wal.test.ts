@@ -3,6 +3,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { test } from "tap";
 import { ClusterId, Index, MemberId, Term } from "../../../../src/base/ids.ts";
+import { Entries } from "../../../../src/raft/entries.ts";
 import { StorageError, WalError } from "../../../../src/storage/wal/errors.ts";
 import type { LogFiles } from "../../../../src/storage/wal/log-files.ts";
 import { realFiles } from "../../../../src/storage/wal/real-files.ts";
@@ -24,7 +25,7 @@ test("a new log is empty, and what was appended comes back", async (t) => {
   t.match(recovered, { hardState: { term: 0, vote: null, commit: 0 }, snapshot: { index: 0 }, entries: [] });
   await wal.append({
     hardState: { term: Term(3), vote: MemberId(0xffff_ffff_ffff_fff0n), commit: Index(1) },
-    entries: [entry(1, 3), { ...entry(2, 3), type: "empty", data: Buffer.alloc(0) }],
+    entries: Entries.of([entry(1, 3), { ...entry(2, 3), type: "empty", data: Buffer.alloc(0) }]),
     sync: true,
   });
   await wal.append(batch({ ...entry(3, 3), type: "configuration" }));
@@ -73,7 +74,11 @@ test("a commit without sync rides along with the next write, and with close", as
   const { wal } = await openWal(directory);
   await wal.append(batch(entry(1), entry(2)));
   const before = contents(directory);
-  await wal.append({ hardState: { term: Term(1), vote: null, commit: Index(2) }, entries: [], sync: false });
+  await wal.append({
+    hardState: { term: Term(1), vote: null, commit: Index(2) },
+    entries: Entries.none,
+    sync: false,
+  });
   t.strictSame(contents(directory), before, "nothing is written for a commit alone");
   await wal.close();
   t.equal((await reopen(directory)).hardState.commit, 2);
