@@ -39,9 +39,9 @@ const storage: readonly OfAgent[] = [
     name: "index-before-data",
     what: "the applied index is written in a separate batch, before the data",
     file: "src/server/replication/state-machine.ts",
-    find: "this.#storage.write(writes, Index(last.index));",
+    find: "this.#storage.write(writes, Index(entries.firstIndex + taken - 1));",
     replace:
-      "this.#storage.write([], Index(last.index));\n    this.#storage.write(writes, Index(last.index));",
+      "this.#storage.write([], Index(entries.firstIndex + taken - 1));\n    this.#storage.write(writes, Index(entries.firstIndex + taken - 1));",
   },
   {
     name: "log-cut-before-flush",

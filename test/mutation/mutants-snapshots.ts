@@ -6,8 +6,8 @@ const edits: readonly Omit<Mutant, "judge" | "seedsMax">[] = [
     name: "trimmed-term-wrong",
     what: "a snapshot at a trimmed entry carries the term of the oldest trimmed entry",
     file: "src/raft/log.ts",
-    find: "this.#trimmed.findLast(",
-    replace: "this.#trimmed.find(",
+    find: "if (terms[i]!.index <= index) return terms[i]!.term;",
+    replace: "if (terms[i]!.index <= index) return terms[index < this.#base.index ? 0 : i]!.term;",
   },
   {
     name: "rebuild-ends-early",
