@@ -7,10 +7,21 @@
 import { assert } from "../base/assert.ts";
 import { bisect } from "../base/bisect.ts";
 import { Index, type Term } from "../base/ids.ts";
-import { blockBytes, Entries, type EntryBlock, firstIndexOf, joinBlocks, sliceBlock } from "./entries.ts";
+import {
+  blockBytes,
+  Entries,
+  type EntryBlock,
+  EntryCursor,
+  firstIndexOf,
+  joinBlocks,
+  sliceBlock,
+} from "./entries.ts";
 import type { EntryId } from "./entry.ts";
 
-/** With few clients each entry is a block, whose objects outweigh it. So many applied blocks are joined, if they are small. */
+/**
+ * With few clients each entry is a block, whose objects are as large as a small entry. Applied blocks are therefore joined in groups of this
+ * number, if the group is at most `joinedBytesMax`.
+ */
 const joinedBlocks = 64;
 const joinedBytesMax = 64 * 1024;
 
@@ -101,7 +112,10 @@ export class RaftLog {
     assert(from > this.#base.index, "truncation must start after the log's base index");
     assert(from > this.#packed, "an applied entry must not be removed");
     if (from > this.#lastIndex) return;
-    this.#keep(this.range(this.firstIndex, Index(from - 1)));
+    const removed = new Entries(this.#blocks.splice(this.#blockOf(from)));
+    const kept = removed.slice(0, from - removed.firstIndex);
+    this.#blocks.push(...kept.blocks);
+    this.#bytes -= removed.bytes - kept.bytes;
     this.#lastIndex = Index(from - 1);
     this.#terms = this.#terms.filter(({ index }) => index < from);
   }
@@ -152,11 +166,6 @@ export class RaftLog {
     return new Entries(blocks);
   }
 
-  #keep({ blocks, bytes }: Entries): void {
-    this.#blocks = [...blocks];
-    this.#bytes = bytes;
-  }
-
   /**
    * The largest index not above `index` whose term is not above `term`: where two logs may agree at best, found without
    * visiting every entry of a diverged term by message (thesis 5.3). Where terms are forgotten, the base itself.
@@ -175,7 +184,7 @@ export class RaftLog {
   firstIndexWithinBytes(bytesMax: number): Index {
     let beyond = this.#bytes - bytesMax;
     let from: number = this.firstIndex;
-    for (const entry = new Entries(this.#blocks).cursor(); beyond > 0 && entry.next(); from++)
+    for (const entry = new EntryCursor(this.#blocks); beyond > 0 && entry.next(); from++)
       beyond -= entry.bytes;
     return Index(from);
   }
@@ -193,7 +202,10 @@ export class RaftLog {
   trim(keepFrom: Index): void {
     const base = Index(Math.min(keepFrom - 1, this.#lastIndex));
     if (base <= this.#base.index) return;
-    this.#keep(this.range(Index(base + 1), this.#lastIndex));
+    const removed = new Entries(this.#blocks.splice(0, this.#blockOf(base) + 1));
+    const kept = removed.slice(base - this.#base.index);
+    this.#blocks.unshift(...kept.blocks);
+    this.#bytes -= removed.bytes - kept.bytes;
     this.#base = { index: base, term: this.termAt(base)! };
     this.#packed = Index(Math.max(this.#packed, base));
   }
@@ -203,6 +215,7 @@ export class RaftLog {
     this.#base = { index: base.index, term: base.term };
     this.#lastIndex = this.#packed = base.index;
     this.#terms = [this.#base];
-    this.#keep(Entries.none);
+    this.#blocks = [];
+    this.#bytes = 0;
   }
 }
