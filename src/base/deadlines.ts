@@ -30,7 +30,7 @@ export class Deadlines {
 
   /** Expires a new deadline after the common length, unless it is removed first. */
   start(deadline: Deadline): void {
-    // A fraction would be an object of its own.
+    // Rounded, because V8 allocates every non-integer field on the heap.
     deadline.at = Math.ceil(this.#clock.now() + this.#lengthMs) as Instant;
     deadline.before = this.#last;
     if (this.#last === null) this.#first = deadline;

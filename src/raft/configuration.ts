@@ -5,7 +5,6 @@
  * moment it is applied. Then the log alone decides who counts: a restart needs no commit index to know it, and a truncated
  * entry takes its configuration along. See DESIGN.md.
  */
-
 import { assert } from "../base/assert.ts";
 import { type Index, MemberId } from "../base/ids.ts";
 import type { Entries } from "./entries.ts";

@@ -7,7 +7,6 @@
  *
  * Raft paper 5.2 and 5.4.1, thesis 9.6 (pre-vote), 6.2 (check-quorum), 3.10 (transfer skips pre-vote).
  */
-
 import { assert } from "../base/assert.ts";
 import { Instant, type MemberId, Term } from "../base/ids.ts";
 import { address, nameOf, send, sendAfterPersist, trace } from "./effects.ts";

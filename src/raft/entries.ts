@@ -1,5 +1,5 @@
 /**
- * A batch of log entries as bytes. A command is copied into a batch once, when it is proposed. Raft, the write-ahead log, the peer
+ * A batch of log entries as bytes. A command is written into a batch when it is proposed. Raft, the write-ahead log, the peer
  * connections and the state machine then pass the batch on, and read it through a cursor, so an entry has no object of its own.
  *
  *     u64 term | u64 index | u8 type | u32 length | data        little-endian, as in an append (docs/internals/format-peer.md)
@@ -95,6 +95,13 @@ export class Entries implements Iterable<Entry> {
     return { index: Index(countLE(buffer, last + indexAt)), term: Term(countLE(buffer, last)) };
   }
 
+  /** By position; a negative one counts from the end. Takes linear time. */
+  at(position: number): Entry | undefined {
+    const from = position < 0 ? this.length + position : position;
+    const [entry] = from < 0 ? [] : this.slice(from, from + 1);
+    return entry;
+  }
+
   cursor(): EntryCursor {
     return new EntryCursor(this.blocks);
   }
@@ -152,8 +159,8 @@ export class Entries implements Iterable<Entry> {
   }
 
   /**
-   * Turns proposals into entries. Their numbers are written in place, which no holder of the proposals reads. Proposals that have
-   * become entries before, as those of a duplicated message have, are copied first.
+   * Turns proposals into entries by writing term and index in place. Code that still holds the proposals reads neither field.
+   * Proposals that were numbered before, such as those of a duplicated message, are copied first.
    */
   numbered(firstIndex: Index, term: Term): Entries {
     const own = this.findIndex(isNumbered) === -1 ? this : Entries.of(this);

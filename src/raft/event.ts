@@ -2,7 +2,6 @@
  * The two alphabets of the raft core: events in, effects out. The core never waits; whatever takes time comes back as an
  * event. Every event carries `now`, the shell's monotonic clock.
  */
-
 import type { Index, Instant, MemberId, Term } from "../base/ids.ts";
 import type { Entries } from "./entries.ts";
 import type { EntryId, HardState, SnapshotMeta } from "./entry.ts";

@@ -3,7 +3,6 @@
  * led the way in or a successor. A cluster is then never left needing two majorities because somebody crashed between
  * the steps; who proposes a joint change has nothing more to do.
  */
-
 import { encodeConfiguration } from "./configuration.ts";
 import { trace } from "./effects.ts";
 import { Entries } from "./entries.ts";

@@ -2,7 +2,6 @@
  * What members say to each other, one type per message, in the paper's words. `term` is the sender's term except in
  * PreVote, where it is the term the candidate would use. Codec: peer/.
  */
-
 import type { Index, MemberId, Term } from "../base/ids.ts";
 import type { Entries } from "./entries.ts";
 import type { Entry, SnapshotMeta } from "./entry.ts";

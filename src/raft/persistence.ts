@@ -6,7 +6,6 @@
  * is durable: the disk is about to overwrite 4. So cutting the log at 4 also cuts what sequence 1 will stand for. This is
  * stricter than comparing terms: with 4@1 restored by yet another leader (paper figure 8) the terms would look right.
  */
-
 import { assert } from "../base/assert.ts";
 import { Index } from "../base/ids.ts";
 import type { Entries } from "./entries.ts";

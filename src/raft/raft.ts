@@ -2,12 +2,11 @@
  * The state of the consensus core of one member, and how it begins. All of it changes only inside `step` (step.ts);
  * anybody may look. Raft paper figure 2, with pre-vote and check-quorum of the thesis (9.6, 6.2).
  */
-
 import { assert } from "../base/assert.ts";
 import { Index, Instant, type MemberId, type Term } from "../base/ids.ts";
 import { ConfigurationHistory } from "./configuration.ts";
-import { Entries } from "./entries.ts";
-import type { Configuration, Entry, EntryId, HardState } from "./entry.ts";
+import type { Entries } from "./entries.ts";
+import type { Configuration, EntryId, HardState } from "./entry.ts";
 import type { RaftEffect, Role } from "./event.ts";
 import { RaftLog } from "./log.ts";
 import { Persistence } from "./persistence.ts";
@@ -23,7 +22,7 @@ export interface RaftOptions {
   /** What the log starts after; {0,0} when fresh. */
   readonly snapshot: EntryId;
   /** Recovered entries after `snapshot`. */
-  readonly entries: readonly Entry[];
+  readonly entries: Entries;
   /** The state machine stands here; between snapshot and last entry. */
   readonly applied: Index;
   /** Of the jitter of elections and of read contexts. Another one for every member and every start. */
@@ -140,8 +139,7 @@ export interface Raft {
 
 /** The member as it stands after reading its disk. Its first event is `start`. */
 export function createRaft(options: RaftOptions): Raft {
-  const { id, hardState, snapshot, applied } = options;
-  const entries = Entries.of(options.entries);
+  const { id, hardState, snapshot, entries, applied } = options;
   const log = new RaftLog(snapshot, entries);
   const configurations = new ConfigurationHistory(snapshot.index, options.configuration);
   configurations.append(entries);

@@ -9,7 +9,8 @@ import type { Index, Instant, MemberId } from "../base/ids.ts";
 import type { HttpAnswers } from "../peer/http-answer.ts";
 import type { SnapshotDelivery, SnapshotOffer, SnapshotSource } from "../peer/snapshot-offer.ts";
 import type { PeerTrafficNow } from "../peer/traffic.ts";
-import type { Entry, HardState, SnapshotMeta } from "../raft/entry.ts";
+import type { Entries } from "../raft/entries.ts";
+import type { HardState, SnapshotMeta } from "../raft/entry.ts";
 import type { Message } from "../raft/message.ts";
 import type { SnapshotFiles } from "../storage/snapshot/snapshot-files.ts";
 import type { StoreRecords } from "../store/storage.ts";
@@ -27,9 +28,9 @@ export interface ServerLog extends LogWriter, SnapshotRecorder {
 export interface RecoveredLog {
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta;
-  readonly entries: readonly Entry[];
+  readonly entries: Entries;
   /** For a database that is behind `snapshot`: reads the committed entries up to it, in batches. */
-  readonly backlog?: () => Iterable<readonly Entry[]>;
+  readonly backlog?: () => Iterable<Entries>;
 }
 
 type Row = readonly [Uint8Array, Uint8Array];

@@ -13,7 +13,6 @@
  *     delete [c, g)        -> ranks 1 to 3: d and f
  *     delete [d\0, f)      -> ranks 2 to 2: nothing, so it concerns nobody and is forgotten
  */
-
 import { bisect } from "../base/bisect.ts";
 import { toLatin1 } from "../base/bytes.ts";
 import { KvError } from "./errors.ts";

@@ -12,7 +12,6 @@
  *         28  ...  user name, UTF-8
  *         ..  ...  protobuf of the kind's message
  */
-
 import { assert } from "../base/assert.ts";
 import { asBuffer, countBE, emptyBytes, setCountBE, setUint32BE, uint32BE, utf8 } from "../base/bytes.ts";
 import { highHalf, lowHalf, ofHalves } from "../base/halves.ts";
@@ -211,7 +210,7 @@ export class NewCommand {
   }
 }
 
-/** The same in a buffer of its own. */
+/** An entry's data in a buffer of its own; `body` is an encoding of the kind's request. */
 export function encodeCommand(header: CommandHeader & { kind: CommandKind }, body: Uint8Array): Buffer {
   const command = new NewCommand(header.kind, header.requestId, header.wallMs, header.caller, body);
   const bytes = Buffer.allocUnsafe(command.length);

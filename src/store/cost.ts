@@ -2,7 +2,6 @@
  * What a request may add to the database, in bytes (etcd.md 8.2): what a member holds against its quota before it proposes.
  * An estimate on purpose, the same as etcd's, so that the point at which a cluster says "no space" is the same.
  */
-
 import type * as wire from "./wire/messages.ts";
 import { putBytes } from "./wire/put-view.ts";
 

@@ -62,7 +62,10 @@ export type Pieces = readonly Uint8Array[];
 /** A response for a caller that only sends it on. A large one comes encoded, so that it is never built from objects or in one step. */
 export type KvReply<Response> = Reply<Response | Pieces>;
 
-/** The most frequent calls in the form that an API uses: the request has all its fields, and no promise is made (base/reply.ts). Puts may be views (wire/put-view.ts). */
+/**
+ * The most frequent calls in the form that an API uses: the request has all its fields, and no promise is made (base/reply.ts).
+ * Puts may be views (wire/put-view.ts), which must not be copied by spreading.
+ */
 export interface KvRequests {
   startRange(request: wire.RangeRequest, options: CallOptions, reply: KvReply<wire.RangeResponse>): void;
   startPut(request: wire.PutRequest, options: CallOptions, reply: KvReply<wire.PutResponse>): void;

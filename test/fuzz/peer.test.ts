@@ -2,7 +2,6 @@
  * What may come on the peer port: frames, messages, the greeting, a snapshot's connection. Damaged in any way each is a value that can be
  * encoded again or a PeerCodecError; a live port stays up and believes nobody.
  */
-
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { test } from "tap";

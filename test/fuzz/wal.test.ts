@@ -3,7 +3,6 @@
  * refused, with nothing changed; or its end was cut, and then what comes back is what had been written, record by record,
  * up to some record of the last write or a whole earlier state of it. Never anything else, and never a crash.
  */
-
 import { test } from "tap";
 import { AgentError } from "../../src/base/errors.ts";
 import { Index, Instant, MemberId, Term } from "../../src/base/ids.ts";
@@ -41,7 +40,7 @@ interface Written {
 }
 
 function tell(state: WalState): string {
-  const log = state.entries.map(
+  const log = [...state.entries].map(
     (one) => `${one.index}@${one.term}:${Buffer.from(one.data).toString("latin1")}`,
   );
   return `${state.hardState.term}/${state.hardState.vote} ${state.snapshot.index}@${state.snapshot.term} ${log.join(" ")}`;
@@ -69,7 +68,7 @@ async function write(random: SeededRandom): Promise<Written> {
     const state = now();
     const last = state.snapshot.index + state.entries.length;
     if (random.chance(0.15) && state.entries.length > 0) {
-      const { index, term } = random.pick(state.entries);
+      const { index, term } = random.pick([...state.entries]);
       const meta = snapshot(index, term);
       add({ type: "snapshot", meta });
       await wal.recordSnapshot(meta);

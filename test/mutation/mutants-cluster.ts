@@ -68,8 +68,8 @@ const storage: readonly OfAgent[] = [
     name: "tail-not-replaced",
     what: "at startup, replaced log entries reappear next to their replacements",
     file: "src/storage/wal/replay.ts",
-    find: "this.#entries.length = Math.max(0, position);",
-    replace: "void position;",
+    find: "if (entry.index < next)",
+    replace: "if (entry.index < 0)",
   },
 ];
 

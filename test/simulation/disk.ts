@@ -2,7 +2,6 @@
  * A disk under a raft core: takes `persist` effects, works in order and late, and at a crash keeps only what had reached the
  * platter: what was synced, and any prefix of the rest.
  */
-
 import { Index, Term } from "../../src/base/ids.ts";
 import { ConfigurationHistory } from "../../src/raft/configuration.ts";
 import { Entries } from "../../src/raft/entries.ts";

@@ -1,5 +1,4 @@
 /** One simulated server: a raft core, its disk, its state machine, and the small shell between them. */
-
 import { Index, Instant, type MemberId } from "../../src/base/ids.ts";
 import { Entries } from "../../src/raft/entries.ts";
 import type { Configuration, SnapshotMeta } from "../../src/raft/entry.ts";
@@ -80,7 +79,7 @@ export class SimulatedMember {
       configuration: disk.baseConfiguration,
       hardState: disk.hardState,
       snapshot: disk.base,
-      entries: disk.entries,
+      entries: Entries.of(disk.entries),
       applied: this.applied,
       seed: random.uint32(),
       ...this.#limits,

@@ -3,7 +3,6 @@
  * late, processes that crash and stall, clients, and a director who draws the faults from the seed. When the faults stop,
  * the cluster has to come to agree: safety is checked at every step, liveness at the end.
  */
-
 import { MemberId } from "../../src/base/ids.ts";
 import { emptyConfiguration, encodeConfiguration, votersOnly } from "../../src/raft/configuration.ts";
 import { Entries } from "../../src/raft/entries.ts";

@@ -14,7 +14,6 @@
  * `crash m1`, `lose m1 2` (what it has down there: its disk loses the last 2 entries), `gone m2 m1` (m2 notices that m1 crashed), `change m1 voters m1,m4 outgoing m1,m2 learners m3` (proposes that
  * configuration), `compact m1 keep 2`, `transfer m1 m2`, `stall m1 500`, `late m1 300` (disk), `quiet`, `loud`, `show`.
  */
-
 import { Index, Instant, MemberId, Term } from "../../src/base/ids.ts";
 import { encodeConfiguration, votersOnly } from "../../src/raft/configuration.ts";
 import { nameOf } from "../../src/raft/effects.ts";
@@ -175,7 +174,7 @@ class StoryCluster {
       configuration: disk.baseConfiguration,
       hardState: disk.hardState,
       snapshot: disk.base,
-      entries: disk.entries,
+      entries: Entries.of(disk.entries),
       applied: disk.base.index,
       seed: Number(id),
       maxAppendBytes: this.#appendBytes,

@@ -1,5 +1,4 @@
 /** KV.Put (etcd.md 4.4). */
-
 import type { KvClient } from "../../store/kv.ts";
 import { PutRequest, PutResponse } from "../../store/wire/messages.ts";
 import { PutRequestView } from "../../store/wire/put-view.ts";

@@ -1,5 +1,4 @@
 /** KV.Txn (etcd.md 4.5). */
-
 import type { KvClient } from "../../store/kv.ts";
 import { TxnRequest, TxnResponse } from "../../store/wire/messages.ts";
 import { TxnRequestView } from "../../store/wire/put-view.ts";

@@ -21,7 +21,7 @@ export function fieldsOf(found: LogFinding): Fields {
         type: "state",
         ...{ term: hardState.term, vote: idOf(hardState.vote), commit: hardState.commit },
         snapshot: snapshotFields(snapshot),
-        firstIndex: entries[0]?.index ?? null,
+        firstIndex: entries.at(0)?.index ?? null,
         lastIndex: entries.at(-1)?.index ?? snapshot.index,
         lastTerm: entries.at(-1)?.term ?? snapshot.term,
         entries: entries.length,

@@ -10,6 +10,7 @@ import type { Clock, Logger } from "../../base/ports.ts";
 import type { Scope } from "../../base/scope.ts";
 import { GarbageMeter } from "../../host/garbage-meter.ts";
 import { emptyConfiguration, votersOnly } from "../../raft/configuration.ts";
+import { Entries } from "../../raft/entries.ts";
 import type { Configuration, SnapshotMeta } from "../../raft/entry.ts";
 import type { DataDirectory } from "../../storage/data-dir/data-directory.ts";
 import { realSnapshotDisk } from "../../storage/snapshot/disk.ts";
@@ -87,9 +88,9 @@ async function joinReceived(parts: Omit<ServerParts, "peers">): Promise<Recovere
   if (received === null || received.index <= recovered.snapshot.index) return recovered;
   // A crash came between installing a received snapshot and recording it in the log: record it now.
   await log.recordSnapshot(received);
-  const known = recovered.entries.find((entry) => entry.index === received.index);
-  const entries =
-    known?.term === received.term ? recovered.entries.filter((entry) => entry.index > received.index) : [];
+  const covered = received.index - recovered.snapshot.index;
+  const isSameHistory = recovered.entries.at(covered - 1)?.term === received.term;
+  const entries = isSameHistory ? recovered.entries.slice(covered) : Entries.none;
   return { ...recovered, snapshot: received, entries };
 }
 

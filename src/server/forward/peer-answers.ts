@@ -1,5 +1,4 @@
 /** What this member answers to the others, and lets in from them. */
-
 import { versionsOf } from "../../api/ops/version.ts";
 import { type ClusterId, hex } from "../../base/ids.ts";
 import type { EntryCursor } from "../../raft/entries.ts";

@@ -2,7 +2,6 @@
  * Rejects writes before the key index outgrows its share of the memory limit. The check is local and precedes the proposal, so
  * members with different limits still apply the same entries. docs/reference/memory.md has the measurements behind the constants.
  */
-
 import { KvError } from "../../store/errors.ts";
 import type { Store } from "../../store/store.ts";
 import type { PutRequest, TxnRequest } from "../../store/wire/messages.ts";

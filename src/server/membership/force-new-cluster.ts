@@ -96,7 +96,7 @@ export async function forceNewCluster(
   );
   await log.append({ hardState, entries: Entries.of(entries), sync: true });
   await marker.make();
-  return { ...recovered, hardState, entries: [...recovered.entries, ...entries] };
+  return { ...recovered, hardState, entries: recovered.entries.concat(Entries.of(entries)) };
 }
 
 /** Pure. The entries are of a new term, so that no other member can have other ones under the same name. */
@@ -122,7 +122,7 @@ export function planForce(
     );
   }
   const history = new ConfigurationHistory(recovered.snapshot.index, standing.first);
-  history.append(Entries.of(recovered.entries.filter(({ type }) => type === "configuration")));
+  history.append(recovered.entries);
   const known = new Map(members.map((member) => [member.ID, member]));
   for (const id of everybody(history.inForce)) {
     if (!known.has(id)) known.set(id, MemberCodec.create({ ID: id }));
@@ -146,11 +146,7 @@ export function planForce(
 }
 
 /** The table of members once all of the log is applied; names and URLs that members told since are filled in when it is. */
-function membersAtEnd(
-  table: readonly Member[],
-  applied: Index,
-  entries: readonly Entry[],
-): readonly Member[] {
+function membersAtEnd(table: readonly Member[], applied: Index, entries: Entries): readonly Member[] {
   let members = table;
   for (const entry of entries) {
     if (entry.index <= applied || entry.type !== "configuration") continue;

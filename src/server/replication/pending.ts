@@ -51,7 +51,7 @@ class PendingProposal extends Deadline implements EntryData {
   attempt: Attempt | null = null;
   readonly #requestId: bigint;
   readonly #owner: PendingProposals;
-  /** The command as it was given. From the first attempt on, the buffer of the last one, which frees the request's. */
+  /** The given command, until it is copied into a batch. Then the batch's buffer, so that the request's buffer can be freed. */
   #data: EntryData;
   #start: number | null = null;
 

@@ -9,7 +9,6 @@
  *
  * Everything is built in a staging directory (place.ts), so that a server never starts on half of it.
  */
-
 import { symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { AgentError, errnoOf } from "../../base/errors.ts";

@@ -2,7 +2,6 @@
  * How raft's values look in bytes, in the write-ahead log and between members alike: entry types, the configuration and
  * snapshot metadata. docs/internals/format-wal.md describes them byte by byte.
  */
-
 import { Index, MemberId, Term } from "../../base/ids.ts";
 import { type EntryCursor, entryTypes } from "../../raft/entries.ts";
 import type { Configuration, Entry, SnapshotMeta } from "../../raft/entry.ts";

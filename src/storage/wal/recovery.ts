@@ -6,7 +6,8 @@
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import { hex } from "../../base/ids.ts";
-import type { Entry, SnapshotMeta } from "../../raft/entry.ts";
+import type { Entries } from "../../raft/entries.ts";
+import type { SnapshotMeta } from "../../raft/entry.ts";
 import type { LastWrite } from "./confirm.ts";
 import { copyEnd } from "./copy-end.ts";
 import { StorageError, WalError } from "./errors.ts";
@@ -119,7 +120,7 @@ export function* readBacklog(
   directory: string,
   segments: readonly SegmentName[],
   { base, end }: { readonly base: SnapshotMeta; readonly end: SnapshotMeta },
-): Generator<Entry[], void> {
+): Generator<Entries, void> {
   const replay = new Replay(base);
   for (const name of segments) {
     const path = join(directory, segmentFile(name));

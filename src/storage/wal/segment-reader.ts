@@ -42,8 +42,6 @@ export class SegmentReader {
   readonly #sequence: number;
   readonly size: number;
   #memory = Buffer.alloc(0);
-  /** An entry that was yielded lies in the memory: the next window needs its own. Copying each one took half of a recovery. */
-  #isShared = false;
   #window = Buffer.alloc(0);
   #windowAt = 0;
 
@@ -60,7 +58,7 @@ export class SegmentReader {
 
   /**
    * Yields every intact record and returns how the segment ends. `previous` is the checksum that the first record must
-   * continue, null to take what it says.
+   * continue, null to take what it says. An entry's data is valid only until the next record is read.
    */
   *records(previous: number | null): Generator<PlacedRecord, SegmentEnd> {
     let checksum = previous;
@@ -97,7 +95,6 @@ export class SegmentReader {
     try {
       const body = bytes.subarray(recordHeaderBytes, recordHeaderBytes + header.length);
       const record = readBody(header.type, body);
-      if (record.type === "entry") this.#isShared = true;
       return { record, offset, end, begin: header.begin, checksum: header.checksum };
     } catch (error) {
       if (error instanceof ByteReaderError) return error.message;
@@ -163,8 +160,7 @@ export class SegmentReader {
 
   #load(offset: number, length: number): void {
     const wanted = Math.min(Math.max(windowBytes, length), this.size - offset);
-    if (this.#isShared || this.#memory.length < wanted) this.#memory = Buffer.allocUnsafeSlow(wanted);
-    this.#isShared = false;
+    if (this.#memory.length < wanted) this.#memory = Buffer.allocUnsafeSlow(wanted);
     let filled = 0;
     while (filled < wanted) {
       const count = this.#file.read(this.#memory, filled, wanted - filled, offset + filled);

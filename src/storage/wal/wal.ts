@@ -13,7 +13,7 @@ import { AgentError, errnoOf } from "../../base/errors.ts";
 import { Index } from "../../base/ids.ts";
 import type { Logger } from "../../base/ports.ts";
 import { Entries } from "../../raft/entries.ts";
-import type { Entry, HardState, SnapshotMeta } from "../../raft/entry.ts";
+import type { HardState, SnapshotMeta } from "../../raft/entry.ts";
 import { beginLog, headOf } from "./begin.ts";
 import { confirm } from "./confirm.ts";
 import { StorageError, WalError } from "./errors.ts";
@@ -59,7 +59,7 @@ export interface WalModules {
 export interface OpenedWalState extends WalState {
   readonly repaired: Repair | null;
   /** Present if `base` is older than `snapshot`: reads the entries in between. Valid until the next `recordSnapshot`. */
-  readonly backlog?: () => Iterable<Entry[]>;
+  readonly backlog?: () => Iterable<Entries>;
 }
 
 /** What raft wants durable. */
@@ -131,7 +131,7 @@ export class Wal {
     const { base } = options;
     if (!base || base.index >= state.snapshot.index) return { wal, recovered: { ...state, repaired } };
     const { segments } = recovered;
-    const backlog = (): Iterable<Entry[]> =>
+    const backlog = (): Iterable<Entries> =>
       readBacklog(files, directory, segments, { base, end: state.snapshot });
     return { wal, recovered: { ...state, repaired, backlog } };
   }

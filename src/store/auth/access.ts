@@ -6,7 +6,6 @@
  * For keys, the order of refusals is etcd's: nobody said who calls, then the identity is older than the auth store, then
  * the permission itself.
  */
-
 import { toLatin1 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { AdminRequest, AdminRpc } from "../admin.ts";

@@ -151,7 +151,7 @@ export function encodeChangeInto(change: NewChange, last: boolean, target: Buffe
   return takeRow(change, writeFields(change, last), target, at);
 }
 
-/** Without making a key-value. */
+/** The value's length. Unlike `change.kv`, this allocates nothing. */
 export function valueBytesOf(change: Change): number {
   if (change.deleted) return 0;
   return change instanceof Put ? change.valueBytes : change.kv.value.length;
@@ -166,7 +166,7 @@ function asNewChange(change: Change): NewChange {
   return Object.assign(put, { created: kv.create_revision, version: kv.version, lease: kv.lease });
 }
 
-/** Moves the written fields into `target` with the value between them, which is so copied only once. Returns the end in `target`. */
+/** Copies the written fields into `target`, and the value straight from its buffer. Returns the end in `target`. */
 function takeRow(change: NewChange, valueAt: number, target: Buffer, at: number): number {
   const valueBytes = valueBytesOf(change);
   const end = at + writer.length + valueBytes;

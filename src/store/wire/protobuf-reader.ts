@@ -33,6 +33,7 @@ const maxSafe = BigInt(Number.MAX_SAFE_INTEGER);
 export class Reader {
   #duplicates: Duplicates = "merge";
   #bytes: Uint8Array = emptyBytes;
+  #from = 0;
   #at = 0;
   /** Of the innermost message that was entered. */
   #end = 0;
@@ -46,7 +47,7 @@ export class Reader {
   reset(bytes: Uint8Array, duplicates: Duplicates = "merge", from = 0, to: number = bytes.length): void {
     this.#bytes = bytes;
     this.#duplicates = duplicates;
-    this.#at = from;
+    this.#from = this.#at = from;
     this.#end = to;
     this.#depth = 0;
   }
@@ -85,11 +86,11 @@ export class Reader {
   }
 
   fail(what: string, code?: WireErrorCode): never {
-    throw new WireError(what, this.#at, code);
+    throw new WireError(what, this.#at - this.#from, code);
   }
 
   #cut(what: string): never {
-    throw new WireError(what, this.#at, "wire.cut");
+    throw new WireError(what, this.#at - this.#from, "wire.cut");
   }
 
   /** A varint that is known to be small: enums, counts. Bits above 32 are dropped, as protobuf does for int32. */

@@ -34,7 +34,7 @@ export function keyLength(put: wire.PutRequest): number {
   return put instanceof PutView ? put.keyLength : put.key.length;
 }
 
-/** Of the key and the value together. */
+/** The length of the key plus that of the value. */
 export function putBytes(put: wire.PutRequest): number {
   return keyLength(put) + (put instanceof PutView ? put.valueLength : put.value.length);
 }

@@ -1,5 +1,4 @@
 /** `agent debug wal`: what it shows, what it never shows, and that it changes nothing. */
-
 import fs from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";

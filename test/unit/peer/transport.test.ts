@@ -1,5 +1,4 @@
 /** Two real transports on loopback. */
-
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { type Test, test } from "tap";

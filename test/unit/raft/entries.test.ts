@@ -35,6 +35,7 @@ test("a batch behaves like the array of its entries", async (t) => {
     assert.deepEqual([...part], expected);
     assert.deepEqual([part.length, part.bytes], [expected.length, bytesOf(expected)]);
     const last = expected.at(-1);
+    assert.deepEqual([part.at(from), part.at(-to)], [expected.at(from), expected.at(-to)]);
     assert.deepEqual(part.last, last ? { index: last.index, term: last.term } : null);
     assert.deepEqual([...Entries.parse(encoded(part), part.length)], expected);
     const fitting = expected.filter((_, i) => i === 0 || bytesOf(expected.slice(0, i + 1)) <= bytesMax);

@@ -1,5 +1,4 @@
 /** Short ways to write members, entries and raft cores in the tables of this folder. */
-
 import { Index, Instant, MemberId, Term } from "../../../src/base/ids.ts";
 import { votersOnly } from "../../../src/raft/configuration.ts";
 import { Entries } from "../../../src/raft/entries.ts";
@@ -47,10 +46,10 @@ export function raftOf(options: Partial<RaftOptions> = {}): Raft {
     configuration: votersOnly(members(1, 2, 3)),
     hardState: { term: recovered.at(-1)?.term ?? Term(0), vote: null, commit: Index(0) },
     snapshot: entryId("0@0"),
-    entries: recovered,
     applied: Index(0),
     seed: 1,
     ...options,
+    entries: Entries.of(recovered),
   });
 }
 

@@ -7,6 +7,7 @@ import { ClusterId, Index, MemberId, Term } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { decodeConfiguration, encodeConfiguration, votersOnly } from "../../../../src/raft/configuration.ts";
+import { Entries } from "../../../../src/raft/entries.ts";
 import type { Entry } from "../../../../src/raft/entry.ts";
 import {
   type ForceModules,
@@ -49,7 +50,7 @@ function log(from: number, commit: number, entries: Entry[]): RecoveredLog {
   return {
     hardState: { term: Term(5), vote: id(2), commit: Index(commit) },
     snapshot: { index: Index(from), term: Term(1), configuration: votersOnly([1, 2, 3].map(id)) },
-    entries,
+    entries: Entries.of(entries),
   };
 }
 

@@ -1,6 +1,7 @@
 /** A log that ends before what the state has applied lost durable entries; the member does not take part (docs/internals/format-wal.md). */
 import { test } from "tap";
 import { Index } from "../../../../src/base/ids.ts";
+import { Entries } from "../../../../src/raft/entries.ts";
 import type { SnapshotMeta } from "../../../../src/raft/entry.ts";
 import { joinLogAndState } from "../../../../src/server/disk/server-storage.ts";
 import { emptyHardState } from "../../../../src/storage/wal/replay.ts";
@@ -13,7 +14,7 @@ function parts(start: number, last: number, applied: number, received: SnapshotM
   const entries = Array.from({ length: last - start }, (_, i) => entry(start + 1 + i));
   return {
     log: { recordSnapshot: async () => {} },
-    recovered: { hardState: emptyHardState, snapshot: snapshot(start), entries },
+    recovered: { hardState: emptyHardState, snapshot: snapshot(start), entries: Entries.of(entries) },
     database: { appliedIndex: Index(applied), received },
     paths: { data: "/data", state: "/data/db" },
   } as unknown as Parts;

@@ -44,7 +44,7 @@ test("a start begins at the newest snapshot, and with a base at that", async (t)
     "one batch per compaction",
   );
   t.strictSame(
-    [...backlog.flat(), ...recovered.entries].map(({ index }) => index),
+    [...backlog.flatMap((entries) => [...entries]), ...recovered.entries].map(({ index }) => index),
     Array.from({ length: 80 }, (_, i) => 21 + i),
   );
   t.ok(recovered.hardState.commit >= 80, "what a snapshot covered is committed");
@@ -56,7 +56,7 @@ test("a start begins at the newest snapshot, and with a base at that", async (t)
   await wal.recordSnapshot(snapshot(101), Index(90));
   await wal.close();
   const again = await openAt(directory, 90);
-  t.equal([...again.recovered.backlog!()][0]?.[0]?.index, 91);
+  t.equal([...again.recovered.backlog!()][0]?.firstIndex, 91);
   await again.wal.close();
 });
 
@@ -103,7 +103,7 @@ test("law: behind a base the replay has the entries that a plain replay had, wha
         if (one === "snapshot") {
           if (last <= committed) continue;
           committed = last;
-          add({ type: "snapshot", meta: snapshot(last, entries[last - 1]!.term) });
+          add({ type: "snapshot", meta: snapshot(last, entries.at(last - 1)!.term) });
           continue;
         }
         const from = Math.max(committed, last - one.back) + 1;
@@ -112,7 +112,7 @@ test("law: behind a base the replay has the entries that a plain replay had, wha
       }
       const all = full.state().entries;
       const base = Math.min(at, committed);
-      const replay = new Replay(base === 0 ? emptySnapshot : snapshot(base, all[base - 1]!.term));
+      const replay = new Replay(base === 0 ? emptySnapshot : snapshot(base, all.at(base - 1)!.term));
       const taken: Entry[] = [];
       for (const record of records) {
         if (replay.add(record) !== null) return false;

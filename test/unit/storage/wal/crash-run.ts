@@ -3,7 +3,6 @@
  * of them an opening that is compared with a model. The model is a list of records; what may come back is the state after
  * any prefix of it that is no shorter than what was acknowledged.
  */
-
 import { Index, MemberId, Term } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { Entries } from "../../../../src/raft/entries.ts";
@@ -98,7 +97,7 @@ function replayed(records: readonly WalRecord[]): WalState {
 
 function tell(state: WalState): string {
   const { hardState, snapshot: meta, entries } = state;
-  const log = entries.map((one) => `${one.index}@${one.term}:${one.data.length}`).join(" ");
+  const log = [...entries].map((one) => `${one.index}@${one.term}:${one.data.length}`).join(" ");
   return `${hardState.term}/${hardState.vote} ${meta.index}@${meta.term} [${log}]`;
 }
 
@@ -167,7 +166,7 @@ class Life {
     const state = this.#model.state();
     const last = state.snapshot.index + state.entries.length;
     if (this.#random.chance(0.08) && state.entries.length > 0) {
-      const covered = state.entries[this.#random.below(state.entries.length)]!;
+      const covered = state.entries.at(this.#random.below(state.entries.length))!;
       const meta = snapshot(covered.index, covered.term);
       records.push({ type: "snapshot", meta });
       const count = records.length;

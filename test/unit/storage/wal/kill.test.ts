@@ -26,7 +26,7 @@ test(`acknowledged entries survive ${rounds} kills`, async (t) => {
     const recovered = await reopen(directory, { segmentBytes: 65_536 });
     const last = recovered.snapshot.index + recovered.entries.length;
     t.ok(last >= acknowledged, `round ${round}: ${last} recovered, ${acknowledged} acknowledged`);
-    const wrong = recovered.entries.filter((one, i) => one.index !== recovered.snapshot.index + 1 + i);
+    const wrong = [...recovered.entries].filter((one, i) => one.index !== recovered.snapshot.index + 1 + i);
     t.strictSame(wrong, []);
   }
 });

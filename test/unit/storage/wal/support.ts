@@ -1,5 +1,4 @@
 /** Builders for the log's tests. */
-
 import fs from "node:fs";
 import { join } from "node:path";
 import { ClusterId, Index, MemberId, Term } from "../../../../src/base/ids.ts";
@@ -45,8 +44,8 @@ export function snapshot(index: number, term = 1): SnapshotMeta {
 }
 
 /** `index@term` of each entry. */
-export function story(entries: readonly Entry[]): string {
-  return entries.map((one) => `${one.index}@${one.term}`).join(" ");
+export function story(entries: Iterable<Entry>): string {
+  return [...entries].map((one) => `${one.index}@${one.term}`).join(" ");
 }
 
 export function segmentPaths(directory: string): string[] {

@@ -22,7 +22,11 @@ import {
 test("a new log is empty, and what was appended comes back", async (t) => {
   const directory = join(t.testdir(), "wal");
   const { wal, recovered } = await openWal(directory);
-  t.match(recovered, { hardState: { term: 0, vote: null, commit: 0 }, snapshot: { index: 0 }, entries: [] });
+  t.match(recovered, {
+    hardState: { term: 0, vote: null, commit: 0 },
+    snapshot: { index: 0 },
+    entries: { length: 0 },
+  });
   await wal.append({
     hardState: { term: Term(3), vote: MemberId(0xffff_ffff_ffff_fff0n), commit: Index(1) },
     entries: Entries.of([entry(1, 3), { ...entry(2, 3), type: "empty", data: Buffer.alloc(0) }]),
@@ -32,11 +36,14 @@ test("a new log is empty, and what was appended comes back", async (t) => {
   await wal.close();
   const again = await reopen(directory);
   t.strictSame(again.hardState, { term: 3, vote: 0xffff_ffff_ffff_fff0n, commit: 1 });
-  t.strictSame(again.entries, [
-    entry(1, 3),
-    { ...entry(2, 3), type: "empty", data: Buffer.alloc(0) },
-    { ...entry(3, 3), type: "configuration" },
-  ]);
+  t.strictSame(
+    [...again.entries],
+    [
+      entry(1, 3),
+      { ...entry(2, 3), type: "empty", data: Buffer.alloc(0) },
+      { ...entry(3, 3), type: "configuration" },
+    ],
+  );
   t.equal(again.repaired, null);
   t.ok(again.bytes > 0);
 });
@@ -121,7 +128,7 @@ test("segments rotate, and go once a snapshot covers them", async (t) => {
   t.ok(segmentPaths(directory).length < before, "covered segments are gone");
   await wal.close();
   const recovered = await reopen(directory);
-  t.equal(recovered.entries[0]?.index, 41);
+  t.equal(recovered.entries.at(0)?.index, 41);
   t.equal(recovered.entries.at(-1)?.data.length, 20_000);
   const { wal: again } = await openWal(directory);
   await again.recordSnapshot(snapshot(61));

@@ -100,7 +100,7 @@ for (const canAllocate of [true, false]) {
     t.equal(written.zeros > 0, !canAllocate, "zeros are only the fallback");
     t.ok(written.largest <= 2 * mebi);
     t.ok(fs.statSync(segmentPaths(directory)[1]!).blocks * 512 >= 4 * mebi, "the space is reserved");
-    const recovered = (await reopen(directory)).entries;
+    const recovered = [...(await reopen(directory)).entries];
     t.ok(entries.every(({ data }, i) => Buffer.compare(data, recovered[i]!.data) === 0));
   });
 }
