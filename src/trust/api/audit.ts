@@ -119,7 +119,9 @@ export function auditKeys(
     const keys = clusterKeysWritten(write);
     if (keys.length === 0 || isWorker(callerOf(options))) return null;
     const names = keys.slice(0, 128).map((key) => toLatin1(key.subarray(0, 256)));
-    return { caller: callerOf(options), action, details: { keys: names.join() } };
+    const end = write.request_delete_range?.range_end;
+    const range = end?.length ? { rangeEnd: toLatin1(end.subarray(0, 256)) } : {};
+    return { caller: callerOf(options), action, details: { keys: names.join(), ...range } };
   };
   const logged = <Result>(entry: AuditEntry | null, call: Promise<Result>): Promise<Result> =>
     entry === null ? call : audited(logger, entry, call);

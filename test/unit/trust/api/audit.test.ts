@@ -3,7 +3,7 @@ import fastify from "fastify";
 import { test } from "tap";
 import { routeAccess } from "../../../../src/agent/routes.ts";
 import { silent } from "../../../../src/base/ports.ts";
-import { auditRoutes } from "../../../../src/trust/api/audit.ts";
+import { auditKeys, auditRoutes } from "../../../../src/trust/api/audit.ts";
 import { clusterKeysWritten, isAuditedRoute, routeDetails } from "../../../../src/trust/core/audit.ts";
 import { until } from "../../../support/until.ts";
 
@@ -72,4 +72,14 @@ test("writes to the cluster's own keys are found in ranges and nested transactio
     "/c",
     "/_coreos.com/fleet/a",
   ]);
+});
+
+test("the deletion of a range is logged with its end", async (t) => {
+  const logged = [];
+  const logger = { ...silent, info: ({ details }) => void logged.push(details) };
+  const kv = auditKeys({ deleteRange: async () => ({}) }, () => false, logger);
+  const key = Buffer.from("/_argosy/a");
+  await kv.deleteRange({ key });
+  await kv.deleteRange({ key, range_end: Buffer.from("/_argosy/b") });
+  t.strictSame(logged, [{ keys: "/_argosy/a" }, { keys: "/_argosy/a", rangeEnd: "/_argosy/b" }]);
 });
