@@ -76,13 +76,14 @@ test("promotions of learners are counted, by reason where they fail", async (t) 
 });
 
 test("reads that nobody confirms are slow", async (t) => {
-  const cluster = await startCluster(3);
+  // A slow read is noticed after up to a second, and only while the member still leads.
+  const cluster = await startCluster(3, { "election-timeout": "4000" });
   t.teardown(() => cluster.close());
   const leader = cluster.agents.find(({ agent }) => agent.server?.shell.role === "leader")!;
   await leader.agent.kv.range({ key });
   const gaveUp = new AbortController();
   const ask = () => leader.agent.kv.range({ key }, { signal: gaveUp.signal });
-  // It leads on for a second after the others have gone, and only then a read is slow: so there is one at every moment.
+  // Reads are repeated, because those before the others have stopped are confirmed.
   const gone = Promise.all(cluster.agents.map((agent) => agent !== leader && agent.stop()));
   await until("one is slow", async () => {
     ask().catch(() => {});
