@@ -20,7 +20,7 @@ const chainLength = 2;
 export class ShortLivedMap<Key extends number | bigint, Value> {
   #chains = emptyChains<Key, Value>(16);
   #size = 0;
-  /** Deleted entries, without their values, for the next `set`. Like the table, they stay at their largest number. */
+  /** Deleted entries, without their values, for the next `set`. Like the table, this list never shrinks. */
   #free: Chain<Key, Value> = null;
 
   get size(): number {

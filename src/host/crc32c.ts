@@ -2,7 +2,7 @@
 import { crc32c as native } from "@node-rs/crc32";
 import { crc32c as portable } from "../base/crc32c.ts";
 
-/** Below this, the call and its view cost more than they save. */
+/** Shorter inputs use the portable code, because the native call needs a view of the range, which is an allocation. */
 const nativeBytesMin = 512;
 
 /** The checksum of `bytes` from `from` to `to`, continued from `previous`. */

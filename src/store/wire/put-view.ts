@@ -1,6 +1,6 @@
 /**
- * A PutRequest that leaves its key and value in the bytes that it was decoded from. A view of either would be larger than the whole
- * request, and the write path needs only their lengths and one copy of each. Spreading a PutView loses `key` and `value`.
+ * A PutRequest that holds offsets into the bytes that it was decoded from. The write path needs only the lengths of the key and the value
+ * and one copy of each, so it allocates no Uint8Array for them. Spreading a PutView loses `key` and `value`.
  */
 import { asBuffer, emptyBytes, equalBytes, toLatin1 } from "../../base/bytes.ts";
 import * as wire from "./messages.ts";
@@ -55,7 +55,7 @@ export function keyName(put: wire.PutRequest): string {
   return put.buffer.toString("latin1", put.keyStart, put.keyStart + put.keyLength);
 }
 
-/** Agrees with the table of PutRequest on every input, which test/unit/store/put-view.test.ts checks. */
+/** Must decode exactly as the table of PutRequest does; test/unit/store/put-view.test.ts compares the two. */
 function readPut(reader: Reader, put = new PutView()): PutView {
   const { fields } = wire.PutRequest;
   put.buffer = asBuffer(reader.input);
