@@ -30,5 +30,8 @@ export interface RowRun {
   readonly bytes: number;
   main(at: number): number;
   sub(at: number): number;
+  /** Valid until `release`. */
   value(at: number): Uint8Array;
+  /** Lets the store reuse the rows' memory. Storage may call it once, when it no longer reads the run or its values. */
+  release?(): void;
 }

@@ -37,6 +37,7 @@ export class MemoryRecords implements StoreRecords {
     for (let at = 0; at < run.length; at++) {
       this.#rows.set(toLatin1(runKey(run, at)), Buffer.from(run.value(at)));
     }
+    run.release?.();
   }
 
   /** These rows instead of what is there. */

@@ -60,6 +60,7 @@ export class Overlay {
 
   /** What was taken is in level now. */
   done(): void {
+    this.#writing.release();
     this.#writing = new Layer();
   }
 }
@@ -114,6 +115,11 @@ class Layer {
     }
   }
 
+  release(): void {
+    for (const run of this.#runs) run.release?.();
+  }
+
+  /** Returns a copy, because the reader may keep it after the run is released. */
   #inRuns(key: Uint8Array): Uint8Array | undefined {
     if (key[0] !== Table.revision || key.length !== revisionKeyBytes) return undefined;
     const wanted = revisionOf(key);
@@ -121,7 +127,7 @@ class Layer {
     const run = runs[bisect(runs.length, (i) => compare(runs[i]!, runs[i]!.length - 1, wanted) >= 0)];
     if (run === undefined) return undefined;
     const at = bisect(run.length, (i) => compare(run, i, wanted) >= 0);
-    return compare(run, at, wanted) === 0 ? run.value(at) : undefined;
+    return compare(run, at, wanted) === 0 ? Buffer.from(run.value(at)) : undefined;
   }
 }
 

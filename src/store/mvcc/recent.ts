@@ -80,12 +80,15 @@ export class Recent {
     this.#opened = null;
     if (this.#next - this.#first === this.#slots.length) this.#grow();
     const at = this.#next++ % this.#slots.length;
+    if (rows instanceof RowBlock) rows.retain();
     this.#slots[at] = rows;
     this.#sizes[at] = bytes;
     this.#bytes += bytes;
     while (this.#first < keepFrom && this.#tooMuch()) {
       const oldest = this.#first++ % this.#slots.length;
       this.#bytes -= this.#sizes[oldest]!;
+      const dropped = this.#slots[oldest];
+      if (dropped instanceof RowBlock) dropped.release();
       this.#slots[oldest] = null;
     }
   }

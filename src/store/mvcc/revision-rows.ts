@@ -1,11 +1,14 @@
 /** The rows of finished revisions, as runs: encoded into a block at once, or later where they are many or large. */
 import type { RowRun, StoreWrite } from "../storage.ts";
 import { encodeChange, type NewChange } from "./record.ts";
-import { BlockRun, RowBlock } from "./row-block.ts";
+import { BlockPool, BlockRun, blockBytes, RowBlock } from "./row-block.ts";
 
 /** From so many changes on, their rows are encoded later. */
 const laterChangesMin = 64;
-/** Also from this mean size on. Until then the values stay in the log entry, and no second copy lives long enough to be promoted. */
+/**
+ * Also from this mean size on, if the revision would fill half a block. Until then the values stay in the log entry, and no second copy
+ * lives long enough to be promoted.
+ */
 const laterChangeBytesMin = 4096;
 /** Such values keep the whole buffer of their entry alive, so it may be at most this many times their size. */
 const keptPerByteMax = 4;
@@ -23,6 +26,7 @@ export interface NewRevision {
 export type RevisionRows = RowBlock | ChangeRun;
 
 export class RowWriter {
+  readonly #pool = new BlockPool();
   #block: RowBlock | null = null;
 
   /** Revisions must ascend. */
@@ -33,7 +37,10 @@ export class RowWriter {
       writes.push(run);
       return run;
     }
-    if (this.#block === null || this.#block.freeBytes < bytes) this.#block = new RowBlock(main, bytes);
+    if (this.#block === null || this.#block.freeBytes < bytes) {
+      this.#block?.release();
+      this.#block = new RowBlock(main, bytes, this.#pool);
+    }
     const run = openRun(this.#block, writes);
     this.#block.add(main, changes);
     run.length += changes.length;
@@ -42,7 +49,8 @@ export class RowWriter {
 }
 
 function isLarge(revision: NewRevision): boolean {
-  return revision.bytes >= revision.changes.length * laterChangeBytesMin && fillsItsEntry(revision);
+  const bytesMin = Math.max(blockBytes / 2, revision.changes.length * laterChangeBytesMin);
+  return revision.bytes >= bytesMin && fillsItsEntry(revision);
 }
 
 function fillsItsEntry({ changes, bytes }: NewRevision): boolean {

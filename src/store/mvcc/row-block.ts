@@ -3,6 +3,9 @@
  * copied by the collector until they are old.
  *
  *     row 0 | row 1 | row 2 | free | slot 2 | slot 1 | slot 0        a slot: the row's end, and its revision less the block's first
+ *
+ * Buffers are reused, because only a full collection would free them. A block counts its references: the writer's, one for each run, and
+ * one for each revision in `Recent`. Readers get copies, so they need none. A block that is never released is left to the collector.
  */
 import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
@@ -10,21 +13,49 @@ import { setUint32LE, uint32LE } from "../../base/bytes.ts";
 import type { RowRun } from "../storage.ts";
 import { encodeChangeInto, type NewChange } from "./record.ts";
 
-const blockBytes = 64 * 1024;
+export const blockBytes: number = 128 * 1024;
 /** Counted for each row besides its value: its key, and what the database adds. */
 const rowOverheadBytes = 64;
 const slotBytes = 8;
+
+/** Free buffers of `blockBytes`. They are held weakly, so an idle store gives them back at the next full collection. */
+export class BlockPool {
+  #free = new WeakRef<Buffer[]>([]);
+
+  take(bytesMin: number): Buffer {
+    if (bytesMin > blockBytes) return Buffer.allocUnsafeSlow(bytesMin);
+    return this.#free.deref()?.pop() ?? Buffer.allocUnsafeSlow(blockBytes);
+  }
+
+  put(buffer: Buffer): void {
+    if (buffer.length !== blockBytes) return;
+    const free = this.#free.deref();
+    if (free === undefined) this.#free = new WeakRef([buffer]);
+    else free.push(buffer);
+  }
+}
 
 export class RowBlock {
   /** Rows so far. Changed by this class only. */
   length = 0;
   readonly #bytes: Buffer;
+  #references = 1;
+  readonly #pool: BlockPool;
   readonly #firstMain: number;
 
-  /** `bytesMin` includes the slots. */
-  constructor(firstMain: number, bytesMin: number) {
+  /** `bytesMin` includes the slots. The caller holds the first reference. */
+  constructor(firstMain: number, bytesMin: number, pool: BlockPool) {
     this.#firstMain = firstMain;
-    this.#bytes = Buffer.allocUnsafeSlow(Math.max(blockBytes, bytesMin));
+    this.#pool = pool;
+    this.#bytes = pool.take(bytesMin);
+  }
+
+  retain(): void {
+    this.#references++;
+  }
+
+  release(): void {
+    if (--this.#references === 0) this.#pool.put(this.#bytes);
   }
 
   /** For rows and their slots. */
@@ -60,18 +91,19 @@ export class RowBlock {
     return at === 0 ? 0 : uint32LE(this.#bytes, this.#slot(at - 1));
   }
 
+  /** A view, which is valid while the caller holds a reference. */
   row(at: number): Uint8Array {
     return this.#bytes.subarray(this.start(at), this.start(at + 1));
   }
 
   find(main: number, sub: number): Uint8Array | undefined {
     const at = this.#firstOf(main) + sub;
-    return this.#holds(at, main) ? this.row(at) : undefined;
+    return this.#holds(at, main) ? Buffer.from(this.row(at)) : undefined;
   }
 
   rowsOf(main: number): Uint8Array[] {
     const rows: Uint8Array[] = [];
-    for (let at = this.#firstOf(main); this.#holds(at, main); at++) rows.push(this.row(at));
+    for (let at = this.#firstOf(main); this.#holds(at, main); at++) rows.push(Buffer.from(this.row(at)));
     return rows;
   }
 
@@ -84,6 +116,7 @@ export class RowBlock {
   }
 
   #slot(at: number): number {
+    assert(this.#references > 0, "a released block must not be used");
     return this.#bytes.length - (at + 1) * slotBytes;
   }
 }
@@ -99,6 +132,11 @@ export class BlockRun implements RowRun {
   constructor(block: RowBlock) {
     this.block = block;
     this.from = block.length;
+    block.retain();
+  }
+
+  release(): void {
+    this.block.release();
   }
 
   get bytes(): number {

@@ -234,6 +234,7 @@ export class SimDatabase implements StateDatabase {
   #persist(count: number): void {
     for (const { writes, appliedIndex, chain } of this.#pending.splice(0, count)) {
       put(this.#durable.rows, writes);
+      for (const write of writes) if (write.type === "run") write.release?.();
       this.#durable.appliedIndex = appliedIndex;
       this.#durable.chain = chain;
     }
@@ -243,7 +244,8 @@ export class SimDatabase implements StateDatabase {
 function put(rows: Rows, writes: readonly StoreWrite[]): void {
   for (const write of writes) {
     if (write.type === "run") {
-      for (let at = 0; at < write.length; at++) rows.set(toLatin1(runKey(write, at)), write.value(at));
+      for (let at = 0; at < write.length; at++)
+        rows.set(toLatin1(runKey(write, at)), Buffer.from(write.value(at)));
     } else if (write.type === "put") rows.set(toLatin1(write.key), write.value);
     else rows.delete(toLatin1(write.key));
   }

@@ -1,5 +1,5 @@
 import { test } from "tap";
-import { decodeChange, encodeChange, Put } from "../../../src/store/mvcc/record.ts";
+import { encodeChange, Put } from "../../../src/store/mvcc/record.ts";
 import { ChangeRun, RowWriter } from "../../../src/store/mvcc/revision-rows.ts";
 
 /** Puts whose values are in one entry. */
@@ -18,7 +18,7 @@ test("runs hold every row in order, across blocks and large revisions", async (t
     {},
     { count: 5 },
     { valueBytes: 3000 },
-    { valueBytes: 9000 },
+    { valueBytes: 70_000 },
     { count: 70 },
     { count: 30, valueBytes: 3000 },
   ];
@@ -42,7 +42,7 @@ test("runs hold every row in order, across blocks and large revisions", async (t
 
 test("a large value stays in its entry, unless that keeps much more alive", async (t) => {
   const writer = new RowWriter();
-  t.ok(writer.append(revisionOf(2, { valueBytes: 5000 }), []) instanceof ChangeRun);
-  const rows = writer.append(revisionOf(3, { valueBytes: 5000, entryBytes: 1_000_000 }), []);
-  t.ok(decodeChange(rows.find(3, 0)).change.kv.value.buffer.byteLength < 100_000);
+  t.ok(writer.append(revisionOf(2, { valueBytes: 70_000 }), []) instanceof ChangeRun);
+  const rows = writer.append(revisionOf(3, { valueBytes: 70_000, entryBytes: 1_000_000 }), []);
+  t.ok(rows.row(0).buffer.byteLength < 200_000);
 });

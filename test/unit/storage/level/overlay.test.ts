@@ -23,7 +23,7 @@ const batch = (first: number) =>
 
 /** Three rows of two revisions. */
 function runFrom(main: number) {
-  const value = (at: number) => Uint8Array.of(main, at);
+  const value = (at: number) => Buffer.of(main, at);
   return { type: "run", length: 3, bytes: 6, main: (at) => main + (at >> 1), sub: (at) => at & 1, value };
 }
 
