@@ -12,6 +12,7 @@ import type { Ruleset } from "../../core/firewall/rules.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { NftError } from "../nft/errors.ts";
 import { extensionNames } from "../nft/extension-names.ts";
+import { rulesetGeneration } from "../nft/generation.ts";
 import { Nft } from "../nft/nft.ts";
 import { DeadEnds } from "./dead-ends.ts";
 import { forwardingSwitch } from "./forwarding.ts";
@@ -44,6 +45,9 @@ export class HostFirewall implements FirewallPort {
   #mayDropPlaintext = true;
   /** The same for the rules against connections from outside the cluster. */
   #mayFilterIngress = true;
+  #notifications = 0;
+  /** The `#fingerprint` from before the last check, if that found nothing wrong. */
+  #verified: string | null = null;
 
   constructor(modules: { libc: Libc; clock: Clock }) {
     this.#modules = modules;
@@ -71,6 +75,9 @@ export class HostFirewall implements FirewallPort {
     let masquerades: boolean | null = rules.masquerade.length > 0;
     // First what takes no program.
     for (const place of this.#switches) await attempt(place);
+    const fingerprint = this.#fingerprint(rules);
+    if (fingerprint !== null && fingerprint === this.#verified)
+      return { repaired, problem: problems[0] ?? null, obstacle: null, masquerades };
     const before = problems.length;
     if (rules.plaintext || this.#mayDropPlaintext) {
       this.#mayDropPlaintext = rules.plaintext !== undefined;
@@ -94,6 +101,7 @@ export class HostFirewall implements FirewallPort {
     this.#tidied = former.length;
     // A repair is followed by another look, since the kernel tells of it. That one has the time.
     if (repaired.length === 0) this.#obstacle = await this.#findObstacle(rules);
+    this.#verified = repaired.length + problems.length === 0 && this.#obstacle === null ? fingerprint : null;
     return {
       repaired,
       problem: problems[0] ?? null,
@@ -101,6 +109,15 @@ export class HostFirewall implements FirewallPort {
       masquerades,
       ...(rules.plaintext && plaintextProblem && { plaintextProblem }),
     };
+  }
+
+  /**
+   * Changes whenever listing the rules could give a new result; null if that cannot be known. Notifications count too, because a listing
+   * can overlap the transaction whose generation was read.
+   */
+  #fingerprint(rules: Ruleset): string | null {
+    const generation = isSilent(this.#commands) ? null : rulesetGeneration(this.#modules.libc);
+    return generation === null ? null : JSON.stringify([generation, this.#notifications, rules]);
   }
 
   /** Looks into every table that drops forwarded packets: there are few, if any. */
@@ -122,6 +139,9 @@ export class HostFirewall implements FirewallPort {
   }
 
   onChange(changed: () => void): { close(): void } {
-    return watchFirewall(this.#modules, changed);
+    return watchFirewall(this.#modules, () => {
+      this.#notifications++;
+      changed();
+    });
   }
 }
