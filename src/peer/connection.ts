@@ -1,6 +1,6 @@
 /**
- * A TCP connection that carries frames, whichever side opened it. What is written in one turn of the loop leaves as one
- * write. Both sides ping, so a dead peer or a cut cable is noticed after a few silent ticks; ticks are counted, not time,
+ * A TCP connection that carries frames, whichever side opened it. Of the frames that one callback writes, the first leaves at once
+ * and the rest together. Both sides ping, so a dead peer or a cut cable is noticed after a few silent ticks; ticks are counted, not time,
  * so a loop that was late itself suspects nobody.
  */
 import type { Socket } from "node:net";
@@ -112,15 +112,17 @@ export class Connection {
   /** Returns false when more than the socket wants is queued; `drained` tells when to go on. */
   write(bytes: Uint8Array): boolean {
     if (this.#socket.destroyed || this.#finishing) return false;
+    const hasRoom = this.#socket.write(bytes);
     if (!this.#corked) {
       this.#corked = true;
       this.#socket.cork();
-      process.nextTick(() => {
+      // Cheaper than `process.nextTick`, whose record V8 builds in its runtime.
+      void Promise.resolve().then(() => {
         this.#corked = false;
         this.#socket.uncork();
       });
     }
-    return this.#socket.write(bytes);
+    return hasRoom;
   }
 
   /** Resolves when the queue is empty, or the connection is closed. */

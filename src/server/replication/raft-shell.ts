@@ -1,5 +1,6 @@
 /**
- * The loop that drives the raft core: events in, effects out (raft/event.ts). One turn of the event loop is one batch:
+ * The loop that drives the raft core: events in, effects out (raft/event.ts). A turn runs after a read from a peer, after a write to
+ * the log, and at the end of an event-loop iteration. It is one batch:
  * peers' messages and timers first, then one read round, then all proposals; the persist effects of the turn become one
  * write and one sync of the log, and while the disk works the next turn's batch forms (group commit).
  *
@@ -189,9 +190,12 @@ export class RaftShell {
     this.#schedule();
   }
 
+  /** The messages of one read from a peer are a batch already, so they do not wait for the other sockets. */
   receive(message: Message): void {
+    if (this.#stopped || !this.#started) return;
     this.#peers.received(message);
-    this.post({ type: "receive", now: this.#clock.now(), message });
+    this.#inbox.push({ type: "receive", now: this.#clock.now(), message });
+    if (this.#inbox.length === 1) void Promise.resolve().then(() => this.#takeTurn());
   }
 
   /** Joins the batch of this turn. The caller keeps count of what is pending; see member.ts. */
@@ -288,7 +292,7 @@ export class RaftShell {
       // The leader waits for a follower's write and its acknowledgement, but not for it to apply.
       const isAwaited = this.role === "follower" && (written ?? this.#writing) !== null;
       if (isAwaited && this.#committed.length > 0) this.#applyLoop.runLater();
-      else this.#applyLoop.run();
+      else if (this.#committed.length > 0 || this.#reads.hasReady) this.#applyLoop.run();
     } catch (error) {
       this.#fail(error);
     }

@@ -135,6 +135,11 @@ export class ReadRounds {
     return may;
   }
 
+  /** Whether `release` may have reads to serve. */
+  get hasReady(): boolean {
+    return this.#ready.length > 0;
+  }
+
   close(): void {
     this.#retryTimer?.cancel();
     this.#retryTimer = undefined;

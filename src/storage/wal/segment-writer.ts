@@ -45,8 +45,8 @@ export class SegmentWriter {
     let written: number;
     try {
       if (mayBlock) {
-        // Peer connections flush in ticks that are already queued. Followers must write while this member does, not afterwards.
-        await new Promise((resolve) => process.nextTick(resolve));
+        // Peer connections flush in microtasks that are already queued. Followers must write while this member does, not afterwards.
+        await Promise.resolve();
         written = this.#file.writeSync(bytes, this.#offset);
       } else written = await this.#file.write(bytes, this.#offset);
     } catch (cause) {

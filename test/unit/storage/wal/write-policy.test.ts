@@ -68,7 +68,7 @@ function watched(
   };
 }
 
-test("ticks queued before an append run before it blocks", async (t) => {
+test("microtasks queued before an append run before it blocks", async (t) => {
   const events: string[] = [];
   let idleMs = 0;
   const { wal } = await Wal.open(
@@ -80,7 +80,7 @@ test("ticks queued before an append run before it blocks", async (t) => {
     },
   );
   for (let index = 1; index <= 8; index++) await wal.append(batch(entry(index)));
-  process.nextTick(() => events.push("flushed"));
+  queueMicrotask(() => events.push("flushed"));
   await wal.append(batch(entry(9)));
   await wal.close();
   t.strictSame(events, ["flushed", "blocked"]);
