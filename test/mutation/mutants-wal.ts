@@ -67,8 +67,8 @@ const rotating: readonly OfLog[] = [
     name: "segment-head-not-synced",
     what: "a segment is renamed before its initial records are synced",
     file: "src/storage/wal/segment-writer.ts",
-    find: "      await file.sync();\n",
-    replace: "",
+    find: "files.openDurable(segment.temporary)",
+    replace: "await files.openToFill(segment.temporary)",
   },
   {
     name: "sealed-too-early",

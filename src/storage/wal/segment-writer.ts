@@ -64,7 +64,7 @@ export class SegmentWriter {
 
 /**
  * Gives the prepared file `temporary` its head and then its name. After a crash at any point there is either no such
- * segment or one with a whole head.
+ * segment or one with a whole head. All writes wait meanwhile, and under load each `await` takes an event-loop iteration, so there are few.
  */
 export async function nameSegment(
   files: LogFiles,
@@ -77,13 +77,12 @@ export async function nameSegment(
 ): Promise<void> {
   const path = join(segment.directory, segmentFile(segment.name));
   try {
-    const file = await files.openToFill(segment.temporary);
+    const file = files.openDurable(segment.temporary);
     try {
       const written = await file.write(segment.head, 0);
       if (written !== segment.head.length) throw new Error("short write");
-      await file.sync();
     } finally {
-      await file.close();
+      file.close();
     }
     await files.rename(segment.temporary, path);
     await files.syncDirectory(segment.directory);
