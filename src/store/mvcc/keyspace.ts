@@ -11,6 +11,7 @@ import type { StoreRecords, StoreWrite } from "../storage.ts";
 import { revisionKey, revisionOf } from "../tables.ts";
 import { EventLog } from "../v2/event-log.ts";
 import { isPath } from "../v2/paths.ts";
+import type { KeyValue } from "../wire/messages.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { KvPieces } from "./kv-pieces.ts";
 import { LoadedChanges } from "./loaded-changes.ts";
@@ -226,8 +227,24 @@ export class Keyspace {
     return changeOf(this.#find(main, sub), name);
   }
 
+  /** Adds the key-value of one change, which must be a put, to `kvs`. Returns the bytes of its key and value. */
+  collect(main: number, sub: number, keysOnly: boolean, kvs: KeyValue[]): number {
+    const { kv } = changeOf(keysOnly ? this.#peek(main, sub) : this.#find(main, sub));
+    kvs.push(keysOnly ? withoutValue(kv) : kv);
+    return kv.key.length + kv.value.length;
+  }
+
+  /** Like `#find`, for a caller that keeps no view of the row. */
+  #peek(main: number, sub: number): Kept {
+    return this.#recent.peek(main, sub) ?? this.#stored(main, sub);
+  }
+
   #find(main: number, sub: number): Kept {
-    const found = this.#recent.get(main, sub) ?? this.#records.get(revisionKey(main, sub));
+    return this.#recent.get(main, sub) ?? this.#stored(main, sub);
+  }
+
+  #stored(main: number, sub: number): Uint8Array {
+    const found = this.#records.get(revisionKey(main, sub));
     assert(found !== undefined, "every revision in the key index must have a record");
     return found;
   }
@@ -247,7 +264,7 @@ export class Keyspace {
 
   /** Adds the key-value of one change, which must be a put, to an answer. Returns its bytes. */
   encode(main: number, sub: number, keysOnly: boolean, pieces: KvPieces): number {
-    const found = this.#find(main, sub);
+    const found = this.#peek(main, sub);
     if (!(found instanceof Uint8Array)) return pieces.add(keysOnly ? withoutValue(found.kv) : found.kv);
     this.#scan.scan(found);
     return pieces.addRow(this.#scan, keysOnly);
@@ -283,7 +300,7 @@ export class Keyspace {
   }
 
   #namesInRows(main: number): string[] | undefined {
-    return this.#recent.rows(main)?.map((row) => this.#nameIn(row));
+    return this.#recent.peekRows(main)?.map((row) => this.#nameIn(row));
   }
 
   #nameIn(row: Uint8Array): string {

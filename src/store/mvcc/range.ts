@@ -65,11 +65,9 @@ export function* rangeSteps(
   present: number,
 ): Steps<RangeResponse> {
   const kvs: KeyValue[] = [];
-  const { count, more } = yield* takeSteps(keyspace, request, present, ({ main, sub }) => {
-    const { kv } = keyspace.read(main, sub);
-    kvs.push(request.keys_only ? withoutValue(kv) : kv);
-    return kv.key.length + kv.value.length;
-  });
+  const { count, more } = yield* takeSteps(keyspace, request, present, ({ main, sub }) =>
+    keyspace.collect(main, sub, request.keys_only, kvs),
+  );
   return { header: headerOf(present), kvs, more, count };
 }
 

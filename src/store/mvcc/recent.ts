@@ -95,12 +95,18 @@ export class Recent {
 
   /** One change, or undefined if its revision is not held (any more). */
   get(main: number, sub: number): Kept | undefined {
+    const kept = this.peek(main, sub);
+    return kept instanceof Uint8Array ? Buffer.from(kept) : kept;
+  }
+
+  /** Like `get`, without a copy: a row is valid only until the next revision is closed. */
+  peek(main: number, sub: number): Kept | undefined {
     const slot = main === this.#next ? this.#opened : this.#slot(main);
     return slot instanceof RowBlock ? slot.find(main, sub) : slot?.changes[sub];
   }
 
-  /** The rows of a revision, or null if it is not held or has none yet. */
-  rows(main: number): readonly Uint8Array[] | null {
+  /** The rows of a revision, or null if it is not held or has none yet. Valid for as long as a row of `peek`. */
+  peekRows(main: number): readonly Uint8Array[] | null {
     const slot = this.#slot(main);
     return slot instanceof RowBlock ? slot.rowsOf(main) : null;
   }
@@ -108,7 +114,9 @@ export class Recent {
   /** The changes of a revision in order, or undefined if it is not held. */
   all(main: number): readonly Change[] | undefined {
     const slot = this.#slot(main);
-    return slot instanceof RowBlock ? slot.rowsOf(main).map((row) => changeOf(row)) : slot?.changes;
+    return slot instanceof RowBlock
+      ? slot.rowsOf(main).map((row) => changeOf(Buffer.from(row)))
+      : slot?.changes;
   }
 
   #slot(main: number): RevisionRows | null {

@@ -209,9 +209,9 @@ function counter(tag: number, value: number): void {
   writer.int64(value);
 }
 
-/** What a range with `keys_only` gives: everything but the value. */
+/** What a range with `keys_only` gives: everything but the value. The key is copied, because a view would keep the whole row in memory. */
 export function withoutValue(kv: KeyValue): KeyValue {
-  return { ...kv, value: emptyBytes };
+  return { ...kv, key: asBuffer(new Uint8Array(kv.key)), value: emptyBytes };
 }
 
 /** Each row is done with before the next one is looked at. */

@@ -5,7 +5,8 @@
  *     row 0 | row 1 | row 2 | free | slot 2 | slot 1 | slot 0        a slot: the row's end, and its revision less the block's first
  *
  * Buffers are reused, because only a full collection would free them. A block counts its references: the writer's, one for each run, and
- * one for each revision in `Recent`. Readers get copies, so they need none. A block that is never released is left to the collector.
+ * one for each revision in `Recent`. Rows are returned as views, so a reader must copy what it keeps. A block that is never released is left
+ * to the collector.
  */
 import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
@@ -91,19 +92,18 @@ export class RowBlock {
     return at === 0 ? 0 : uint32LE(this.#bytes, this.#slot(at - 1));
   }
 
-  /** A view, which is valid while the caller holds a reference. */
   row(at: number): Uint8Array {
     return this.#bytes.subarray(this.start(at), this.start(at + 1));
   }
 
   find(main: number, sub: number): Uint8Array | undefined {
     const at = this.#firstOf(main) + sub;
-    return this.#holds(at, main) ? Buffer.from(this.row(at)) : undefined;
+    return this.#holds(at, main) ? this.row(at) : undefined;
   }
 
   rowsOf(main: number): Uint8Array[] {
     const rows: Uint8Array[] = [];
-    for (let at = this.#firstOf(main); this.#holds(at, main); at++) rows.push(Buffer.from(this.row(at)));
+    for (let at = this.#firstOf(main); this.#holds(at, main); at++) rows.push(this.row(at));
     return rows;
   }
 

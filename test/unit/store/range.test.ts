@@ -300,3 +300,18 @@ test("order, ties, filters and cuts", async (t: Test) => {
   const [kv] = world.store.range(request({ key: Buffer.from("e"), keys_only: true })).kvs;
   t.same([kv!.value.length, kv!.lease, kv!.version], [0, lease, 1], "keys_only keeps all but the value");
 });
+
+test("a range of only keys keeps no value in memory", async (t) => {
+  const world = new StoreWorld({ recentRevisionsMax: 1 });
+  for (const key of ["stored", "recent"]) {
+    put(world, key, "v".repeat(10_000));
+    world.flush();
+  }
+  const success = [{ request_range: wire.RangeRequest.create({ ...everything, keys_only: true }) }];
+  const request = wire.TxnRequest.decode(wire.TxnRequest.encode({ success }));
+  const { kvs } = world.done("txn", request).responses[0].response_range;
+  t.same(
+    kvs.map(({ key }) => Buffer.from(key.buffer).toString()),
+    ["recent", "stored"],
+  );
+});
