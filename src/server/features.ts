@@ -7,6 +7,7 @@ import { hex, type MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { within } from "../base/within.ts";
 import type { FormatGate } from "../host/format-gate.ts";
+import { PeerError } from "../peer/errors.ts";
 import { KvError } from "../store/errors.ts";
 import { decodeAnswer, encodeResult } from "./forward/peer-calls.ts";
 import type { CallPeer } from "./maintenance/peer-hash.ts";
@@ -58,15 +59,30 @@ export class Features {
   }
 
   async #ask(peer: MemberId): Promise<void> {
-    const { clock, call } = this.#modules;
-    const asked = within(clock, answerTimeoutMs, (signal) => call(peer, method, emptyBytes, signal));
-    const answer = await asked.catch(() => null);
-    if (answer === null) return;
-    try {
-      this.#known.set(peer, utf8.decode(decodeAnswer(answer)).split("\n"));
-    } catch {
-      this.#known.delete(peer);
-    }
+    const confirmed = await featuresOf(peer, this.#modules).catch(() => null);
+    if (confirmed !== null) this.#known.set(peer, confirmed);
+  }
+}
+
+type Calls = Pick<FeaturesModules, "call" | "clock">;
+
+/** Whether one member confirms `feature` now. Throws `peer.disconnected`, because a member that is reconnecting is not an older release. */
+export async function hasFeature(peer: MemberId, feature: Feature, modules: Calls): Promise<boolean> {
+  try {
+    return (await featuresOf(peer, modules)).includes(feature);
+  } catch (error) {
+    if (error instanceof PeerError && error.code === "peer.disconnected") throw error;
+    return false;
+  }
+}
+
+/** Throws if the call fails. */
+async function featuresOf(peer: MemberId, { call, clock }: Calls): Promise<readonly string[]> {
+  const answer = await within(clock, answerTimeoutMs, (signal) => call(peer, method, emptyBytes, signal));
+  try {
+    return utf8.decode(decodeAnswer(answer)).split("\n");
+  } catch {
+    return [];
   }
 }
 

@@ -4,7 +4,7 @@ import { uncommittedBytesMax } from "../../config/limits.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { createRaft } from "../../raft/raft.ts";
 import { KvError } from "../../store/errors.ts";
-import { Features } from "../features.ts";
+import { hasFeature } from "../features.ts";
 import { AppendStatistics } from "../replication/append-statistics.ts";
 import { LogCompaction, snapshotMetaAt } from "../replication/log-compaction.ts";
 import { PendingProposals } from "../replication/pending.ts";
@@ -138,10 +138,8 @@ function createSnapshotting(
     compaction,
     files: parts.snapshots,
     maker,
-    acceptsStream: async (peer) => {
-      const features = new Features({ peers: () => [peer], call: transport.call.bind(transport), clock });
-      return (await features.lacking("snapshot-stream")).length === 0;
-    },
+    acceptsStream: (peer) =>
+      hasFeature(peer, "snapshot-stream", { call: transport.call.bind(transport), clock }),
     announce: (message) => transport.send(message),
     send: (to, source) => transport.sendSnapshot(to, source),
     clock,

@@ -51,7 +51,7 @@ export interface SnapshotModules {
   readonly compaction: LogCompaction;
   readonly files: SnapshotFiles;
   readonly maker: SnapshotMaker;
-  /** Whether the peer has confirmed that it accepts a stream in place of a file. */
+  /** Whether the peer has confirmed that it accepts a stream in place of a file. If this throws, Raft tries again later. */
   readonly acceptsStream: (peer: MemberId) => Promise<boolean>;
   /** Tells the peer what is coming. */
   readonly announce: (message: InstallSnapshot) => void;
