@@ -1,6 +1,8 @@
 /** The checker for mutants that unit tests detect. It runs the files below as seed 1, and names each test that fails. */
 import root from "tap";
 
+// prove.ts has the time limit. tap's own would delete the directories of running tests.
+root.setTimeout(0);
 root.on("subtestEnd", (test) => {
   if (!test.passing()) console.error(`\nseed 1: ${test.name}`);
 });
