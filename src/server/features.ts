@@ -23,6 +23,8 @@ export type Feature = (typeof features)[number];
 
 const method = "features";
 const answerTimeoutMs = 1000;
+/** Longer than the transport takes to disconnect a silent peer. */
+const longTimeoutMs = 10_000;
 
 /** Null for any other method. */
 export function answerFeatures(called: string, gate?: () => FormatGate): Promise<Uint8Array> | null {
@@ -59,7 +61,7 @@ export class Features {
   }
 
   async #ask(peer: MemberId): Promise<void> {
-    const confirmed = await featuresOf(peer, this.#modules).catch(() => null);
+    const confirmed = await featuresOf(peer, answerTimeoutMs, this.#modules).catch(() => null);
     if (confirmed !== null) this.#known.set(peer, confirmed);
   }
 }
@@ -69,7 +71,7 @@ type Calls = Pick<FeaturesModules, "call" | "clock">;
 /** Whether one member confirms `feature` now. Throws `peer.disconnected`, because a member that is reconnecting is not an older release. */
 export async function hasFeature(peer: MemberId, feature: Feature, modules: Calls): Promise<boolean> {
   try {
-    return (await featuresOf(peer, modules)).includes(feature);
+    return (await featuresOf(peer, longTimeoutMs, modules)).includes(feature);
   } catch (error) {
     if (error instanceof PeerError && error.code === "peer.disconnected") throw error;
     return false;
@@ -77,8 +79,12 @@ export async function hasFeature(peer: MemberId, feature: Feature, modules: Call
 }
 
 /** Throws if the call fails. */
-async function featuresOf(peer: MemberId, { call, clock }: Calls): Promise<readonly string[]> {
-  const answer = await within(clock, answerTimeoutMs, (signal) => call(peer, method, emptyBytes, signal));
+async function featuresOf(
+  peer: MemberId,
+  timeoutMs: number,
+  { call, clock }: Calls,
+): Promise<readonly string[]> {
+  const answer = await within(clock, timeoutMs, (signal) => call(peer, method, emptyBytes, signal));
   try {
     return utf8.decode(decodeAnswer(answer)).split("\n");
   } catch {

@@ -12,3 +12,15 @@ test("a member that is not connected does not count as an older release", async 
   t.equal(await streams(failing("peer.call-failed")), false, "rejects the call");
   await t.rejects(streams(failing("peer.disconnected")), { code: "peer.disconnected" });
 });
+
+test("a member that pauses for some seconds can still confirm", async (t) => {
+  const clock = new VirtualClock();
+  const call = (_peer, method, _payload, signal) =>
+    new Promise((resolve, reject) => {
+      signal.addEventListener("abort", reject);
+      clock.at(clock.now() + 4000, () => resolve(answerFeatures(method)));
+    });
+  const confirmed = hasFeature(2n, "snapshot-stream", { call, clock });
+  await clock.pass(5000, 500);
+  t.equal(await confirmed, true);
+});
