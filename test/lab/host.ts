@@ -150,7 +150,7 @@ export class Host {
     const outcome = await this.exec(command, options);
     if (outcome.code === 0) return outcome.stdout;
     const line = typeof command === "string" ? command : command.join(" ");
-    throw new Error(`${this.name}: ${line}: exit ${outcome.code}: ${outcome.stderr || outcome.stdout}`);
+    throw new Error(`${this.name}: ${line}: exit ${outcome.code}: ${outcome.stderr}${outcome.stdout}`);
   }
 
   /** Starts a command in the host and leaves it running; its output goes to `logPath` on this machine. */
