@@ -97,6 +97,13 @@ test("sessions", { skip: notBuilt }, async (t) => {
     t.match(await agent.shell("printf hi | agent exec web -t -- wc -c"), { code: 0, stdout: /2\r\n$/ });
   });
 
+  await t.test("a command that closes its terminal is not hung up on", async (t) => {
+    const outcome = await agent.shell(
+      "true | agent exec web -t -- sh -c 'exec <&- >&- 2>&-; sleep 0.3; exit 4'",
+    );
+    t.equal(outcome.code, 4);
+  });
+
   await t.test("a client that stops reading stops the command, and a closed pipe ends it", async (t) => {
     const command = `yes ${process.pid}`;
     const child = script(`exec ${command}`);

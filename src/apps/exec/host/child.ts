@@ -35,6 +35,10 @@ export async function startChild(
   { calls, setsid }: { calls: ChildCalls; setsid: string },
 ): Promise<Child> {
   const { descriptors, ...streams } = size ? onTerminal(size) : onPipes(calls);
+  const closeDescriptors = (): void => {
+    for (const descriptor of new Set(descriptors)) closeSync(descriptor);
+  };
+  let status: Promise<number> | undefined;
   try {
     const pid = await calls.spawn({
       path: setsid,
@@ -47,12 +51,14 @@ export async function startChild(
       for (const stream of [streams.input, ...streams.outputs]) stream.destroy();
       throw notStarted("the command", errnoName(-pid));
     }
-    const status = waitStatusOf(pid, calls).then((wait) =>
+    status = waitStatusOf(pid, calls).then((wait) =>
       wait & 0x7f ? 128 + (wait & 0x7f) : (wait >> 8) & 0xff,
     );
     return { pid, status, ...streams };
   } finally {
-    for (const descriptor of new Set(descriptors)) closeSync(descriptor);
+    // Programs such as wc close their streams before they exit. If that closed the terminal, SIGHUP would kill them first.
+    if (size && status) void status.then(closeDescriptors, closeDescriptors);
+    else closeDescriptors();
   }
 }
 
