@@ -14,6 +14,7 @@ import { originalEnvironment } from "./base/runtime-variables.ts";
 import { frontFor } from "./cli/fronts.ts";
 import { OutputQueue } from "./cli/output-queue.ts";
 import type { Terminal } from "./cli/terminal.ts";
+import { exitNow, exitWhenIdle } from "./host/exit.ts";
 
 const stdout = 1;
 const stderr = 2;
@@ -23,11 +24,11 @@ const output = new OutputQueue((descriptor, error) => {
   // There is nowhere to report a failure of standard error.
   if (descriptor === stderr) return;
   // A reader that has seen enough (`agent status | head -1`) is not a failure.
-  if (errnoOf(error) === "EPIPE") process.exit(0);
+  if (errnoOf(error) === "EPIPE") exitNow(0);
   try {
     writeSync(stderr, `${name}: cannot write to standard output: ${messageOf(error)}\n`);
   } finally {
-    process.exit(1);
+    exitNow(1);
   }
 });
 
@@ -96,5 +97,7 @@ async function main(): Promise<number> {
 
 void main().then(async (code) => {
   await output.flushed();
-  process.exit(code);
+  // A command that has failed may have left work that must not continue.
+  if (code === 0) exitWhenIdle();
+  else exitNow(code);
 });

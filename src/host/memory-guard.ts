@@ -1,11 +1,11 @@
 /** Runs the memory budget (base/memory-budget.ts) of this process: its timer, its log lines and its figures. */
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { getHeapStatistics } from "node:v8";
 import { Instant } from "../base/ids.ts";
 import { LimitedLog } from "../base/limited-log.ts";
 import { MemoryKind } from "../base/memory-account.ts";
 import { MemoryBudget, type Rejection } from "../base/memory-budget.ts";
 import type { Clock, Logger, Timer } from "../base/ports.ts";
+import { garbageCollector } from "./collect-garbage.ts";
 import {
   type MemoryLimit,
   type MemoryShares,
@@ -99,10 +99,7 @@ export class MemoryGuard {
    */
   #collectNearLimit(startMs: number): void {
     if (residentBytes() > this.limit.bytes * collectAbove) {
-      if (this.#gc === undefined) {
-        setFlagsFromString("--expose-gc");
-        this.#gc = runInNewContext("gc") as () => void;
-      }
+      this.#gc ??= garbageCollector();
       this.#gc();
     }
     const now = this.#clock.now();

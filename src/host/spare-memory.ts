@@ -5,7 +5,7 @@
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { garbageCollector } from "./collect-garbage.ts";
 import type { MemoryHost } from "./memory-keeper.ts";
 
 /** madvise(2). */
@@ -61,8 +61,7 @@ export class ProcessMemory implements MemoryHost {
    * the room is used that it should begin, and how dear memory is, and its flags say both.
    */
   beginCollection(): void {
-    setFlagsFromString("--expose-gc");
-    const collect = runInNewContext("gc") as (options: { type: "minor" }) => void;
+    const collect = garbageCollector();
     const young = { type: "minor" } as const;
     setFlagsFromString("--memory-saver-mode");
     // Last, and nothing is allocated after it: an old collection that begins before the young one is finished in its place, in one turn.

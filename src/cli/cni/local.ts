@@ -1,6 +1,7 @@
 /** The plugin's parts in a process that does one call and ends: it enters the container's namespace itself. */
 
 import { Commands } from "../../host/command/commands.ts";
+import { exitNow } from "../../host/exit.ts";
 import { openNamespaceCalls } from "../../network/host/netns/calls.ts";
 import { ContainerNat } from "../../network/host/netns/container-nat.ts";
 import { ContainerNetwork } from "../../network/host/netns/container-network.ts";
@@ -15,7 +16,7 @@ export const defaultSocket = "/run/argosy/cni.sock";
 
 export async function localModules(socket: string): Promise<CniPluginModules> {
   const calls = await openNamespaceCalls();
-  const stranded = (): never => process.exit(1);
+  const stranded = (): never => exitNow(1);
   const network = new ContainerNetwork({ calls, namespaces: new Namespaces({ calls, stranded }) });
   const commands = new Commands();
   return {

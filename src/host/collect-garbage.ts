@@ -1,0 +1,11 @@
+/** Runs V8's garbage collector on demand. */
+
+/** Collects the whole heap, or with `minor` only the young generation. */
+export type Collect = (options?: { readonly type: "minor" }) => void;
+
+/** Creates a V8 context, so keep the result. Every command imports this module and few call it, so Node's modules are loaded here. */
+export function garbageCollector(): Collect {
+  const { runInNewContext } = process.getBuiltinModule("node:vm");
+  process.getBuiltinModule("node:v8").setFlagsFromString("--expose-gc");
+  return runInNewContext("gc");
+}
