@@ -3,6 +3,7 @@
  * that V8 has compiled, so a command runs first. It needs a process of its own for that.
  */
 import { readFileSync, writeFileSync } from "node:fs";
+import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
 import { runProgram } from "./runtime/chunk-loader.ts";
 
@@ -18,8 +19,13 @@ const texts: Record<string, string> = JSON.parse(readFileSync(input, "utf8"));
 const scripts = new Map(
   Object.entries(texts).map(([filename, text]) => [filename, new Script(text, { filename })]),
 );
+const versionTag = cachedDataVersionTag();
 
 function pack(): void {
+  if (cachedDataVersionTag() !== versionTag)
+    throw new Error(
+      "the sample command has changed V8's flags, so the executable would reject its code cache",
+    );
   const parts: Buffer[] = [];
   const offsets: ChunkOffsets = {};
   let at = 0;
