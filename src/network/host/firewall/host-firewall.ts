@@ -100,8 +100,9 @@ export class HostFirewall implements FirewallPort {
     if (former.length !== this.#tidied) for (const place of former) await attempt(place);
     this.#tidied = former.length;
     // A repair is followed by another look, since the kernel tells of it. That one has the time.
-    if (repaired.length === 0) this.#obstacle = await this.#findObstacle(rules);
-    this.#verified = repaired.length + problems.length === 0 && this.#obstacle === null ? fingerprint : null;
+    const obstacle = repaired.length === 0 ? await this.#findObstacle(rules) : undefined;
+    if (obstacle !== undefined) this.#obstacle = obstacle;
+    this.#verified = problems.length === 0 && obstacle === null ? fingerprint : null;
     return {
       repaired,
       problem: problems[0] ?? null,
@@ -120,8 +121,8 @@ export class HostFirewall implements FirewallPort {
     return generation === null ? null : JSON.stringify([generation, this.#notifications, rules]);
   }
 
-  /** Looks into every table that drops forwarded packets: there are few, if any. */
-  async #findObstacle({ forward }: Ruleset): Promise<string | null> {
+  /** Looks into every table that drops forwarded packets: there are few, if any. Undefined if nft fails. */
+  async #findObstacle({ forward }: Ruleset): Promise<string | null | undefined> {
     const nft = this.#nft;
     if (forward.length === 0 || this.#commands.find("nft") === null) return null;
     try {
@@ -134,6 +135,7 @@ export class HostFirewall implements FirewallPort {
     } catch (error) {
       // What cannot be listed cannot be judged; the rest is in order all the same.
       if (!(error instanceof NftError)) throw error;
+      return undefined;
     }
     return null;
   }

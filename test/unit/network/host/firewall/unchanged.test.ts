@@ -17,5 +17,6 @@ test("a check runs nft only after a change, and needs no notification of it", { 
     newSubnet: { ...quiet, ranNft: true, repairs: 1 },
     otherFirewall: { ...quiet, ranNft: true, hasObstacle: true },
     stillThere: { ...quiet, ranNft: true, hasObstacle: true },
+    failedListing: { ...quiet, ranNft: true, hasObstacle: true },
   });
 });
