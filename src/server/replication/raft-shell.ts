@@ -1,8 +1,8 @@
 /**
  * The loop that drives the raft core: events in, effects out (raft/event.ts). A turn runs after a read from a peer, after a write to
- * the log, and at the end of an event-loop iteration. It is one batch:
- * peers' messages and timers first, then one read round, then all proposals; the persist effects of the turn become one
- * write and one sync of the log, and while the disk works the next turn's batch forms (group commit).
+ * the log, and at the end of an event-loop iteration. It is one batch: peers' messages and timers first, then one read round, then all
+ * proposals. The persist effects of the turn become one write and one sync of the log, and while the disk works the next turn's batch
+ * forms (group commit).
  *
  * A `send-after-persist` message leaves only when every persist effect issued before it is durable. The core emits `apply`
  * only for entries that are committed and durable on this member, so the state machine's own storage is never ahead of the
@@ -19,8 +19,8 @@ import type { DropReason, RaftEffect, RaftEvent, Role } from "../../raft/event.t
 import type { Message, Proposal } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { step } from "../../raft/step.ts";
+import { AppendBatcher } from "./append-batcher.ts";
 import { ApplyLoop } from "./apply-loop.ts";
-import { CommitNotices } from "./commit-notices.ts";
 import type { Attempt } from "./pending.ts";
 import { type Read, ReadRounds } from "./read-rounds.ts";
 
@@ -66,7 +66,7 @@ export class RaftShell {
   readonly #raft: Raft;
   readonly #log: LogWriter;
   readonly #machine: ReplicatedMachine;
-  readonly #peers: CommitNotices;
+  readonly #peers: AppendBatcher;
   readonly #clock: Clock;
   readonly #applyLoop: ApplyLoop;
   readonly #logger: Logger;
@@ -121,7 +121,14 @@ export class RaftShell {
     this.term = options.raft.term;
     this.#log = modules.log;
     this.#machine = modules.machine;
-    this.#peers = new CommitNotices(modules);
+    this.#peers = new AppendBatcher({
+      clock: modules.clock,
+      send: modules.send,
+      match: (follower) => {
+        const progress = options.raft.progress.get(follower);
+        return progress?.state === "replicate" ? progress.match : null;
+      },
+    });
     this.#clock = modules.clock;
     this.#logger = modules.logger;
     this.#fatal = modules.fatal;

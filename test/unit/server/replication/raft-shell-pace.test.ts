@@ -91,13 +91,13 @@ test("a leader's heartbeats leave in the turn in which they are due, whatever wa
   t.ok(shell.applyBacklog > 20_000);
   for (let beat = 0; beat < 20; beat++) {
     // A delayed commit notice leaves first, so that the next timer is the heartbeat's.
-    await clock.advance(5);
+    await clock.advance(20);
     types();
     calls.length = 0;
     work(shell, 1000);
     // Follower 3 has not answered an append, so its progress is the one that shows nothing but heartbeats.
     acknowledge(shell, 2, shell.lastIndex);
-    const passing = clock.advance(95);
+    const passing = clock.advance(80);
     t.ok(
       sent.some(({ type }) => type === "heartbeat"),
       "from the timer itself, behind nobody's work",
