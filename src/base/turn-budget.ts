@@ -10,6 +10,11 @@ import type { Instant } from "./ids.ts";
  * log, and the collector. That has the more to do the longer a turn is, since what a turn makes is alive until it ends.
  */
 const turnMs = 4;
+/**
+ * Every iteration pays for a write to the log and to each socket. Requests that queue for much longer than an iteration gain nothing from
+ * short ones, so the budget grows to half of their wait, up to this factor.
+ */
+const stretchMax = 2;
 
 export interface TurnBudget {
   /**
@@ -17,13 +22,19 @@ export interface TurnBudget {
    * several times in one turn says who he is, and has his least once.
    */
   until(mostMs: number, leastMs: number, who?: object): Instant;
+  /** Reports how long the oldest unread request has waited. It counts for this iteration and the next. */
+  queued(waitedMs: number): void;
+  /** The factor by which all time slices are currently longer. */
+  readonly stretch: number;
 }
 
 export class SharedTurn implements TurnBudget {
   readonly #now: () => Instant;
   readonly #turn: () => number;
   #current = Number.NaN;
-  #endsAt = 0;
+  #startedAt = 0;
+  #isQueued = false;
+  stretch = 1;
   /** Those who had their least in this turn. */
   #served: object[] = [];
 
@@ -38,17 +49,25 @@ export class SharedTurn implements TurnBudget {
     const turn = this.#turn();
     if (turn !== this.#current) {
       this.#current = turn;
-      this.#endsAt = now + turnMs;
+      this.#startedAt = now;
+      if (!this.#isQueued) this.stretch = 1;
+      this.#isQueued = false;
       if (this.#served.length > 0) this.#served = [];
     }
-    const until = Math.min(now + mostMs, this.#endsAt);
-    if (until >= now + leastMs || (who && this.#served.includes(who))) return Math.max(now, until) as Instant;
+    const until = Math.min(now + mostMs * this.stretch, this.#startedAt + turnMs * this.stretch);
+    const least = now + leastMs * this.stretch;
+    if (until >= least || (who && this.#served.includes(who))) return Math.max(now, until) as Instant;
     if (who) this.#served.push(who);
-    return (now + leastMs) as Instant;
+    return least as Instant;
+  }
+
+  queued(waitedMs: number): void {
+    this.#isQueued = true;
+    this.stretch = Math.min(stretchMax, Math.max(1, waitedMs / 2 / turnMs));
   }
 }
 
 /** For one who shares the loop with nobody: `mostMs` each time. */
 export function ownTurn(now: () => Instant): TurnBudget {
-  return { until: (mostMs) => (now() + mostMs) as Instant };
+  return { until: (mostMs) => (now() + mostMs) as Instant, queued() {}, stretch: 1 };
 }

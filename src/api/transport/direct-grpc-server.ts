@@ -91,8 +91,9 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     this.#methods = options.methods;
     this.#clock = modules.clock;
     const now = () => modules.clock.now();
-    this.#flusher = new Flusher({ now });
-    this.#input = new InputTurns({ now, turn: modules.turn ?? ownTurn(now) });
+    const turn = modules.turn ?? ownTurn(now);
+    this.#flusher = new Flusher({ now, turn });
+    this.#input = new InputTurns({ now, turn });
     this.#logger = modules.logger;
     this.#observer = modules.observer ?? noObserver;
   }

@@ -3,6 +3,7 @@
  * after the turn's I/O, so after the group commit whose callers are answered. Hundreds of connections are hundreds of writes to the
  * kernel: what does not fit into the time leaves first in the next turn.
  */
+import type { TurnBudget } from "../../base/turn-budget.ts";
 
 /** Time of one turn for the writes. */
 const mostMs = 1;
@@ -13,11 +14,13 @@ export interface Flushable {
 
 export class Flusher {
   readonly #now: () => number;
+  readonly #budget: TurnBudget;
   #waiting: Flushable[] = [];
   #turn: NodeJS.Immediate | undefined;
 
   /** `now` is in milliseconds, with fractions. */
-  constructor(modules: { now: () => number }) {
+  constructor(modules: { now: () => number; turn: TurnBudget }) {
+    this.#budget = modules.turn;
     this.#now = modules.now;
   }
 
@@ -31,7 +34,7 @@ export class Flusher {
     this.#turn = undefined;
     const waiting = this.#waiting;
     this.#waiting = [];
-    const end = this.#now() + mostMs;
+    const end = this.#now() + mostMs * this.#budget.stretch;
     let flushed = 0;
     do waiting[flushed++]!.flush();
     while (flushed < waiting.length && this.#now() < end);

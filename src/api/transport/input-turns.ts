@@ -32,7 +32,7 @@ export class InputTurns {
   readonly #pieceBytes: number;
   #endsAt = Number.NEGATIVE_INFINITY;
   #turn: NodeJS.Immediate | undefined;
-  #waiting: { readonly reader: InputReader; chunk: Buffer }[] = [];
+  #waiting: { readonly reader: InputReader; readonly readAt: number; chunk: Buffer }[] = [];
 
   /** `now` is in milliseconds, with fractions. `pieceBytes`: infinity for readers that take one request at a time anyway. */
   constructor(modules: { now: () => number; turn: TurnBudget; pieceBytes?: number }) {
@@ -52,7 +52,7 @@ export class InputTurns {
     const rest = this.#waiting.length === 0 ? this.#take(reader, chunk) : chunk;
     if (rest === null) return;
     reader.pause();
-    this.#waiting.push({ reader, chunk: rest });
+    this.#waiting.push({ reader, readAt: this.#now(), chunk: rest });
   }
 
   #begin(): void {
@@ -76,6 +76,7 @@ export class InputTurns {
     this.#turn = undefined;
     const waiting = this.#waiting;
     if (waiting.length === 0) return;
+    this.#budget.queued(this.#now() - waiting[0]!.readAt);
     this.#begin();
     let taken = 0;
     for (; taken < waiting.length; taken++) {

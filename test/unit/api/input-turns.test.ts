@@ -7,9 +7,10 @@ import type { Instant } from "../../../src/base/ids.ts";
 function world() {
   const time = { ms: 0 };
   const taken: string[] = [];
+  const waits: number[] = [];
   const turns = new InputTurns({
     now: () => time.ms,
-    turn: { until: () => (time.ms + 4) as Instant },
+    turn: { until: () => (time.ms + 4) as Instant, queued: (ms) => waits.push(ms) },
   });
   const reader = (name: string) => {
     const state = { paused: 0, isClosed: false };
@@ -26,12 +27,12 @@ function world() {
     };
     return { state, read: (chunk: string) => turns.read(each, Buffer.from(chunk)) };
   };
-  return { time, taken, turns, reader };
+  return { waits, time, taken, turns, reader };
 }
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test("what fits into the turn is handled at once, the rest in later ones, and is not read further meanwhile", async (t) => {
-  const { taken, turns, reader } = world();
+  const { waits, taken, turns, reader } = world();
   const clients = Array.from({ length: 10 }, (_, i) => reader(`c${i}:`));
   for (const client of clients) client.read("a");
   t.same(
@@ -48,6 +49,7 @@ test("what fits into the turn is handled at once, the rest in later ones, and is
   clients[0]!.read("b");
   t.equal(taken.length, 8, "who comes now is behind those who wait");
   await turn();
+  t.same(waits, [0, 4], "the budget learns how long the oldest chunk has waited");
   t.same(taken.slice(8), ["c8:a", "c9:a", "c0:b"]);
   t.ok(clients.every(({ state }) => state.paused === 0));
   t.equal(turns.waiting, 0);

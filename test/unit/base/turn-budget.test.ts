@@ -20,3 +20,20 @@ test("all work of a turn has one end, and whoever comes late has the least", (t)
   t.equal(budget.until(1000, 0) - loop.ms, end - 100, "the next turn is a whole one");
   t.end();
 });
+
+test("time slices are longer only while requests queue", async (t) => {
+  let turn = 0;
+  const budget = new SharedTurn({ now: () => 0 as Instant, turn: () => turn });
+  for (const [waitedMs, budgetMs] of [
+    [1, 4],
+    [12, 6],
+    [500, 8],
+  ]) {
+    budget.queued(waitedMs);
+    turn++;
+    t.equal(budget.until(1000, 0), budgetMs);
+    t.equal(budget.until(1, 0), budgetMs / 4);
+    turn++;
+    t.equal(budget.until(1000, 0), 4);
+  }
+});

@@ -87,6 +87,7 @@ test("what a busy port has not read of a body when the answer leaves does not ho
   let isBusy = false;
   let busyTurns = 0;
   const turn = {
+    queued() {},
     until: () => {
       if (isBusy) busyTurns++;
       return Instant(isBusy ? 0 : Number.MAX_SAFE_INTEGER);
@@ -288,7 +289,7 @@ test("no turn of the loop takes all that many clients have sent", async (t) => {
     { [put]: count },
     {
       clock: { ...systemClock, now: () => Instant(time.ms) },
-      turn: { until: () => Instant(time.ms + 4) },
+      turn: { until: () => Instant(time.ms + 4), queued() {} },
     },
   );
   const nextTurn = (): void => {
