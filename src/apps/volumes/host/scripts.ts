@@ -81,9 +81,10 @@ confine ro
 live ${create} --null --verbatim-files-from --no-recursion --files-from=- <"$2"
 `;
 
+/** With tar's default record size. A user's tar would exit before the padding of a larger record, and break the pipe. */
 export const exportScript = `${prelude}
 confine ro
-live ${create} .
+live ${create} --blocking-factor=20 .
 `;
 
 /** Reads the names. */

@@ -28,6 +28,12 @@ test("an export can be imported, plain or compressed, on any host", { skip }, as
     "mkdir -m 750 data; cd data; mkdir d; seq 300000 >d/f; ln d/f g; ln -s /no/such d/l; chown -R 9:8 .",
   );
   const archive = await buffer(await leader.hosts.export(data, signal));
+  t.equal(
+    archive.length % 10_240,
+    0,
+    "it has tar's default records, so a tar at the end of a pipe reads all of it",
+  );
+  t.ok(archive.subarray(-11_776).some((byte) => byte !== 0));
   for (const [caller, bytes] of [
     [leader, archive],
     [b, gzipSync(archive)],
