@@ -10,7 +10,7 @@
  */
 import { Index, Instant, type MemberId } from "../../base/ids.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
-import { Entries } from "../../raft/entries.ts";
+import { Entries, type EntryCursor } from "../../raft/entries.ts";
 import type { AppendEntries, Message } from "../../raft/message.ts";
 
 const delayMs = 20;
@@ -20,8 +20,8 @@ const busyMs = 5;
 const commitIntervalMsMax = 10;
 /** A larger append gains little from waiting. */
 const delayedBytesMax = 64 * 1024;
-/** A follower that has forwarded a request this recently may have a client that waits for the commit. */
-const forwardedMs = 1000;
+/** Nothing is delayed for this long after a membership change, or after a follower has forwarded a request whose client may be waiting. */
+const urgentMs = 1000;
 
 export interface AppendBatcherModules {
   readonly clock: Clock;
@@ -36,7 +36,7 @@ class Follower {
   commitAt: number = Number.NEGATIVE_INFINITY;
   /** The newest that was passed on. */
   sentCommit: Index = Index(0);
-  forwardedAt: number = Number.NEGATIVE_INFINITY;
+  urgentAt: number = Number.NEGATIVE_INFINITY;
   isBusy = false;
   /** True if `commit` was reached quickly and without this follower. */
   mayLag = false;
@@ -67,7 +67,7 @@ export class AppendBatcher {
   received(message: Message): void {
     if (message.type !== "propose" && message.type !== "read-index") return;
     const follower = this.#followers.get(message.from);
-    if (follower !== undefined) follower.forwardedAt = this.#modules.clock.now();
+    if (follower !== undefined) follower.urgentAt = this.#modules.clock.now();
   }
 
   /** Sends what is delayed and forgets the followers. */
@@ -87,6 +87,7 @@ export class AppendBatcher {
       follower.commitAt = now;
     }
     if (message.entries.length > 0) follower.isBusy = now - follower.commitAt <= busyMs;
+    if (message.entries.findIndex(isMembershipChange) !== -1) follower.urgentAt = now;
     if (follower.delayed !== null && !canMerge(follower.delayed, message)) this.#flush(follower);
     const append = follower.delayed === null ? message : merged(follower.delayed, message);
     follower.delayed = append;
@@ -131,8 +132,12 @@ export class AppendBatcher {
   }
 }
 
+function isMembershipChange({ type }: EntryCursor): boolean {
+  return type === "configuration";
+}
+
 function mayWait(follower: Follower, { entries }: AppendEntries, now: number): boolean {
-  if (!follower.isBusy || now - follower.forwardedAt < forwardedMs) return false;
+  if (!follower.isBusy || now - follower.urgentAt < urgentMs) return false;
   // What is nearly due leaves with these entries, which saves a message.
   return entries.length === 0 || (entries.bytes < delayedBytesMax && now + busyMs < follower.dueAt);
 }

@@ -30,8 +30,8 @@ function leader() {
     });
     state.last += list.length;
   };
-  const propose = (bytes = 1) =>
-    append([{ type: "normal", index: state.last + 1, term: 1, data: Buffer.alloc(bytes) }]);
+  const propose = (bytes = 1, type = "normal") =>
+    append([{ type, index: state.last + 1, term: 1, data: Buffer.alloc(bytes) }]);
   const commit = (isInQuorum: boolean) => {
     state.commit = state.last;
     if (isInQuorum) state.match = state.last;
@@ -129,6 +129,13 @@ test("nothing is delayed for a follower that forwards requests", async (t) => {
     write(false);
     t.same(take(), ["[3,4,5] commit 4", "[] commit 5"], type);
   }
+});
+
+test("a membership change and its commit are not delayed", async (t) => {
+  const { propose, commit, take } = lagging();
+  propose(1, "configuration");
+  commit(false);
+  t.same(take(), ["[3,4,5] commit 4", "[] commit 5"]);
 });
 
 test("whatever the order of events, the follower has no gap and is at most 20 ms behind", async (t) => {
