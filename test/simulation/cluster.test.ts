@@ -35,6 +35,13 @@ test(`${hours} cluster-hours of faults`, async (t) => {
   t.comment(text);
 });
 
+test("faults during back-to-back writes", async (t) => {
+  const seed = process.env.ARGOSY_SEED ?? "1";
+  const { code, text } = await node("./cluster/run.ts", "--bursts", "--seed", seed, "--count", "2");
+  t.equal(code, 0, text);
+  t.match(text, /burstWrites [1-9]/, "the checks had something to check");
+});
+
 test("certificates under faults", async (t) => {
   const seed = process.env.ARGOSY_SEED ?? "1";
   const { code, text } = await node("./cluster/run.ts", "--certificates", "--seed", seed, "--minutes", "2");

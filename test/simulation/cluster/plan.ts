@@ -72,6 +72,8 @@ export interface Plan {
   readonly oneOffs?: boolean;
   /** With `services`: hosts fail probes, and the scenarios of failover.ts come before the faults. */
   readonly failover?: boolean;
+  /** All clients use the leader, and one writes back to back around each fault (bursts.ts). */
+  readonly bursts?: boolean;
   /** When the faults end. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -84,6 +86,7 @@ export interface PlanOptions {
   readonly certificates?: boolean;
   readonly oneOffs?: boolean;
   readonly failover?: boolean;
+  readonly bursts?: boolean;
 }
 
 /** The time that the scenarios of failover.ts may take. */
@@ -91,6 +94,8 @@ export const scenariosMs = 260_000;
 
 /** The plan of a seed. */
 export function planOf(seed: number, options: PlanOptions = {}): Plan {
+  if (options.bursts)
+    return { ...planOf(seed, { ...options, bursts: false }), bursts: true, units: 0, network: false };
   if (options.failover) return failoverPlanOf(seed, options);
   if (options.oneOffs) return { ...servicePlanOf(seed, options), oneOffs: true };
   if (options.certificates) return { ...servicePlanOf(seed, options), certificates: true };

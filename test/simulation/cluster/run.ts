@@ -27,6 +27,8 @@ const { values } = parseArgs({
     "one-offs": { type: "boolean", default: false },
     /** As `services`, after the scenarios of failover.ts, and with spares. */
     failover: { type: "boolean", default: false },
+    /** Writes back to back around each fault. */
+    bursts: { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
     /** Prints the last lines of what happened, of a run that fails. */
     story: { type: "boolean", default: false },
@@ -59,6 +61,7 @@ nextTurn(() => {
             services: values.services,
             certificates: values.certificates,
             failover: values.failover,
+            bursts: values.bursts,
             oneOffs: values["one-offs"],
             ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
           })
@@ -114,6 +117,7 @@ function fail(seed: number, { violation, atMs, story }: Outcome): void {
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
     (values.failover ? " --failover" : "") +
+    (values.bursts ? " --bursts" : "") +
     (values["one-offs"] ? " --one-offs" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");
   process.stdout.write(

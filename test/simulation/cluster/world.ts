@@ -13,6 +13,7 @@ import { tell } from "../../checker/violation.ts";
 import { seededRandom } from "../../support/random.ts";
 import { startWorkload, type Workload } from "../../workload/workload.ts";
 import { Violation } from "../checks.ts";
+import { Bursts } from "./bursts.ts";
 import { ClusterChecks } from "./checks.ts";
 import { Deployer } from "./deployer.ts";
 import { FailoverScenarios } from "./failover.ts";
@@ -67,6 +68,7 @@ class World {
   /** In some runs: they cost time. */
   readonly #v2: V2Clients | null;
   readonly #failover: FailoverScenarios | null;
+  readonly #bursts = new Bursts(this.#turns, () => this.#leader());
   #workload: Workload | null = null;
   #violation: string | null = null;
   #violatedAtMs = 0;
@@ -197,6 +199,7 @@ class World {
         unknown: counts.unknown,
         items,
         units: this.#residents.units,
+        ...(this.#plan.bursts && { burstWrites: this.#bursts.acknowledged.length }),
         ...this.#v2?.counts,
         ...this.#failover?.counts,
         ...this.#deployer?.counts,
@@ -227,6 +230,7 @@ class World {
       );
       this.#residents.start();
       this.#v2?.start();
+      if (plan.bursts) this.#bursts.start(plan.faults);
       if (this.#failover) void this.#failover.run().then(() => this.#deployer!.start());
       else this.#deployer?.start();
     });
@@ -234,7 +238,9 @@ class World {
 
   /** Clients move from host to host. */
   #hostFor(client: number): Host | null {
-    const { hosts, electionMs } = this.#plan;
+    const { hosts, electionMs, bursts } = this.#plan;
+    const leader = bursts ? this.#leader() : null;
+    if (leader?.life?.kv) return leader;
     const epoch = Math.floor(this.#turns.now / (electionMs * 8));
     for (let tried = 0; tried < hosts; tried++) {
       const host = this.#hosts[(client + epoch + tried) % hosts]!;
@@ -278,8 +284,9 @@ class World {
     turns.enter(null, () => {
       void this.#workload!.stop()
         .then(() => this.#workload!.finish({ healedMs, withinMs: patienceMs }))
-        .then((report) => {
-          done = report.problems;
+        .then(async (report) => {
+          const lost = this.#plan.bursts ? await this.#bursts.lost() : [];
+          done = [...report.problems, ...lost.map((key) => `the acknowledged write of ${key} is lost`)];
         });
     });
     if (!this.#until(patienceMs * 3, () => done !== null)) return ["the workload does not come to an end"];
