@@ -1,4 +1,4 @@
-/** Runs V8's garbage collector on demand. */
+/** Runs V8's garbage collector on demand. For the main thread only, because V8's flags are shared by all threads. */
 
 /** Collects the whole heap, or with `minor` only the young generation. */
 export type Collect = (options?: { readonly type: "minor" }) => void;
