@@ -19,6 +19,7 @@ const { values } = parseArgs({
     minutes: { type: "string" },
     services: { type: "boolean", default: false },
     certificates: { type: "boolean", default: false },
+    bursts: { type: "boolean", default: false },
     failover: { type: "boolean", default: false },
     keep: { type: "string" },
     /** Runs that the shrinking may take. */
@@ -32,6 +33,7 @@ const seed = Number(values.seed);
 const plan = planOf(seed, {
   services: values.services,
   certificates: values.certificates,
+  bursts: values.bursts,
   failover: values.failover,
   ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
 });
@@ -53,6 +55,7 @@ function shrinkSeed(): number {
   const code = replay(cut);
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
+    (values.bursts ? " --bursts" : "") +
     (values.failover ? " --failover" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");
   say(`replay: npm run sim -- --shrink --seed ${seed}${minutes} --keep '${JSON.stringify(cut)}'`);
