@@ -33,7 +33,8 @@ function fits(spec: ServiceSpec, id: string, { table, catalog }: Cluster): boole
 
 /**
  * The volume hosts of a service that is created, which has those of a removed one of its name. Removing a service and deploying it again
- * is a way to leave a host that is down or excluded, if it had one replica and no other service needs the data.
+ * is a way to leave a host that is down or excluded, if it had one replica and no other service needs the data. After a failed first
+ * deploy, nobody has asked for that, so the service leaves only volumes that never had data.
  */
 export function inheritedHosts(spec: ServiceSpec, cluster: Cluster): Homes {
   const { catalog } = cluster;
@@ -44,7 +45,10 @@ export function inheritedHosts(spec: ServiceSpec, cluster: Cluster): Homes {
   const homes = volumeHostsOf({ homes: withoutFormerPaths(earlier, spec, records) }, spec, records, catalog);
   const volumes = dataMountsOf(spec).flatMap((name) => records.instances(name));
   const isOwn = !sharesVolume(spec) && volumes.every(({ services }) => `${services}` === spec.name);
-  const leaves = isOwn && homes.length === 1 && spec.replicas !== "all" && !fits(spec, homes[0]!, cluster);
+  const state = catalog.state(spec.name);
+  const wasRemoved = !state || state.removing || state.abandoned === homes[0];
+  const mayLeave = isOwn && (wasRemoved || !volumes.some(({ hasData }) => hasData));
+  const leaves = mayLeave && homes.length === 1 && spec.replicas !== "all" && !fits(spec, homes[0]!, cluster);
   return leaves ? { homes: [], abandoned: homes[0] } : { homes, abandoned: undefined };
 }
 

@@ -327,6 +327,34 @@ test("a failed first deploy keeps its volume, unless the corrected file excludes
   isOn(t, world, "h2", []);
 });
 
+async function worldWithFailedDeployOnData(t) {
+  const world = await worldWithDb(t);
+  await world.call("remove", "db");
+  await world.deploy(db("crash"));
+  return world;
+}
+
+test("after a failed first deploy, a service waits for the host that has its data", async (t) => {
+  const world = await worldWithFailedDeployOnData(t);
+  world.powerOff("h1");
+  await world.pass(lostMs);
+  await world.deploy(db("good"));
+  t.equal(world.hostsOf("db"), "");
+  await world.addHost("h1", { offer });
+  await world.pass();
+  await world.deploy(db("good"));
+  isOn(t, world, "h1");
+});
+
+test("after a failed first deploy, data is moved rather than left on an excluded host", async (t) => {
+  const world = await worldWithFailedDeployOnData(t);
+  const elsewhere = db("good", { unit: [fleet("MachineID", "h2")] });
+  await t.rejects(world.deploy(elsewhere), /agent volume move db\/data/);
+  await world.volume("move", "db/data", { to: "h2" });
+  await world.deploy(elsewhere);
+  isOn(t, world, "h2");
+});
+
 test("a service that borrows a volume never leads another to it", async (t) => {
   const world = await worldWithDb(t);
   const app = (more) => spec("app", "good", { volumes: [mount("data", more)] });
