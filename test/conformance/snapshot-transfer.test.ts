@@ -32,11 +32,15 @@ async function write({ agent }: TestAgent, count: number, bytes: number, value: 
   }
 }
 
-async function same(t: Test, left: TestAgent, right: TestAgent): Promise<void> {
-  const [mine, theirs] = await Promise.all(
-    [left, right].map(({ agent }) => agent.kv.range({ key: key("k"), range_end: key("l") })),
+/** On a busy machine, catching up can take longer than the timeout of a linearizable read. */
+async function same(t: Test, behind: TestAgent, current: TestAgent): Promise<void> {
+  const all = { key: key("k"), range_end: key("l") };
+  const mine = await until("the follower has caught up", () =>
+    behind.agent.kv.range(all).catch((error) => {
+      if (!error.detail?.code.startsWith("kv.timeout")) throw error;
+    }),
   );
-  t.strictSame(mine!.kvs, theirs!.kvs);
+  t.strictSame(mine.kvs, (await current.agent.kv.range(all)).kvs);
 }
 
 for (const [what, flags, count, bytes, snapshot] of [
