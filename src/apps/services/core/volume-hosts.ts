@@ -178,14 +178,16 @@ export function isOnHeldHost(plan: Plan, { version, pin, machine }: Replica): bo
 
 /**
  * After a failed first deploy, a corrected file may choose other hosts for volumes that never had a healthy replica. The volumes of a
- * single replica stay recorded, because a deploy can leave those behind with a warning (volume-guards.ts).
+ * single replica stay recorded, because a deploy can leave those behind with a warning (volume-guards.ts). So does an instance
+ * before one that stays, because the first replica would otherwise take over the later one's data.
  */
 export function forgetEmptyVolumes(plan: Plan): void {
   const { name, target, homes } = plan.state;
   const spec = plan.version(target.version)?.spec;
   const mounts = spec ? dataMountsOf(spec) : [];
   const mayLeave = homes.length <= 1 && spec?.replicas !== "all" && !(spec && sharesVolume(spec));
-  for (const volume of mounts.flatMap((mount) => plan.volumes.instances(mount))) {
+  for (const volume of mounts.flatMap((mount) => plan.volumes.instances(mount).reverse())) {
+    if (plan.volumes.instances(volume).some(({ instance }) => instance > volume.instance)) continue;
     const isUntouched =
       !volume.hasData && !volume.task && volume.copies.length === 0 && `${volume.services}` === name;
     const isInherited = plan.cluster.catalog.remains(name)?.homes.includes(volume.machine);

@@ -327,6 +327,18 @@ test("a failed first deploy keeps its volume, unless the corrected file excludes
   isOn(t, world, "h2", []);
 });
 
+test("after a failed first deploy, the first replica does not take over the second one's volume", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  world.faults.set("h1", { health: "unhealthy", restarts: 3, problem: "exited with status 1" });
+  await world.deploy(db("good 2", { replicas: 2 }));
+  world.faults.clear();
+  await world.deploy(db("good"));
+  t.match((await world.volume("list")).volumes, [
+    { id: "db/data", host: "h1", state: "in use" },
+    { id: "db/data@2", host: "h2", state: "unused" },
+  ]);
+});
+
 async function worldWithFailedDeployOnData(t) {
   const world = await worldWithDb(t);
   await world.call("remove", "db");
