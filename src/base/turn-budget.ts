@@ -6,8 +6,8 @@
 import type { Instant } from "./ids.ts";
 
 /**
- * Time of one turn for all of them. The limit is 10 ms, and what is not in it takes as much again: writing to the sockets and to the
- * log, and the collector. That has the more to do the longer a turn is, since what a turn makes is alive until it ends.
+ * The budget of one iteration while no requests queue. Writes to the sockets and the log, and garbage collection, take about as long
+ * again. Longer iterations make collections slower, because what an iteration allocates stays alive until it ends.
  */
 const turnMs = 4;
 /**
