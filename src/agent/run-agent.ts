@@ -7,6 +7,7 @@ import type { AgentConfig } from "../config/config.ts";
 import { ConfigError } from "../config/values.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
+import { paceCompilers } from "../host/compiler.ts";
 import { openLogger } from "../host/logger.ts";
 import { MemoryKeeper } from "../host/memory-keeper.ts";
 import { memoryLimit } from "../host/memory-limit.ts";
@@ -115,6 +116,7 @@ export async function runAgent(
   running = agent;
   if (latest !== config) agent.reconfigure(latest);
   paceCollector(memoryLimit(config.memoryLimitBytes).bytes);
+  paceCompilers();
   unblockSigusr1(logger);
   const memory = new MemoryKeeper({ clock: systemClock, host: processMemory });
   void agent.ready.then(() => notifyReady(logger));

@@ -1,0 +1,20 @@
+/**
+ * Settings of V8's optimizing compilers. Their threads compete with the event loop for a small host's CPUs just when a load begins.
+ * So Maglev, the quick compiler, starts early and does little work, and Turbofan, the slow one, waits until the load has lasted.
+ */
+import { setFlagsFromString } from "node:v8";
+
+const flags = [
+  "--invocation-count-for-maglev=100",
+  "--minimum-invocations-after-ic-update=150",
+  // An inlined function is compiled again in every caller.
+  "--max-maglev-inlined-bytecode-size=60",
+  "--max-maglev-inlined-bytecode-size-cumulative=200",
+  // V8 multiplies this by up to 60 KiB of bytecode, in a signed 32-bit integer.
+  "--invocation-count-for-turbofan=30000",
+];
+
+/** For a process that has started, for the reason given at `paceCollector`. */
+export function paceCompilers(): void {
+  for (const flag of flags) setFlagsFromString(flag);
+}
