@@ -154,10 +154,15 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
   if (excluded === undefined) return hosts;
   const volume = mounts.flatMap((name) => records.on(excluded, name) ?? [])[0] ?? mounts[0]!;
   const move = `agent volume move ${volumeId(volume)} --to HOST${isHostPath(volume) ? " --already-copied" : ""}`;
+  const record = records.on(excluded, volume);
+  const isUnused = record && !isHostPath(record) && !record.hasData && record.copies.length === 0;
+  const remove = isUnused
+    ? `; or, if you do not need its files, run agent volume remove ${volumeId(volume)}`
+    : "";
   throw invalid(
     spec,
     "volumes",
-    `${spec.name} has its volume on ${hostName(excluded, cluster)}, which the placement constraints exclude; allow both hosts, run ${move}, and deploy this again`,
+    `${spec.name} has its volume on ${hostName(excluded, cluster)}, which the placement constraints exclude; allow both hosts, run ${move}, and deploy this again${remove}`,
   );
 }
 

@@ -339,6 +339,34 @@ test("after a failed first deploy, the first replica does not take over the seco
   ]);
 });
 
+const removeVolume = (world, id) => world.volume("remove", id, { confirm: id, copy: null, forget: false });
+
+test("a file that excludes the failing host is accepted after the removal that the error suggests", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  world.faults.set("h1", { health: "unhealthy", restarts: 3, problem: "exited with status 1" });
+  await world.deploy(db("good 2", { replicas: 3 }));
+  const elsewhere = db("good", { unit: [fleet("MachineID", "h2")] });
+  await t.rejects(world.deploy(elsewhere), /agent volume remove db\/data$/);
+  await removeVolume(world, "db/data");
+  await world.deploy(elsewhere);
+  t.equal(world.hostsOf("db"), "h2");
+});
+
+test("a new instance does not take the place of a removed first one", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await world.deploy(db("good", { replicas: 2 }));
+  await world.call("remove", "db");
+  await world.pass();
+  await removeVolume(world, "db/data");
+  await world.deploy(db("good", { replicas: 2 }));
+  await world.deploy(db());
+  world.rowsOf("db")[0].push("row");
+  await world.call("remove", "db");
+  await world.pass();
+  await world.deploy(db());
+  isOn(t, world, "h2");
+});
+
 async function worldWithFailedDeployOnData(t) {
   const world = await worldWithDb(t);
   await world.call("remove", "db");
