@@ -9,6 +9,7 @@ import { buffer, text } from "node:stream/consumers";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
 import { BuiltAgent, builtExecutable, notBuilt } from "../support/built-agent.ts";
+import { withResetOutput } from "../support/reset-output.ts";
 import { until } from "../support/until.ts";
 import { call } from "../unit/cli/fake-terminal.ts";
 
@@ -122,7 +123,12 @@ test("sessions", { skip: notBuilt }, async (t) => {
     );
     t.ok(last < 8 * 2 ** 20, `${last} bytes are on their way`);
     child.stdout.destroy();
-    t.equal((await child.ended).code, 141);
+    t.same(await child.ended, { code: 141, stderr: "" });
+    t.match(
+      await agent.shell(`${withResetOutput} agent exec web -n -- ${command}`),
+      { code: 141 },
+      "a reset socket",
+    );
     await runs(command, 0);
   });
 

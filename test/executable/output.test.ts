@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "tap";
 import { BuiltAgent, base64, notBuilt } from "../support/built-agent.ts";
 import { post } from "../support/gateway-client.ts";
+import { withResetOutput } from "../support/reset-output.ts";
 import { until } from "../support/until.ts";
 
 test("output is never lost", { skip: notBuilt }, async (t) => {
@@ -43,6 +44,7 @@ test("output is never lost", { skip: notBuilt }, async (t) => {
     { code: 0, stdout: "/k/0\n", stderr: /^$/ },
     "a reader that leaves",
   );
+  t.match(await agent.shell(`${withResetOutput} ${get}`), { code: 0, stderr: /^$/ }, "the same on a socket");
   const failed = { code: 1, stderr: /^etcdctl: cannot write to standard output: E/ };
   t.match(await agent.shell(`${get} >/dev/full`), failed, "a full disk");
   t.match(await agent.shell(`trap '' XFSZ; ulimit -f 100; ${get} >file`), failed, "a short write");
