@@ -5,11 +5,11 @@
 import { setFlagsFromString } from "node:v8";
 
 const flags = [
-  "--invocation-count-for-maglev=100",
-  "--minimum-invocations-after-ic-update=150",
-  // An inlined function is compiled again in every caller.
-  "--max-maglev-inlined-bytecode-size=60",
-  "--max-maglev-inlined-bytecode-size-cumulative=200",
+  "--invocation-count-for-maglev=40",
+  "--minimum-invocations-after-ic-update=30",
+  // Both would compile the same code several times. Turbofan still applies them.
+  "--no-maglev-inlining",
+  "--no-maglev-loop-peeling",
   // V8 multiplies this by up to 60 KiB of bytecode, in a signed 32-bit integer.
   "--invocation-count-for-turbofan=30000",
 ];
