@@ -90,7 +90,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       hasOverlay: async () => true,
       lookUpImage: async () => ({ type: "hosts", problem: null }),
       filledPaths: async (machine, paths) =>
-        paths.filter((name) => disks.disk(machine, { owner: "db", name }).active),
+        paths.filter((name) => !off.has(machine) && disks.disk(machine, { owner: "db", name }).active),
     });
     volumes = openOperations(controller, { ...modules, ...ports, hosts: volumeHosts });
     return controller;

@@ -10,6 +10,7 @@ import {
   isRunning,
   isSameName,
   nameOfMount,
+  type Volume,
   type VolumeName,
   volumeId,
 } from "../../spec/volumes.ts";
@@ -182,6 +183,9 @@ export function volumeWarnings(
       `its earlier volume on ${host} is not used, because that host is down or not eligible; it starts empty, and agent volume restore ${volumeId(mounts[0])} restores a backup`,
     );
   }
+  if (abandoned)
+    warnings.push(...keptCopyWarnings(mounts.flatMap((name) => records.on(abandoned, name) ?? [])));
+  warnings.push(...downHostWarnings(spec, filled, cluster));
   const before = catalog.state(spec.name);
   for (const mount of (before && catalog.goalVersion(before)?.spec.volumes) ?? []) {
     const old = nameOfMount(spec.name, mount);
@@ -218,4 +222,35 @@ export function volumeWarnings(
       `it uses the files in ${path.source} of one host, and not those on ${[...others].sort().slice(0, 5).join(", ")}; to choose the host, add a placement constraint; ${optOut}`,
     );
   return warnings;
+}
+
+function keptCopyWarnings(volumes: readonly Volume[]): string[] {
+  return volumes
+    .filter((volume) => !isHostPath(volume) && volume.copies.length > 0)
+    .map(volumeId)
+    .map(
+      (id) =>
+        `${id} has kept copies; agent volume status ${id} lists them, and agent volume restore --copy returns to one`,
+    );
+}
+
+/** A host that is down cannot report whether it has the files of a new host path. */
+function downHostWarnings(
+  spec: ServiceSpec,
+  filled: ReadonlyMap<string, readonly string[]>,
+  cluster: Cluster,
+): string[] {
+  const { table, catalog, now } = cluster;
+  const path = newPathsOf(spec, catalog).find((each) => !filled.get(each)?.length);
+  if (path === undefined) return [];
+  const suspect = [...table.machines.keys()].filter((id) => table.conditionOf(id, now) === "suspect");
+  const down = [...suspect, ...table.lost(now).map(({ machine }) => machine.id)];
+  if (down.length === 0) return [];
+  const names = down
+    .map((id) => hostName(id, cluster))
+    .sort()
+    .slice(0, 5);
+  return [
+    `it may start with an empty ${path}, because some hosts are down and were not checked for its files (${names.join(", ")}); if the files are there, remove the service and deploy it with a placement constraint for that host`,
+  ];
 }

@@ -272,6 +272,31 @@ test("a new service goes to the host that has files in its path", async (t) => {
   t.match(change.warnings, [/not those on h3/]);
 });
 
+for (const downMs of [4000, lostMs])
+  test(`a deploy warns that a host, down for ${downMs} ms, may have the files of a path`, async (t) => {
+    const world = await servicesWorld(t, hosts);
+    const volumes = [mount("/srv/db")];
+    world.disks.disk("h2", { owner: "db", name: "/srv/db" }).active = { rows: ["mine"] };
+    world.powerOff("h2");
+    await world.pass(downMs);
+    const [change] = await world.deploy(db("good", { volumes }));
+    t.match(change.warnings, [/may start with an empty \/srv\/db.*\(h2\)/]);
+    await world.addHost("h2", { offer });
+    await world.call("remove", "db");
+    await world.pass();
+    await world.deploy(db("good", { volumes, unit: [fleet("MachineID", "h2")] }));
+    isOn(t, world, "h2", ["mine"]);
+  });
+
+test("a service that returns to a host is told of the copy that it left there", async (t) => {
+  const world = await worldWithDb(t);
+  await world.call("remove", "db");
+  await world.pass();
+  await world.deploy(db("crash", { unit: [fleet("MachineID", "h2")] }));
+  const [change] = await world.deploy(db("good", { unit: [fleet("MachineID", "h1")] }));
+  t.match(change.warnings, [/starts empty/, /db\/data has kept copies/]);
+});
+
 test("a drained host restarts its replica after a reboot, and can update it", async (t) => {
   const world = await worldWithDb(t);
   await world.drain("h1");
