@@ -1,6 +1,7 @@
 /** What a deploy does about existing data: which hosts its services use, why it is refused, and what it warns of. */
 
 import { offers } from "../../../units/core/replica.ts";
+import type { MachineDescription } from "../../../units/core/report.ts";
 import { machineFits } from "../../../units/core/requirements.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { dataMountsOf, failsOver, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
@@ -10,7 +11,6 @@ import {
   isRunning,
   isSameName,
   nameOfMount,
-  type Volume,
   type VolumeName,
   volumeId,
 } from "../../spec/volumes.ts";
@@ -26,10 +26,14 @@ type Homes = Pick<ServiceState, "homes" | "abandoned">;
 
 function fits(spec: ServiceSpec, id: string, { table, catalog }: Cluster): boolean | null {
   const machine = table.machines.get(id)?.report.machine;
-  return machine
-    ? (spec.constraints ?? []).every((each) => !machine.offer || offers(machine.offer, each)) &&
-        machineFits(constraintsOf(spec), { id, metadata: catalog.registry.metadataOf(machine) })
-    : null;
+  return machine ? isEligible(spec, machine, catalog) : null;
+}
+
+function isEligible(spec: ServiceSpec, machine: MachineDescription, { registry }: Catalog): boolean {
+  return (
+    (spec.constraints ?? []).every((each) => !machine.offer || offers(machine.offer, each)) &&
+    machineFits(constraintsOf(spec), { id: machine.id, metadata: registry.metadataOf(machine) })
+  );
 }
 
 /**
@@ -41,8 +45,7 @@ export function inheritedHosts(spec: ServiceSpec, cluster: Cluster): Homes {
   const { catalog } = cluster;
   if (!keepsData(spec)) return { homes: [], abandoned: undefined };
   const records = new VolumeRecords(catalog);
-  // Until a task has changed the records, some hosts of an earlier release's service may be missing from them.
-  const earlier = records.of(spec.name).lastGeneration > 0 ? [] : (catalog.remains(spec.name)?.homes ?? []);
+  const earlier = earlierOrder(spec, records, catalog);
   const homes = volumeHostsOf({ homes: withoutFormerPaths(earlier, spec, records) }, spec, records, catalog);
   const volumes = dataMountsOf(spec).flatMap((name) => records.instances(name));
   const isOwn = !sharesVolume(spec) && volumes.every(({ services }) => `${services}` === spec.name);
@@ -51,6 +54,21 @@ export function inheritedHosts(spec: ServiceSpec, cluster: Cluster): Homes {
   const mayLeave = isOwn && (wasRemoved || !volumes.some(({ hasData }) => hasData));
   const leaves = mayLeave && homes.length === 1 && spec.replicas !== "all" && !fits(spec, homes[0]!, cluster);
   return leaves ? { homes: [], abandoned: homes[0] } : { homes, abandoned: undefined };
+}
+
+/**
+ * The hosts of the removed service's replicas, in their order. That can differ from the order of the instance numbers, because a new
+ * instance takes the number, and so the backups, of a removed one. Empty if the volumes may have changed hosts since.
+ */
+function earlierOrder(spec: ServiceSpec, records: VolumeRecords, catalog: Catalog): readonly string[] {
+  const homes = catalog.remains(spec.name)?.homes ?? [];
+  // Until a task has changed the records, some hosts of an earlier release's service may be missing from them.
+  if (records.of(spec.name).lastGeneration === 0) return homes;
+  const volumes = dataMountsOf(spec).flatMap((name) => records.instances(name));
+  const haveStayed = volumes.every(
+    ({ machine, task, copies }) => homes.includes(machine) && !task && copies.length === 0,
+  );
+  return haveStayed ? homes.filter((id) => volumes.some(({ machine }) => machine === id)) : [];
 }
 
 /** The volume hosts of a service that is updated. */
@@ -177,14 +195,9 @@ export function volumeWarnings(
   const records = new VolumeRecords(catalog);
   const mounts = dataMountsOf(spec);
   const warnings: string[] = [];
-  if (abandoned && mounts[0]) {
-    const host = records.on(abandoned, mounts[0])?.host ?? hostName(abandoned, cluster);
-    warnings.push(
-      `its earlier volume on ${host} is not used, because that host is down or not eligible; it starts empty, and agent volume restore ${volumeId(mounts[0])} restores a backup`,
-    );
-  }
-  if (abandoned)
-    warnings.push(...keptCopyWarnings(mounts.flatMap((name) => records.on(abandoned, name) ?? [])));
+  const main = mounts.find((name) => !isHostPath(name)) ?? mounts[0];
+  if (abandoned && main)
+    warnings.push(abandonedWarning(main, records.on(abandoned, main)?.host ?? hostName(abandoned, cluster)));
   warnings.push(...downHostWarnings(spec, filled, cluster));
   const before = catalog.state(spec.name);
   for (const mount of (before && catalog.goalVersion(before)?.spec.volumes) ?? []) {
@@ -224,14 +237,12 @@ export function volumeWarnings(
   return warnings;
 }
 
-function keptCopyWarnings(volumes: readonly Volume[]): string[] {
-  return volumes
-    .filter((volume) => !isHostPath(volume) && volume.copies.length > 0)
-    .map(volumeId)
-    .map(
-      (id) =>
-        `${id} has kept copies; agent volume status ${id} lists them, and agent volume restore --copy returns to one`,
-    );
+function abandonedWarning(name: VolumeName, host: string): string {
+  const id = volumeId(name);
+  const outcome = isHostPath(name)
+    ? `it uses the files in ${name.name} of its new host, if there are any`
+    : `it starts empty; agent volume status ${id} lists the kept copies, and agent volume restore ${id} restores a backup or, with --copy N, a copy`;
+  return `its earlier volume on ${host} is not used, because that host is down or not eligible; ${outcome}`;
 }
 
 /** A host that is down cannot report whether it has the files of a new host path. */
@@ -243,14 +254,17 @@ function downHostWarnings(
   const { table, catalog, now } = cluster;
   const path = newPathsOf(spec, catalog).find((each) => !filled.get(each)?.length);
   if (path === undefined) return [];
-  const suspect = [...table.machines.keys()].filter((id) => table.conditionOf(id, now) === "suspect");
-  const down = [...suspect, ...table.lost(now).map(({ machine }) => machine.id)];
+  const isSuspect = (id: string): boolean => table.conditionOf(id, now) === "suspect";
+  const known = [...table.machines.keys()].filter((id) => fits(spec, id, cluster));
+  if (!known.some((id) => table.conditionOf(id, now) === "live")) return [];
+  const lost = table.lost(now).filter(({ machine }) => isEligible(spec, machine, catalog));
+  const down = [...known.filter(isSuspect), ...lost.map(({ machine }) => machine.id)];
   if (down.length === 0) return [];
   const names = down
     .map((id) => hostName(id, cluster))
     .sort()
     .slice(0, 5);
   return [
-    `it may start with an empty ${path}, because some hosts are down and were not checked for its files (${names.join(", ")}); if the files are there, remove the service and deploy it with a placement constraint for that host`,
+    `it may start with an empty ${path}, because some hosts are down and were not checked for its files (${names.join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is back`,
   ];
 }

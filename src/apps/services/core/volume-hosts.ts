@@ -114,9 +114,7 @@ function hasCopyOn(machine: string, volumes: readonly Volume[]): boolean {
 
 function add(plan: Plan, name: VolumeName, machine: string, generation: number): Volume {
   const host = hostName(machine, plan.cluster);
-  // The numbers give the replicas' order after the service was removed, so a new instance must not fill a gap.
-  const last = plan.volumes.instances(name).at(-1)?.instance;
-  const volume = plan.volumes.add(name, { machine, host, generation, createdAt: plan.cluster.wallMs }, last);
+  const volume = plan.volumes.add(name, { machine, host, generation, createdAt: plan.cluster.wallMs });
   plan.events.push(`volume ${volumeId(volume)} is on ${host}`);
   return markUsed(plan, volume, false);
 }

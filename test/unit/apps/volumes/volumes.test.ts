@@ -279,12 +279,14 @@ for (const downMs of [4000, lostMs])
     world.disks.disk("h2", { owner: "db", name: "/srv/db" }).active = { rows: ["mine"] };
     world.powerOff("h2");
     await world.pass(downMs);
+    const pinned = spec("app", "good", { volumes: [mount("/srv/app")], unit: [fleet("MachineID", "h3")] });
+    t.strictSame((await world.deploy(pinned))[0].warnings, [], "unless that host is not eligible");
     const [change] = await world.deploy(db("good", { volumes }));
     t.match(change.warnings, [/may start with an empty \/srv\/db.*\(h2\)/]);
     await world.addHost("h2", { offer });
-    await world.call("remove", "db");
     await world.pass();
-    await world.deploy(db("good", { volumes, unit: [fleet("MachineID", "h2")] }));
+    await world.volume("move", "db:/srv/db", { to: "h2", alreadyCopied: true });
+    await world.pass();
     isOn(t, world, "h2", ["mine"]);
   });
 
@@ -294,7 +296,7 @@ test("a service that returns to a host is told of the copy that it left there", 
   await world.pass();
   await world.deploy(db("crash", { unit: [fleet("MachineID", "h2")] }));
   const [change] = await world.deploy(db("good", { unit: [fleet("MachineID", "h1")] }));
-  t.match(change.warnings, [/starts empty/, /db\/data has kept copies/]);
+  t.match(change.warnings, [/starts empty; agent volume status db\/data lists the kept copies/]);
 });
 
 test("a drained host restarts its replica after a reboot, and can update it", async (t) => {
@@ -384,6 +386,11 @@ test("a new instance does not take the place of a removed first one", async (t) 
   await world.pass();
   await removeVolume(world, "db/data");
   await world.deploy(db("good", { replicas: 2 }));
+  const numbers = world
+    .cluster()
+    .catalog.allVolumes()
+    .map(({ instance }) => instance);
+  t.strictSame(numbers.sort(), [1, 2], "it has the ID under which the removed one was backed up");
   await world.deploy(db());
   world.rowsOf("db")[0].push("row");
   await world.call("remove", "db");
