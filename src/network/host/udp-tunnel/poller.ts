@@ -12,11 +12,17 @@ const pollfdBytes = 8;
 const bellEvents = 2 * pollfdBytes + 6;
 /** How long a send may wait for space in the socket's buffer before its packets are dropped. */
 const sendWaitMsMax = 10;
+/**
+ * V8's only background thread may need a garbage collection of this thread while it compiles for it, and waits until this one runs.
+ * So the thread wakes once more after its last packet.
+ */
+const lastWakeMs = 1000;
 
 export class Poller {
   readonly #task: TunnelTask;
   readonly #inputs: Buffer;
   readonly #output: Buffer;
+  #isIdle = false;
   readonly #scratch = Buffer.alloc(16);
   readonly #poll: (descriptors: Buffer, count: number, timeoutMs: number) => number = libc.func(
     "int poll(void *, unsigned long, int)",
@@ -28,9 +34,9 @@ export class Poller {
     this.#output = pollfds([task.socket], POLLOUT);
   }
 
-  /** Sleeps until there is a packet or a message from the agent. True if there is a message. */
+  /** Sleeps at most until there is a packet or a message from the agent. True if there is a message. */
   wait(): boolean {
-    this.#poll(this.#inputs, 3, -1);
+    this.#isIdle = this.#poll(this.#inputs, 3, this.#isIdle ? -1 : lastWakeMs) === 0;
     if (this.#inputs[bellEvents] === 0) return false;
     read(this.#task.bell, this.#scratch, 8);
     return true;
