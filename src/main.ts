@@ -8,11 +8,11 @@
 import { fstatSync, writeSync } from "node:fs";
 import { basename } from "node:path";
 import { text } from "node:stream/consumers";
-import { AgentError, messageOf } from "./base/errors.ts";
+import { AgentError, errnoOf, messageOf } from "./base/errors.ts";
 import { printable, printableLines } from "./base/printable.ts";
 import { originalEnvironment } from "./base/runtime-variables.ts";
 import { frontFor } from "./cli/fronts.ts";
-import { isReaderGone, OutputQueue } from "./cli/output-queue.ts";
+import { OutputQueue } from "./cli/output-queue.ts";
 import type { Terminal } from "./cli/terminal.ts";
 import { exitNow, exitWhenIdle } from "./host/exit.ts";
 
@@ -24,7 +24,7 @@ const output = new OutputQueue((descriptor, error) => {
   // There is nowhere to report a failure of standard error.
   if (descriptor === stderr) return;
   // A reader that has seen enough (`agent status | head -1`) is not a failure.
-  if (isReaderGone(error)) exitNow(0);
+  if (errnoOf(error) === "EPIPE") exitNow(0);
   try {
     writeSync(stderr, `${name}: cannot write to standard output: ${messageOf(error)}\n`);
   } finally {

@@ -14,14 +14,6 @@ const writeSome = promisify(write);
 /** Delay before another try on a full descriptor that was inherited in non-blocking mode. */
 const retryMs = 2;
 
-/**
- * True if a write failed because the reader has closed its end. The "pipes" of Node and ksh are sockets, and a socket that is closed
- * with unread data fails a blocked write with ECONNRESET.
- */
-export function isReaderGone(error: unknown): boolean {
-  return errnoOf(error) === "EPIPE" || errnoOf(error) === "ECONNRESET";
-}
-
 /** The queue has no limit of its own: a command that prints without end must wait for `flushed`. */
 export class OutputQueue {
   readonly #onError: (descriptor: number, error: unknown) => void;

@@ -1,8 +1,10 @@
 /** Command output is complete through pipes, and stored text cannot forge lines or drive the terminal. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "tap";
-import { BuiltAgent, base64, notBuilt } from "../support/built-agent.ts";
+import { BuiltAgent, base64, builtExecutable, notBuilt } from "../support/built-agent.ts";
 import { post } from "../support/gateway-client.ts";
 import { withResetOutput } from "../support/reset-output.ts";
 import { until } from "../support/until.ts";
@@ -44,9 +46,9 @@ test("output is never lost", { skip: notBuilt }, async (t) => {
     { code: 0, stdout: "/k/0\n", stderr: /^$/ },
     "a reader that leaves",
   );
-  t.match(await agent.shell(`${withResetOutput} ${get}`), { code: 0, stderr: /^$/ }, "the same on a socket");
   const failed = { code: 1, stderr: /^etcdctl: cannot write to standard output: E/ };
   t.match(await agent.shell(`${get} >/dev/full`), failed, "a full disk");
+  t.match(await agent.shell(`${withResetOutput} ${get}`), failed, "a reset connection");
   t.match(await agent.shell(`trap '' XFSZ; ulimit -f 100; ${get} >file`), failed, "a short write");
 });
 
@@ -123,4 +125,19 @@ test("stored text stays text", { skip: notBuilt }, async (t) => {
     await agent.shell(`eval "$(etcdctl member add '${name}' --learner --peer-urls http://127.0.0.1:1 | grep ^ETCD_)"
     echo "$ETCD_NAME"; test ! -e pwned`);
   t.match(added, { code: 0, stdout: `${name}\n` }, "member add prints assignments that are safe for a shell");
+});
+
+test("a dump that its reader did not take is a failure", { skip: notBuilt }, async (t) => {
+  const backups = [{ kind: "dump", volume: "db/data", time: 1, snapshot: "a".repeat(64) }];
+  const job = { id: "1", isDone: true, problems: [], notes: [], backups };
+  const server = createServer(({ url }, response) => {
+    response.setHeader("content-type", "application/json");
+    response.end(url.includes("/dumps/") ? Buffer.alloc(3_000_000) : JSON.stringify(job));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const agent = await BuiltAgent.create();
+  t.teardown(() => Promise.all([agent.close(), server[Symbol.asyncDispose]()]));
+  const dump = `${builtExecutable} backup dump db/data --endpoint http://127.0.0.1:${server.address().port}`;
+  t.match(await agent.shell(`${dump} | wc -c`), { code: 0, stdout: "3000000" });
+  t.match(await agent.shell(`${dump} | head -c 1`), { code: 1, stderr: /cannot write the dump/ });
 });

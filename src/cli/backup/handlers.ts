@@ -10,6 +10,7 @@ import { durationMs } from "../duration.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import { forSteps, show, timeText, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
+import { streamOutput } from "../stream-output.ts";
 import { columns } from "../table.ts";
 import { ofVolume } from "../volume/names.ts";
 import {
@@ -117,12 +118,9 @@ export const handleDump: Handler = async (given, terminal) => {
     params: { snapshot: backup.snapshot },
   });
   try {
-    for await (const chunk of response) {
-      terminal.write(chunk);
-      await terminal.flushed();
-    }
+    await streamOutput("dump", response);
   } catch (error) {
-    if (!response.errored) throw error;
+    if (error instanceof CliError || !response.errored) throw error;
     throw failure(`the dump of ${id} broke off and is incomplete; check the repository, and try again`);
   }
   return 0;

@@ -14,12 +14,12 @@ import {
 } from "../../apps/exec/core/protocol.ts";
 import type { Link } from "../../apps/exec/shell/link.ts";
 import { receive, Sender } from "../../apps/exec/shell/streams.ts";
-import { AgentError, isUsageError, messageOf } from "../../base/errors.ts";
+import { AgentError, errnoOf, isUsageError, messageOf } from "../../base/errors.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
-import { isReaderGone, OutputQueue } from "../output-queue.ts";
+import { OutputQueue } from "../output-queue.ts";
 import type { Terminal } from "../terminal.ts";
 import { lostText, openSession, serviceOf } from "./session.ts";
 
@@ -86,7 +86,8 @@ export async function runRemotely(
   const link = await openSession(client, serviceOf(given));
   const result = Promise.withResolvers<number>();
   const output = new OutputQueue((_descriptor, error) => {
-    if (isReaderGone(error)) result.resolve(statusOf("SIGPIPE"));
+    // The pipes of Node and ksh are sockets. Closing one with unread data fails a blocked write with ECONNRESET.
+    if (errnoOf(error) === "EPIPE" || errnoOf(error) === "ECONNRESET") result.resolve(statusOf("SIGPIPE"));
     else result.reject(failure(`cannot write the command's output: ${messageOf(error)}`));
     hasFailedWrite = true;
   });

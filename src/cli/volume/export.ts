@@ -11,15 +11,13 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import { forSteps, show, wantsJson } from "../output.ts";
-import { OutputQueue } from "../output-queue.ts";
+import { streamOutput } from "../stream-output.ts";
 import type { Terminal } from "../terminal.ts";
 import { copyOf, ofVolume } from "./names.ts";
 import { isCompressed, unpack } from "./tar.ts";
 import { awaitServices, progressOf, reportProblems } from "./task.ts";
 
 type Archive = AsyncIterable<Uint8Array>;
-
-const queuedBytesMax = 2 ** 20;
 
 export const handleExport: Handler = async (given, terminal) => {
   const destination = given.text("destination");
@@ -76,7 +74,7 @@ async function writerFor(path: string, terminal: Terminal): Promise<(archive: Ar
   if (path === "-") {
     if ((await terminal.screen?.())?.hasOutput)
       throw usageError("standard output is a terminal; redirect it, or name a file or directory");
-    return writeOutput;
+    return (archive) => streamOutput("archive", archive);
   }
   if (path.endsWith(".tar") || isCompressed(path)) return (archive) => writeArchive(archive, path);
   if (path === "" || /\.(tar\.\w+|zip)$/.test(path))
@@ -92,25 +90,6 @@ async function writerFor(path: string, terminal: Terminal): Promise<(archive: Ar
       "warning: only root can keep the owners of the files; export to a .tar file to keep them",
     );
   return (archive) => (entries === null ? createDirectory(archive, path) : fillDirectory(archive, path));
-}
-
-/** Not through the terminal, which exits with 0 when the reader goes away. */
-async function writeOutput(archive: Archive): Promise<void> {
-  const errors: unknown[] = [];
-  const output = new OutputQueue((_, error) => errors.push(error));
-  let queuedBytes = 0;
-  const flush = async (): Promise<void> => {
-    await output.flushed();
-    queuedBytes = 0;
-    if (errors.length > 0)
-      throw failure(`cannot write the archive to standard output (${errnoOf(errors[0])})`);
-  };
-  for await (const chunk of archive) {
-    output.push(1, chunk);
-    queuedBytes += chunk.length;
-    if (queuedBytes >= queuedBytesMax) await flush();
-  }
-  await flush();
 }
 
 function writeArchive(archive: Archive, path: string): Promise<void> {

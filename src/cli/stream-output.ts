@@ -1,0 +1,25 @@
+/** Writes data to standard output that is useless unless it is complete. */
+import { errnoOf } from "../base/errors.ts";
+import { failure } from "./errors.ts";
+import { OutputQueue } from "./output-queue.ts";
+
+const queuedBytesMax = 2 ** 20;
+
+/** Not through the terminal, which exits with 0 when the reader goes away. */
+export async function streamOutput(noun: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  const errors: unknown[] = [];
+  const output = new OutputQueue((_, error) => errors.push(error));
+  let queuedBytes = 0;
+  const flush = async (): Promise<void> => {
+    await output.flushed();
+    queuedBytes = 0;
+    if (errors.length > 0)
+      throw failure(`cannot write the ${noun} to standard output (${errnoOf(errors[0])})`);
+  };
+  for await (const chunk of chunks) {
+    output.push(1, chunk);
+    queuedBytes += chunk.length;
+    if (queuedBytes >= queuedBytesMax) await flush();
+  }
+  await flush();
+}
