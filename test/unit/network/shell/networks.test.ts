@@ -12,6 +12,8 @@ import { memoryKernel } from "./memory-kernel.ts";
 
 test("two networks on two hosts", async (t) => {
   const kv = new MemoryKv();
+  // Before `testdir`, or tap would remove the directory first, while the networks still restore their files in it.
+  t.teardown(() => Promise.all(hosts.map(({ network }) => network.close())));
   const directory = t.testdir();
   const configure = (name: string, text: string): Promise<unknown> =>
     kv.put({ key: bytes(`/${name}/config`), value: bytes(text) });
@@ -27,7 +29,6 @@ test("two networks on two hosts", async (t) => {
       { machineId: `machine-${at}` },
       { kv, kernel, clock: systemClock, random: new SystemRandom(), logger: silent },
     );
-    t.teardown(() => network.close());
     return { kernel, network };
   };
   const hosts = [start(1), start(2)];
