@@ -7,6 +7,7 @@ import { test } from "tap";
 import { authority, loopback } from "../support/certificates.ts";
 import { executableMissing } from "../support/drill/host.ts";
 import { freePorts } from "../support/ports.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { until } from "../support/until.ts";
 import { etcdctlMissing, etcdMissing } from "./etcd.ts";
 import { etcdctl } from "./etcdctl.ts";
@@ -31,7 +32,7 @@ for (const { path, skip } of programs) {
       `--advertise-client-urls=${clientUrl}`,
       `--cert-file=${server.cert}`,
       "--client-cert-auth=true",
-      `--data-dir=${join(t.testdir(), "etcd")}`,
+      `--data-dir=${join(testDirectory(t), "etcd")}`,
       "--experimental-initial-corrupt-check=true",
       "--experimental-watch-progress-notify-interval=5s",
       `--initial-advertise-peer-urls=${peerUrl}`,

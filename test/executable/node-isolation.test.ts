@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { type Test, test } from "tap";
 import { authority, loopback } from "../support/certificates.ts";
 import { freePorts } from "../support/ports.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { until } from "../support/until.ts";
 
 const executable = fileURLToPath(new URL("../../dist/agent", import.meta.url));
@@ -85,14 +86,14 @@ function blocksSigusr1({ pid }: ChildProcess): boolean {
 }
 
 test("no variable changes the output of any front", { skip }, async (t) => {
-  const directory = t.testdir({});
+  const directory = testDirectory(t);
   for (const name of ["agent", "etcd", "etcdctl", "etcdutl", "fleetctl", "flanneld"])
     t.same(await run(["--help"], hostileVariables(directory), name), await run(["--help"], {}, name), name);
   t.same(readdirSync(directory), []);
 });
 
 test("an agent ignores the variables, and programs run for the user still get them", { skip }, async (t) => {
-  const directory = t.testdir({ written: {} });
+  const directory = testDirectory(t, { written: {} });
   const variables = hostileVariables(join(directory, "written"));
   const { url, healthy, agent } = await server(t, directory, variables);
   await healthy();
@@ -138,7 +139,7 @@ test("no variable makes an unknown certificate trusted", { skip }, async (t) => 
 });
 
 test("SIGUSR1 during the start gives the state dump once the agent runs", { skip }, async (t) => {
-  const { agent } = await server(t, t.testdir({}));
+  const { agent } = await server(t, testDirectory(t));
   await until("the executable has begun", () => blocksSigusr1(agent.child) || agent.err !== "");
   agent.child.kill("SIGUSR1");
   await until("the state is printed", () => agent.out.endsWith("\n"));
@@ -149,7 +150,7 @@ test("SIGUSR1 during the start gives the state dump once the agent runs", { skip
 });
 
 test("other commands ignore SIGUSR1", { skip }, async (t) => {
-  const { url, healthy } = await server(t, t.testdir({}));
+  const { url, healthy } = await server(t, testDirectory(t));
   await healthy();
   const watch = start(t, ["watch", "a", "--rev", "1", "--endpoints", url]);
   for (const value of ["first", "second"]) {

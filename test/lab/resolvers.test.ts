@@ -5,13 +5,14 @@ import { promisify } from "node:util";
 import { test } from "tap";
 import { Commands } from "../../src/host/command/commands.ts";
 import { buildGo } from "../clients/foreign-client.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { whyNoHost } from "../unit/network/host/netns/cni-host.ts";
 
 const run = promisify(execFile);
 const sources = `${import.meta.dirname}/resolvers`;
 
 test("real resolvers", { skip: whyNoHost() }, async (t) => {
-  const directory = t.testdir();
+  const directory = testDirectory(t);
   const servers = spawn(
     "unshare",
     ["--net", "--mount", process.execPath, `${sources}/servers.ts`, directory],

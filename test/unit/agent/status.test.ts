@@ -9,6 +9,7 @@ import { type KvClient, KvError } from "../../../src/store/kv.ts";
 import { readReport } from "../../../src/units/core/report.ts";
 import type { MachineView } from "../../../src/units/core/service.ts";
 import { freePorts, startCluster, testAgent } from "../../support/agents.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { until } from "../../support/until.ts";
 import { call } from "../cli/fake-terminal.ts";
 import { sampleStatus } from "../cli/sample-status.ts";
@@ -118,7 +119,7 @@ test("--check at a leader, a follower and a worker", async (t) => {
     ...{ name: "w1", role: "worker", units: "off", network: "off" },
     servers: cluster.agents.map(({ endpoint }) => `http://${endpoint}`).join(),
     "listen-client-urls": `http://127.0.0.1:${port}`,
-    "data-dir": t.testdir(),
+    "data-dir": testDirectory(t),
   });
   t.teardown(() => worker.stop().then(cluster.close));
   await worker.start();

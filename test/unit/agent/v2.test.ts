@@ -9,6 +9,7 @@ import { silent } from "../../../src/base/ports.ts";
 import { parseProxy } from "../../../src/config/proxy.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { freePorts, startCluster, testAgent } from "../../support/agents.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { until } from "../../support/until.ts";
 
 const cluster = await startCluster(1);
@@ -133,7 +134,7 @@ test("a worker and a proxy pass it on, also what waits", async (t) => {
   const flags = { endpoints: endpoint, "listen-addr": `127.0.0.1:${proxyPort}` };
   const proxy = await openProxy(parseProxy(flags, null), { clock: systemClock, logger: silent });
   t.teardown(() => proxy.close());
-  const directory = t.testdir();
+  const directory = testDirectory(t);
   const worker = testAgent("w", workerPort, {
     ...{ role: "worker", servers: `http://${endpoint}`, "data-dir": directory, units: "off", network: "off" },
     "listen-client-urls": `http://127.0.0.1:${workerPort}`,

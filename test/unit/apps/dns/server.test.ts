@@ -17,6 +17,7 @@ import { utf8 } from "../../../../src/base/bytes.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { systemClock as clock } from "../../../../src/host/clock.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
+import { testDirectory } from "../../../support/test-directory.ts";
 import { until } from "../../../support/until.ts";
 import { service, web } from "./sample.ts";
 
@@ -55,7 +56,7 @@ function upstreamResponse(query: Buffer, data = "192.0.2.7"): Buffer {
 async function worldOf(t, services = [web]) {
   const upstream = await udpSocket(t, mock);
   const { port } = upstream.address();
-  const stateDirectory = t.testdir();
+  const stateDirectory = testDirectory(t);
   const resolverFile = join(stateDirectory, "resolv.conf");
   const listeners = [];
   const directory = {

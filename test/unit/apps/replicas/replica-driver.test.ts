@@ -8,6 +8,7 @@ import { silent } from "../../../../src/base/ports.ts";
 import { systemClock as clock } from "../../../../src/host/clock.ts";
 import { logLines } from "../../../../src/supervisor/host/log-frame.ts";
 import { serializeUnitFile } from "../../../../src/units/core/unit-file.ts";
+import { testDirectory } from "../../../support/test-directory.ts";
 import { until } from "../../../support/until.ts";
 import { container, exited, Manager, running, settings } from "./sample.ts";
 
@@ -20,7 +21,7 @@ const textOf = (changes: object) =>
 
 /** Returns a function that replaces the host's agent with a new one. */
 function hostOf(t, modules: object = {}, kind = "systemd") {
-  const dataDir = t.testdir();
+  const dataDir = testDirectory(t);
   let driver: ReplicaDriver | undefined;
   t.teardown(() => driver?.close());
   return async (inner: Manager) => {
@@ -197,7 +198,7 @@ test("an out-of-memory kill is told from another SIGKILL", async (t) => {
 
 test("a failed check says if it is the image's", async (t) => {
   const health = { probe: { type: "exec", command: ["ready"] }, timeoutMs: 1000 };
-  const unit = { name, settings: { ...settings, container }, files: { containerPid: t.testdir() } };
+  const unit = { name, settings: { ...settings, container }, files: { containerPid: testDirectory(t) } };
   const commands = { run: async () => ({ status: 1, output: "", errors: "" }) };
   t.match(await checkHealth(unit, health, null, { commands }), {
     problem: "the image's HEALTHCHECK failed: exited with status 1",

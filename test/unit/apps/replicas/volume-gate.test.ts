@@ -9,6 +9,7 @@ import { silent } from "../../../../src/base/ports.ts";
 import { sleep } from "../../../../src/base/sleep.ts";
 import { systemClock as clock } from "../../../../src/host/clock.ts";
 import { serializeUnitFile } from "../../../../src/units/core/unit-file.ts";
+import { testDirectory } from "../../../support/test-directory.ts";
 import { until } from "../../../support/until.ts";
 import { dead, Manager, settings, volumeOf } from "./sample.ts";
 
@@ -91,7 +92,7 @@ test("an image's volumes and a container's host name", async (t) => {
 
 /** One host, whose agent `restart` replaces. */
 function hostOf(t, cluster = clusterOf()) {
-  const dataDir = t.testdir();
+  const dataDir = testDirectory(t);
   const host = { manager: new Manager(), states: {}, root: `${dataDir}/volumes`, driver: null, local: null };
   t.teardown(() => host.driver.close());
   return Object.assign(host, {

@@ -7,6 +7,7 @@ import { type Device, noEntries, type Territory } from "../../../../src/network/
 import type { SubnetLease } from "../../../../src/network/core/lease.ts";
 import { SubnetEnvFile } from "../../../../src/network/host/subnet-env-file.ts";
 import { DataPlane } from "../../../../src/network/shell/data-plane.ts";
+import { testDirectory } from "../../../support/test-directory.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { lease } from "../core/backends/host.ts";
 import { actual, MemoryKernel } from "./memory-kernel.ts";
@@ -39,7 +40,7 @@ function start(
     networks: { ipv4: "10.5.0.0/16", ipv6: null },
     subnets: { ipv4: "10.5.1.0/24", ipv6: null },
   };
-  const subnetFile = new SubnetEnvFile(join(t.testdir(), "subnet.env"));
+  const subnetFile = new SubnetEnvFile(join(testDirectory(t), "subnet.env"));
   const plane = new DataPlane(
     { config, choice: {}, self, former },
     {

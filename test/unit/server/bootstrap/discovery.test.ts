@@ -20,6 +20,7 @@ import { startCluster, type TestAgent } from "../../../support/agents.ts";
 import { authority } from "../../../support/certificates.ts";
 import { startDiscoveryService } from "../../../support/discovery-service.ts";
 import { freePorts } from "../../../support/ports.ts";
+import { testDirectory } from "../../../support/test-directory.ts";
 
 test("the ids are those that etcd computes", async (t) => {
   const urls = ["http://127.0.0.1:34211", "http://127.0.0.1:34311"];
@@ -77,7 +78,7 @@ test("discovery by a service", async (t) => {
   const service = await startDiscoveryService();
   t.teardown(() => service.close());
   const discovery = `${service.url}/t1`;
-  const directory = t.testdir();
+  const directory = testDirectory(t);
   const [a, b, late] = await flagsFor(directory, ["a", "b", "late"], { discovery });
   await t.rejects(start(a!), {
     code: "bootstrap.no-token",
@@ -118,7 +119,7 @@ test("discovery by a cluster that runs", async (t) => {
   t.teardown(() => old.close());
   const { kv } = old.agents[0]!.agent;
   await kv.put({ key: utf8.encode("/_etcd/registry/t2/_config/size"), value: utf8.encode("2") });
-  const flags = await flagsFor(t.testdir(), ["c", "d"], {
+  const flags = await flagsFor(testDirectory(t), ["c", "d"], {
     "discovery-token": "t2",
     "discovery-endpoints": `http://${old.agents[0]!.endpoint}`,
   });
@@ -149,7 +150,7 @@ test("discovery by a cluster with TLS and auth", async (t) => {
   await remote.call("UserGrantRole", { user: "root", role: "root" });
   await remote.call("AuthEnable", {});
   const there = { "discovery-token": "t3", "discovery-endpoints": `https://${endpoint}` };
-  const [flags] = await flagsFor(t.testdir(), ["e"], { ...there, "discovery-cacert": own.ca });
+  const [flags] = await flagsFor(testDirectory(t), ["e"], { ...there, "discovery-cacert": own.ca });
   await t.rejects(start(flags!), { code: "bootstrap.refused" });
   await t.rejects(start({ ...flags, "discovery-user": "root:other" }), { code: "bootstrap.refused" });
   const found = await start({ ...flags, "discovery-user": "root:secret" });

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "tap";
 import { freePorts } from "../../../support/ports.ts";
+import { testDirectory } from "../../../support/test-directory.ts";
 
 const main = fileURLToPath(new URL("../../../../src/main.ts", import.meta.url));
 const hook = fileURLToPath(new URL("../../../support/fail-writes.ts", import.meta.url));
@@ -65,7 +66,7 @@ async function ask(
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
 test("a dead disk ends the process, and nothing acknowledged is lost", async (t) => {
-  const dataDir = join(t.testdir(), "data");
+  const dataDir = join(testDirectory(t), "data");
   const ports = await freePorts(2);
   const client = ports[1]!;
   const first = await start(dataDir, ports, ["--import", hook]);

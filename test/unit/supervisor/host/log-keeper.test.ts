@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
 import { LogKeeper } from "../../../../src/supervisor/host/log-keeper.ts";
+import { testDirectory } from "../../../support/test-directory.ts";
 import { until } from "../../../support/until.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 
@@ -31,7 +32,7 @@ test("logs go two weeks after the last word, but not those of units that run", a
 });
 
 test("a log is rotated after each write that makes it too long", async (t) => {
-  const directory = t.testdir({ "a.service": "" });
+  const directory = testDirectory(t, { "a.service": "" });
   const clock = new VirtualClock();
   const keeper = new LogKeeper(directory, { clock, speaking: () => ["a.service"] });
   t.teardown(() => keeper.close());
