@@ -19,7 +19,7 @@ export async function streamOutput(noun: string, chunks: AsyncIterable<Uint8Arra
   for await (const chunk of chunks) {
     output.push(1, chunk);
     queuedBytes += chunk.length;
-    if (queuedBytes >= queuedBytesMax) await flush();
+    if (queuedBytes >= queuedBytesMax || errors.length > 0) await flush();
   }
   await flush();
 }
