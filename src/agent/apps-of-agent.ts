@@ -108,6 +108,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   const services = openServices(config, {
     ...{ ...shell, server, secrets, lookUpImage },
     volumeHosts: hosts,
+    joinedHosts: async () => security?.hostAddresses() ?? [],
     lacksClusterKey: security === null,
   });
   const isolation = new IsolationOfAgent({ clock, logger: logger.child({ module: "isolation" }) });

@@ -22,6 +22,7 @@ export interface ServicesModules {
   readonly lacksClusterKey: boolean;
   readonly volumeHosts: () => Promise<VolumeHosts>;
   readonly lookUpImage: OperationPorts["lookUpImage"];
+  readonly joinedHosts: OperationPorts["joinedHosts"];
   readonly pass: PassHolder;
   readonly tls: Dialing;
   readonly scope: Scope;
@@ -50,12 +51,11 @@ export function openServices(config: AgentConfig, modules: ServicesModules): Lea
     serverNames: () => server?.store.members.list().map(({ name }) => name) ?? [],
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),
-    async filledPaths(machine, paths) {
+    async hasFiles(machine, paths) {
       const [hosts, signal] = [await modules.volumeHosts(), AbortSignal.timeout(pathCheckMs)];
-      const filled: string[] = [];
-      for (const path of paths)
-        if (await hosts.hasFiles(machine, path, signal).catch(() => false)) filled.push(path);
-      return filled;
+      const results: (boolean | null)[] = [];
+      for (const path of paths) results.push(await hosts.hasFiles(machine, path, signal).catch(() => null));
+      return results;
     },
     hasOverlay: async () =>
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,

@@ -89,8 +89,11 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       hasSecret: async (name, version) => secrets.has(name) || store.has(name, version),
       hasOverlay: async () => true,
       lookUpImage: async () => ({ type: "hosts", problem: null }),
-      filledPaths: async (machine, paths) =>
-        paths.filter((name) => !off.has(machine) && disks.disk(machine, { owner: "db", name }).active),
+      hasFiles: async (machine, paths) =>
+        paths.map((name) =>
+          off.has(machine) ? null : Boolean(disks.disk(machine, { owner: "db", name }).active),
+        ),
+      joinedHosts: async () => [...machines.keys()].map((name) => ({ machineId: name, name })),
     });
     volumes = openOperations(controller, { ...modules, ...ports, hosts: volumeHosts });
     return controller;

@@ -57,6 +57,8 @@ export interface Task {
 export interface Volume extends VolumeName, Place {
   /** From 1. A service with several replicas has one instance of each volume per replica, on different hosts. */
   readonly instance: number;
+  /** Its place in the replicas' order, where that is not `instance`. */
+  readonly rank?: number;
   /** The services that have mounted it, including removed ones. */
   readonly services: readonly string[];
   /** The directory has had data. If it is missing, that is an error, and it is not created again. */
@@ -81,7 +83,7 @@ export function isOwnerRecord(value: unknown): value is OwnerRecord {
   const { format, lastGeneration, volumes } = (value ?? {}) as Partial<OwnerRecord>;
   const isVolume = (volume: Partial<Volume> | null): boolean =>
     [volume?.owner, volume?.name, volume?.machine].every((text) => typeof text === "string") &&
-    [volume?.generation, volume?.instance].every(Number.isSafeInteger) &&
+    [volume?.generation, volume?.instance, volume?.rank ?? 0].every(Number.isSafeInteger) &&
     [volume?.services, volume?.copies].every(Array.isArray);
   return (
     format === 1 && Number.isSafeInteger(lastGeneration) && Array.isArray(volumes) && volumes.every(isVolume)
@@ -104,6 +106,10 @@ export function isHostPath({ name }: VolumeName): boolean {
 export function volumeId(volume: VolumeName & { readonly instance?: number }): string {
   const { owner, name, instance = 1 } = volume;
   return `${owner}${isHostPath(volume) ? ":" : "/"}${name}${instance > 1 ? `@${instance}` : ""}`;
+}
+
+export function rankOf({ rank, instance }: Volume): number {
+  return rank ?? instance;
 }
 
 export function isRunning(task: Task | null): task is Task {

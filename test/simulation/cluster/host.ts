@@ -413,7 +413,8 @@ export class Host {
         serverNames: () => [],
         secretVersions: async () => new Map(),
         hasOverlay: async () => true,
-        filledPaths: async () => [],
+        hasFiles: async () => [],
+        joinedHosts: async () => [],
         lookUpImage: deployer.images.lookUp,
       });
     if (deployer) this.#startVolumes(life, server);

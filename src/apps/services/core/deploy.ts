@@ -36,6 +36,7 @@ import {
   checkedVolumeHosts,
   inheritedHosts,
   keptHosts,
+  type PathSearch,
   volumeWarnings,
   withFilledHost,
   withoutEmptyCopies,
@@ -55,8 +56,7 @@ export interface DeployFacts {
   /** The TCP ports of the agents. */
   readonly agentPorts: readonly number[];
   readonly serverNames: readonly string[];
-  /** For each of `newPathsOf` and `createdPathsOf`, the hosts that have files there. */
-  readonly filledPaths: ReadonlyMap<string, readonly string[]>;
+  readonly paths: PathSearch;
   /** By service. One without an entry keeps its image. */
   readonly images?: ReadonlyMap<string, ImageLookup>;
   readonly pull?: ReadonlyMap<string, PullPolicy>;
@@ -129,7 +129,7 @@ export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, 
             : volumeWarnings(
                 { ...version.spec, replicas: draft.replicas },
                 draft.homes,
-                facts.filledPaths,
+                facts.paths,
                 cluster,
               )),
         ],
@@ -154,10 +154,10 @@ function editsOf(
 }
 
 function draftOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draft {
-  const change = changeOf(withoutEmptyCopies(spec, facts.filledPaths), facts, cluster);
+  const change = changeOf(withoutEmptyCopies(spec, facts.paths.filled), facts, cluster);
   const { before, action } = change;
   const known = action === "create" ? inheritedHosts(spec, cluster) : keptHosts(before!, spec, cluster);
-  return { ...change, homes: withFilledHost(known, spec, facts.filledPaths, cluster) };
+  return { ...change, homes: withFilledHost(known, spec, facts.paths.filled, cluster) };
 }
 
 function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cluster): Change {

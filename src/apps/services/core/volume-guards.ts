@@ -24,6 +24,14 @@ import { VolumeRecords } from "./volume-records.ts";
 
 type Homes = Pick<ServiceState, "homes" | "abandoned">;
 
+/** What the hosts have in the paths of `newPathsOf` and `createdPathsOf`. */
+export interface PathSearch {
+  /** For each path, the hosts that have files there. */
+  readonly filled: ReadonlyMap<string, readonly string[]>;
+  /** The names, by machine ID, of hosts whose search failed, and of those that have joined but do not report to this leader. */
+  readonly unchecked: ReadonlyMap<string, string>;
+}
+
 function fits(spec: ServiceSpec, id: string, { table, catalog }: Cluster): boolean | null {
   const machine = table.machines.get(id)?.report.machine;
   return machine ? isEligible(spec, machine, catalog) : null;
@@ -56,15 +64,14 @@ export function inheritedHosts(spec: ServiceSpec, cluster: Cluster): Homes {
   return leaves ? { homes: [], abandoned: homes[0] } : { homes, abandoned: undefined };
 }
 
-/**
- * The hosts of the removed service's replicas, in their order. That can differ from the order of the instance numbers, because a new
- * instance takes the number, and so the backups, of a removed one. Empty if the volumes may have changed hosts since.
- */
+/** The hosts of the removed service's replicas, in their order. Empty if the volume records are the better source. */
 function earlierOrder(spec: ServiceSpec, records: VolumeRecords, catalog: Catalog): readonly string[] {
   const homes = catalog.remains(spec.name)?.homes ?? [];
   // Until a task has changed the records, some hosts of an earlier release's service may be missing from them.
   if (records.of(spec.name).lastGeneration === 0) return homes;
   const volumes = dataMountsOf(spec).flatMap((name) => records.instances(name));
+  if (volumes.some(({ rank }) => rank !== undefined)) return [];
+  // An earlier release may have reused an instance number without recording a rank.
   const haveStayed = volumes.every(
     ({ machine, task, copies }) => homes.includes(machine) && !task && copies.length === 0,
   );
@@ -90,13 +97,12 @@ function withoutFormerPaths(
   });
 }
 
-/** The host paths whose host a deploy of `spec` would choose. */
+/** The host paths of `spec` that have no recorded host yet. */
 export function newPathsOf(spec: ServiceSpec, catalog: Catalog): string[] {
   const records = new VolumeRecords(catalog);
-  const mounts = dataMountsOf(spec);
-  return mounts.some((name) => records.instances(name).length > 0)
-    ? []
-    : mounts.filter(isHostPath).map(({ name }) => name);
+  return dataMountsOf(spec)
+    .filter((name) => isHostPath(name) && records.instances(name).length === 0)
+    .map(({ name }) => name);
 }
 
 /** The read-only host paths that a host would create if it lacked them. */
@@ -123,6 +129,8 @@ export function withFilledHost(
   filled: ReadonlyMap<string, readonly string[]>,
   cluster: Cluster,
 ): Homes {
+  const records = new VolumeRecords(cluster.catalog);
+  if (dataMountsOf(spec).some((name) => records.instances(name).length > 0)) return state;
   const hosts = newPathsOf(spec, cluster.catalog).flatMap((path) => filled.get(path) ?? []);
   const counts = [...Map.groupBy(hosts, (id) => id)].filter(([id]) => fits(spec, id, cluster));
   const drained = (id: string): number => Number(cluster.table.machines.get(id)?.report.machine.draining);
@@ -188,7 +196,7 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
 export function volumeWarnings(
   spec: ServiceSpec,
   { homes, abandoned }: Homes,
-  filled: ReadonlyMap<string, readonly string[]>,
+  search: PathSearch,
   cluster: Cluster,
 ): string[] {
   const { catalog } = cluster;
@@ -198,7 +206,7 @@ export function volumeWarnings(
   const main = mounts.find((name) => !isHostPath(name)) ?? mounts[0];
   if (abandoned && main)
     warnings.push(abandonedWarning(main, records.on(abandoned, main)?.host ?? hostName(abandoned, cluster)));
-  warnings.push(...downHostWarnings(spec, filled, cluster));
+  warnings.push(...uncheckedHostWarnings(spec, search, cluster));
   const before = catalog.state(spec.name);
   for (const mount of (before && catalog.goalVersion(before)?.spec.volumes) ?? []) {
     const old = nameOfMount(spec.name, mount);
@@ -224,7 +232,7 @@ export function volumeWarnings(
   const [path] = writtenPathsOf(spec);
   if (!path) return warnings;
   const optOut = `if every host has the same ${path.source}, add it to SharedPaths=`;
-  const candidates = fresh.flatMap(({ name }) => filled.get(name) ?? []);
+  const candidates = fresh.flatMap(({ name }) => search.filled.get(name) ?? []);
   const others = new Set(candidates.filter((id) => id !== homes[0]).map((id) => hostName(id, cluster)));
   if (failsOver(spec))
     warnings.push(`with Lost=, it may start on a host that lacks its data in ${path.source}; ${optOut}`);
@@ -245,26 +253,30 @@ function abandonedWarning(name: VolumeName, host: string): string {
   return `its earlier volume on ${host} is not used, because that host is down or not eligible; ${outcome}`;
 }
 
-/** A host that is down cannot report whether it has the files of a new host path. */
-function downHostWarnings(
+function uncheckedHostWarnings(
   spec: ServiceSpec,
-  filled: ReadonlyMap<string, readonly string[]>,
+  { filled, unchecked }: PathSearch,
   cluster: Cluster,
 ): string[] {
   const { table, catalog, now } = cluster;
-  const path = newPathsOf(spec, catalog).find((each) => !filled.get(each)?.length);
+  const paths = newPathsOf(spec, catalog);
+  const empty = paths.find((each) => !filled.get(each)?.length);
+  const path = empty ?? paths[0];
   if (path === undefined) return [];
-  const isSuspect = (id: string): boolean => table.conditionOf(id, now) === "suspect";
   const known = [...table.machines.keys()].filter((id) => fits(spec, id, cluster));
   if (!known.some((id) => table.conditionOf(id, now) === "live")) return [];
-  const lost = table.lost(now).filter(({ machine }) => isEligible(spec, machine, catalog));
-  const down = [...known.filter(isSuspect), ...lost.map(({ machine }) => machine.id)];
-  if (down.length === 0) return [];
-  const names = down
-    .map((id) => hostName(id, cluster))
-    .sort()
-    .slice(0, 5);
+  const lost = new Map(table.lost(now).map(({ machine }) => [machine.id, machine]));
+  const isPinned =
+    constraintsOf(spec).machineId !== null || spec.constraints?.some((each) => each.startsWith("host="));
+  const names = [...new Set([...unchecked.keys(), ...lost.keys()])]
+    .filter((id) => {
+      const machine = table.machines.get(id)?.report.machine ?? lost.get(id);
+      return machine ? isEligible(spec, machine, catalog) : !isPinned;
+    })
+    .map((id) => unchecked.get(id) ?? hostName(id, cluster))
+    .sort();
+  if (names.length === 0) return [];
   return [
-    `it may start with an empty ${path}, because some hosts are down and were not checked for its files (${names.join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is back`,
+    `it may start with ${empty ? "an empty" : "the wrong"} ${path}, because some hosts could not be checked for its files (${names.slice(0, 5).join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is up`,
   ];
 }

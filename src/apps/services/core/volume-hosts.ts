@@ -11,6 +11,7 @@ import {
   isRunning,
   isSameName,
   nameOfMount,
+  rankOf,
   relocated,
   type Volume,
   type VolumeName,
@@ -114,7 +115,10 @@ function hasCopyOn(machine: string, volumes: readonly Volume[]): boolean {
 
 function add(plan: Plan, name: VolumeName, machine: string, generation: number): Volume {
   const host = hostName(machine, plan.cluster);
-  const volume = plan.volumes.add(name, { machine, host, generation, createdAt: plan.cluster.wallMs });
+  const rank = Math.max(0, ...plan.volumes.instances(name).map(rankOf)) + 1;
+  const added = plan.volumes.add(name, { machine, host, generation, createdAt: plan.cluster.wallMs });
+  // It takes the number, and so the backups, of a removed instance, but must not come before the others.
+  const volume = added.instance === rank ? added : plan.volumes.put({ ...added, rank });
   plan.events.push(`volume ${volumeId(volume)} is on ${host}`);
   return markUsed(plan, volume, false);
 }
@@ -187,7 +191,7 @@ export function forgetEmptyVolumes(plan: Plan): void {
   const mounts = spec ? dataMountsOf(spec) : [];
   const mayLeave = homes.length <= 1 && spec?.replicas !== "all" && !(spec && sharesVolume(spec));
   for (const volume of mounts.flatMap((mount) => plan.volumes.instances(mount).reverse())) {
-    if (plan.volumes.instances(volume).some(({ instance }) => instance > volume.instance)) continue;
+    if (plan.volumes.instances(volume).some((other) => rankOf(other) > rankOf(volume))) continue;
     const isUntouched =
       !volume.hasData && !volume.task && volume.copies.length === 0 && `${volume.services}` === name;
     const isInherited = plan.cluster.catalog.remains(name)?.homes.includes(volume.machine);

@@ -1,5 +1,5 @@
 /** The volume records as one decision reads and changes them. Its transaction compares the revision of every record that it read. */
-import { isSameName, type OwnerRecord, type Volume, type VolumeName } from "../../spec/volumes.ts";
+import { isSameName, type OwnerRecord, rankOf, type Volume, type VolumeName } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 
 const emptyRecord: OwnerRecord = { format: 1, lastGeneration: 0, volumes: [] };
@@ -24,10 +24,12 @@ export class VolumeRecords {
     return this.#catalog.volumes(owner) !== undefined || this.#catalog.volumesRevision(owner) === 0;
   }
 
-  /** In the order of their numbers. */
+  /** In the order in which replicas use them. */
   instances(name: VolumeName): Volume[] {
     const { volumes } = this.of(name.owner);
-    return volumes.filter((volume) => isSameName(volume, name)).sort((a, b) => a.instance - b.instance);
+    return volumes
+      .filter((volume) => isSameName(volume, name))
+      .sort((a, b) => rankOf(a) - rankOf(b) || a.instance - b.instance);
   }
 
   on(machine: string | null, name: VolumeName): Volume | undefined {

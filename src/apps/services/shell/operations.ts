@@ -43,13 +43,12 @@ import type {
   ServiceSummary,
   VersionView,
 } from "../core/views.ts";
-import { createdPathsOf, newPathsOf } from "../core/volume-guards.ts";
-import { followsRecords } from "../core/volume-hosts.ts";
 import type { Edit } from "../core/writes.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
+import { type PathSearchPorts, searchPaths } from "./path-search.ts";
 
-export interface OperationPorts {
+export interface OperationPorts extends PathSearchPorts {
   readonly clock: Clock;
   readonly agentPorts: readonly number[];
   readonly serverNames: () => readonly string[];
@@ -60,8 +59,6 @@ export interface OperationPorts {
   readonly hasSecret: (name: string, version: number) => Promise<boolean>;
   /** Whether an overlay network is configured, even if no host has joined it yet. */
   readonly hasOverlay: () => Promise<boolean>;
-  /** Those of the paths that have files on a host. Empty if the host does not respond. */
-  readonly filledPaths: (machine: string, paths: readonly string[]) => Promise<readonly string[]>;
   /** Without it, no version is pinned to an image. */
   readonly lookUpImage?:
     | ((image: string, pull: PullPolicy | undefined, isDryRun: boolean) => Promise<ImageLookup>)
@@ -378,7 +375,7 @@ export class Operations {
       secretVersions,
       hasOverlay,
       lacksClusterKey: this.#ports.lacksClusterKey,
-      filledPaths: await this.#filledPaths(specsOf(cluster), cluster),
+      paths: await searchPaths(specsOf(cluster), cluster, this.#ports),
       agentPorts: this.#ports.agentPorts,
       serverNames: this.#ports.serverNames(),
     };
@@ -403,23 +400,6 @@ export class Operations {
       }),
     );
     return images;
-  }
-
-  async #filledPaths(specs: readonly ServiceSpec[], cluster: Cluster): Promise<DeployFacts["filledPaths"]> {
-    const paths = [
-      ...new Set(specs.flatMap((spec) => [...newPathsOf(spec, cluster.catalog), ...createdPathsOf(spec)])),
-    ];
-    const filled = new Map(paths.map((path) => [path, [] as string[]]));
-    const machines =
-      paths.length > 0 && cluster.table.machines.size > 1 ? [...cluster.table.machines.keys()] : [];
-    await Promise.all(
-      machines
-        .filter((id) => followsRecords(id, cluster))
-        .map(async (id) => {
-          for (const path of new Set(await this.#ports.filledPaths(id, paths))) filled.get(path)?.push(id);
-        }),
-    );
-    return filled;
   }
 
   async #secretVersions(specs: readonly ServiceSpec[]): Promise<ReadonlyMap<string, number>> {

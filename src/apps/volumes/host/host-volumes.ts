@@ -215,13 +215,14 @@ export class HostVolumes {
   }
 }
 
-/** True for a file too. */
+/** True for a file too. Throws if the path cannot be read, because it may then have files. */
 async function hasFiles(path: string): Promise<boolean> {
   try {
     for await (const { name } of await opendir(path)) if (name !== "lost+found") return true;
     return false;
   } catch (error) {
-    return errnoOf(error) === "ENOTDIR" && existsSync(path);
+    if (errnoOf(error) !== "ENOENT" && errnoOf(error) !== "ENOTDIR") throw error;
+    return existsSync(path);
   }
 }
 

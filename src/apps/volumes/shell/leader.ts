@@ -198,7 +198,8 @@ export class VolumeLeader {
     if (isHostPath(volume) || !isLive(machine, this.cluster) || !followsRecords(machine, this.cluster))
       return false;
     // A survey measures every directory, which takes long for a large one.
-    if (await hosts.hasFiles(machine, `${volumesDirectory}/${owner}/${name}`, signal)) return false;
+    const path = `${volumesDirectory}/${owner}/${name}`;
+    if (await hosts.hasFiles(machine, path, signal).catch(() => false)) return false;
     const found = await hosts.survey(machine, owner, signal);
     return !found.some(
       (each) => each.name === name && (each.state === "active" || each.generation === generation),

@@ -81,7 +81,8 @@ test("a replica runs only on a host that supports its settings, and leaves one t
 
 test("an older server prevents the deploy, and an older leader leaves the service alone", async (t) => {
   const world = await servicesWorld(t, { h1: upgraded, h2: {} });
-  const facts = { cause: "deploy", secretVersions: new Map(), hasOverlay: false, agentPorts: [] };
+  const paths = { filled: new Map(), unchecked: new Map() };
+  const facts = { cause: "deploy", secretVersions: new Map(), hasOverlay: false, agentPorts: [], paths };
   const deploy = (serverNames) => decideDeploy([version.spec], { ...facts, serverNames }, world.cluster());
   t.throws(() => deploy(["h1", "h2"]), { message: `cannot deploy web: h2 ${obstacle}` });
   const [edit] = deploy(["h1"]).edits;

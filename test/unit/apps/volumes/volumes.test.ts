@@ -272,16 +272,25 @@ test("a new service goes to the host that has files in its path", async (t) => {
   t.match(change.warnings, [/not those on h3/]);
 });
 
-for (const downMs of [4000, lostMs])
-  test(`a deploy warns that a host, down for ${downMs} ms, may have the files of a path`, async (t) => {
+const outages = {
+  "has just failed": {},
+  "is suspect": { after: (world) => world.pass(4000) },
+  "is lost": { after: (world) => world.pass(lostMs) },
+  "failed under an earlier leader": { after: (world) => world.replaceLeader() },
+  "was shut down": { before: (world) => Promise.all([world.leave("h2"), world.pass(lostMs)]) },
+};
+
+for (const [outage, { before, after }] of Object.entries(outages))
+  test(`a deploy warns that a host that ${outage} may have the files of a path`, async (t) => {
     const world = await servicesWorld(t, hosts);
     const volumes = [mount("/srv/db")];
     world.disks.disk("h2", { owner: "db", name: "/srv/db" }).active = { rows: ["mine"] };
+    await before?.(world);
     world.powerOff("h2");
-    await world.pass(downMs);
+    await after?.(world);
     const pinned = spec("app", "good", { volumes: [mount("/srv/app")], unit: [fleet("MachineID", "h3")] });
-    t.strictSame((await world.deploy(pinned))[0].warnings, [], "unless that host is not eligible");
-    const [change] = await world.deploy(db("good", { volumes }));
+    const [change, other] = await world.deploy(db("good", { volumes }), pinned);
+    t.strictSame(other.warnings, [], "unless that host is not eligible");
     t.match(change.warnings, [/may start with an empty \/srv\/db.*\(h2\)/]);
     await world.addHost("h2", { offer });
     await world.pass();
@@ -397,6 +406,53 @@ test("a new instance does not take the place of a removed first one", async (t) 
   await world.pass();
   await world.deploy(db());
   isOn(t, world, "h2");
+});
+
+for (const steps of [
+  "replace move remove",
+  "replace remove move",
+  "replace remove move fail remove",
+  "replace remove rename remove",
+  "replace move remove failWithLogs",
+  "deploy remove failTwo",
+  "failTwo",
+])
+  test(`without instance 1, the first replica keeps instance 2 after: ${steps}`, async (t) => {
+    const world = await servicesWorld(t, hosts);
+    const actions = {
+      deploy: () => world.deploy(db()),
+      replace: () => world.deploy(db("good", { replicas: 2 })).then(actions.deploy),
+      rename: () => world.deploy(db("good", { volumes: [mount("other")] })),
+      move: () => world.volume("move", "db/data@2", { to: "h3" }),
+      remove: () => world.call("remove", "db").then(() => world.pass()),
+      fail: () => world.deploy(db("crash")),
+      failTwo: () => world.deploy(db("crash", { replicas: 2 })),
+      failWithLogs: () => world.deploy(db("crash", { volumes: [mount("data"), mount("logs")] })),
+    };
+    await world.deploy(db("good", { replicas: 2 }));
+    world.rowsOf("db")[1].push("row");
+    await actions.remove();
+    await removeVolume(world, "db/data");
+    for (const step of steps.split(" ")) await actions[step]();
+    await actions.deploy();
+    isOn(t, world, steps.includes(" move") ? "h3" : "h2");
+  });
+
+test("a deploy warns about a path's files on another host than that of its named volume", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await world.deploy(db("crash"));
+  world.disks.disk("h2", { owner: "db", name: "/srv/db" }).active = { rows: ["mine"] };
+  const [change] = await world.deploy(db("good", { volumes: [mount("data"), mount("/srv/db")] }));
+  t.match(change.warnings, [/not those on h2/]);
+  t.equal(world.hostsOf("db"), "h1");
+});
+
+test("files on one host do not hide that another was not checked", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  world.disks.disk("h1", { owner: "db", name: "/srv/db" }).active = { rows: ["leftover"] };
+  world.powerOff("h2");
+  const [change] = await world.deploy(db("good", { volumes: [mount("/srv/db")] }));
+  t.match(change.warnings, [/the wrong \/srv\/db.*\(h2\)/]);
 });
 
 async function worldWithFailedDeployOnData(t) {
