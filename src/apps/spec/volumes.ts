@@ -58,7 +58,7 @@ export interface Volume extends VolumeName, Place {
   /** From 1. A service with several replicas has one instance of each volume per replica, on different hosts. */
   readonly instance: number;
   /** Its place in the replicas' order, where that is not `instance`. */
-  readonly rank?: number;
+  readonly rank?: number | undefined;
   /** The services that have mounted it, including removed ones. */
   readonly services: readonly string[];
   /** The directory has had data. If it is missing, that is an error, and it is not created again. */

@@ -11,6 +11,7 @@ import {
   isRunning,
   isSameName,
   nameOfMount,
+  rankOf,
   type VolumeName,
   volumeId,
 } from "../../spec/volumes.ts";
@@ -105,6 +106,10 @@ export function newPathsOf(spec: ServiceSpec, catalog: Catalog): string[] {
     .map(({ name }) => name);
 }
 
+function hasRecordedVolume(spec: ServiceSpec, records: VolumeRecords): boolean {
+  return dataMountsOf(spec).some((name) => records.instances(name).length > 0);
+}
+
 /** The read-only host paths that a host would create if it lacked them. */
 export function createdPathsOf({ volumes }: ServiceSpec): string[] {
   return volumes.filter(({ create, readOnly }) => create && readOnly).map(({ source }) => source);
@@ -130,7 +135,7 @@ export function withFilledHost(
   cluster: Cluster,
 ): Homes {
   const records = new VolumeRecords(cluster.catalog);
-  if (dataMountsOf(spec).some((name) => records.instances(name).length > 0)) return state;
+  if (hasRecordedVolume(spec, records)) return state;
   const hosts = newPathsOf(spec, cluster.catalog).flatMap((path) => filled.get(path) ?? []);
   const counts = [...Map.groupBy(hosts, (id) => id)].filter(([id]) => fits(spec, id, cluster));
   const drained = (id: string): number => Number(cluster.table.machines.get(id)?.report.machine.draining);
@@ -169,7 +174,7 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
     const away = instances.find(({ machine }) => !hosts.includes(machine));
     const lacking = hosts.find((id) => !records.on(id, name));
     // A later instance is another replica's, and rests while the service is scaled down.
-    if (!away || !lacking || away.instance > hosts.length) continue;
+    if (!away || !lacking || rankOf(away) > hosts.length) continue;
     const host = hostName(lacking, cluster);
     throw invalid(
       spec,
@@ -207,6 +212,8 @@ export function volumeWarnings(
   if (abandoned && main)
     warnings.push(abandonedWarning(main, records.on(abandoned, main)?.host ?? hostName(abandoned, cluster)));
   warnings.push(...uncheckedHostWarnings(spec, search, cluster));
+  if (homes[0] && hasRecordedVolume(spec, records))
+    warnings.push(...distantPathWarnings(spec, homes[0], search, cluster));
   const before = catalog.state(spec.name);
   for (const mount of (before && catalog.goalVersion(before)?.spec.volumes) ?? []) {
     const old = nameOfMount(spec.name, mount);
@@ -238,7 +245,7 @@ export function volumeWarnings(
     warnings.push(`with Lost=, it may start on a host that lacks its data in ${path.source}; ${optOut}`);
   else if (spec.rollout.order === "start-first")
     warnings.push(`it stops first, because it writes to ${path.source}; ${optOut}`);
-  else if (others.size > 0 && homes.length > 0)
+  else if (others.size > 0 && homes.length > 0 && !hasRecordedVolume(spec, records))
     warnings.push(
       `it uses the files in ${path.source} of one host, and not those on ${[...others].sort().slice(0, 5).join(", ")}; to choose the host, add a placement constraint; ${optOut}`,
     );
@@ -251,6 +258,23 @@ function abandonedWarning(name: VolumeName, host: string): string {
     ? `it uses the files in ${name.name} of its new host, if there are any`
     : `it starts empty; agent volume status ${id} lists the kept copies, and agent volume restore ${id} restores a backup or, with --copy N, a copy`;
   return `its earlier volume on ${host} is not used, because that host is down or not eligible; ${outcome}`;
+}
+
+/** A service stays on `machine` with its recorded volumes, even if a new host path has its files elsewhere. */
+function distantPathWarnings(
+  spec: ServiceSpec,
+  machine: string,
+  { filled }: PathSearch,
+  cluster: Cluster,
+): string[] {
+  return newPathsOf(spec, cluster.catalog).flatMap((path) => {
+    const [other] = (filled.get(path) ?? [])
+      .filter((id) => id !== machine && fits(spec, id, cluster))
+      .map((id) => hostName(id, cluster))
+      .sort();
+    if (!other) return [];
+    return `it uses ${path} on ${hostName(machine, cluster)}, which has its other volumes; to use the files on ${other}, run agent volume move ${spec.name}:${path} --to ${other} --already-copied`;
+  });
 }
 
 function uncheckedHostWarnings(

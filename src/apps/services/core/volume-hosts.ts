@@ -90,6 +90,18 @@ export function recordVolumes(plan: Plan, goal: Version | undefined): void {
   if (!goal || mounts.length === 0) return;
   const homes = volumeHostsOf(plan.state, goal.spec, records, cluster.catalog);
   if (`${homes}` !== `${plan.state.homes}`) plan.set({ homes });
+  // A first deploy may still fail, so it changes the order only for a volume that it has created.
+  const isCreated = (name: VolumeName): boolean => records.on(homes[0] ?? null, name)?.hasData === false;
+  for (const name of mounts) if (plan.state.stable || isCreated(name)) recordOrder(records, name, homes);
+}
+
+/** The records must have the order of `homes`, because they outlast the service. */
+function recordOrder(records: VolumeRecords, name: VolumeName, homes: readonly string[]): void {
+  const volumes = records.instances(name).filter(({ machine }) => homes.includes(machine));
+  const ranks = volumes.map(({ machine }) => homes.indexOf(machine) + 1);
+  if (ranks.every((rank, i) => rank >= (ranks[i - 1] ?? 0))) return;
+  for (const [i, volume] of volumes.entries())
+    records.put({ ...volume, rank: ranks[i] === volume.instance ? undefined : ranks[i] });
 }
 
 /** Where the data of a volume without a record is. The hosts of running replicas come first. */

@@ -125,6 +125,11 @@ export function chooseImport(id: string, host: string | undefined, { cluster, re
     throw conflict(`${owner} has a record that this release cannot read; upgrade all servers`);
   const sibling = catalog.state(owner)?.homes[0] ?? records.of(owner).volumes[0]?.machine;
   const to = host === undefined && sibling ? sibling : targetFor([], host, cluster);
+  const other = records.on(to, { owner, name: source });
+  if (other)
+    throw conflict(
+      `${other.host} already has ${volumeId(other)}; import into that volume, or choose another host with --to`,
+    );
   const place = { machine: to, host: hostName(to, cluster), generation: 0, createdAt: wallMs };
   return { volumes: [records.add({ owner, name: source }, place)], to };
 }

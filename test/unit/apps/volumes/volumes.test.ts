@@ -443,8 +443,35 @@ test("a deploy warns about a path's files on another host than that of its named
   await world.deploy(db("crash"));
   world.disks.disk("h2", { owner: "db", name: "/srv/db" }).active = { rows: ["mine"] };
   const [change] = await world.deploy(db("good", { volumes: [mount("data"), mount("/srv/db")] }));
-  t.match(change.warnings, [/not those on h2/]);
+  t.match(change.warnings, [/move db:\/srv\/db --to h2 --already-copied/]);
   t.equal(world.hostsOf("db"), "h1");
+  await world.volume("move", "db:/srv/db", { to: "h2", alreadyCopied: true });
+  t.equal(world.hostsOf("db"), "h2");
+});
+
+test("an import does not create a volume in another instance's directory", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await world.deploy(db("good", { replicas: 2 }));
+  await world.call("remove", "db");
+  await world.pass();
+  await removeVolume(world, "db/data");
+  for (const request of [{}, { to: "h2" }])
+    await t.rejects(world.volume("import", "db/data", request), /h2 already has db\/data@2/);
+});
+
+test("a replica that got one of its two volumes anew keeps both", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  const volumes = [mount("data"), mount("logs")];
+  const remove = () => world.call("remove", "db").then(() => world.pass());
+  await world.deploy(db("good", { volumes, replicas: 2 }));
+  await remove();
+  await removeVolume(world, "db/data");
+  await world.deploy(db("crash", { volumes }));
+  await world.deploy(db("good", { volumes }));
+  world.rowsOf("db")[0].push("row");
+  await remove();
+  await world.deploy(db("good", { volumes }));
+  isOn(t, world, "h1");
 });
 
 test("files on one host do not hide that another was not checked", async (t) => {
