@@ -100,6 +100,8 @@ export class DataPlane {
   #failure: string | null = null;
   #problem: string | null = null;
   #mtu: number | null = null;
+  /** The host gets no replicas until the subnet file is written. */
+  #isPublished = false;
   #lookedAt = Instant(Number.NEGATIVE_INFINITY);
 
   constructor(options: DataPlaneOptions, modules: DataPlaneModules) {
@@ -125,7 +127,7 @@ export class DataPlane {
 
   /** What could not be brought about, in one line. */
   get problem(): string | null {
-    return this.#problem ?? (this.#mtu === null ? "the overlay is being set up" : null);
+    return this.#problem ?? (this.#isPublished ? null : "the overlay is being set up");
   }
 
   /** Name of our device; null for a backend without one. */
@@ -320,7 +322,9 @@ export class DataPlane {
     this.#mtu = mtu;
     // Docker and CNI masquerade if we do not, and read the file once: it must not say more than is true.
     const ipMasq = this.#modules.masquerades();
-    if (ipMasq !== null) this.#modules.subnetFile.write(subnetEnvOf(config, self, { mtu, ipMasq }));
+    if (ipMasq === null) return;
+    this.#modules.subnetFile.write(subnetEnvOf(config, self, { mtu, ipMasq }));
+    this.#isPublished = true;
   }
 }
 

@@ -29,7 +29,11 @@ function start(
   t: Test,
   leases = new Map<string, SubnetLease>(),
   logger: Logger = silent,
-  { kernel = new MemoryKernel({ ok: true, external }), former = [] as Territory[] } = {},
+  {
+    kernel = new MemoryKernel({ ok: true, external }),
+    former = [] as Territory[],
+    masquerades = () => true,
+  } = {},
 ): { kernel: MemoryKernel; clock: VirtualClock; plane: DataPlane } {
   const clock = new VirtualClock();
   const self = {
@@ -51,12 +55,23 @@ function start(
       leases: () => [...leases.values()],
       known: (name) => ({ lease: leases.get(name) ?? null }),
       moved: () => {},
-      masquerades: () => true,
+      masquerades,
     },
   );
   t.teardown(() => plane.close());
   return { kernel, clock, plane };
 }
+
+test("the overlay is not up before the firewall's first check has ended", async (t) => {
+  let verdict = null;
+  const { clock, plane } = start(t, new Map(), silent, { masquerades: () => verdict });
+  await clock.pass(1000, 5);
+  t.equal(plane.problem, "the overlay is being set up");
+  verdict = false;
+  plane.wake();
+  await clock.pass(1000, 5);
+  t.equal(plane.problem, null);
+});
 
 test("damage to our own is repaired at once, without a search for the external interface", async (t) => {
   const { kernel, clock } = start(t);
