@@ -37,11 +37,11 @@ import {
   inheritedHosts,
   keptHosts,
   type PathSearch,
-  volumeWarnings,
   withFilledHost,
   withoutEmptyCopies,
 } from "./volume-guards.ts";
 import { withOwners } from "./volume-owners.ts";
+import { volumeWarnings } from "./volume-warnings.ts";
 import type { Edit } from "./writes.ts";
 
 /** What the shell has looked up for a deploy. */

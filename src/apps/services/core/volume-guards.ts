@@ -1,20 +1,12 @@
-/** What a deploy does about existing data: which hosts its services use, why it is refused, and what it warns of. */
+/** What a deploy does about existing data: which hosts its services use, and why it is refused. */
 
 import { offers } from "../../../units/core/replica.ts";
 import type { MachineDescription } from "../../../units/core/report.ts";
 import { machineFits } from "../../../units/core/requirements.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { dataMountsOf, failsOver, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { dataMountsOf, keepsData, sharesVolume } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import {
-  isHostPath,
-  isRunning,
-  isSameName,
-  nameOfMount,
-  rankOf,
-  type VolumeName,
-  volumeId,
-} from "../../spec/volumes.ts";
+import { isHostPath, isRunning, rankOf, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
 import { type Cluster, hostName } from "./observe.ts";
@@ -23,7 +15,7 @@ import { constraintsOf } from "./template.ts";
 import { followsRecords, volumeHostsOf } from "./volume-hosts.ts";
 import { VolumeRecords } from "./volume-records.ts";
 
-type Homes = Pick<ServiceState, "homes" | "abandoned">;
+export type Homes = Pick<ServiceState, "homes" | "abandoned">;
 
 /** What the hosts have in the paths of `newPathsOf` and `createdPathsOf`. */
 export interface PathSearch {
@@ -33,12 +25,13 @@ export interface PathSearch {
   readonly unchecked: ReadonlyMap<string, string>;
 }
 
-function fits(spec: ServiceSpec, id: string, { table, catalog }: Cluster): boolean | null {
+/** Null if the host does not report to this leader. */
+export function fits(spec: ServiceSpec, id: string, { table, catalog }: Cluster): boolean | null {
   const machine = table.machines.get(id)?.report.machine;
   return machine ? isEligible(spec, machine, catalog) : null;
 }
 
-function isEligible(spec: ServiceSpec, machine: MachineDescription, { registry }: Catalog): boolean {
+export function isEligible(spec: ServiceSpec, machine: MachineDescription, { registry }: Catalog): boolean {
   return (
     (spec.constraints ?? []).every((each) => !machine.offer || offers(machine.offer, each)) &&
     machineFits(constraintsOf(spec), { id: machine.id, metadata: registry.metadataOf(machine) })
@@ -106,7 +99,7 @@ export function newPathsOf(spec: ServiceSpec, catalog: Catalog): string[] {
     .map(({ name }) => name);
 }
 
-function hasRecordedVolume(spec: ServiceSpec, records: VolumeRecords): boolean {
+export function hasRecordedVolume(spec: ServiceSpec, records: VolumeRecords): boolean {
   return dataMountsOf(spec).some((name) => records.instances(name).length > 0);
 }
 
@@ -196,111 +189,4 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
     "volumes",
     `${spec.name} has its volume on ${hostName(excluded, cluster)}, which the placement constraints exclude; allow both hosts, run ${move}, and deploy this again${remove}`,
   );
-}
-
-export function volumeWarnings(
-  spec: ServiceSpec,
-  { homes, abandoned }: Homes,
-  search: PathSearch,
-  cluster: Cluster,
-): string[] {
-  const { catalog } = cluster;
-  const records = new VolumeRecords(catalog);
-  const mounts = dataMountsOf(spec);
-  const warnings: string[] = [];
-  const main = mounts.find((name) => !isHostPath(name)) ?? mounts[0];
-  if (abandoned && main)
-    warnings.push(abandonedWarning(main, records.on(abandoned, main)?.host ?? hostName(abandoned, cluster)));
-  warnings.push(...uncheckedHostWarnings(spec, search, cluster));
-  if (homes[0] && hasRecordedVolume(spec, records))
-    warnings.push(...distantPathWarnings(spec, homes[0], search, cluster));
-  const before = catalog.state(spec.name);
-  for (const mount of (before && catalog.goalVersion(before)?.spec.volumes) ?? []) {
-    const old = nameOfMount(spec.name, mount);
-    const isDropped = !spec.volumes.some((each) => isSameName(nameOfMount(spec.name, each), old));
-    if (isDropped && records.instances(old).some(({ hasData }) => hasData))
-      warnings.push(
-        `it no longer mounts ${volumeId(old)} at ${mount.target}; that data is kept, and agent service rollback ${spec.name} returns to it`,
-      );
-  }
-  const fresh = mounts.filter((name) => records.instances(name).length === 0);
-  for (const name of fresh) {
-    const unused = catalog
-      .allVolumes()
-      .find(
-        (other) =>
-          other.name === name.name && other.hasData && !other.services.some((each) => catalog.state(each)),
-      );
-    if (unused && !isHostPath(name))
-      warnings.push(
-        `${volumeId(name)} starts empty; to use the data of ${volumeId(unused)}, export and import it`,
-      );
-  }
-  const [path] = writtenPathsOf(spec);
-  if (!path) return warnings;
-  const optOut = `if every host has the same ${path.source}, add it to SharedPaths=`;
-  const candidates = fresh.flatMap(({ name }) => search.filled.get(name) ?? []);
-  const others = new Set(candidates.filter((id) => id !== homes[0]).map((id) => hostName(id, cluster)));
-  if (failsOver(spec))
-    warnings.push(`with Lost=, it may start on a host that lacks its data in ${path.source}; ${optOut}`);
-  else if (spec.rollout.order === "start-first")
-    warnings.push(`it stops first, because it writes to ${path.source}; ${optOut}`);
-  else if (others.size > 0 && homes.length > 0 && !hasRecordedVolume(spec, records))
-    warnings.push(
-      `it uses the files in ${path.source} of one host, and not those on ${[...others].sort().slice(0, 5).join(", ")}; to choose the host, add a placement constraint; ${optOut}`,
-    );
-  return warnings;
-}
-
-function abandonedWarning(name: VolumeName, host: string): string {
-  const id = volumeId(name);
-  const outcome = isHostPath(name)
-    ? `it uses the files in ${name.name} of its new host, if there are any`
-    : `it starts empty; agent volume status ${id} lists the kept copies, and agent volume restore ${id} restores a backup or, with --copy N, a copy`;
-  return `its earlier volume on ${host} is not used, because that host is down or not eligible; ${outcome}`;
-}
-
-/** A service stays on `machine` with its recorded volumes, even if a new host path has its files elsewhere. */
-function distantPathWarnings(
-  spec: ServiceSpec,
-  machine: string,
-  { filled }: PathSearch,
-  cluster: Cluster,
-): string[] {
-  return newPathsOf(spec, cluster.catalog).flatMap((path) => {
-    const [other] = (filled.get(path) ?? [])
-      .filter((id) => id !== machine && fits(spec, id, cluster))
-      .map((id) => hostName(id, cluster))
-      .sort();
-    if (!other) return [];
-    return `it uses ${path} on ${hostName(machine, cluster)}, which has its other volumes; to use the files on ${other}, run agent volume move ${spec.name}:${path} --to ${other} --already-copied`;
-  });
-}
-
-function uncheckedHostWarnings(
-  spec: ServiceSpec,
-  { filled, unchecked }: PathSearch,
-  cluster: Cluster,
-): string[] {
-  const { table, catalog, now } = cluster;
-  const paths = newPathsOf(spec, catalog);
-  const empty = paths.find((each) => !filled.get(each)?.length);
-  const path = empty ?? paths[0];
-  if (path === undefined) return [];
-  const known = [...table.machines.keys()].filter((id) => fits(spec, id, cluster));
-  if (!known.some((id) => table.conditionOf(id, now) === "live")) return [];
-  const lost = new Map(table.lost(now).map(({ machine }) => [machine.id, machine]));
-  const isPinned =
-    constraintsOf(spec).machineId !== null || spec.constraints?.some((each) => each.startsWith("host="));
-  const names = [...new Set([...unchecked.keys(), ...lost.keys()])]
-    .filter((id) => {
-      const machine = table.machines.get(id)?.report.machine ?? lost.get(id);
-      return machine ? isEligible(spec, machine, catalog) : !isPinned;
-    })
-    .map((id) => unchecked.get(id) ?? hostName(id, cluster))
-    .sort();
-  if (names.length === 0) return [];
-  return [
-    `it may start with ${empty ? "an empty" : "the wrong"} ${path}, because some hosts could not be checked for its files (${names.slice(0, 5).join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is up`,
-  ];
 }
