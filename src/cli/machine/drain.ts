@@ -73,8 +73,13 @@ export const handleDrain: Handler = async (given, terminal) => {
       terminal.progress?.(`Draining ${label}; units left to move: ${moving.length}`);
       if (moving.length > 0 && performance.now() < end) continue;
       printStaying(occupants);
-      result.drained = moving.length === 0;
+      const unmoved = result.volumes?.filter(({ host }) => host === null).map(({ volume }) => volume) ?? [];
+      result.drained = moving.length === 0 && unmoved.length === 0;
       if (result.drained) return `Machine ${label} is drained`;
+      if (moving.length === 0)
+        throw failure(
+          `machine ${label} still has ${unmoved.join(", ")}; fix the errors above, and run this command again`,
+        );
       throw failure(
         `machine ${label} still runs ${moving.join(", ")} after ${given.text("timeout")}; the drain continues, and agent service explain shows what it waits for`,
       );

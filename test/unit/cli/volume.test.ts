@@ -235,6 +235,7 @@ test("the machine commands name the volumes of the host", async (t) => {
   const agent = await scripted(t, {
     "/machines": [[200, { machines }]],
     "/units": [[200, {}]],
+    "/state": [[200, {}]],
     "/status": [[200, { machines, self: { name: "h1" } }]],
     "/volumes": [
       [200, { volumes: [view(), second, path, view({ id: "other/data", machineId: "m2", host: "h2" })] }],
@@ -255,6 +256,9 @@ test("the machine commands name the volumes of the host", async (t) => {
     out: "db/data: moved to h2\ndb/wal@2: moved to h2\n",
     err: /^agent: cannot move web:\/srv\/web off h1: it is a host path\n$/,
   });
+  const waited = await agent("machine drain h1 --move-volumes --wait -o json");
+  t.match(waited, { code: 1, err: "machine h1 still has web:/srv/web;" });
+  t.equal(JSON.parse(waited.out)[0].drained, false);
   for (const line of ["machine forget h1", "machine remove h1", "leave"]) {
     const { out } = await agent(line);
     t.match(
