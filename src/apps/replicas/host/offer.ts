@@ -21,9 +21,6 @@ export const hostArchitecture: string = process.arch === "x64" ? "amd64" : proce
 const refreshMs = 5000;
 /** While the cluster has no service, and the host waits for nothing. */
 const idleRefreshMs = 60_000;
-/** A host that has just started is about to lease its subnet. */
-const startingRefreshMs = 100;
-const startingMs = 20_000;
 
 /** Calls `changed` now and whenever the offer changes, until the returned function is called. */
 export function watchOffer(
@@ -31,7 +28,6 @@ export function watchOffer(
   { clock, overlay, cluster, local }: Pick<ReplicaHostModules, "clock" | "overlay" | "cluster" | "local">,
   changed: (offer: HostOffer) => void,
 ): () => void {
-  const startedAt = clock.now();
   const inspector = new HostInspector(options, new Commands());
   let attacher: OverlayAttacher | null = null;
   let missing: MissingFeature[] = [];
@@ -39,6 +35,7 @@ export function watchOffer(
   let last = "";
   let timer: Timer | null = null;
   let isIdle = false;
+  let stopWatching: (() => void) | undefined;
   const hasServices = (): boolean => (cluster?.registry.records.size ?? 0) > 0;
   const inspect = async (): Promise<void> => {
     inspectAt = Number.POSITIVE_INFINITY;
@@ -53,21 +50,24 @@ export function watchOffer(
     const offer = { ...offerOf(options, attacher), ...(missing.length > 0 && { missing }) };
     if (JSON.stringify(offer) !== last) changed(offer);
     last = JSON.stringify(offer);
-    const awaitsSubnet = attacher?.hasSubnet() === false && clock.now() < startedAt + startingMs;
     const expected = [...settingFeatures, ...(attacher ? ["overlay", "podman"] : [])];
     isIdle = !hasServices() && expected.every((feature) => offer.features.includes(feature));
-    const waitMs = awaitsSubnet ? startingRefreshMs : isIdle ? idleRefreshMs : refreshMs;
+    const waitMs = isIdle ? idleRefreshMs : refreshMs;
     timer?.cancel();
     timer = clock.at(Instant(clock.now() + waitMs), refresh);
   };
   const stopListening = local?.listen(() => isIdle && hasServices() && refresh());
   refresh();
   void overlay.then((opened) => {
+    if (!timer) return;
     attacher = opened;
-    if (timer) refresh();
+    // `agent join` ends once the subnet file exists, and a deploy may follow at once.
+    stopWatching = attacher?.onChange(refresh);
+    refresh();
   });
   return () => {
     stopListening?.();
+    stopWatching?.();
     timer?.cancel();
     timer = null;
   };
