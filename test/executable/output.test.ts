@@ -130,9 +130,11 @@ test("stored text stays text", { skip: notBuilt }, async (t) => {
 test("a dump that its reader did not take is a failure", { skip: notBuilt }, async (t) => {
   const backups = [{ kind: "dump", volume: "db/data", time: 1, snapshot: "a".repeat(64) }];
   const job = { id: "1", isDone: true, problems: [], notes: [], backups };
+  let sendDump = (response) => response.end(Buffer.alloc(3_000_000));
   const server = createServer(({ url }, response) => {
     response.setHeader("content-type", "application/json");
-    response.end(url.includes("/dumps/") ? Buffer.alloc(3_000_000) : JSON.stringify(job));
+    if (url.includes("/dumps/")) sendDump(response);
+    else response.end(JSON.stringify(job));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const agent = await BuiltAgent.create();
@@ -140,4 +142,13 @@ test("a dump that its reader did not take is a failure", { skip: notBuilt }, asy
   const dump = `${builtExecutable} backup dump db/data --endpoint http://127.0.0.1:${server.address().port}`;
   t.match(await agent.shell(`${dump} | wc -c`), { code: 0, stdout: "3000000" });
   t.match(await agent.shell(`${dump} | head -c 1`), { code: 1, stderr: /cannot write the dump/ });
+  sendDump = (response) => {
+    const timer = setInterval(() => response.write("row\n"), 20);
+    response.once("close", () => clearInterval(timer));
+  };
+  t.match(
+    await agent.shell(`${dump} | head -c 1`),
+    { code: 1, stderr: /cannot write the dump/ },
+    "a slow dump ends early",
+  );
 });

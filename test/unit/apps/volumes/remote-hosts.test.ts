@@ -184,3 +184,12 @@ test("requests and responses are validated, and a silent host fails", { skip }, 
     await t.rejects(leader.hosts.survey("d", null, signal), { code: "services.unavailable", message });
   }
 });
+
+test("a host path that cannot be read does not count as empty", { skip }, async (t) => {
+  const { a, leader } = await realHosts(t);
+  sh(a.directory, "mkdir -p disk/lost+found full; touch full/file; ln -s loop loop");
+  const hasFiles = (name) => leader.hosts.hasFiles("a", `${a.directory}/${name}`, signal);
+  for (const name of ["disk", "missing", "full/file/below"]) t.equal(await hasFiles(name), false, name);
+  for (const name of ["full", "full/file"]) t.equal(await hasFiles(name), true, name);
+  await t.rejects(hasFiles("loop"), /ELOOP/);
+});
