@@ -100,8 +100,8 @@ function uncheckedHostWarnings(
 ): string[] {
   const { table, catalog, now } = cluster;
   const paths = newPathsOf(spec, catalog);
-  const empty = paths.find((each) => !filled.get(each)?.length);
-  const path = empty ?? paths[0];
+  const empty = paths.filter((each) => !filled.get(each)?.length);
+  const [path, ...others] = new Set([...empty, ...paths]);
   if (path === undefined) return [];
   const known = [...table.machines.keys()].filter((id) => fits(spec, id, cluster));
   if (!known.some((id) => table.conditionOf(id, now) === "live")) return [];
@@ -116,7 +116,8 @@ function uncheckedHostWarnings(
     .map((id) => unchecked.get(id) ?? hostName(id, cluster))
     .sort();
   if (names.length === 0) return [];
+  const rest = others.length > 0 ? `; that host then also provides ${others.join(", ")}` : "";
   return [
-    `it may start with ${empty ? "an empty" : "the wrong"} ${path}, because some hosts could not be checked for its files (${names.slice(0, 5).join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is up`,
+    `it may start with ${empty.length > 0 ? "an empty" : "the wrong"} ${path}, because some hosts could not be checked for its files (${names.slice(0, 5).join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is up${rest}`,
   ];
 }
