@@ -11,7 +11,7 @@ import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Target, Version } from "./records.ts";
 import { originalOf } from "./spares.ts";
-import { forbidsOverlap, stopsFirst } from "./template.ts";
+import { constraintsOf, forbidsOverlap, stopsFirst } from "./template.ts";
 import { heldHosts, placeVolumes } from "./volume-hosts.ts";
 
 /** An outgoing replica that has been starting for this long does not count as possibly serving. */
@@ -240,6 +240,9 @@ function tieToVolumes({ plan, version, current, wanted, hosts }: Step): void {
       // Its host was chosen before a task or a service that shares the volume changed the list.
       if (homes.length === wanted && !open.some((id) => id.startsWith(pin ?? "-")))
         plan.remove(replica, "its data is on another host");
+      // The scheduler may give that host to a replica without a fixed one. The replacement is then free to go elsewhere.
+      else if (homes.includes(pin!) && !open.includes(pin!) && constraintsOf(version.spec).machineId === null)
+        plan.remove(replica, "another replica has started on its host");
       continue;
     }
     const canHold = (open.includes(machine) || isNewHost) && !heldHosts(plan, version.spec).includes(machine);

@@ -299,6 +299,19 @@ for (const [outage, { before, after }] of Object.entries(outages))
     isOn(t, world, "h2", ["mine"]);
   });
 
+test("the warning about an unchecked host names every path that its advice moves", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  world.powerOff("h2");
+  const [change] = await world.deploy(db("good", { volumes: [mount("/srv/db"), mount("/srv/wal")] }));
+  t.match(change.warnings, [/an empty \/srv\/db.*also provides \/srv\/wal$/]);
+  await world.addHost("h2", { offer });
+  await world.pass();
+  for (const name of ["/srv/db", "/srv/wal"])
+    world.disks.disk("h2", { owner: "db", name }).active = { rows: [name] };
+  await world.volume("move", "db:/srv/db", { to: "h2", alreadyCopied: true });
+  t.match((await world.volume("list")).volumes, [{ host: "h2" }, { host: "h2" }]);
+});
+
 test("a service that returns to a host is told of the copy that it left there", async (t) => {
   const world = await worldWithDb(t);
   await world.call("remove", "db");
@@ -373,6 +386,25 @@ test("after a failed first deploy, the first replica does not take over the seco
     { id: "db/data", host: "h1", state: "in use" },
     { id: "db/data@2", host: "h2", state: "unused" },
   ]);
+});
+
+test("a scale-up ends if a new replica is placed on the host that was meant for another", async (t) => {
+  const world = await worldWithDb(t);
+  // The scheduler places db@10, which may run anywhere, before db@9, which is tied to h1.
+  for (let version = 2; version < 9; version++) await world.deploy(db(`good ${version}`));
+  for (const replicas of [0, 2]) {
+    await world.call("scale", "db", replicas);
+    await world.pass();
+  }
+  t.strictSame([world.hostsOf("db"), world.rowsOf("db")], ["h1 h2", [["row"], []]]);
+});
+
+test("a second replica that the file ties to the same host waits, and is not created again", async (t) => {
+  const world = await worldWithDb(t, db("good", { unit: [fleet("MachineID", "h1")] }));
+  await world.call("scale", "db", 2);
+  await world.pass();
+  isOn(t, world, "h1");
+  t.notMatch(world.events("db").join("\n"), "removed");
 });
 
 const removeVolume = (world, id) => world.volume("remove", id, { confirm: id, copy: null, forget: false });
