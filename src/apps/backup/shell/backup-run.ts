@@ -164,7 +164,7 @@ export class BackupRun {
     const { machine, host } = volumes[0]!;
     const obstacle = this.#obstacle(volumes);
     if (obstacle) throw obstacle;
-    assertReachable(machine, host, cluster, `if it will not return, ${waysOut(volumes[0]!)}`);
+    assertReachable(machine, host, cluster, `if it will not return, turn it off and ${waysOut(volumes[0]!)}`);
     await this.#leader.volumes.settle(machine, volumes);
     const present: Volume[] = [];
     for (const volume of volumes) {

@@ -4,7 +4,15 @@ import { isBusy } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
-import { isHostPath, type KeptCopy, type Place, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
+import {
+  isHostPath,
+  type KeptCopy,
+  type Place,
+  rankOf,
+  type Volume,
+  volumeId,
+  waysOut,
+} from "../../spec/volumes.ts";
 import {
   activeUsersOf,
   assertReachable,
@@ -43,7 +51,13 @@ export function chooseMove(id: string, request: MoveRequest, { cluster }: Change
       `${volumeId(path)} is a host path, which the agent does not copy; scale ${path.owner} to 0, copy the directory, and run agent volume move ${volumeId(path)} --to HOST --already-copied`,
     );
   const named = volumes.find((each) => !isHostPath(each));
-  if (named) assertReachable(named.machine, named.host, cluster, `if it will not return, ${waysOut(named)}`);
+  if (named)
+    assertReachable(
+      named.machine,
+      named.host,
+      cluster,
+      `if it will not return, turn it off and ${waysOut(named)}`,
+    );
   for (const state of usersOfAll(volumes, catalog)) {
     assertIdle(state, cluster);
     const version = catalog.goalVersion(state);
@@ -123,7 +137,8 @@ export function chooseImport(id: string, host: string | undefined, { cluster, re
   readSpec({ name: owner, volumes: [{ source, target: "/" }] }, owner);
   if (!records.isReadable(owner))
     throw conflict(`${owner} has a record that this release cannot read; upgrade all servers`);
-  const sibling = catalog.state(owner)?.homes[0] ?? records.of(owner).volumes[0]?.machine;
+  const [first] = records.of(owner).volumes.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const sibling = catalog.state(owner)?.homes[0] ?? first?.machine;
   const to = host === undefined && sibling ? sibling : targetFor([], host, cluster);
   const other = records.on(to, { owner, name: source });
   if (other)

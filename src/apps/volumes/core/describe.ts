@@ -31,7 +31,9 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
     sizeBytes,
     lastBackupAt,
     problems: [
-      ...(isUp ? [] : [`its host ${host} is ${condition}; if it will not return, ${waysOut(volume)}`]),
+      ...(isUp
+        ? []
+        : [`its host ${host} is ${condition}; if it will not return, turn it off and ${waysOut(volume)}`]),
       ...(backupProblem ? [`its last backup failed: ${backupProblem}`] : []),
     ],
     copies: volume.copies.map(({ id, host, keptAt, cause, sizeBytes }) => ({
