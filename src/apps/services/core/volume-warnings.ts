@@ -40,7 +40,10 @@ export function volumeWarnings(
       );
   }
   const fresh = mounts.filter((name) => records.instances(name).length === 0);
-  for (const name of fresh) {
+  // The volumes of a service that an earlier release removed have no records until their hosts are surveyed.
+  const mayExist =
+    catalog.remains(spec.name)?.homes.some((id) => homes.includes(id)) && !hasRecordedVolume(spec, records);
+  for (const name of mayExist ? [] : fresh) {
     const unused = catalog
       .allVolumes()
       .find(
@@ -89,8 +92,15 @@ function distantPathWarnings(
       .map((id) => hostName(id, cluster))
       .sort();
     if (!other) return [];
-    return `it uses ${path} on ${hostName(machine, cluster)}, which has its other volumes; to use the files on ${other}, run agent volume move ${spec.name}:${path} --to ${other} --already-copied`;
+    return `it uses ${path} on ${hostName(machine, cluster)}, which has its other volumes; to use the files on ${other}, run agent volume move ${spec.name}:${path} --to ${other} --already-copied${otherPathsText(spec, path)}`;
   });
+}
+
+/** A move takes all of a replica's host paths to the new host, and copies none. */
+function otherPathsText(spec: ServiceSpec, path: string): string {
+  const others = dataMountsOf(spec).filter((each) => isHostPath(each) && each.name !== path);
+  if (others.length === 0) return "";
+  return `; first make sure that it also has the current files of ${others.map(({ name }) => name).join(", ")}, which the move does not copy`;
 }
 
 function uncheckedHostWarnings(
@@ -100,8 +110,8 @@ function uncheckedHostWarnings(
 ): string[] {
   const { table, catalog, now } = cluster;
   const paths = newPathsOf(spec, catalog);
-  const empty = paths.filter((each) => !filled.get(each)?.length);
-  const [path, ...others] = new Set([...empty, ...paths]);
+  const empty = paths.find((each) => !filled.get(each)?.length);
+  const path = empty ?? paths[0];
   if (path === undefined) return [];
   const known = [...table.machines.keys()].filter((id) => fits(spec, id, cluster));
   if (!known.some((id) => table.conditionOf(id, now) === "live")) return [];
@@ -116,8 +126,7 @@ function uncheckedHostWarnings(
     .map((id) => unchecked.get(id) ?? hostName(id, cluster))
     .sort();
   if (names.length === 0) return [];
-  const rest = others.length > 0 ? `; that host then also provides ${others.join(", ")}` : "";
   return [
-    `it may start with ${empty.length > 0 ? "an empty" : "the wrong"} ${path}, because some hosts could not be checked for its files (${names.slice(0, 5).join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is up${rest}`,
+    `it may start with ${empty ? "an empty" : "the wrong"} ${path}, because some hosts could not be checked for its files (${names.slice(0, 5).join(", ")}); if the files are there, run agent volume move ${spec.name}:${path} --to HOST --already-copied when that host is up${otherPathsText(spec, path)}`,
   ];
 }
