@@ -166,8 +166,12 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
     const instances = records.instances(name).filter(({ machine }) => machine !== state.abandoned);
     const away = instances.find(({ machine }) => !hosts.includes(machine));
     const lacking = hosts.find((id) => !records.on(id, name));
-    // A later instance is another replica's, and rests while the service is scaled down.
-    if (!away || !lacking || rankOf(away) > hosts.length) continue;
+    if (!away || !lacking) continue;
+    // A later instance is another replica's, and rests while the service is scaled down. Its host then has the other volumes too.
+    const isComplete = mounts.every(
+      (other) => !records.on(lacking, other) || records.on(away.machine, other),
+    );
+    if (rankOf(away) > hosts.length && isComplete) continue;
     const host = hostName(lacking, cluster);
     throw invalid(
       spec,

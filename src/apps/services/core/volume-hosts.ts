@@ -34,7 +34,8 @@ export function volumeHostsOf(
   catalog: Catalog,
 ): string[] {
   const mounts = sharesVolume(spec) ? linkedMounts(spec, catalog) : dataMountsOf(spec);
-  const volumes = mounts.flatMap((name) => records.instances(name));
+  const lists = mounts.map((name) => records.instances(name));
+  const volumes = sharesVolume(spec) ? lists.flat() : inReplicaOrder(lists);
   const rank = ({ machine }: Volume): number => state.homes.indexOf(machine) + 1 || state.homes.length + 1;
   const ordered = sharesVolume(spec) ? volumes : volumes.toSorted((a, b) => rank(a) - rank(b));
   const vacated = new Set(volumes.flatMap(({ copies }) => copies.map(({ machine }) => machine)));
@@ -46,6 +47,15 @@ export function volumeHostsOf(
   const hosts = new Set(isListed ? listed : [...recorded, ...listed]);
   hosts.delete(state.abandoned ?? "");
   return [...hosts].slice(0, sharesVolume(spec) ? 1 : undefined);
+}
+
+/** Merges the instances of several volumes. One that lacks its first instance must not move the second replica's host to the front. */
+function inReplicaOrder(lists: readonly (readonly Volume[])[]): Volume[] {
+  const positions = new Map<string, number>();
+  for (const list of lists)
+    for (const [i, { machine }] of list.entries())
+      positions.set(machine, Math.max(i, positions.get(machine) ?? 0));
+  return lists.flat().sort((a, b) => positions.get(a.machine)! - positions.get(b.machine)!);
 }
 
 /** Its own mounts, shared ones first, then those of the services that a chain of shared volumes leads to. */
@@ -90,16 +100,17 @@ export function recordVolumes(plan: Plan, goal: Version | undefined): void {
   if (!goal || mounts.length === 0) return;
   const homes = volumeHostsOf(plan.state, goal.spec, records, cluster.catalog);
   if (`${homes}` !== `${plan.state.homes}`) plan.set({ homes });
-  // A first deploy may still fail, so it changes the order only for a volume that it has created.
-  const isCreated = (name: VolumeName): boolean => records.on(homes[0] ?? null, name)?.hasData === false;
-  for (const name of mounts) if (plan.state.stable || isCreated(name)) recordOrder(records, name, homes);
+  for (const name of mounts) recordOrder(plan, name, homes);
 }
 
 /** The records must have the order of `homes`, because they outlast the service. */
-function recordOrder(records: VolumeRecords, name: VolumeName, homes: readonly string[]): void {
+function recordOrder({ volumes: records, state }: Plan, name: VolumeName, homes: readonly string[]): void {
   const volumes = records.instances(name).filter(({ machine }) => homes.includes(machine));
   const ranks = volumes.map(({ machine }) => homes.indexOf(machine) + 1);
-  if (ranks.every((rank, i) => rank >= (ranks[i - 1] ?? 0))) return;
+  const ascend = (list: number[]): boolean => list.every((rank, i) => rank >= (list[i - 1] ?? 0));
+  if (ascend(ranks)) return;
+  // A first deploy may still fail, so it must not change the order among the instances with data.
+  if (!state.stable && !ascend(ranks.filter((_, i) => volumes[i]!.hasData))) return;
   for (const [i, volume] of volumes.entries())
     records.put({ ...volume, rank: ranks[i] === volume.instance ? undefined : ranks[i] });
 }

@@ -1,4 +1,4 @@
-/** Random commands against a model: a list of volumes, of which N replicas use the first N. */
+/** Random commands against a model: a list of data volumes, of which N replicas use the first N, whatever happens to their logs. */
 import fc from "fast-check";
 import { test } from "tap";
 import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
@@ -6,63 +6,60 @@ import { servicesWorld, spec } from "../../../support/services-world.ts";
 
 const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
 const hosts = { h1: { offer }, h2: { offer }, h3: { offer }, h4: { offer } };
-const volumes = [{ source: "data", target: "/data", readOnly: false }];
 
-function commandsOf(t, world) {
+function commandsOf(t, world, names) {
+  const volumes = names.map((source) => ({ source, target: `/${source}`, readOnly: false }));
   const model = [];
-  let rowCount = 0;
+  let version = 0;
   const list = async () => (await world.volume("list")).volumes;
+  const rowsInUse = () => [...world.running.values()].map(({ mounts }) => mounts[names.indexOf("data")].rows);
+  const isNew = ({ id, name, state }) =>
+    name === "data" && state === "in use" && !model.some((each) => each.id === id);
   const remove = async () => {
     if (world.cluster().catalog.state("db")) await world.call("remove", "db");
     await world.pass();
+  };
+  const removeBeside = async (data, removed) => {
+    await remove();
+    const all = await list();
+    const { host } = all.find(({ id }) => id === data.id);
+    for (const { id } of all.filter((each) => each.host === host && removed.includes(each.name)))
+      await world.volume("remove", id, { confirm: id, copy: null, forget: false });
   };
   return {
     async deploy(n) {
       // One replica at a time, so that the order of new volumes is known.
       for (let replicas = Math.min(model.length, n) + 1; replicas <= n + 1; replicas++) {
-        await world.deploy(spec("db", `good ${rowCount++}`, { volumes, replicas }));
-        await world.pass();
+        await world.deploy(spec("db", `good ${++version}`, { volumes, replicas }));
         if (replicas > model.length) {
-          const { id } = (await list()).find(
-            ({ id, state }) => state === "in use" && !model.some((each) => each.id === id),
-          );
-          model.push({ id, row: rowCount });
-          world
-            .rowsOf("db")
+          model.push({ id: (await list()).find(isNew).id, rows: [version] });
+          rowsInUse()
             .find((rows) => rows.length === 0)
-            ?.push(rowCount);
+            ?.push(version);
         }
-        t.strictSame(
-          world.rowsOf("db").sort(),
-          model
-            .slice(0, replicas)
-            .map(({ row }) => [row])
-            .sort(),
-        );
+        const expected = model.slice(0, replicas).map(({ rows }) => rows);
+        t.strictSame(rowsInUse().sort(), expected.sort());
       }
     },
     fail: (n) => world.deploy(spec("db", "crash", { volumes, replicas: n + 1 })),
     remove,
     elect: () => world.replaceLeader(),
     move: (n) => model[n] && world.volume("move", model[n].id, {}),
-    async removeVolume(n) {
-      if (!model[n]) return;
-      await remove();
-      const [{ id }] = model.splice(n, 1);
-      await world.volume("remove", id, { confirm: id, copy: null, forget: false });
-    },
+    removeVolumes: (n) => model[n] && removeBeside(model.splice(n, 1)[0], names),
+    removeLogs: (n) => model[n] && removeBeside(model[n], ["logs"]),
   };
 }
 
-const step = fc.tuple(
-  fc.constantFrom("deploy", "fail", "remove", "elect", "move", "removeVolume"),
-  fc.nat(2),
+const command = fc.constantFrom("deploy", "fail", "remove", "elect", "move", "removeVolumes", "removeLogs");
+const scenario = fc.tuple(
+  fc.constantFrom(["data"], ["logs", "data"], ["data", "logs"]),
+  fc.array(fc.tuple(command, fc.nat(2)), { minLength: 10, maxLength: 10 }),
 );
 
-for (const steps of fc.sample(fc.array(step, { minLength: 10, maxLength: 10 }), { seed: 1, numRuns: 40 }))
-  test(`replicas keep their volumes after: ${steps.map((each) => each.join(" ")).join(", ")}`, async (t) => {
+for (const [names, steps] of fc.sample(scenario, { seed: 1, numRuns: 40 }))
+  test(`replicas with ${names} keep their data after: ${steps.map((each) => each.join(" ")).join(", ")}`, async (t) => {
     const world = await servicesWorld(t, hosts);
-    const commands = commandsOf(t, world);
+    const commands = commandsOf(t, world, names);
     for (const [name, n] of [["deploy", 2], ...steps, ["deploy", 0], ["deploy", 1]]) {
       await commands[name](n);
       await world.pass();

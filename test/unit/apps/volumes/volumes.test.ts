@@ -303,7 +303,7 @@ test("the warning about an unchecked host names every path that its advice moves
   const world = await servicesWorld(t, hosts);
   world.powerOff("h2");
   const [change] = await world.deploy(db("good", { volumes: [mount("/srv/db"), mount("/srv/wal")] }));
-  t.match(change.warnings, [/an empty \/srv\/db.*also provides \/srv\/wal$/]);
+  t.match(change.warnings, [/an empty \/srv\/db.*current files of \/srv\/wal,/]);
   await world.addHost("h2", { offer });
   await world.pass();
   for (const name of ["/srv/db", "/srv/wal"])
@@ -694,4 +694,49 @@ test("a record of a later release is left alone", async (t) => {
   await world.pass(60_000);
   await t.rejects(world.deploy(db("good 2")), /cannot read/);
   t.equal(`${(await world.kv.range({ key: key("volumes/db") })).kvs[0].value}`, '{"format":2}');
+});
+
+test("the advice to move a new host path names the paths that are in use", async (t) => {
+  const world = await worldWithDb(t, db("good", { volumes: [mount("/srv/a")] }));
+  world.disks.disk("h2", { owner: "db", name: "/srv/b" }).active = { rows: ["mine"] };
+  const [change] = await world.deploy(db("good", { volumes: [mount("/srv/a"), mount("/srv/b")] }));
+  t.match(change.warnings, [/move db:\/srv\/b --to h2 .*current files of \/srv\/a,/]);
+});
+
+for (const other of ["logs", "/srv/logs"])
+  test(`a deploy is refused if the only instance of a volume is on another host than ${other}`, async (t) => {
+    const world = await servicesWorld(t, hosts);
+    await world.deploy(db("good", { replicas: 2 }));
+    await world.call("remove", "db");
+    await world.pass();
+    await removeVolume(world, "db/data");
+    await world.deploy(db("good", { volumes: [mount(other)], unit: [fleet("MachineID", "h3")] }));
+    await t.rejects(
+      world.deploy(db("good", { volumes: [mount("data"), mount(other)] })),
+      /move db\/data@2 --to h3/,
+    );
+  });
+
+test("a volume that an earlier release left without a record is not said to start empty", async (t) => {
+  const world = await worldWithDb(t);
+  const other = (name) => spec(name, "good", { volumes: [mount("data")] });
+  await world.deploy(other("old"));
+  for (const name of ["db", "old"]) await world.call("remove", name);
+  await world.pass();
+  await world.kv.deleteRange({ key: key("volumes/db") });
+  await world.replaceLeader();
+  t.match(await world.deploy(db(), other("new")), [
+    { warnings: { length: 0 } },
+    { warnings: [/starts empty/] },
+  ]);
+  isOn(t, world, "h1");
+});
+
+test("an import for a removed service goes to the host of its first replica", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await world.deploy(db("good", { replicas: 2 }));
+  await world.call("remove", "db");
+  await world.pass();
+  await world.volume("move", "db/data", { to: "h3" });
+  t.match(await world.volume("import", "db/logs", {}), { host: "h3" });
 });
