@@ -64,6 +64,10 @@ function earlierOrder(spec: ServiceSpec, records: VolumeRecords, catalog: Catalo
   // Until a task has changed the records, some hosts of an earlier release's service may be missing from them.
   if (records.of(spec.name).lastGeneration === 0) return homes;
   const volumes = dataMountsOf(spec).flatMap((name) => records.instances(name));
+  // A volume whose instances match the last replicas confirms their order, whatever an unmounted volume left elsewhere.
+  const matches = (name: VolumeName): boolean =>
+    `${records.instances(name).map(({ machine }) => machine)}` === `${homes}`;
+  if (dataMountsOf(spec).some(matches)) return homes;
   if (volumes.some(({ rank }) => rank !== undefined)) return [];
   // An earlier release may have reused an instance number without recording a rank.
   const haveStayed = volumes.every(
@@ -167,11 +171,12 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
     const away = instances.find(({ machine }) => !hosts.includes(machine));
     const lacking = hosts.find((id) => !records.on(id, name));
     if (!away || !lacking) continue;
-    // A later instance is another replica's, and rests while the service is scaled down. Its host then has the other volumes too.
-    const isComplete = mounts.every(
-      (other) => !records.on(lacking, other) || records.on(away.machine, other),
-    );
-    if (rankOf(away) > hosts.length && isComplete) continue;
+    // A later instance is another replica's, and rests while the service is scaled down. The volumes then have a host in common.
+    const others = mounts.filter((other) => records.on(lacking, other));
+    const isResting =
+      others.length === 0 ||
+      instances.some(({ machine }) => others.some((other) => records.on(machine, other)));
+    if (rankOf(away) > hosts.length && isResting) continue;
     const host = hostName(lacking, cluster);
     throw invalid(
       spec,

@@ -49,13 +49,20 @@ export function volumeHostsOf(
   return [...hosts].slice(0, sharesVolume(spec) ? 1 : undefined);
 }
 
-/** Merges the instances of several volumes. One that lacks its first instance must not move the second replica's host to the front. */
+/** Merges the instances of several volumes, and keeps the order within each. Where those orders conflict, the first volume decides. */
 function inReplicaOrder(lists: readonly (readonly Volume[])[]): Volume[] {
-  const positions = new Map<string, number>();
-  for (const list of lists)
-    for (const [i, { machine }] of list.entries())
-      positions.set(machine, Math.max(i, positions.get(machine) ?? 0));
-  return lists.flat().sort((a, b) => positions.get(a.machine)! - positions.get(b.machine)!);
+  if (lists.length < 2) return lists.flat();
+  const merged: Volume[] = [];
+  let rest = lists;
+  for (;;) {
+    const heads = rest.flatMap((list) => list[0] ?? []);
+    const isNext = ({ machine }: Volume): boolean =>
+      rest.every((list) => list.findIndex((each) => each.machine === machine) <= 0);
+    const next = heads.find(isNext) ?? heads[0];
+    if (!next) return merged;
+    merged.push(...rest.flat().filter(({ machine }) => machine === next.machine));
+    rest = rest.map((list) => list.filter(({ machine }) => machine !== next.machine));
+  }
 }
 
 /** Its own mounts, shared ones first, then those of the services that a chain of shared volumes leads to. */

@@ -30,6 +30,7 @@ export function volumeWarnings(
   warnings.push(...uncheckedHostWarnings(spec, search, cluster));
   if (homes[0] && hasRecordedVolume(spec, records))
     warnings.push(...distantPathWarnings(spec, homes[0], search, cluster));
+  warnings.push(...missingInstanceWarnings(spec, homes, cluster));
   const before = catalog.state(spec.name);
   for (const mount of (before && catalog.goalVersion(before)?.spec.volumes) ?? []) {
     const old = nameOfMount(spec.name, mount);
@@ -77,6 +78,20 @@ function abandonedWarning(name: VolumeName, host: string): string {
     ? `it uses the files in ${name.name} of its new host, if there are any`
     : `it starts empty; agent volume status ${id} lists the kept copies, and agent volume restore ${id} restores a backup or, with --copy N, a copy`;
   return `its earlier volume on ${host} is not used, because that host is down or not eligible; ${outcome}`;
+}
+
+/** A replica that has lost one of its volumes stays with the others, and does not take a later replica's. */
+function missingInstanceWarnings(spec: ServiceSpec, homes: readonly string[], cluster: Cluster): string[] {
+  if (spec.replicas === "all") return [];
+  const records = new VolumeRecords(cluster.catalog);
+  const mounts = dataMountsOf(spec);
+  const used = homes.slice(0, spec.replicas);
+  return mounts.flatMap((name) => {
+    const lacking = used.find((id) => !records.on(id, name) && mounts.some((other) => records.on(id, other)));
+    const unused = records.instances(name).find(({ machine, hasData }) => hasData && !used.includes(machine));
+    if (!lacking || !unused || isHostPath(name)) return [];
+    return `the replica on ${hostName(lacking, cluster)} stays with its other volumes, and its volume ${name.name} starts empty; to use the data of ${volumeId(unused)}, export and import it`;
+  });
 }
 
 /** A service stays on `machine` with its recorded volumes, even if a new host path has its files elsewhere. */

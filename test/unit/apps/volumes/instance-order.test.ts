@@ -6,9 +6,11 @@ import { servicesWorld, spec } from "../../../support/services-world.ts";
 
 const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
 const hosts = { h1: { offer }, h2: { offer }, h3: { offer }, h4: { offer } };
+const mount = (source) => ({ source, target: `/mnt/${source.replace("/", "")}`, readOnly: false });
+const removeVolume = (world, id) => world.volume("remove", id, { confirm: id, copy: null, forget: false });
 
 function commandsOf(t, world, names) {
-  const volumes = names.map((source) => ({ source, target: `/${source}`, readOnly: false }));
+  const volumes = names.map(mount);
   const model = [];
   let version = 0;
   const list = async () => (await world.volume("list")).volumes;
@@ -24,7 +26,7 @@ function commandsOf(t, world, names) {
     const all = await list();
     const { host } = all.find(({ id }) => id === data.id);
     for (const { id } of all.filter((each) => each.host === host && removed.includes(each.name)))
-      await world.volume("remove", id, { confirm: id, copy: null, forget: false });
+      await removeVolume(world, id);
   };
   return {
     async deploy(n) {
@@ -64,4 +66,38 @@ for (const [names, steps] of fc.sample(scenario, { seed: 1, numRuns: 40 }))
       await commands[name](n);
       await world.pass();
     }
+  });
+
+const changedMounts = [
+  ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 data,logs", "h2"],
+  ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 logs,data", "h2"],
+  ["deploy 2 data,logs; remove data; deploy 1 data,logs", "h1", /data starts empty.*db\/data@2/],
+  [
+    "deploy 2 data,logs; deploy 1 data,logs,/srv; remove logs; deploy 1 data,logs,/srv",
+    "h1",
+    /logs starts empty/,
+  ],
+  [
+    "deploy 3 data,logs; deploy 4 data; remove data; deploy 1 data; remove data@2; deploy 4 data,logs; remove data data@2; deploy 1 data",
+    "h3",
+  ],
+];
+
+for (const [steps, host, warning = /^$/] of changedMounts)
+  test(`the replica runs on ${host} after: ${steps}`, async (t) => {
+    const world = await servicesWorld(t, hosts);
+    const commands = {
+      deploy: (count, names) =>
+        world.deploy(spec("db", "good", { replicas: Number(count), volumes: names.split(",").map(mount) })),
+      async remove(...names) {
+        await world.call("remove", "db");
+        await world.pass();
+        for (const name of names) await removeVolume(world, `db/${name}`);
+      },
+    };
+    let changes = [];
+    for (const [name, ...words] of steps.split("; ").map((step) => step.split(" ")))
+      changes = await commands[name](...words);
+    t.equal(world.hostsOf("db"), host);
+    t.match(changes[0].warnings.join("\n"), warning);
   });
