@@ -53,8 +53,8 @@ const services: Readonly<Record<string, { readonly bound: number; readonly spec:
   web: { bound: 3, spec: { replicas: 3, dependsOn: [], networks: [{ name: "front" }] } },
   db: { bound: 2, spec: { replicas: 3, unit: [fleet("Lost", "stop")] } },
   ...dataServices,
-  // Deployed by failover.ts.
-  ...{ app: { bound: 5, spec: {} }, single: { bound: 5, spec: {} } },
+  // Deployed by failover.ts with five replicas. `single` has Lost=stop, so a rebalance stops one first.
+  ...{ app: { bound: 5, spec: {} }, single: { bound: 4, spec: {} } },
   every: { bound: 0, spec: { replicas: "all" } },
   cron: { bound: 0, spec: { mode: "job", schedule: "*:*:0/5", retries: 1, networks: [{ name: "back" }] } },
 };
