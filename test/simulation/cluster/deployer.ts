@@ -268,11 +268,12 @@ export class Deployer {
       if (sender && waitedMs < confirmationMs)
         return [`${unit.name} is stopped while ${sender.name} sends it traffic`];
     }
-    // What runs on a host that the leader has given up is unreachable. A spare may go once its original is back.
+    // What runs on a host that the leader has given up is unreachable. A spare, with its own spare, may go once its original is back.
     const isReplaced = ({ requirements }: Unit): boolean =>
       (groups.kept ?? []).some(
         (unit) => unit.name === requirements.replica!.spareFor && isProven(unit, staleMs + this.#frozenMs()),
-      );
+      ) ||
+      (groups.removed ?? []).some((unit) => unit.name === requirements.replica!.spareFor && isReplaced(unit));
     const victim = groups.removed?.find(
       (unit) => isProven(unit, 0) && table.conditionOf(unit.target!, now) !== "gone" && !isReplaced(unit),
     );

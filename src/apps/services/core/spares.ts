@@ -29,7 +29,7 @@ export function planSpares(plan: Plan, goal: Version): void {
     const original = originalOf(spare, plan.replicas);
     if (!original) continue;
     covered.add(original);
-    if (!plan.isLeaving(original)) keepOne(plan, original, spare);
+    if (!plan.isLeaving(original) && !plan.isLeaving(spare)) keepOne(plan, original, spare);
   }
   // The engine would not move the original until this spare has drained.
   for (const spare of plan.withdrawn) {
@@ -79,9 +79,16 @@ function keepOne(plan: Plan, original: Replica, spare: Replica): void {
     if (spare.machine === null) dropSpare("and fits on no host");
     else dropOriginal("its host is down");
   } else if (health === "stable") {
-    if (plan.hasLasted(`returned ${name}`, "", returnMs)) dropSpare("which is back");
+    if (plan.hasLasted(`returned ${name}`, "", returnMs))
+      removeWithSpares(plan, spare, `it was a spare for ${name}, which is back`);
   } else if (health !== "healthy" && plan.hasLasted(`recovering ${name}`, "", recoveryMs)) {
     if (["starting", "healthy", "stable"].includes(spare.health)) dropOriginal("it has not recovered");
     else dropSpare("and is no healthier");
   }
+}
+
+/** A spare that outlived `replica` would count as an ordinary replica, and could displace another. False if the plan is full. */
+function removeWithSpares(plan: Plan, replica: Replica, reason: string): boolean {
+  const spares = plan.replicas.filter((each) => each.serial > replica.serial && originalOf(each, [replica]));
+  return spares.every((spare) => removeWithSpares(plan, spare, reason)) && plan.remove(replica, reason);
 }

@@ -94,3 +94,21 @@ test("a spare that is still draining does not hold up the next failover", async 
   t.match(await world.status("web"), { healthy: 1, replicas: { length: 1 } });
   t.notMatch(world.hostsOf("web"), host);
 });
+
+test("the spare of a spare is removed too when the original is back", async (t) => {
+  const world = await servicesWorld(t, { ...hosts, h4: probed, h5: probed });
+  await world.deploy(spec("web", "good"));
+  world.powerOff("h1");
+  await world.pass(failoverMs);
+  world.faults.set("h1", { health: "starting" });
+  await world.addHost("h1", probed);
+  world.powerOff("h2");
+  await world.pass(4000);
+  world.running.get("web@1.service").set({ health: "stable" });
+  await world.pass(8000);
+  t.equal(world.hostsOf("web"), "h1");
+  t.match(
+    world.events("web").join("\n"),
+    /web@3.service on h3: it was a spare for web@1.service, which is back/,
+  );
+});
