@@ -202,12 +202,15 @@ export async function requestH2(
 ): Promise<Reply> {
   const stream = session.request({ ":authority": "a.test", ":method": body ? "POST" : "GET", ...headers });
   if (body) stream.end(body);
-  const [response] = await once(stream, "response");
+  const closed = once(stream, "close");
+  const [response] = await Promise.race([once(stream, "response"), closed]);
+  if (!response) throw new Error(`the stream closed without a response, with code ${stream.rstCode}`);
   let text = "";
   stream.on("data", (chunk) => {
     text += chunk;
   });
-  await once(stream, "end");
+  // HAProxy cancels an upload that it has rejected. If that arrives with the response, Node emits no "end".
+  await Promise.race([once(stream, "end"), closed]);
   stream.destroy();
   return replyOf(response[":status"], response, text);
 }
