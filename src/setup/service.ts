@@ -53,6 +53,8 @@ export async function startService(dataDir: string): Promise<void> {
   const hasStarted = isNew && (await systemctl("start", name).catch(() => null)) !== null;
   await systemctl("enable", name);
   if (!hasStarted) await systemctl("restart", name);
+  // `serviceFailure` reads the restart count, and systemd can keep that of an earlier crash loop even after the unit's removal.
+  await systemctl("reset-failed", name);
   // A power cut must not leave the service with a truncated executable. Done last, so that it overlaps the agent's start.
   if (existsSync(copyPath)) await run("sync", [copyPath, dirname(copyPath)]);
   await run("sync", [dirname(unitPath)]);
