@@ -24,6 +24,7 @@ import { assertRoutesFree } from "./routes.ts";
 import { trialUnit } from "./template.ts";
 import type { RebalanceResponse } from "./views.ts";
 import { checkedVolumeHosts } from "./volume-guards.ts";
+import { missingInstanceWarnings } from "./volume-warnings.ts";
 import type { Edit } from "./writes.ts";
 
 export function stateOf(name: string, catalog: Catalog): ServiceState {
@@ -158,7 +159,8 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   assertIdle(before, cluster);
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
-  checkedVolumeHosts(before, { ...version.spec, replicas }, cluster);
+  const spec = { ...version.spec, replicas };
+  const warnings = missingInstanceWarnings(spec, checkedVolumeHosts(before, spec, cluster), cluster);
   assertRoutesFree([version], cluster.catalog);
   if (!running || unitVersionOf(running) !== unitVersionOf(version)) {
     assertNotDraining(withReplicas(version, replicas), cluster);
@@ -171,11 +173,11 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
     failed: withTargetFailed(before),
     lastTick: lastTickFor(before, version, cluster),
   };
-  const diff = diffOf(running && { ...running.spec, replicas }, { ...version.spec, replicas });
+  const diff = diffOf(running && { ...running.spec, replicas }, spec);
   if (running) diff.push(...secretChanges(running, version), ...imageChanges(running, version));
   return {
     edits: [{ state, event: `rollback to version ${version.version} requested` }],
-    changes: [{ name, action: "update", version: version.version, diff, placement: [] }],
+    changes: [{ name, action: "update", version: version.version, diff, placement: [], warnings }],
   };
 }
 

@@ -81,7 +81,11 @@ function abandonedWarning(name: VolumeName, host: string): string {
 }
 
 /** A replica that has lost one of its volumes stays with the others, and does not take a later replica's. */
-function missingInstanceWarnings(spec: ServiceSpec, homes: readonly string[], cluster: Cluster): string[] {
+export function missingInstanceWarnings(
+  spec: ServiceSpec,
+  homes: readonly string[],
+  cluster: Cluster,
+): string[] {
   if (spec.replicas === "all") return [];
   const records = new VolumeRecords(cluster.catalog);
   const mounts = dataMountsOf(spec);

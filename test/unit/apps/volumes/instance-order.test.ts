@@ -69,6 +69,12 @@ for (const [names, steps] of fc.sample(scenario, { seed: 1, numRuns: 40 }))
   });
 
 const changedMounts = [
+  ["deploy 2 data,logs; deploy 1 logs; rollback", "h1"],
+  [
+    "deploy 2 data,logs; deploy 1 logs; removeUnmounted data; rollback",
+    "h1",
+    /data starts empty.*db\/data@2/,
+  ],
   ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 data,logs", "h2"],
   ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 logs,data", "h2"],
   ["deploy 2 data,logs; remove data; deploy 1 data,logs", "h1", /data starts empty.*db\/data@2/],
@@ -89,6 +95,15 @@ for (const [steps, host, warning = /^$/] of changedMounts)
     const commands = {
       deploy: (count, names) =>
         world.deploy(spec("db", "good", { replicas: Number(count), volumes: names.split(",").map(mount) })),
+      async rollback() {
+        const { changes } = await world.call("rollback", "db");
+        await world.pass();
+        return changes;
+      },
+      async removeUnmounted(name) {
+        await removeVolume(world, `db/${name}`);
+        await world.pass();
+      },
       async remove(...names) {
         await world.call("remove", "db");
         await world.pass();
