@@ -33,10 +33,12 @@ const senders = {
       if (!session || session.closed || session.destroyed)
         session = connect(`https://${host}`, { servername: name }).on("error", () => {});
       const headers = { ":method": method, ":path": path, ":authority": name };
-      const stream = session.request(headers, { signal: AbortSignal.timeout(timeoutMs) });
+      const signal = AbortSignal.timeout(timeoutMs);
+      const stream = session.request(headers, { signal });
       if (method === "POST") stream.end("data");
       try {
-        const [response] = await once(stream, "response");
+        // A stream that the server cancels closes without an error.
+        const [response] = await once(stream, "response", { signal });
         return checked(response[":status"], await text(stream));
       } catch (error) {
         if (/REFUSED_STREAM/.test(error.message)) return send(method, path);

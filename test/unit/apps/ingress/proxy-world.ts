@@ -211,6 +211,8 @@ export async function requestH2(
   });
   // HAProxy cancels an upload that it has rejected. If that arrives with the response, Node emits no "end".
   await Promise.race([once(stream, "end"), closed]);
+  if (response[":status"] === 200 && Buffer.byteLength(text) < Number(response["content-length"]))
+    throw new Error(`the response was truncated, with code ${stream.rstCode}`);
   stream.destroy();
   return replyOf(response[":status"], response, text);
 }
