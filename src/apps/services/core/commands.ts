@@ -24,7 +24,7 @@ import { assertRoutesFree } from "./routes.ts";
 import { trialUnit } from "./template.ts";
 import type { RebalanceResponse } from "./views.ts";
 import { checkedVolumeHosts } from "./volume-guards.ts";
-import { missingInstanceWarnings } from "./volume-warnings.ts";
+import { unusedInstanceWarnings } from "./volume-warnings.ts";
 import type { Edit } from "./writes.ts";
 
 export function stateOf(name: string, catalog: Catalog): ServiceState {
@@ -79,22 +79,35 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
     phase: "deployed",
     startedAt: before.rollout.startedAt,
   } as const;
+  const warnings = unusedInstanceWarnings({ ...spec, replicas }, before, cluster);
   const edits =
     spec.replicas === replicas
       ? []
       : [
           {
             state: { ...before, stable, target: stable, rollout },
-            event: `scaled from ${spec.replicas} to ${replicas}`,
+            event: withWarning(`scaled from ${spec.replicas} to ${replicas}`, warnings),
           },
         ];
   const diff = diffOf(spec, { ...spec, replicas });
   return {
     edits,
     changes: [
-      { name, action: edits.length > 0 ? "scale" : "none", version: stable.version, diff, placement: [] },
+      {
+        name,
+        action: edits.length > 0 ? "scale" : "none",
+        version: stable.version,
+        diff,
+        placement: [],
+        warnings,
+      },
     ],
   };
+}
+
+/** The dashboard shows a service's events, but not the response to a command. */
+function withWarning(event: string, [warning]: readonly string[]): string {
+  return warning ? `${event}; warning: ${warning}` : event;
 }
 
 /** Cancels a rollout that has not finished, with the others of its deploy. Null if there is none. */
@@ -160,7 +173,8 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
   const spec = { ...version.spec, replicas };
-  const warnings = missingInstanceWarnings(spec, checkedVolumeHosts(before, spec, cluster), cluster);
+  checkedVolumeHosts(before, spec, cluster);
+  const warnings = unusedInstanceWarnings(spec, before, cluster);
   assertRoutesFree([version], cluster.catalog);
   if (!running || unitVersionOf(running) !== unitVersionOf(version)) {
     assertNotDraining(withReplicas(version, replicas), cluster);
@@ -176,7 +190,7 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const diff = diffOf(running && { ...running.spec, replicas }, spec);
   if (running) diff.push(...secretChanges(running, version), ...imageChanges(running, version));
   return {
-    edits: [{ state, event: `rollback to version ${version.version} requested` }],
+    edits: [{ state, event: withWarning(`rollback to version ${version.version} requested`, warnings) }],
     changes: [{ name, action: "update", version: version.version, diff, placement: [], warnings }],
   };
 }

@@ -171,11 +171,9 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
     const away = instances.find(({ machine }) => !hosts.includes(machine));
     const lacking = hosts.find((id) => !records.on(id, name));
     if (!away || !lacking) continue;
-    // A later instance is another replica's, and rests while the service is scaled down. The volumes then have a host in common.
+    // A later instance is another replica's, and rests while the service is scaled down. That replica's other volumes are beside it.
     const others = mounts.filter((other) => records.on(lacking, other));
-    const isResting =
-      others.length === 0 ||
-      instances.some(({ machine }) => others.some((other) => records.on(machine, other)));
+    const isResting = others.length === 0 || others.some((other) => records.on(away.machine, other));
     if (rankOf(away) > hosts.length && isResting) continue;
     const host = hostName(lacking, cluster);
     throw invalid(

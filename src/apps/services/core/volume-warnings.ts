@@ -1,7 +1,14 @@
-/** The warnings of a deploy whose replicas may not find the data that the user expects. */
+/** The warnings of a change whose replicas may not find the data that the user expects. */
 import { dataMountsOf, failsOver, writtenPathsOf } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import { isHostPath, isSameName, nameOfMount, type VolumeName, volumeId } from "../../spec/volumes.ts";
+import {
+  isHostPath,
+  isSameName,
+  nameOfMount,
+  type Volume,
+  type VolumeName,
+  volumeId,
+} from "../../spec/volumes.ts";
 import { type Cluster, hostName } from "./observe.ts";
 import { constraintsOf } from "./template.ts";
 import {
@@ -12,6 +19,7 @@ import {
   newPathsOf,
   type PathSearch,
 } from "./volume-guards.ts";
+import { volumeHostsOf } from "./volume-hosts.ts";
 import { VolumeRecords } from "./volume-records.ts";
 
 export function volumeWarnings(
@@ -30,7 +38,7 @@ export function volumeWarnings(
   warnings.push(...uncheckedHostWarnings(spec, search, cluster));
   if (homes[0] && hasRecordedVolume(spec, records))
     warnings.push(...distantPathWarnings(spec, homes[0], search, cluster));
-  warnings.push(...missingInstanceWarnings(spec, homes, cluster));
+  warnings.push(...unusedInstanceWarnings(spec, { homes, abandoned }, cluster));
   const before = catalog.state(spec.name);
   for (const mount of (before && catalog.goalVersion(before)?.spec.volumes) ?? []) {
     const old = nameOfMount(spec.name, mount);
@@ -80,21 +88,27 @@ function abandonedWarning(name: VolumeName, host: string): string {
   return `its earlier volume on ${host} is not used, because that host is down or not eligible; ${outcome}`;
 }
 
-/** A replica that has lost one of its volumes stays with the others, and does not take a later replica's. */
-export function missingInstanceWarnings(
-  spec: ServiceSpec,
-  homes: readonly string[],
-  cluster: Cluster,
-): string[] {
-  if (spec.replicas === "all") return [];
-  const records = new VolumeRecords(cluster.catalog);
+/** A replica's volumes are on one host, so one of them can keep it from the data of another. */
+export function unusedInstanceWarnings(spec: ServiceSpec, homes: Homes, cluster: Cluster): string[] {
   const mounts = dataMountsOf(spec);
-  const used = homes.slice(0, spec.replicas);
+  if (spec.replicas === "all" || mounts.length < 2) return [];
+  const records = new VolumeRecords(cluster.catalog);
+  const used = volumeHostsOf(homes, spec, records, cluster.catalog).slice(0, spec.replicas);
   return mounts.flatMap((name) => {
+    const instances = records.instances(name);
+    const unused = instances.filter(({ machine, hasData }) => hasData && !used.includes(machine));
+    const [first] = unused;
+    if (!first || isHostPath(name)) return [];
     const lacking = used.find((id) => !records.on(id, name) && mounts.some((other) => records.on(id, other)));
-    const unused = records.instances(name).find(({ machine, hasData }) => hasData && !used.includes(machine));
-    if (!lacking || !unused || isHostPath(name)) return [];
-    return `the replica on ${hostName(lacking, cluster)} stays with its other volumes, and its volume ${name.name} starts empty; to use the data of ${volumeId(unused)}, export and import it`;
+    const later = instances.slice(instances.indexOf(first)).find(({ machine }) => used.includes(machine));
+    const machine = lacking ?? later?.machine;
+    if (!machine) return [];
+    // An instance beside other volumes is another replica's. One that is alone may have been moved away from this replica.
+    const isAlone = (volume: Volume): boolean =>
+      mounts.every((other) => other === name || !records.on(volume.machine, other));
+    const source = (lacking && unused.find(isAlone)) || first;
+    const outcome = lacking ? `its volume named ${name.name} starts empty` : `uses ${volumeId(later!)}`;
+    return `the replica on ${hostName(machine, cluster)} stays with its other volumes, and ${outcome}; to use the data of ${volumeId(source)}, copy it with agent volume export and agent volume import`;
   });
 }
 

@@ -75,8 +75,15 @@ const changedMounts = [
     "h1",
     /data starts empty.*db\/data@2/,
   ],
-  ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 data,logs", "h2"],
-  ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 logs,data", "h2"],
+  ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 data,logs", "h2", /uses db\/logs@2/],
+  ["deploy 2 data,logs; remove data; deploy 1 data; remove; deploy 1 logs,data", "h2", /uses db\/logs@2/],
+  [
+    "deploy 2 data,logs; remove logs; deploy 1 logs; remove; deploy 1 data,logs",
+    "h2",
+    /uses db\/data@2; to use the data of db\/data,/,
+  ],
+  ["deploy 2 data,logs; remove logs; deploy 1 logs; remove; deploy 1 data,logs; scale 0; scale 1", "h2"],
+  ["deploy 2 data,logs; remove data; deploy 0 data,logs; scale 1", "h1", /data starts empty/],
   ["deploy 2 data,logs; remove data; deploy 1 data,logs", "h1", /data starts empty.*db\/data@2/],
   [
     "deploy 2 data,logs; deploy 1 data,logs,/srv; remove logs; deploy 1 data,logs,/srv",
@@ -89,30 +96,52 @@ const changedMounts = [
   ],
 ];
 
+/** Returns the changes of the last step. */
+async function perform(world, steps) {
+  const removeUnmounted = async (...names) => {
+    for (const name of names) await removeVolume(world, `db/${name}`);
+  };
+  const commands = {
+    deploy: (count, names) =>
+      world.deploy(spec("db", "good", { replicas: Number(count), volumes: names.split(",").map(mount) })),
+    rollback: async () => (await world.call("rollback", "db")).changes,
+    scale: async (count) => (await world.call("scale", "db", Number(count))).changes,
+    move: (name) => world.volume("move", `db/${name}`, {}),
+    removeUnmounted,
+    async remove(...names) {
+      await world.call("remove", "db");
+      await world.pass();
+      await removeUnmounted(...names);
+    },
+  };
+  let changes = [];
+  for (const [name, ...words] of steps.split("; ").map((step) => step.split(" "))) {
+    changes = await commands[name](...words);
+    await world.pass();
+  }
+  return changes;
+}
+
 for (const [steps, host, warning = /^$/] of changedMounts)
   test(`the replica runs on ${host} after: ${steps}`, async (t) => {
     const world = await servicesWorld(t, hosts);
-    const commands = {
-      deploy: (count, names) =>
-        world.deploy(spec("db", "good", { replicas: Number(count), volumes: names.split(",").map(mount) })),
-      async rollback() {
-        const { changes } = await world.call("rollback", "db");
-        await world.pass();
-        return changes;
-      },
-      async removeUnmounted(name) {
-        await removeVolume(world, `db/${name}`);
-        await world.pass();
-      },
-      async remove(...names) {
-        await world.call("remove", "db");
-        await world.pass();
-        for (const name of names) await removeVolume(world, `db/${name}`);
-      },
-    };
-    let changes = [];
-    for (const [name, ...words] of steps.split("; ").map((step) => step.split(" ")))
-      changes = await commands[name](...words);
+    const [{ warnings }] = await perform(world, steps);
     t.equal(world.hostsOf("db"), host);
-    t.match(changes[0].warnings.join("\n"), warning);
+    t.match(warnings.join("\n"), warning);
   });
+
+test("a replica does not start without a volume that was moved away while it was not mounted", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await perform(
+    world,
+    "deploy 3 data,logs; remove data logs; deploy 1 data,logs; deploy 1 logs; move data@2",
+  );
+  for (const step of ["deploy 1 data,logs", "rollback"])
+    await t.rejects(perform(world, step), /first run agent volume move db\/data@2 --to h2/);
+});
+
+test("a warning is recorded with the command's event", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await perform(world, "deploy 3 data,logs; deploy 1 logs; move data@2; deploy 1 data,logs; scale 2");
+  t.match(world.events("db").join("\n"), /scaled from 1 to 2; warning: .*data starts empty.*data@2/);
+});
