@@ -183,7 +183,7 @@ test("volumes", { skip: (await skipReason()) ?? (await imagesSkipReason()) ?? fa
     await rows.awaitMore();
     await allAreUp();
     await agent("machine undrain h4");
-    t.match(await run(h4, "agent leave"), "The data of db/data stays on this host");
+    t.match(await run(h4, "agent leave"), "This host's instances of db/data stay in");
     await h4.must("systemctl restart argosy");
     await allAreUp();
   });

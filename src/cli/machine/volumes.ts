@@ -38,7 +38,7 @@ export async function ownVolumes(client: ApiClient): Promise<{ ids: readonly str
   if (status !== null || !isLocal) return { ids: own.map(({ id }) => id), text: strandedText(own) };
   // A worker may not list volumes. The directories do not tell which replica's volume they are.
   const ids = globSync("*/*", { cwd: volumesDirectory }).sort();
-  const text = escaping`The data of ${ids.join(", ")} stays on this host. To use a volume without it, find its ID with agent volume list on a server; then restore a backup with agent volume restore ID, or start empty with agent volume restore ID --empty\n`;
+  const text = escaping`This host's instances of ${ids.join(", ")} stay in ${volumesDirectory}. To use a volume without this host, find its ID with agent volume list on a server; then restore a backup with agent volume restore ID, or start empty with agent volume restore ID --empty\n`;
   return { ids, text: ids.length > 0 ? text : "" };
 }
 
