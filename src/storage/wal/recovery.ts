@@ -308,7 +308,7 @@ async function repair(
 function corrupt(path: string, offset: number, problem: string): WalError {
   return new WalError(
     `${path} is damaged at byte ${offset}: ${problem}. Restore this file, or remove the member from the cluster, ` +
-      "empty its data directory and add it again",
+      "empty its data directory and add it again (in a cluster created by agent init: agent reset, then agent join)",
     { code: "wal.corrupt", path, offset },
   );
 }
