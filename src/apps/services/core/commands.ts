@@ -86,7 +86,7 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
       : [
           {
             state: { ...before, stable, target: stable, rollout },
-            event: withWarning(`scaled from ${spec.replicas} to ${replicas}`, warnings),
+            event: withWarnings(`scaled from ${spec.replicas} to ${replicas}`, warnings),
           },
         ];
   const diff = diffOf(spec, { ...spec, replicas });
@@ -106,8 +106,8 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
 }
 
 /** The dashboard shows a service's events, but not the response to a command. */
-function withWarning(event: string, [warning]: readonly string[]): string {
-  return warning ? `${event}; warning: ${warning}` : event;
+function withWarnings(event: string, warnings: readonly string[]): string {
+  return [event, ...warnings].join("; warning: ");
 }
 
 /** Cancels a rollout that has not finished, with the others of its deploy. Null if there is none. */
@@ -190,7 +190,7 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const diff = diffOf(running && { ...running.spec, replicas }, spec);
   if (running) diff.push(...secretChanges(running, version), ...imageChanges(running, version));
   return {
-    edits: [{ state, event: withWarning(`rollback to version ${version.version} requested`, warnings) }],
+    edits: [{ state, event: withWarnings(`rollback to version ${version.version} requested`, warnings) }],
     changes: [{ name, action: "update", version: version.version, diff, placement: [], warnings }],
   };
 }

@@ -12,7 +12,7 @@ import { invalid } from "./guards.ts";
 import { type Cluster, hostName } from "./observe.ts";
 import type { ServiceState } from "./records.ts";
 import { constraintsOf } from "./template.ts";
-import { followsRecords, volumeHostsOf } from "./volume-hosts.ts";
+import { followsRecords, hasCopyOn, volumeHostsOf } from "./volume-hosts.ts";
 import { VolumeRecords } from "./volume-records.ts";
 
 export type Homes = Pick<ServiceState, "homes" | "abandoned">;
@@ -171,9 +171,13 @@ export function checkedVolumeHosts(state: Homes, spec: ServiceSpec, cluster: Clu
     const away = instances.find(({ machine }) => !hosts.includes(machine));
     const lacking = hosts.find((id) => !records.on(id, name));
     if (!away || !lacking) continue;
-    // A later instance is another replica's, and rests while the service is scaled down. That replica's other volumes are beside it.
+    // A later instance is another replica's, and rests while the service is scaled down. The volumes then have a host in common.
     const others = mounts.filter((other) => records.on(lacking, other));
-    const isResting = others.length === 0 || others.some((other) => records.on(away.machine, other));
+    // An instance that was moved from this host is this replica's, unless other volumes are beside it.
+    const candidates = hasCopyOn(lacking, [away]) ? [away] : instances;
+    const isResting =
+      others.length === 0 ||
+      candidates.some(({ machine }) => others.some((other) => records.on(machine, other)));
     if (rankOf(away) > hosts.length && isResting) continue;
     const host = hostName(lacking, cluster);
     throw invalid(

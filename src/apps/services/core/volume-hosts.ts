@@ -139,7 +139,7 @@ function mountsOf({ version }: Replica, plan: Plan): VolumeName[] {
   return plan.version(version)?.spec.volumes.map((mount) => nameOfMount(plan.state.name, mount)) ?? [];
 }
 
-function hasCopyOn(machine: string, volumes: readonly Volume[]): boolean {
+export function hasCopyOn(machine: string, volumes: readonly Volume[]): boolean {
   return volumes.some(({ copies }) => copies.some((copy) => copy.machine === machine));
 }
 

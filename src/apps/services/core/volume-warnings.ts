@@ -1,14 +1,7 @@
 /** The warnings of a change whose replicas may not find the data that the user expects. */
 import { dataMountsOf, failsOver, writtenPathsOf } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import {
-  isHostPath,
-  isSameName,
-  nameOfMount,
-  type Volume,
-  type VolumeName,
-  volumeId,
-} from "../../spec/volumes.ts";
+import { isHostPath, isSameName, nameOfMount, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import { type Cluster, hostName } from "./observe.ts";
 import { constraintsOf } from "./template.ts";
 import {
@@ -19,7 +12,7 @@ import {
   newPathsOf,
   type PathSearch,
 } from "./volume-guards.ts";
-import { volumeHostsOf } from "./volume-hosts.ts";
+import { hasCopyOn, volumeHostsOf } from "./volume-hosts.ts";
 import { VolumeRecords } from "./volume-records.ts";
 
 export function volumeWarnings(
@@ -103,10 +96,8 @@ export function unusedInstanceWarnings(spec: ServiceSpec, homes: Homes, cluster:
     const later = instances.slice(instances.indexOf(first)).find(({ machine }) => used.includes(machine));
     const machine = lacking ?? later?.machine;
     if (!machine) return [];
-    // An instance beside other volumes is another replica's. One that is alone may have been moved away from this replica.
-    const isAlone = (volume: Volume): boolean =>
-      mounts.every((other) => other === name || !records.on(volume.machine, other));
-    const source = (lacking && unused.find(isAlone)) || first;
+    // A move leaves a copy behind, which tells whose data the instance is.
+    const source = unused.find((volume) => hasCopyOn(machine, [volume])) ?? first;
     const outcome = lacking ? `its volume named ${name.name} starts empty` : `uses ${volumeId(later!)}`;
     return `the replica on ${hostName(machine, cluster)} stays with its other volumes, and ${outcome}; to use the data of ${volumeId(source)}, copy it with agent volume export and agent volume import`;
   });

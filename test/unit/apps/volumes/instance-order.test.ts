@@ -69,6 +69,13 @@ for (const [names, steps] of fc.sample(scenario, { seed: 1, numRuns: 40 }))
   });
 
 const changedMounts = [
+  ["deploy 3 data,logs; remove data logs@2; deploy 1 data,logs", "h1", /data starts empty.*data@2/],
+  ["deploy 3 data,logs; remove data logs@3; deploy 1 data,logs", "h1", /data starts empty.*data@2/],
+  [
+    "deploy 3 data,logs; deploy 1 logs; move data@2; removeUnmounted data; rollback",
+    "h1",
+    /data starts empty/,
+  ],
   ["deploy 2 data,logs; deploy 1 logs; rollback", "h1"],
   [
     "deploy 2 data,logs; deploy 1 logs; removeUnmounted data; rollback",
