@@ -135,8 +135,8 @@ export const recipes = {
   },
   haproxy: {
     tag: "docker.io/library/haproxy:3.2",
-    packages: ["haproxy"],
-    paths: ["usr/sbin/haproxy"],
+    packages: ["haproxy", "util-linux"],
+    paths: ["usr/sbin/haproxy", "usr/bin/setpriv"],
     files: {
       "usr/local/bin/docker-entrypoint.sh":
         '#!/bin/sh\nif [ "$1" = haproxy ]; then shift; set -- haproxy -W -db "$@"; fi\nexec "$@"\n',
