@@ -5,6 +5,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Commands } from "../../../host/command/commands.ts";
 import type { Captured } from "../core/captured.ts";
+import { updateCtimes } from "./ctimes.ts";
 import { type Freeze, type FreezerHost, whileFrozen } from "./freezer.ts";
 import type { Restic } from "./restic.ts";
 import { unavailable } from "./restic-process.ts";
@@ -102,7 +103,7 @@ export class Capture {
       const mapped = (await mappedInodes(freeze.pids)).flatMap((inode) => ["-o", "-inum", inode]);
       const changed = ["-type", "f", "(", "-newerct", stamp(syncedAt), ...mapped, ")"];
       await this.#run(["find", ...this.#paths, ...changed, "-fprint0", list], freeze.signal);
-      const touch = () => this.#run(["xargs", "-0", "-r", "-a", list, "chmod", "u+", "--"], freeze.signal);
+      const touch = () => updateCtimes(list, freeze.signal);
       await touch();
       const time = await settledTime();
       const passes = sources.map(({ path, tags }, index) =>

@@ -72,7 +72,12 @@ test("a restore keeps owners, modes, attributes and links, and follows no link",
 });
 
 test("volumes are saved at one instant, also if they are written through mmap", needsFreezer, async (t) => {
-  const { sh, start, backUp } = await hostOf(t);
+  const { sh, start, backUp, host, base } = await hostOf(t);
+  // Like that of uutils, this chmod does nothing if the mode stays the same.
+  sh("mkdir bin; ln -s /bin/true bin/chmod");
+  const startProgram = host.commands.start.bind(host.commands);
+  host.commands.start = (program, args, options) =>
+    startProgram(program, args, { environment: { PATH: `${base}/bin:/usr/bin:/bin` }, ...options });
   // The pages stay dirty, so the timestamps of a/n rarely change.
   const child = await start(`
 import mmap, os, select, sys
