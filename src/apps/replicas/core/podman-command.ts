@@ -19,6 +19,9 @@ import {
 /** The runtime cannot create a container in less. */
 const containerMemoryBytesMin = 6 * 2 ** 20;
 
+/** PID_MAX_LIMIT. It stands for no limit, because runc 1.4 reads 0 as one process, and podman before 5.4.1 turns -1 into 0. */
+const pidsMax = 2 ** 22;
+
 /** podman does little in parallel and ends soon. These settings save a fifth of its CPU time. */
 const shortLived = "export GOGC=400 GOMAXPROCS=1";
 
@@ -152,6 +155,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
   const isInside = startsInNamespace(unit, container);
   const isDetached = detaches(unit, container, host);
   const words = [
+    ...(host.runtimePath ? [`--runtime=${host.runtimePath}`] : []),
     "run",
     `--name=${containerNameOf(name)}`,
     "--replace",
@@ -164,8 +168,8 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     // Either way the container stays in the unit's cgroup, where limits and the fence apply to it.
     `--cgroups=${hasOwnCgroup(host) ? "split" : "disabled"}`,
     ...(limitsContainer(settings, host) ? limitArguments(unit) : []),
-    // podman allows 2,048 threads. Docker leaves the limit to systemd's TasksMax=.
-    hasOwnCgroup(host) && `--pids-limit=${limitsPids(host) ? (container.pidsLimit ?? 0) : 0}`,
+    // podman allows 2,048 threads. Docker leaves the limit to systemd's TasksMax=. Only 0 works without the controller.
+    hasOwnCgroup(host) && `--pids-limit=${limitsPids(host) ? (container.pidsLimit ?? pidsMax) : 0}`,
     // The agent runs the image's check itself.
     "--no-healthcheck",
     // podman would treat a command such as /sbin/init as systemd, and pass on the host's proxy variables with their passwords.

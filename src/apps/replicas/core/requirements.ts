@@ -22,6 +22,8 @@ export interface HostFacts {
   readonly nft: string | null;
   readonly hasNft: boolean;
   readonly hasInit: boolean;
+  /** crun would stack its AppArmor profile on that of a container with no-new-privileges. */
+  readonly stacksProfiles: boolean;
   /** The cgroup controllers, of either version. */
   readonly controllers: readonly string[];
   /** A directory of the agent, and one of podman, whose file system is full. */
@@ -50,6 +52,9 @@ export function missingFeatures(host: HostFacts): MissingFeature[] {
       ? tooOld("nft", "isolated networks")
       : "isolated networks need nft; install nftables",
     init: !host.hasInit && "no init program for containers is installed; install catatonit",
+    "no-new-privileges":
+      host.stacksProfiles &&
+      "with no-new-privileges, the AppArmor profile of crun can block the container's signals and network; remove the option, or have podman use runc",
     "memory-limit": unenforced("memory", "Memory="),
     "cpu-limit": unenforced("cpu", "CPU="),
   };

@@ -71,7 +71,9 @@ export interface RenderHost extends LaunchFacts {
   readonly disablesCgroups: boolean;
   /** podman can give a container the unit's own output. */
   readonly passesOutput?: boolean;
-  /** The cgroup v2 controllers of the host. */
+  /** Replaces podman's OCI runtime. */
+  readonly runtimePath?: string | null;
+  /** The cgroup v2 controllers of the host, and `pids` if it has that in cgroup v1. */
   readonly controllers: readonly string[];
   /** A static init program for containers. */
   readonly initPath: string | null;

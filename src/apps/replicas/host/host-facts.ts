@@ -1,8 +1,10 @@
 /** Inspects the programs, cgroups and disks that replicas depend on. */
 import { existsSync, readFileSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
+import { SharedRun } from "../../../base/shared-run.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { type HostFacts, isOlder, versionIn } from "../core/requirements.ts";
+import { crunProfile, installCrunWrapper } from "./apparmor.ts";
 import type { ReplicaHostOptions } from "./replica-host.ts";
 
 /** Statically linked, so that they run in any image. */
@@ -21,12 +23,12 @@ export function findInit(commands: Commands): string | null {
   return initPrograms.map((program) => commands.find(program)).find((path) => path !== null) ?? null;
 }
 
-/** Empty with cgroup v1. */
+/** Those of cgroup v2. Of cgroup v1, only `pids`, whose limit podman always sets. */
 export function cgroupControllers(): string[] {
   try {
     return readFileSync("/sys/fs/cgroup/cgroup.controllers", "utf8").trim().split(" ");
   } catch {
-    return [];
+    return existsSync("/sys/fs/cgroup/pids/tasks") ? ["pids"] : [];
   }
 }
 
@@ -37,6 +39,9 @@ export class HostInspector {
     string,
     { readonly changedAt: number; readonly version: Promise<string | null> }
   >();
+  readonly #wrapper = new SharedRun(() =>
+    installCrunWrapper(`${this.#options.dataDir}/runtime`, this.#commands),
+  );
 
   constructor(options: ReplicaHostOptions, commands: Commands) {
     this.#options = options;
@@ -52,6 +57,7 @@ export class HostInspector {
       nft: await this.#versionOf("nft").catch(() => null),
       hasNft: this.#commands.find("nft") !== null,
       hasInit: findInit(this.#commands) !== null,
+      stacksProfiles: (await this.#stacking()) === "unavoidable",
       controllers: [
         ...cgroupControllers(),
         ...["memory", "cpu"].filter((name) => existsSync(`/sys/fs/cgroup/${name}/tasks`)),
@@ -65,6 +71,23 @@ export class HostInspector {
   async passesOutput(): Promise<boolean> {
     const version = await this.#versionOf("podman").catch(() => null);
     return version !== null && !isOlder(version, "4.3") && !existsSync("/sys/fs/selinux/enforce");
+  }
+
+  /** For a container with no-new-privileges. Null if podman's own runtime is right, or there is no better one. */
+  async runtimePath(): Promise<string | null> {
+    const path = (await this.#stacking()) === "avoidable" ? await this.#wrapper.run() : null;
+    return path && this.#commands.find(path);
+  }
+
+  /** Whether crun would stack two AppArmor profiles. */
+  async #stacking(): Promise<"none" | "avoidable" | "unavoidable"> {
+    const profile = this.#commands.find("crun") ? await crunProfile() : "none";
+    if (profile === "none") return "none";
+    const wrapper = `${this.#options.dataDir}/runtime/crun`;
+    const isNoexec = existsSync(wrapper) && !this.#commands.find(wrapper);
+    return profile === "name-only" && this.#commands.find("aa-exec") && !isNoexec
+      ? "avoidable"
+      : "unavoidable";
   }
 
   /** Runs the program again only after it has been replaced. */

@@ -14,7 +14,7 @@ export function podmanEnvironment(): Record<string, string> {
 }
 
 export function podman(
-  commands: Commands,
+  commands: Pick<Commands, "run">,
   args: readonly string[],
   timeoutMs: number,
 ): Promise<CommandResult> {

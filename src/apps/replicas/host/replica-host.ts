@@ -78,7 +78,7 @@ export interface ReplicaHost extends ReplicaHostOptions, ReplicaHostModules {
   readonly cluster: ClusterView;
   readonly inner: UnitDriver;
   readonly commands: Commands;
-  readonly inspector: { passesOutput(): Promise<boolean> };
+  readonly inspector: { passesOutput(): Promise<boolean>; runtimePath(): Promise<string | null> };
   /** Recent outputs of `podman image inspect`, by service, version and image. */
   readonly inspections: Map<string, Promise<string | null>>;
   readonly records: Records<ReplicaRecord>;

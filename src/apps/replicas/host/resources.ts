@@ -131,6 +131,9 @@ export class ReplicaResources {
       resolverServices: resolverServices(),
       disablesCgroups: await podmanDisablesCgroups(),
       passesOutput: container !== null && (await this.#host.inspector.passesOutput()),
+      runtimePath: container?.securityOptions?.includes("no-new-privileges")
+        ? await this.#host.inspector.runtimePath()
+        : null,
       controllers: cgroupControllers(),
       initPath: container?.init || oneOff ? findInit(this.#host.commands) : null,
     });

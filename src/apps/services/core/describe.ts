@@ -170,7 +170,11 @@ function stoppingWarnings(
 }
 
 function limitWarnings(spec: ServiceSpec, replicas: readonly Replica[], cluster: Cluster): string[] {
-  const limits = [spec.memoryBytes && "memory-limit", spec.cpuMillis && "cpu-limit"];
+  const limits = [
+    spec.memoryBytes && "memory-limit",
+    spec.cpuMillis && "cpu-limit",
+    ...(spec.container?.securityOptions ?? []),
+  ];
   const warnings = [...new Set(replicas.flatMap(({ machine }) => machine ?? []))].flatMap((id) =>
     (cluster.table.machines.get(id)?.report.machine.offer?.missing ?? [])
       .filter(({ feature }) => limits.includes(feature))

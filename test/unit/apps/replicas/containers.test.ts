@@ -78,6 +78,7 @@ test("what a host lacks", async (t) => {
     [{}, ""],
     [{ podman: "10.0" }, ""],
     [{ podman: "3.0.1" }, "podman"],
+    [{ stacksProfiles: true }, "no-new-privileges"],
     [{ systemd: "239" }, "isolation"],
     [{ nft: "0.9.3" }, "ports,networks"],
     [{ nft: null, hasNft: false }, "ports,networks"],

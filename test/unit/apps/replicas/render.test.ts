@@ -259,6 +259,15 @@ test("a process limit goes to podman only if the host has the controller", async
   const changes = { container: { ...container, pidsLimit: 50, cpuShares: 512, cpuSet: "0-1" } };
   t.match(render("", changes), /--pids-limit=0 .*TasksMax=82\nCPUWeight=50\nAllowedCPUs=0-1\n/s);
   t.match(render("", changes, { controllers: ["pids"] }), /--pids-limit=50 (?!.*TasksMax)/s);
+  t.match(
+    render("", { container }, { controllers: ["pids"] }),
+    "--pids-limit=4194304 ",
+    "runc 1.4 reads 0 as 1",
+  );
+});
+
+test("podman gets the runtime that the host has chosen", async (t) => {
+  t.match(render("", { container }, { runtimePath: "/data/crun" }), "podman --runtime=/data/crun run ");
 });
 
 test("the unit mounts a tmpfs whose options podman rejects", async (t) => {
