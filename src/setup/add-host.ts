@@ -1,20 +1,20 @@
 /** Installs the agent on another host and joins it to the cluster. Every step can be repeated. */
+import type { Clock } from "../base/ports.ts";
 import { capacityText } from "../base/size-text.ts";
+import { sleep } from "../base/sleep.ts";
 import type { HostView } from "../trust/core/messages.ts";
 import type { HostRole } from "../trust/core/records.ts";
 import { contentOf, type ExecutableFile } from "../upgrade/host/executable-file.ts";
-import {
-  factsScript,
-  installScript,
-  parseFacts,
-  podmanScript,
-  quoted,
-  type RemoteFacts,
-} from "./core/remote-scripts.ts";
+import { isLocked, packageManagers } from "./core/package-managers.ts";
+import { factsScript, installScript, parseFacts, quoted, type RemoteFacts } from "./core/remote-scripts.ts";
 import { copyPath } from "./core/service-unit.ts";
 import { failure } from "./errors.ts";
 import type { SetupPorts } from "./ports.ts";
-import { type RemoteShell, reasonOf } from "./remote-shell.ts";
+import { lastLines, type Outcome, type RemoteShell, reasonOf } from "./remote-shell.ts";
+
+/** A new host often installs updates during its first minutes. */
+const lockWaitMinutes = 10;
+const lockPollMs = 2000;
 
 export interface AddOptions {
   readonly destination: string;
@@ -29,6 +29,7 @@ export interface AddOptions {
 
 export interface AddPorts extends Pick<SetupPorts, "progress"> {
   readonly shell: Pick<RemoteShell, "run">;
+  readonly clock: Clock;
   hosts(): Promise<readonly HostView[]>;
   /** Creates a join token, and revokes it when `use` has settled. */
   withToken<Result>(role: HostRole, use: (token: string) => Promise<Result>): Promise<Result>;
@@ -44,7 +45,9 @@ export async function addHost(options: AddOptions, ports: AddPorts): Promise<Add
   const { destination, role } = options;
   const { shell, progress } = ports;
   progress.working(`Checking ${destination}`);
-  const facts = parseFacts((await shell.run(factsScript)).stdout);
+  const checked = await shell.run(factsScript);
+  if (checked.code !== 0) throw failure(`cannot check ${destination}: ${reasonOf(checked)}`);
+  const facts = parseFacts(checked.stdout);
   assertSupported(destination, facts);
   const before = await ports.hosts();
   const member = before.find(
@@ -57,7 +60,8 @@ export async function addHost(options: AddOptions, ports: AddPorts): Promise<Add
     );
   // Replacing the executable of a running agent is an upgrade, and it may belong to another cluster.
   const executable = facts.serviceExecutable || (await install(options, facts, ports));
-  if (options.installsPodman && !(facts.hasPodman && facts.hasNft)) await installPodman(destination, ports);
+  if (options.installsPodman && !(facts.hasPodman && facts.hasNft))
+    await installPodman(destination, facts, ports);
   else if (!facts.hasPodman)
     progress.note("To run containers on this host, repeat this with --install-podman");
   if (member?.state === "up") return resultOf(member, false);
@@ -113,14 +117,44 @@ async function install(
   return copyPath;
 }
 
-async function installPodman(destination: string, { shell, progress }: AddPorts): Promise<void> {
-  progress.working("Installing podman and nftables");
-  const outcome = await shell.run(podmanScript);
-  if (outcome.code !== 0)
+async function installPodman(
+  destination: string,
+  { packageManager }: RemoteFacts,
+  { shell, progress, clock }: AddPorts,
+): Promise<void> {
+  const problem = `cannot install podman on ${destination}`;
+  if (!packageManager)
     throw failure(
-      `cannot install podman on ${destination} (${reasonOf(outcome)}); check its package sources, or omit --install-podman`,
+      `${problem}: found none of ${Object.keys(packageManagers).join(", ")}; install podman and nftables yourself`,
     );
-  progress.note("Installed podman and nftables");
+  let deadline: number | undefined;
+  const runWhenUnlocked = async (script: string): Promise<Outcome> => {
+    for (; ; await sleep(clock, lockPollMs)) {
+      const outcome = await shell.run(script);
+      if (!isLocked(packageManager, outcome.code, outcome.stdout + outcome.stderr)) return outcome;
+      const reason = errorOf(outcome);
+      if (deadline === undefined)
+        progress.note(`Waiting up to ${lockWaitMinutes} minutes for the package manager's lock (${reason})`);
+      deadline ??= clock.now() + lockWaitMinutes * 60_000;
+      if (clock.now() >= deadline)
+        throw failure(
+          `${problem}: its package manager is still locked after ${lockWaitMinutes} minutes (${reason}); repeat the command when the lock is free`,
+        );
+    }
+  };
+  progress.working("Installing podman and nftables");
+  const refreshed = packageManager.refresh ? await runWhenUnlocked(packageManager.refresh) : undefined;
+  const outcome = await runWhenUnlocked(packageManager.install);
+  if (outcome.code === 0) return progress.note("Installed podman and nftables");
+  // The cause often precedes the last lines: an unreachable source, a conflict, or a package's own script.
+  for (const text of [refreshed?.stderr ?? "", outcome.stdout, outcome.stderr])
+    for (const line of lastLines(text, 20)) progress.note(`${destination}: ${line}`);
+  throw failure(`${problem} (${errorOf(outcome)}); fix that on the host, or omit --install-podman`);
+}
+
+/** A package manager's standard output is mostly progress. */
+function errorOf(outcome: Outcome): string {
+  return lastLines(outcome.stderr, 3).join("; ") || reasonOf(outcome);
 }
 
 /** The token travels on standard input, so it is in no command line and no file. */
@@ -133,10 +167,9 @@ async function join(
   const words = [executable, "join", "--token-file=-", "--output=json", ...joinFlags];
   const outcome = await withToken(role, (token) => shell.run(words.map(quoted).join(" "), [token]));
   const lines = outcome.stderr.split("\n").filter((line) => line !== "");
-  const error = outcome.code === 0 ? undefined : (lines.pop() ?? `exit code ${outcome.code}`);
+  const error = outcome.code === 0 ? undefined : (lines.pop() ?? reasonOf(outcome));
   for (const line of lines) progress.note(line);
   if (error) throw failure(`${destination} failed to join: ${error.replace(/^agent: /, "")}`);
-  // The user's startup files may have printed text before the JSON.
   const name = /"name": "([^"]+)"/.exec(outcome.stdout)?.[1];
   return { name, changed: outcome.stdout.includes('"changed": true') };
 }

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
@@ -22,19 +23,27 @@ export interface RemoteOptions {
 
 export interface Outcome {
   readonly code: number;
-  /** The end of the output, up to `outputBytesMax` each. */
+  /** The end of the script's output, up to `outputBytesMax` each. If it never started, that of the login and sudo. */
   readonly stdout: string;
   readonly stderr: string;
 }
 
 type Input = Iterable<string> | AsyncIterable<Uint8Array>;
 
+const noInput: Input = [];
 const outputBytesMax = 64 * 1024;
 const sshFailed = 255;
 /** The ssh of a jump host outlives the command and keeps standard error open. */
 const lastOutputMs = 200;
-/** sudo and non-interactive logins leave out some of these. */
-const path = "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin";
+/** Separates a script's output from login banners, the user's startup files and sudo's prompt. */
+const startMark = "argosy-script-start";
+const preamble = [
+  // sudo and non-interactive logins leave out some of these, and keep the user's umask.
+  'export PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"',
+  "umask 022",
+  `echo ${startMark}`,
+  `echo ${startMark} >&2`,
+].join("; ");
 
 export class RemoteShell implements AsyncDisposable {
   readonly #options: RemoteOptions;
@@ -73,29 +82,28 @@ export class RemoteShell implements AsyncDisposable {
   }
 
   /** Throws AgentError if ssh itself fails. */
-  async run(script: string, input: Input = []): Promise<Outcome> {
+  async run(script: string, input: Input = noInput): Promise<Outcome> {
     const { destination, signal } = this.#options;
-    const password = this.#password;
-    async function* afterPassword(): AsyncGenerator<string | Uint8Array> {
-      if (password !== null) yield `${password}\n`;
-      yield* input;
-    }
-    const command = `${this.#sudo}sh -c ${quoted(`${path}; ${script}`)}`;
-    const outcome = await this.#ssh(["--", destination, command], afterPassword(), signal);
+    const command = `${this.#sudo}sh -c ${quoted(`${preamble}; ${script}`)}`;
+    const outcome = await this.#ssh(["--", destination, command], input, signal);
     if (signal.aborted) throw failure("interrupted; run the same command again to finish");
     if (outcome.code !== sshFailed) return outcome;
     throw failure(`ssh to ${destination} failed (${reasonOf(outcome)}); check that ssh ${destination} works`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#ssh(["-O", "exit", "--", this.#options.destination], []).catch(() => {});
+    await this.#ssh(["-O", "exit", "--", this.#options.destination], noInput).catch(() => {});
     await rm(this.#directory, { recursive: true, force: true });
   }
 
   async #becomeRoot(askPassword: (prompt: string) => Promise<string | null>): Promise<void> {
     const { destination } = this.#options;
     const check = 'test "$(id -u)" = 0';
-    if ((await this.run(check)).code === 0) return;
+    const login = await this.run("id -u");
+    // Cloud images accept root's key only to print the name of the user to log in as.
+    if (login.code !== 0)
+      throw failure(`${destination} accepts the login, but runs no commands: ${reasonOf(login)}`);
+    if (login.stdout.startsWith("0\n")) return;
     if ((await this.run("command -v sudo")).code !== 0)
       throw failure(`${destination} is not root, and the host has no sudo; log in as root`);
     this.#sudo = "sudo -n ";
@@ -103,18 +111,14 @@ export class RemoteShell implements AsyncDisposable {
     if (outcome.code === 0) return;
     this.#password = await askPassword(`Password for sudo on ${destination}: `);
     // With -k, sudo reads the password every time, so that it never reaches the script.
-    this.#sudo = "sudo -k -S -p '' ";
+    this.#sudo = "sudo -k -S ";
     if (this.#password !== null) outcome = await this.run(check);
     if (outcome.code === 0) return;
     const advice = "log in as root, or allow this user to run sudo";
     throw failure(`sudo failed for ${destination} (${reasonOf(outcome)}); ${advice}`);
   }
 
-  async #ssh(
-    words: readonly string[],
-    input: Input | AsyncIterable<string | Uint8Array>,
-    signal?: AbortSignal,
-  ): Promise<Outcome> {
+  async #ssh(words: readonly string[], input: Input, signal?: AbortSignal): Promise<Outcome> {
     const options = [
       ...["ControlMaster=auto", `ControlPath=${this.#directory}/socket`, "ControlPersist=60"],
       // These would break a script's input and output if the user's configuration set them.
@@ -126,16 +130,19 @@ export class RemoteShell implements AsyncDisposable {
       env: originalEnvironment(),
       signal,
     });
-    const output = { stdout: "", stderr: "" };
-    for (const name of ["stdout", "stderr"] as const)
-      child[name].setEncoding("utf8").on("data", (text: string) => {
-        output[name] = (output[name] + text).slice(-outputBytesMax);
-      });
     let unreadable: AgentError | undefined;
     // If the script stops reading, its exit code says why.
-    pipeline(input, child.stdin).catch((error: unknown) => {
-      if (error instanceof AgentError) unreadable = error;
-    });
+    child.stdin.on("error", () => {});
+    const send = (): Promise<void> =>
+      pipeline(input, child.stdin).catch((error: unknown) => {
+        if (error instanceof AgentError) unreadable = error;
+      });
+    if (this.#password !== null) child.stdin.write(`${this.#password}\n`);
+    // sudo-rs reads beyond the password, and discards the rest. So the input waits for the script's start.
+    const stdout = collect(child.stdout, send);
+    const stderr = collect(child.stderr);
+    // After a wrong password, sudo waits for another one until its input ends.
+    if (input === noInput) child.stdin.end();
     const closed = new Promise((resolve) => child.on("close", resolve));
     const [code] = await once(child, "exit").catch((error: unknown) => {
       if (signal?.aborted) return [null];
@@ -145,12 +152,37 @@ export class RemoteShell implements AsyncDisposable {
     });
     await Promise.race([closed, pause(lastOutputMs)]);
     if (unreadable) throw unreadable;
-    return { code: code ?? sshFailed, ...output };
+    // A forced command can succeed in place of the script.
+    const exitCode = code === 0 && !stdout.hasStarted ? 1 : (code ?? sshFailed);
+    return { code: exitCode, stdout: stdout.text, stderr: stderr.text };
   }
 }
 
-/** The last lines of a failed script's messages. */
-export function reasonOf({ code, stderr }: Outcome): string {
-  const lines = stderr.split(/[\r\n]+/).filter((line) => line.trim() !== "");
-  return lines.slice(-3).join("; ").slice(-600) || `exit code ${code}`;
+/** The result changes as output arrives. */
+function collect(
+  stream: Readable,
+  onStart?: () => void,
+): { readonly text: string; readonly hasStarted: boolean } {
+  const output = { text: "", hasStarted: false };
+  stream.setEncoding("utf8").on("data", (chunk: string) => {
+    output.text += chunk;
+    const at = output.hasStarted ? -1 : output.text.indexOf(`${startMark}\n`);
+    if (at >= 0) {
+      output.text = output.text.slice(at + startMark.length + 1);
+      output.hasStarted = true;
+      onStart?.();
+    }
+    output.text = output.text.slice(-outputBytesMax);
+  });
+  return output;
+}
+
+export function lastLines(text: string, count: number): string[] {
+  const lines = text.split(/[\r\n]+/).filter((line) => line.trim() !== "");
+  return lines.slice(-count).map((line) => line.slice(0, 400));
+}
+
+/** The last lines of a failed script's output. The terminal escapes their control characters. */
+export function reasonOf({ code, stdout, stderr }: Outcome): string {
+  return [...lastLines(stdout, 3), ...lastLines(stderr, 3)].join("; ") || `exit code ${code}`;
 }

@@ -1,6 +1,7 @@
 /** `agent machine add`. */
 import { isSea } from "node:sea";
 import { messageOf } from "../../base/errors.ts";
+import { systemClock } from "../../host/clock.ts";
 import { type Added, type AddPorts, addHost } from "../../setup/add-host.ts";
 import { RemoteShell } from "../../setup/remote-shell.ts";
 import { checkedName, type HostRole } from "../../trust/core/records.ts";
@@ -40,6 +41,7 @@ export const handleAdd: Handler = async (given, terminal) => {
     { destination, role, executables, installsPodman: given.flag("install-podman"), joinFlags },
     {
       shell,
+      clock: systemClock,
       progress: { working: (text) => terminal.progress?.(text), note: (line) => terminal.complain(line) },
       hosts: async () => (await client.call("GET /argosy/v1/hosts")).hosts,
       withToken: tokenLender(client, terminal),

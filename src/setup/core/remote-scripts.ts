@@ -1,5 +1,6 @@
 /** The shell scripts that `agent machine add` runs as root on the new host, and the meaning of their output. */
 import type { Architecture } from "../../upgrade/core/executable.ts";
+import { type PackageManager, packageManagers } from "./package-managers.ts";
 import { commandPath, copyPath, unitPath } from "./service-unit.ts";
 
 export interface RemoteFacts {
@@ -10,6 +11,7 @@ export interface RemoteFacts {
   readonly hasSystemd: boolean;
   readonly hasPodman: boolean;
   readonly hasNft: boolean;
+  readonly packageManager: PackageManager | undefined;
   readonly machineId: string;
   /** The executable of argosy.service; empty without that service. */
   readonly serviceExecutable: string;
@@ -22,7 +24,6 @@ export function quoted(word: string): string {
   return `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** A user's startup files may print text too, so each line of a result is marked. */
 const mark = "argosy-fact";
 
 export const factsScript: string = Object.entries({
@@ -31,6 +32,9 @@ export const factsScript: string = Object.entries({
   systemd: "ls -d /run/systemd/system",
   podman: "command -v podman",
   nft: "command -v nft",
+  packageManager: Object.keys(packageManagers)
+    .map((name) => `command -v ${name}`)
+    .join(" || "),
   machineId: "cat /etc/machine-id",
   service: `sed -n "s/^ExecStart=//p" ${unitPath}`,
   sha256: `sha256sum ${copyPath}`,
@@ -49,6 +53,9 @@ export function parseFacts(output: string): RemoteFacts {
     hasSystemd: fact("systemd") !== "",
     hasPodman: fact("podman") !== "",
     hasNft: fact("nft") !== "",
+    packageManager: Object.entries(packageManagers).find(([name]) =>
+      fact("packageManager").endsWith(name),
+    )?.[1],
     machineId: fact("machineId"),
     serviceExecutable: fact("service"),
     sha256: fact("sha256"),
@@ -59,7 +66,7 @@ export function parseFacts(output: string): RemoteFacts {
 /** Reads the executable from standard input. It gets its name only if it has this checksum and runs. */
 export function installScript(sha256: string): string {
   return [
-    "set -e; umask 022",
+    "set -e",
     `mkdir -p "$(dirname ${copyPath})"`,
     `new=${copyPath}.$$`,
     `trap 'rm -f $new' EXIT; trap 'exit 1' HUP INT TERM PIPE`,
@@ -72,15 +79,3 @@ export function installScript(sha256: string): string {
     `ln -s ${copyPath} ${commandPath} 2>/dev/null || true`,
   ].join("; ");
 }
-
-const installers = {
-  "apt-get":
-    "export DEBIAN_FRONTEND=noninteractive; apt-get -q update; apt-get -q -y -o DPkg::Lock::Timeout=300 install podman nftables catatonit",
-  dnf: "dnf -y install podman nftables catatonit",
-  zypper: "zypper --non-interactive install podman nftables catatonit",
-  pacman: "pacman -S --needed --noconfirm podman nftables catatonit",
-};
-
-export const podmanScript: string = `${Object.entries(installers)
-  .map(([program, command]) => `if command -v ${program} >/dev/null; then ${command}; el`)
-  .join("")}se echo found none of ${Object.keys(installers).join(", ")} >&2; exit 1; fi`;

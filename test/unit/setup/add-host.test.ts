@@ -1,11 +1,19 @@
 /** What `agent machine add` does and refuses, by what it finds on the host. */
 import { test } from "tap";
 import { type AddOptions, addHost } from "../../../src/setup/add-host.ts";
-import { factsScript, podmanScript } from "../../../src/setup/core/remote-scripts.ts";
+import { factsScript } from "../../../src/setup/core/remote-scripts.ts";
 import { RemoteShell } from "../../../src/setup/remote-shell.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const file = { path: "/unread", architecture: "x64", sha256: "ab", bytes: 2 ** 27 } as const;
-const fresh = { system: "Linux", machine: "x86_64", systemd: "/run", machineId: "m2", free: "1000000" };
+const fresh = {
+  system: "Linux",
+  machine: "x86_64",
+  systemd: "/run",
+  machineId: "m2",
+  free: "1000000",
+  packageManager: "/usr/bin/zypper",
+};
 const member = {
   name: "h2",
   role: "server",
@@ -19,13 +27,20 @@ const member = {
 async function add(
   facts: object,
   options: Partial<AddOptions> = {},
-  { isMember = false, failing = "" } = {},
+  { isMember = false, failing = "", lockedMs = 0 } = {},
 ) {
   const steps: string[] = [];
+  const clock = new VirtualClock();
   const lines = Object.entries({ ...fresh, ...facts }).map(([name, value]) => `argosy-fact ${name} ${value}`);
   const run = async (script: string, input: unknown) => {
     if (script === factsScript) return { code: 0, stdout: `Welcome!\n${lines.join("\n")}\n`, stderr: "" };
-    const step = script === podmanScript ? "podman" : script.includes("'join'") ? "join" : "copy";
+    const step = script.includes("podman") ? "podman" : script.includes("'join'") ? "join" : "copy";
+    if (step === "podman" && clock.now() < lockedMs) {
+      setImmediate(() => clock.agenda.runUntil(clock.now() + 60_000));
+      return { code: 7, stdout: "", stderr: "locked by 12\n" };
+    }
+    if (step === "podman" && step === failing)
+      return { code: 4, stdout: "a conflict\n", stderr: "it broke\n" };
     const hasTokenOnlyAsInput = !script.includes("TOKEN") && String(input) === "TOKEN";
     steps.push(step === "join" && !hasTokenOnlyAsInput ? "leak" : step);
     if (step === failing) return { code: 1, stdout: "", stderr: "agent: it broke\n" };
@@ -43,7 +58,8 @@ async function add(
     { ...defaults, ...options },
     {
       shell: { run },
-      progress: { working() {}, note() {} },
+      progress: { working() {}, note: (line) => void (/^(Waiting|u@h2)/.test(line) && steps.push(line)) },
+      clock,
       hosts: async () => (isMember ? [member] : []),
       withToken: (_role, use) => use("TOKEN"),
     },
@@ -73,9 +89,15 @@ test("failures", async (t) => {
   t.match(await add({}, {}, { failing: "copy" }), /^copy, cannot install .* it broke$/);
   t.match(
     await add({}, { installsPodman: true }, { failing: "podman" }),
-    /^copy, podman, cannot install podman/,
+    /^copy, u@h2: a conflict, u@h2: it broke, cannot install podman/,
   );
   t.equal(await add({}, {}, { failing: "join" }), "copy, join, u@h2 failed to join: it broke");
+});
+
+test("a locked package manager", async (t) => {
+  const locked = (minutes: number) => add({}, { installsPodman: true }, { lockedMs: minutes * 60_000 });
+  t.match(await locked(9), /^copy, Waiting up to 10 minutes [^,]*, podman, join, joined$/);
+  t.match(await locked(11), /still locked after 10 minutes \(locked by 12\)/);
 });
 
 test("a destination cannot be an option of ssh", async (t) => {
