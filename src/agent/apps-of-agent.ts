@@ -4,6 +4,7 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import { balancerRoutes } from "../apps/balancer/routes.ts";
 import { BalancerOfAgent } from "../apps/balancer/shell/open.ts";
 import { DnsOfAgent } from "../apps/dns/shell/open.ts";
+import type { FetchTool, Tool } from "../apps/images/core/tools.ts";
 import { IsolationOfAgent } from "../apps/isolation/shell/open.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import type { LogStreams } from "../apps/logs/shell/streams.ts";
@@ -102,6 +103,10 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   const { secrets, fetchSecrets, machineOf } = openSecrets({ machineId }, { kv, security, clock });
   const hosts = (): Promise<VolumeHosts> => volumeHosts.hosts();
   const pinnedImages = async (): Promise<PinnedImages> => (await images.images()).puller;
+  const fetchTool =
+    (tool: Tool): FetchTool =>
+    async (image, signal) =>
+      (await images.images()).tools.fetch(tool, image, signal);
   const lookUpImage = server
     ? (image: string, pull?: PullPolicy, isDryRun?: boolean) => images.lookUp(image, pull, isDryRun)
     : undefined;
@@ -141,7 +146,17 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   scope.defer(() => dns.close());
   const ingress = openIngress(
     { ...config, machineId },
-    { ...shell, security, secrets, services, units, directory, balancer, registry: metrics.registry },
+    {
+      ...shell,
+      security,
+      secrets,
+      services,
+      units,
+      directory,
+      balancer,
+      fetchImage: fetchTool("haproxy"),
+      registry: metrics.registry,
+    },
   );
   const events = new EventFeed(units.module.view, clock);
   const streams = lazyLogStreams(
@@ -161,6 +176,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     { ...config, machineId },
     {
       ...{ ...shell, server, security, secrets, services, units: units.module, pass: storePass },
+      isToolImage: (tool, name) => (tool === "haproxy" ? ingress : backups).usesImage(name),
       findBackup: (digest) => backups.findImageBackup(digest),
     },
   );
@@ -174,6 +190,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
       volumes,
       units,
       calls: volumeHosts.calls,
+      fetchImage: fetchTool("restic"),
       withImages: images.backUp,
     },
   );

@@ -4,12 +4,13 @@ import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
 import { backupHostRoutes } from "../apps/backup/api/host-routes.ts";
 import { backupRoutes } from "../apps/backup/api/routes.ts";
-import { backupKeys } from "../apps/backup/core/records.ts";
+import { backupKeys, settingsIn } from "../apps/backup/core/records.ts";
 import type { BackupStatus } from "../apps/backup/core/views.ts";
 import type { BackupHost, HostBackups } from "../apps/backup/host/host-backups.ts";
 import type { BackupModules } from "../apps/backup/shell/leader.ts";
 import type { BackupOperations } from "../apps/backup/shell/operations.ts";
 import type { RepositoryModules } from "../apps/backup/shell/repository.ts";
+import type { FetchTool } from "../apps/images/core/tools.ts";
 import type { FindBackup } from "../apps/images/shell/restores.ts";
 import { embeddedOptions, replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
 import type { Secrets } from "../apps/secrets/shell/store.ts";
@@ -37,6 +38,7 @@ interface BackupsModules {
   readonly units: UnitsOfAgent;
   readonly calls: () => Promise<HostCalls>;
   readonly withImages: NonNullable<BackupModules["withImages"]>;
+  readonly fetchImage: FetchTool;
   readonly scope: Scope;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -47,6 +49,7 @@ export interface BackupsOfAgent {
   /** From this agent's copy of the registry, so it needs no leader. Null without backups, and on a worker. */
   status(): Promise<BackupStatus | null>;
   readonly findImageBackup: FindBackup;
+  usesImage(name: string): boolean;
 }
 
 const cacheDirectory = "/var/cache/argosy-restic";
@@ -62,6 +65,7 @@ export async function openBackups(
   const runDirectory = `${replicaOptions(config.dataDir, "embedded").runDirectory}.backup`;
   const host: BackupHost = {
     ...{ name: config.name, replicas: units.replicas, commands: new Commands(), logger, runDirectory },
+    fetchImage: modules.fetchImage,
     cacheDirectory: process.geteuid?.() === 0 ? cacheDirectory : `${runDirectory}/cache`,
     groupName: isSystemd ? null : embeddedOptions(config).groupName,
   };
@@ -82,6 +86,7 @@ export async function openBackups(
         progress,
       }),
   };
+  const imagesInSetup = new Set<string>();
   const isSetUp = (): boolean => server !== null && view.registry.records.has(backupKeys.settings);
   const leader = new LeaderCommands<BackupOperations>("backups", services.modules);
   services.onLead((controller) => {
@@ -99,6 +104,7 @@ export async function openBackups(
       return new BackupOperations(volumeLeader, {
         ...repositoryModules,
         ...own,
+        imagesInSetup,
         withImages: modules.withImages,
       });
     });
@@ -115,6 +121,7 @@ export async function openBackups(
       serveRoutes(backupRoutes, { leader, dump }),
       serveRoutes(backupHostRoutes, { machineId: config.machineId, backups: hostBackups }),
     ],
+    usesImage: (name) => imagesInSetup.has(name) || name === settingsIn(view.registry)?.image,
     async findImageBackup(digest) {
       if (!isSetUp()) return undefined;
       const { openRepository, findImageBackup } = await import("../apps/backup/shell/repository.ts");

@@ -102,7 +102,7 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
 
 function mentionsImage(key: string, value = ""): boolean {
   return (
-    key.startsWith("images/tags/") ||
+    /^images\/(tags|tools)\//.test(key) ||
     (key.startsWith("versions/") && /"container":\{"image":"(?!localhost\/)|"digest"/.test(value))
   );
 }

@@ -4,6 +4,7 @@ import type { FastifyPluginAsync } from "fastify";
 import type { MetricRegistry } from "../api/ops/metric-registry.ts";
 import { serveRoutes } from "../api/serve-routes.ts";
 import type { BalancerOfAgent } from "../apps/balancer/shell/open.ts";
+import type { FetchTool } from "../apps/images/core/tools.ts";
 import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import type { SecretRef } from "../apps/ingress/core/state.ts";
 import type { HostIngress } from "../apps/ingress/shell/host-ingress.ts";
@@ -14,6 +15,7 @@ import type { Directory } from "../apps/services/shell/directory.ts";
 import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
 import { LeaderCommands } from "../apps/services/shell/leader-commands.ts";
 import { ServiceError } from "../apps/spec/errors.ts";
+import { defaultProxyImage, ingressSettingsIn } from "../apps/spec/ingress.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import type { AgentConfig } from "../config/config.ts";
@@ -32,6 +34,7 @@ interface IngressModules {
   readonly units: UnitsOfAgent;
   readonly directory: Directory;
   readonly balancer: BalancerOfAgent;
+  readonly fetchImage: FetchTool;
   readonly registry: MetricRegistry;
   readonly scope: Scope;
   readonly clock: Clock;
@@ -41,6 +44,7 @@ interface IngressModules {
 export interface IngressOfAgent {
   readonly routes: FastifyPluginAsync;
   readonly traffic: HostIngress["traffic"];
+  usesImage(name: string): boolean;
   /** Call it once, when the network has started. No proxy starts before. */
   useOverlay(attacher: OverlayAttacher | null): void;
 }
@@ -97,6 +101,7 @@ export function openIngress(config: IngressConfig, modules: IngressModules): Ing
       },
     }),
     traffic: async () => (await opened)?.traffic() ?? new Map(),
+    usesImage: (name) => name === (ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage),
     useOverlay(attacher) {
       overlay.resolve(attacher);
       // The previous agent's proxy may have to stop.
@@ -131,6 +136,7 @@ async function openHost(
     {
       unit: units.ingressUnit,
       fetchSecrets,
+      fetchImage: modules.fetchImage,
       clock,
       logger: modules.logger.child({ module: "ingress" }),
     },

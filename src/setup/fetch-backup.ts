@@ -10,6 +10,8 @@ import { pipeline } from "node:stream/promises";
 import { type Access, checkAccess } from "../apps/backup/core/repository.ts";
 import { backupOf, backupsOf, fileNames, isoTime, storeId } from "../apps/backup/core/snapshots.ts";
 import { Restic } from "../apps/backup/host/restic.ts";
+import type { FetchTool } from "../apps/images/core/tools.ts";
+import { LocalImages } from "../apps/images/host/local-images.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { Commands } from "../host/command/commands.ts";
 import { clientPort, type HostRecord } from "../trust/core/records.ts";
@@ -49,7 +51,9 @@ export async function withStoreBackup<Result>(
   const directory = await mkdtemp("/var/tmp/argosy-backup-");
   const runDirectory = await mkdtemp(join(process.geteuid?.() === 0 ? "/run" : tmpdir(), "argosy-backup-"));
   try {
-    const host = { runDirectory, cacheDirectory: join(directory, "cache"), commands: new Commands() };
+    const commands = new Commands();
+    const fetchImage: FetchTool = (image, signal) => new LocalImages(commands).require(image, signal);
+    const host = { runDirectory, cacheDirectory: join(directory, "cache"), commands, fetchImage };
     const restic = new Restic(access, host, new AbortController().signal);
     progress.working("Fetching the store's backup");
     const backups = backupsOf(await restic.snapshots());

@@ -85,6 +85,7 @@ const routes = [
   ["AOV", "AO", "", /^\/argosy\/v1\/(images(\/(:name|prune))?|registries(\/:registry)?)$/],
   ["AO", "AO", "", /^\/v2\/(argosy\/\*)?$/],
   ["A", "A", "server", /^\/argosy\/v1\/host-images\/(:operation|content\/:digest)$/],
+  ["", "AW", "", /^\/argosy\/v1\/tool-images$/],
   ["AW", "", "", /^\/argosy\/v1\/image-parts\/:digest$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/certificates(\/(ca|renew|remove))?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/certificates$/],

@@ -50,6 +50,6 @@ async function settledRoutes(
         state === "pending" || (certificate?.state === "failed" && now - startedAt < retryWaitMs),
     );
     if (!(waits || isStarting) || now - start > waitMs) return list;
-    terminal.progress?.(isStarting ? "starting the proxy" : "ordering certificates");
+    terminal.progress?.(isStarting ? "starting the proxy" : "waiting for routes and certificates");
   }
 }

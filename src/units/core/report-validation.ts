@@ -205,13 +205,17 @@ function validBalancer({ revision, busyPorts, problem }: BalancerReport, registr
   };
 }
 
-function validIngress({ revision, requests, connections }: IngressReport, registry: Registry): IngressReport {
+function validIngress(
+  { revision, requests, connections, problem }: IngressReport,
+  registry: Registry,
+): IngressReport {
   const addresses = (list: readonly string[]): string[] =>
     list.slice(0, reportLimits.busyAddresses).map(word);
   return {
     revision: Math.min(revision, registry.revision),
     requests: addresses(requests),
     connections: addresses(connections),
+    ...(problem && { problem: line(problem, reportLimits.problem) }),
   };
 }
 

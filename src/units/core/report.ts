@@ -37,6 +37,8 @@ export interface IngressReport {
   readonly requests: readonly string[];
   /** The same for connections that do not pass the proxy. */
   readonly connections: readonly string[];
+  /** Why the proxy serves nothing, or something outdated. */
+  readonly problem?: string;
 }
 
 export interface BalancerReport {
@@ -205,7 +207,11 @@ function isIngressReport(report: unknown): boolean {
   const isTexts = (list: unknown): boolean =>
     Array.isArray(list) && list.every((each) => typeof each === "string");
   return (
-    isRecord(report) && isCount(report.revision) && isTexts(report.requests) && isTexts(report.connections)
+    isRecord(report) &&
+    isCount(report.revision) &&
+    isTexts(report.requests) &&
+    isTexts(report.connections) &&
+    isTexts([report.problem ?? ""])
   );
 }
 

@@ -94,6 +94,17 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
         holdMs: isDrained ? hostHoldMs.drained : hostHoldMs.usual,
       };
     }
+    if (machine?.ingress?.problem && state !== "down")
+      yield {
+        ...ofHost,
+        id: `proxy:${name}`,
+        kind: "proxy-failed",
+        severity: "critical",
+        message: `the proxy on ${name} does not serve the current routes: ${machine.ingress.problem}`,
+        command: "agent ingress status",
+        holdMs: minuteMs,
+      };
+    else if (!machine) yield `proxy:${name}`;
     const id = `disk:${name}`;
     const [fullest] = (machine?.fullDisks ?? []).toSorted((a, b) => b.percent - a.percent);
     if (fullest && fullest.percent >= diskPercent.warning)

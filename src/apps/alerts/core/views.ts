@@ -14,6 +14,7 @@ export const problemKinds = [
   "certificate-expiring",
   "upgrade-stopped",
   "alert-failing",
+  "proxy-failed",
 ] as const;
 
 export type ProblemKind = (typeof problemKinds)[number];

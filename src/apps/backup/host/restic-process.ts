@@ -3,9 +3,11 @@ import { mkdir, mkdtemp, readFile, rm, statfs, writeFile } from "node:fs/promise
 import { hostname } from "node:os";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
-import type { Program, ProgramOptions } from "../../../host/command/program.ts";
+import type { Program } from "../../../host/command/program.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
+import type { FetchTool } from "../../images/core/tools.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type Access, locationOf, resticError } from "../core/repository.ts";
 
@@ -14,6 +16,7 @@ export interface ResticHost {
   readonly runDirectory: string;
   readonly cacheDirectory: string;
   readonly commands: Commands;
+  readonly fetchImage: FetchTool;
 }
 
 export interface Invocation {
@@ -33,12 +36,11 @@ export interface Invocation {
 
 /** TMPFS_MAGIC and RAMFS_MAGIC. */
 const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
-const inheritedVariables = /^(?:(?:https?|no)_proxy|REGISTRY_AUTH_FILE)$/i;
+const inheritedVariables = /^(?:https?|no)_proxy$/i;
 const pollMs = 1000;
 /** More than a failing retry loop reads. */
 const activityBytes = 16 * 1024;
 const stopGraceMs = 3000;
-const pullTimeoutMs = 10 * 60_000;
 
 /** Rejects with ServiceError, with the signal's reason, or with the error of `input`. */
 export async function runRestic(access: Access, invocation: Invocation, host: ResticHost): Promise<void> {
@@ -122,7 +124,7 @@ async function supervise(
 async function commandLine(
   { repository, image, credentials }: Access,
   { args, directory, signal }: Invocation,
-  { commands, cacheDirectory, files }: ResticHost & { readonly files: string },
+  { commands, cacheDirectory, fetchImage, files }: ResticHost & { readonly files: string },
 ): Promise<{ words: string[]; environment: Record<string, string> }> {
   const { password, s3AccessKey, s3SecretKey, s3Region, s3Cacert, sshKey, sshKnownHosts } = credentials;
   const location = locationOf(repository);
@@ -157,7 +159,11 @@ async function commandLine(
       environment: { ...environment, ...common, ...keys, RESTIC_PASSWORD: password },
     };
   }
-  await pull(image, { environment, signal }, commands);
+  if (!commands.find("podman")) throw unavailable("neither restic nor podman is installed; install restic");
+  const localName = await fetchImage(image, signal).catch((error: unknown) => {
+    signal.throwIfAborted();
+    throw unavailable(`${messageOf(error)}; or install restic, or run agent backup setup --image`);
+  });
   // podman saves a container's environment on disk.
   const profile = `[default]\naws_access_key_id="""${s3AccessKey}"""\naws_secret_access_key="""${s3SecretKey}"""`;
   const variables = {
@@ -178,24 +184,7 @@ async function commandLine(
     ...mounts.map(({ path, mode }) => `--volume=${path}:${path}:${mode}`),
     ...Object.entries(variables).map(([name, value]) => `--env=${name}=${value}`),
   ];
-  return { words: [...words, "--", image, ...flags, ...args], environment };
-}
-
-async function pull(
-  image: string,
-  options: Required<Omit<ProgramOptions, "stopGraceMs">>,
-  commands: Commands,
-): Promise<void> {
-  if (!commands.find("podman")) throw unavailable("neither restic nor podman is installed; install restic");
-  const signal = AbortSignal.any([options.signal, AbortSignal.timeout(pullTimeoutMs)]);
-  const args = ["-c", 'podman image exists "$0" || exec podman pull --quiet "$0"', image];
-  const { stdout, ended } = await commands.start("sh", args, { ...options, signal });
-  stdout.resume();
-  if ((await ended).status === 0) return;
-  options.signal.throwIfAborted();
-  throw unavailable(
-    `failed to pull ${image}; install restic, or choose another image with agent backup setup --image`,
-  );
+  return { words: [...words, "--", localName, ...flags, ...args], environment };
 }
 
 export function unavailable(message: string): ServiceError {

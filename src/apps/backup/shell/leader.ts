@@ -14,6 +14,8 @@ import { type Job, Jobs } from "./jobs.ts";
 import { openRepository, type Repository, type RepositoryModules } from "./repository.ts";
 
 export interface BackupModules extends RepositoryModules {
+  /** The images of restic that hosts may fetch although the settings do not name them yet. */
+  readonly imagesInSetup?: Set<string>;
   /** The store's cluster ID. */
   readonly storeId: string;
   readonly admin: Pick<AdminClient, "snapshot">;

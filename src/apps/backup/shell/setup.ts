@@ -41,6 +41,9 @@ export async function setUp(request: SetupRequest, leader: BackupLeader, job: Jo
   const { repository, credentials } = request;
   const before = settingsIn(registry);
   const access = { repository, credentials, image: request.image ?? before?.image ?? defaults.image };
+  using cleanup = new DisposableStack();
+  modules.imagesInSetup?.add(access.image);
+  cleanup.defer(() => void modules.imagesInSetup?.delete(access.image));
   const restic = new Restic(access, modules.host, volumes.signal);
   const isDirectory = locationOf(repository).type === "directory";
   job.begin("opening the repository");

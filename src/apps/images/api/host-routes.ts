@@ -6,6 +6,7 @@ import { empty, undescribed } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { isDigest } from "../../spec/image.ts";
 import { ImageError } from "../core/errors.ts";
+import { tools } from "../core/tools.ts";
 import type { Content } from "../shell/cache.ts";
 import type { Images } from "../shell/images.ts";
 import { imageErrors, type ServerRouteModules } from "./routes.ts";
@@ -73,6 +74,22 @@ export const hostImageRoutes = {
         const size = await store.sizeOf(digest);
         if (size === null) throw new ImageError("images.missing", `${store.host} no longer has a layer`);
         return send({ size, read: (offset) => store.read(digest, offset) }, query.offset, reply);
+      },
+    }),
+    route("POST /argosy/v1/tool-images", {
+      summary: "Look up the image of HAProxy or restic for the calling host",
+      internal: true,
+      roles: hosts,
+      permission: "agent",
+      audit: unlessFromHost,
+      parsedByHandler: true,
+      response: undescribed<{ result: number }>(),
+      async handle({ body }, { server }) {
+        const given = (body ?? {}) as Record<string, unknown>;
+        const tool = tools.find((each) => each === given.tool);
+        if (!tool || typeof given.name !== "string")
+          throw new ImageError("images.invalid", "expected a tool and the name of its image");
+        return { result: await (await server()).pinTool(tool, given.name) };
       },
     }),
     route("GET /argosy/v1/image-parts/:digest", {

@@ -4,6 +4,7 @@ import { type Catalog, parseRecord } from "../../services/core/catalog.ts";
 import { type ServiceState, type Version, versionsInUse } from "../../services/core/records.ts";
 import { type ImageName, type ImagePin, imageText, isDigest, parseImage } from "../../spec/image.ts";
 import { isRunning, isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
+import { type Tool, toolImage, tools, toolVersion } from "./tools.ts";
 
 export const imageKeys = {
   /** `name` is REPOSITORY:TAG. */
@@ -16,7 +17,7 @@ export interface PushedTag extends Pick<ImagePin, "digest" | "size" | "architect
   readonly pushedAt: number;
 }
 
-/** An image that a kept version or a pushed tag refers to. */
+/** An image that a kept version, a pushed tag or a tool refers to. */
 export interface KnownImage {
   readonly pin: ImagePin;
   /** The names that the versions use. Any of them can fetch an image from its registry. */
@@ -28,6 +29,7 @@ export interface KnownImage {
   readonly running: string[];
   /** A version that has been rolled out uses it. */
   isDeployed: boolean;
+  tool?: Tool;
 }
 
 export function pushedTag(registry: Registry, name: string): PushedTag | undefined {
@@ -73,6 +75,10 @@ export function knownImages(catalog: Catalog): Map<string, KnownImage> {
       entry.isDeployed ||= state.stable?.version === version;
     }
   for (const [name, tag] of pushedTags(catalog.registry)) entryOf(pinOfTag(tag)).tags.push(name);
+  for (const tool of tools) {
+    const image = toolImage(catalog.registry, tool);
+    if (image) add(Object.assign(entryOf(image.pin), { tool, isDeployed: true }).names, image.name);
+  }
   return images;
 }
 
@@ -115,6 +121,19 @@ function keptVersions({ name, versions }: ServiceState, catalog: Catalog): Versi
   return versions.flatMap((version) => catalog.version(name, version) ?? []);
 }
 
+/** The image of a version or a tool, unless `machine` may not have it. Null stands for a server. */
+export function requestedImage(
+  machine: string | null,
+  request: { service: string; version: number },
+  catalog: Catalog,
+): { name: string; pin: ImagePin } | undefined {
+  if (request.version === toolVersion) return toolImage(catalog.registry, request.service);
+  const { image, spec } = catalog.version(request.service, request.version) ?? {};
+  if (!image || !spec?.container || (machine !== null && !mayFetch(machine, request, catalog)))
+    return undefined;
+  return { name: spec.container.image, pin: image };
+}
+
 /** A worker may fetch the image of a version that is assigned to it, or whose volume is being moved to it. */
 export function mayFetch(
   machine: string,
@@ -140,8 +159,8 @@ export function mayFetch(
 }
 
 /** Whether a host keeps the image in podman. podman itself refuses to remove one that a container uses. */
-export function isKeptUnpacked({ services, running }: KnownImage, isDiskShort: boolean): boolean {
-  return (isDiskShort ? running : services).length > 0;
+export function isKeptUnpacked({ services, running, tool }: KnownImage, isDiskShort: boolean): boolean {
+  return tool !== undefined || (isDiskShort ? running : services).length > 0;
 }
 
 /** Whether a host keeps the layers that it has. */

@@ -1,10 +1,16 @@
-/** The images that the agent has put into this host's podman. Each is named argosy.invalid/REPOSITORY:DIGEST, and no other is touched. */
+/** The images that the agent has put into this host's podman. Each is named argosy.invalid/REPOSITORY:DIGEST, and no other is removed. */
+
+import { messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
-import { podman } from "../../replicas/host/programs.ts";
+import { explained } from "../../replicas/core/causes.ts";
+import { podman, podmanEnvironment } from "../../replicas/host/programs.ts";
+import type { Failure } from "../../replicas/host/replica-host.ts";
 import { type ImageName, isDigest, pushedRepository } from "../../spec/image.ts";
+import { ImageError } from "../core/errors.ts";
 import { loopbackRegistry } from "./loopback.ts";
 
 const commandMs = 120_000;
+const pullMs = 600_000;
 
 export function localName(name: ImageName, digest: string): string {
   return `${loopbackRegistry}/${pushedRepository(name)}:${digest.slice("sha256:".length)}`;
@@ -28,6 +34,40 @@ export class LocalImages {
 
   async has(image: string): Promise<boolean> {
     return (await this.#output(["image", "exists", "--", image])) !== null;
+  }
+
+  async pull(
+    args: readonly string[],
+    variables: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<Failure | null> {
+    const options = { environment: { ...podmanEnvironment(), ...variables }, signal, stopGraceMs: 2000 };
+    const { status, errors } = await this.#commands
+      .start("podman", ["pull", "--quiet", ...args], options)
+      .then(
+        ({ stdin, stdout, ended }) => {
+          stdin.end();
+          stdout.resume();
+          return ended;
+        },
+        (error: unknown) => ({ status: null, errors: messageOf(error) }),
+      );
+    // podman exits with 0 after SIGTERM.
+    return status === 0 && !signal.aborted
+      ? null
+      : { problem: explained("podman failed", errors), output: errors };
+  }
+
+  /** Pulls a missing image with this host's own settings, and returns its name. Rejects with AgentError. */
+  async require(image: string, signal: AbortSignal): Promise<string> {
+    if (await this.has(image)) return image;
+    const failure = await this.pull(
+      ["--", image],
+      {},
+      AbortSignal.any([signal, AbortSignal.timeout(pullMs)]),
+    );
+    if (failure) throw new ImageError("images.missing", `failed to pull ${image}: ${failure.problem}`);
+    return image;
   }
 
   /** False if there is no such image. */

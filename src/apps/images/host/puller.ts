@@ -1,8 +1,5 @@
 /** Puts the exact image of a version into this host's podman. podman unpacks it, and the agent gets its layers from the servers. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { messageOf } from "../../../base/errors.ts";
-import { explained } from "../../replicas/core/causes.ts";
-import { podmanEnvironment } from "../../replicas/host/programs.ts";
 import type { Failure, ImageFetch, PinnedImages } from "../../replicas/host/replica-host.ts";
 import {
   type ImageName,
@@ -173,7 +170,7 @@ export class Puller implements PinnedImages {
     try {
       using loopback = await openLoopback(serve);
       const signal = AbortSignal.any([transfer.signal, failed.signal]);
-      const failure = await this.#podmanPull(
+      const failure = await this.#images.pull(
         ["--tls-verify=false", "--", local],
         loopback.environment,
         signal,
@@ -250,7 +247,7 @@ export class Puller implements PinnedImages {
     const exact = imageText({ ...name, reference: pin.digest });
     const authFile = (await this.#host.settings.login({ ...name, isInsecure: false }))?.path;
     const environment = authFile ? { REGISTRY_AUTH_FILE: authFile } : {};
-    const failure = await this.#podmanPull(
+    const failure = await this.#images.pull(
       ["--", exact],
       environment,
       AbortSignal.any([signal, AbortSignal.timeout(podmanMs)]),
@@ -260,27 +257,5 @@ export class Puller implements PinnedImages {
     // The cleanup removes an image only with its last name.
     await this.#images.remove(exact);
     return null;
-  }
-
-  async #podmanPull(
-    args: readonly string[],
-    variables: Readonly<Record<string, string>>,
-    signal: AbortSignal,
-  ): Promise<Failure | null> {
-    const options = { environment: { ...podmanEnvironment(), ...variables }, signal, stopGraceMs: 2000 };
-    const { status, errors } = await this.#host.commands
-      .start("podman", ["pull", "--quiet", ...args], options)
-      .then(
-        ({ stdin, stdout, ended }) => {
-          stdin.end();
-          stdout.resume();
-          return ended;
-        },
-        (error: unknown) => ({ status: null, errors: messageOf(error) }),
-      );
-    // podman exits with 0 after SIGTERM.
-    return status === 0 && !signal.aborted
-      ? null
-      : { problem: explained("podman failed", errors), output: errors };
   }
 }

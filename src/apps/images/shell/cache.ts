@@ -14,7 +14,8 @@ import {
   partsOf,
   tooLarge,
 } from "../core/manifest.ts";
-import { mayFetch } from "../core/records.ts";
+import { requestedImage } from "../core/records.ts";
+import { toolVersion } from "../core/tools.ts";
 import { readDocument } from "./content-store.ts";
 import { Download } from "./download.ts";
 import type { PartRequest, Peer } from "./peers.ts";
@@ -67,14 +68,14 @@ export class ImageCache {
     { machine, isRelayed }: { machine: string | null; isRelayed: boolean },
   ): Promise<Content> {
     const { service, version, manifest, digest } = request;
-    const { catalog } = this.#host.records;
-    const { image, spec } = catalog.version(service, version) ?? {};
+    const requested = requestedImage(machine, request, this.#host.records.catalog);
     const denied = new ImageError("images.denied", "it is not the image of a replica on the calling host");
-    if (!image || !spec?.container || (machine !== null && !mayFetch(machine, request, catalog)))
-      throw denied;
+    if (!requested) throw denied;
+    const { name, pin: image } = requested;
     const origin = {
-      ...originOf(image, spec.container.image, isRelayed ? undefined : { service, version }),
-      ...(image.source === "pushed" && { restorable: image.digest }),
+      ...originOf(image, name, isRelayed ? undefined : { service, version }),
+      // A restore would wait for the image of restic.
+      ...(image.source === "pushed" && version !== toolVersion && { restorable: image.digest }),
     };
     let parent = await this.root(image.digest, origin);
     if (digest === image.digest)

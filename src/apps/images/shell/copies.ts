@@ -5,6 +5,7 @@ import { AgentError } from "../../../base/errors.ts";
 import { familiarName } from "../../spec/image.ts";
 import { fromDisk, hasCode } from "../core/errors.ts";
 import { isCopiedToServers, isShort, type KnownImage, knownImages } from "../core/records.ts";
+import { toolVersion } from "../core/tools.ts";
 import { type ImageCache, originOf } from "./cache.ts";
 import { spaceOf } from "./content-store.ts";
 import type { ImageHost } from "./ports.ts";
@@ -112,7 +113,7 @@ export class Copies {
     this.#verifyAt.set(digest, clock.now() + verifyMs);
   }
 
-  async #repair({ pin, names, services, running }: KnownImage): Promise<void> {
+  async #repair({ pin, names, services, running, tool }: KnownImage): Promise<void> {
     const { cache, pushes, restores } = this.#modules;
     const { records, machineId, clock } = this.#host;
     const hosts = await this.#host.hosts();
@@ -124,10 +125,11 @@ export class Copies {
       const version = stable.find(
         ({ service, version }) => records.catalog.version(service, version)?.image?.digest === pin.digest,
       );
-      return cache.complete(pin.digest, originOf(pin, names[0]!, version), [
-        this.#host.architecture,
-        ...clusterArchitectures(hosts),
-      ]);
+      return cache.complete(
+        pin.digest,
+        originOf(pin, names[0]!, tool ? { service: tool, version: toolVersion } : version),
+        [this.#host.architecture, ...clusterArchitectures(hosts)],
+      );
     }
     if (!this.#verifyAt.has(pin.digest)) this.#verifyAt.set(pin.digest, clock.now() + verifyMs);
     const isDue = clock.now() >= this.#verifyAt.get(pin.digest)!;

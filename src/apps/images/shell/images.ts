@@ -3,9 +3,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AgentError } from "../../../base/errors.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";
 import { knownImages } from "../core/records.ts";
+import type { Tool } from "../core/tools.ts";
 import { LocalImages } from "../host/local-images.ts";
 import { HostOperations } from "../host/operations.ts";
 import { Puller } from "../host/puller.ts";
+import { ToolImages } from "../host/tool-images.ts";
 import { ImageCache } from "./cache.ts";
 import { ImageCommands } from "./commands.ts";
 import { Copies } from "./copies.ts";
@@ -16,12 +18,14 @@ import { Pushes } from "./pushes.ts";
 import { RegistryClient } from "./registry-client.ts";
 import { Resolver } from "./resolver.ts";
 import { type FindBackup, Restores } from "./restores.ts";
+import { type IsToolImage, pinTool } from "./tool-pins.ts";
 import { Updates } from "./updates.ts";
 
 export interface ServerModules {
   readonly secrets: InternalSecrets;
   readonly services: LeaderAccess;
   readonly findBackup: FindBackup;
+  readonly isToolImage: IsToolImage;
 }
 
 export interface ImageServer {
@@ -31,11 +35,13 @@ export interface ImageServer {
   readonly distribution: Distribution;
   readonly copies: Copies;
   readonly updates: Updates;
+  pinTool(tool: Tool, name: string): Promise<number>;
 }
 
 export interface Images {
   readonly host: ImageHost;
   readonly puller: Puller;
+  readonly tools: ToolImages;
   readonly operations: HostOperations;
   /** Null on a worker. */
   readonly server: ImageServer | null;
@@ -79,10 +85,14 @@ export function openImages(host: ImageHost, modules: ServerModules | null): Imag
     );
     host.signal.addEventListener("abort", () => void server.distribution.close());
   }
-  return { host, operations, server, puller: new Puller(host, { images, cache: server?.cache ?? null }) };
+  const puller = new Puller(host, { images, cache: server?.cache ?? null });
+  return { host, operations, server, puller, tools: new ToolImages(host, { images, puller }) };
 }
 
-function openServer(host: ImageHost, { secrets, services, findBackup }: ServerModules): ImageServer {
+function openServer(
+  host: ImageHost,
+  { secrets, services, findBackup, isToolImage }: ServerModules,
+): ImageServer {
   const logins = new Logins(host.records, secrets);
   const registry = new RegistryClient({
     settings: host.settings,
@@ -97,6 +107,7 @@ function openServer(host: ImageHost, { secrets, services, findBackup }: ServerMo
     commands: new ImageCommands(host, { logins, registry }),
     distribution: new Distribution(host.store, pushes),
     copies: new Copies(host, { cache, pushes, restores }),
+    pinTool: (tool, name) => pinTool({ tool, name }, { records: host.records, resolver, isToolImage }),
     updates: new Updates(host, { resolver, cache, services }),
   };
 }

@@ -45,6 +45,7 @@ export interface HostRequests {
 }
 
 const responseBytesMax = 2 ** 20;
+const lookupMs = 30_000;
 export const queryMs = 4000;
 
 /** Methods reject with ImageError. */
@@ -72,6 +73,18 @@ export class Peers {
   async stored(peer: Peer, digests: readonly string[]): Promise<string[]> {
     const result = await this.call(peer, "stored", digests);
     return digests.filter((digest) => Array.isArray(result) && result.includes(digest));
+  }
+
+  /** Returns the revision of the tool's record. */
+  async pinTool(leader: Peer, json: { tool: string; name: string }, cancel: AbortSignal): Promise<number> {
+    const signal = AbortSignal.any([cancel, AbortSignal.timeout(lookupMs)]);
+    const response = await this.#send(leader, {
+      method: "POST",
+      path: "/argosy/v1/tool-images",
+      json,
+      signal,
+    });
+    return Number((await jsonOf(response))?.result) || 0;
   }
 
   storedContent(peer: Peer, digest: string): Source {

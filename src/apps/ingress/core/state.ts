@@ -50,11 +50,14 @@ export interface ProxyStatus {
   readonly problem: string | null;
   /** By `routeId`, why a route responds with 503 instead. Viewers see both, so they never quote a secret. */
   readonly routeProblems: ReadonlyMap<string, string>;
+  /** The IDs of the new and changed routes that it has not loaded yet. */
+  readonly pendingRoutes: readonly string[];
 }
 
 /** The HAProxy of one host. No method rejects: failures appear in `status`, and are retried. */
 export interface ProxyPort {
   readonly status: ProxyStatus;
+  onProblemChange(listener: () => void): void;
   /** Resolves when no new request goes to a target that `state` lacks, or the attempt has failed. Null stops the proxy and deletes its files. */
   apply(state: ProxyState | null): Promise<void>;
   /** The addresses of removed targets that still have open requests, in any worker process. */

@@ -13,6 +13,8 @@ export type ProxyProgram =
   | {
       readonly type: "image";
       readonly image: string;
+      /** What podman calls it. Earlier releases did not save this. */
+      readonly localName?: string;
       readonly podman: string;
       readonly cgroups: "split" | "disabled";
     };
@@ -39,7 +41,7 @@ function command(program: ProxyProgram, directory: string, podmanFlags: readonly
     ...["--image-volume=ignore", "--http-proxy=false", "--no-healthcheck"],
     ...[`--volume=${directory}:${directory}:ro,z`, "--workdir=/", "--entrypoint=haproxy"],
     ...podmanFlags,
-    program.image,
+    program.localName ?? program.image,
   ];
 }
 

@@ -41,6 +41,7 @@ export interface HostStatus {
   readonly program: string | null;
   readonly problem: string | null;
   readonly routeProblems: readonly (readonly [id: string, problem: string])[];
+  readonly pendingRoutes?: readonly string[];
   /** Without the routes that have had no request. */
   readonly counts: readonly (readonly [id: string, RouteCounts])[];
 }
@@ -76,6 +77,11 @@ export function readHostStatus(json: unknown): HostStatus {
     program: line(given.program),
     problem: line(given.problem),
     routeProblems: entries(given.routeProblems).map(([id, problem]) => [id, line(problem) ?? ""]),
+    ...(Array.isArray(given.pendingRoutes) && {
+      pendingRoutes: given.pendingRoutes
+        .slice(0, routeLimits.perCluster)
+        .filter((id) => typeof id === "string"),
+    }),
     counts: entries(given.counts).map(([id, counts]) => [id, countsOf(counts as RouteCounts)]),
   };
 }
@@ -87,11 +93,13 @@ export function routeListOf(
 ): RouteList {
   const proxies = hosts.map(proxyViewOf);
   const counts = new Map<string, RouteCounts>();
-  const problems = new Map<string, string>();
+  const problems = new Map<string, [RouteView["state"], string]>();
   for (const { name, status } of hosts) {
     if (typeof status === "string") continue;
     for (const [id, each] of status.counts) counts.set(id, sum(counts.get(id) ?? noCounts, each));
-    for (const [id, problem] of status.routeProblems) problems.set(id, `${name}: ${problem}`);
+    for (const [id, problem] of status.routeProblems) problems.set(id, ["failed", `${name}: ${problem}`]);
+    for (const id of (status.program && status.pendingRoutes) || [])
+      if (!problems.has(id)) problems.set(id, ["pending", `the proxy on ${name} has not loaded it yet`]);
   }
   const views = routes.map(({ service, route: { usersVersion: _version, ...route }, targets }): RouteView => {
     const id = routeId(route);
@@ -121,7 +129,7 @@ function stateOf(
     healthyReplicas,
     certificate,
   }: Pick<RouteView, "service" | "route" | "healthyReplicas" | "certificate">,
-  proxyProblem: string | undefined,
+  proxyProblem: [RouteView["state"], string] | undefined,
   proxies: readonly ProxyView[],
 ): [RouteView["state"], string | null] {
   if (proxies.length === 0)
@@ -130,7 +138,7 @@ function stateOf(
     if (proxies.some(({ state }) => state === "starting")) return ["pending", "the proxy is starting"];
     return ["failed", `${proxies[0]!.host}: ${proxies[0]!.problem}`];
   }
-  if (proxyProblem) return ["failed", proxyProblem];
+  if (proxyProblem) return proxyProblem;
   if (certificate?.state === "pending") return ["pending", "its certificate is being ordered"];
   if (certificate && certificate.state !== "valid")
     return ["failed", certificate.error ?? "its certificate has expired"];

@@ -1,6 +1,5 @@
 /** A running HAProxy and the files that it would be restarted from. Calls must not overlap. They reject with operating errors. */
 import type { Clock, Logger } from "../../../base/ports.ts";
-import { sleep } from "../../../base/sleep.ts";
 import {
   type CertificateChanges,
   certificateChanges,
@@ -9,15 +8,14 @@ import {
   type Presented,
 } from "../core/certificates.ts";
 import type { ProxyConfig } from "../core/config.ts";
-import { addressOfServer, proxyFiles } from "../core/names.ts";
+import { proxyFiles } from "../core/names.ts";
 import {
   addCounts,
   firstError,
-  type Processes,
   parseBusyServers,
   parseCounts,
   parseServers,
-  parseSessions,
+  type ServerUse,
   supportedVersion,
 } from "../core/output.ts";
 import {
@@ -33,6 +31,7 @@ import type { RouteCounts } from "../core/state.ts";
 import { type ProxyProgram, renderUnit } from "../core/unit.ts";
 import { isDown, ProxyError } from "./errors.ts";
 import type { ProxyUnit } from "./ingress-unit.ts";
+import { Master, waitFor } from "./master.ts";
 import { assertPortsFree, openFilesLimit } from "./program.ts";
 import type { RunDirectory } from "./run-directory.ts";
 import { RuntimeApi } from "./runtime-api.ts";
@@ -57,16 +56,20 @@ interface Saved {
 
 const savedFile = "state.json";
 const startMs = 120_000;
+const reloadMs = { base: 20_000, perRouteOrCertificate: 20 } as const;
 /** More changes are faster with a reload, and would delay target changes for longer. */
 const runtimeCertificatesMax = 50;
 const showBackends = "show stat -1 2 -1";
 
 export class Haproxy {
+  readonly master: Master;
   readonly #modules: HaproxyModules;
   readonly #api: RuntimeApi;
   #saved: Saved = { program: null, certificates: [], needsReload: true, counts: [] };
   #config: string | null = null;
   #configFile: string | null = null;
+  /** During a reload, what the previous worker has. */
+  #outgoing: { readonly config: string | null; readonly counts: Map<string, RouteCounts> } | null = null;
   /** Of the current worker. Null if they must be read again. */
   #servers: Map<string, Map<string, boolean>> | null = null;
   #disabledAtLastSweep = new Set<string>();
@@ -74,6 +77,7 @@ export class Haproxy {
   constructor(modules: HaproxyModules) {
     this.#modules = modules;
     this.#api = new RuntimeApi(modules.files.path);
+    this.master = new Master(this.#api, modules);
   }
 
   get saved(): Saved {
@@ -83,6 +87,12 @@ export class Haproxy {
   /** Without servers. */
   get config(): string | null {
     return this.#config;
+  }
+
+  /** A reload that takes longer is stuck. */
+  get reloadLimitMs(): number {
+    const count = this.#saved.certificates.length + backendsIn(this.#config ?? "").length;
+    return reloadMs.base + count * reloadMs.perRouteOrCertificate;
   }
 
   async adopt(): Promise<void> {
@@ -109,7 +119,8 @@ export class Haproxy {
     // A full tmpfs must not keep a removed target in service.
     const [written] = await Promise.allSettled([this.#writeConfig(this.#config, wanted)]);
     try {
-      const error = await this.#changeServers(wanted);
+      const previous = this.#outgoing?.config;
+      const error = await this.#changeServers(previous ? await this.#permitted(previous, wanted) : wanted);
       if (error) throw new ProxyError(`HAProxy rejected a change of replicas: ${error}`);
     } catch (error) {
       this.#servers = null;
@@ -143,11 +154,12 @@ export class Haproxy {
   async start(program: ProxyProgram, config: ProxyConfig, wanted: WantedServers): Promise<void> {
     const { files, unit, logger } = this.#modules;
     await unit.remove();
+    this.#outgoing = null;
     await assertPortsFree();
     await this.#install(config, wanted);
     await this.#save({ program, counts: [] });
     await unit.start(renderUnit(program, { directory: files.path, openFiles: await openFilesLimit() }));
-    await this.#until("start", async () => {
+    await waitFor("start", startMs, this.#modules, async () => {
       if (await this.version().catch(() => null)) return true;
       if (!unit.hasExited) return false;
       await unit.remove();
@@ -158,56 +170,41 @@ export class Haproxy {
     logger.info({ program: program.type === "host" ? program.path : program.image }, "proxy started");
   }
 
-  async reload(config: ProxyConfig, wanted: WantedServers): Promise<void> {
-    const { files, logger } = this.#modules;
-    const previous = this.#config;
-    const before = await this.#processes();
+  /** Writes the files for `master.reload`. Servers can still be changed until `finishReload`. */
+  async prepareReload(config: ProxyConfig, wanted: WantedServers): Promise<void> {
+    this.#outgoing = { config: this.#outgoing?.config ?? this.#config, counts: await this.counts() };
     await this.#install(config, wanted);
-    const counts = await this.counts();
-    // HAProxy 2.6 closes the connection without a response.
-    await this.#api.master("reload").catch(() => {});
-    const after = await this.#until("reload", async () => {
-      const now = await this.#processes();
-      return now.reloads !== before.reloads && now;
-    });
-    if (after.current === before.current) {
+  }
+
+  async finishReload(isLoaded: boolean, config: ProxyConfig, wanted: WantedServers): Promise<void> {
+    const { files, logger } = this.#modules;
+    const { config: previous, counts } = this.#outgoing!;
+    this.#outgoing = null;
+    this.#servers = null;
+    if (!isLoaded) {
       if (previous !== null) await this.#writeConfig(previous, await this.#permitted(previous, wanted));
       throw new ProxyError(
         "HAProxy failed to reload and serves its previous routes; see agent logs argosy-ingress",
       );
     }
-    // Until the old worker has received its signal, it shares the socket and uses its own targets.
-    await this.#until("reload", async () => {
-      const info = await this.#api.master(`@!${before.current} show info`).catch(() => "Stopping: 0");
-      // The connection may fail if the worker exits meanwhile.
-      return !info.includes("Stopping: 0") || !(await this.#processes()).old.includes(before.current!);
-    });
     await this.#save({ needsReload: false, counts: [...counts].filter(([, { requests }]) => requests > 0) });
+    await this.setServers(wanted);
     await files.keepOnly(proxyFiles.maps, config.maps.keys());
-    logger.info({ oldWorkers: after.old.length }, "proxy reloaded");
+    logger.info({}, "proxy reloaded");
   }
 
-  async busyAddresses(wanted: WantedServers): Promise<string[]> {
+  /** The servers with open requests in the current worker, from the backends that have a disabled one. */
+  async busyServers(): Promise<ServerUse[]> {
     const disabled = disabledServers(this.#servers ?? (await this.#readServers()));
     const backends = new Set(disabled.map((server) => server.split("/")[0]));
-    const uses = [
-      parseBusyServers(
-        await this.#api.worker(...Array.from(backends, (backend) => `show stat ${backend} 4 -1`)),
-      ),
-    ];
-    for (const pid of (await this.#processes()).old) {
-      const sessions = await this.#api.master(`@!${pid} show sess`).catch(async (error: unknown) => {
-        if ((await this.#processes()).old.includes(pid)) throw error;
-        return "";
-      });
-      uses.push(parseSessions(sessions));
-    }
-    const removed = uses.flat().filter(({ backend, server }) => !wanted.get(backend)?.names.includes(server));
-    return [...new Set(removed.map(({ server }) => addressOfServer(server)))];
+    return parseBusyServers(
+      await this.#api.worker(...Array.from(backends, (backend) => `show stat ${backend} 4 -1`)),
+    );
   }
 
   /** By backend. */
   async counts(): Promise<Map<string, RouteCounts>> {
+    if (this.#outgoing) return this.#outgoing.counts;
     return addCounts(new Map(this.#saved.counts), parseCounts(await this.#api.worker(showBackends)));
   }
 
@@ -223,13 +220,6 @@ export class Haproxy {
     this.#servers = null;
     await this.#api.worker(...expired.map((server) => `del server ${server}`));
     await this.#readServers();
-  }
-
-  /** The master has no socket while it executes itself again, which HAProxy 2.6 does twice for each reload. */
-  #processes(): Promise<Processes> {
-    return this.#until("respond", () =>
-      this.#api.processes().catch(() => this.#api.worker("show info").then(() => null)),
-    );
   }
 
   /** A backend gets no new server until it has the protection that its route now has. */
@@ -260,7 +250,8 @@ export class Haproxy {
   async #readServers(backends?: readonly string[]): Promise<Map<string, Map<string, boolean>>> {
     const output = await this.#api.worker(...(backends ?? [""]).map((name) => `show servers state ${name}`));
     const servers = (backends && this.#servers) ?? new Map<string, Map<string, boolean>>();
-    for (const backend of backends ?? backendsIn(this.#config ?? "")) servers.set(backend, new Map());
+    for (const backend of backends ?? backendsIn(this.#outgoing?.config ?? this.#config ?? ""))
+      servers.set(backend, new Map());
     for (const { backend, server, isEnabled } of parseServers(output))
       servers.get(backend)?.set(server, isEnabled);
     this.#servers = servers;
@@ -299,17 +290,5 @@ export class Haproxy {
   async #save(change: Partial<Saved>): Promise<void> {
     this.#saved = { ...this.#saved, ...change };
     await this.#modules.files.write(savedFile, JSON.stringify(this.#saved));
-  }
-
-  async #until<Result>(action: string, probe: () => Promise<Result | false | null>): Promise<Result> {
-    const { clock, signal } = this.#modules;
-    for (const end = clock.now() + startMs; clock.now() < end; await sleep(clock, 20)) {
-      signal.throwIfAborted();
-      const result = await probe();
-      if (result) return result;
-    }
-    throw new ProxyError(
-      `HAProxy did not ${action} within ${startMs / 1000} s; see agent logs argosy-ingress`,
-    );
   }
 }

@@ -5,16 +5,14 @@ import { createServer } from "node:net";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { podmanDisablesCgroups } from "../../replicas/host/programs.ts";
-import { firstError, supportedVersion } from "../core/output.ts";
+import { supportedVersion } from "../core/output.ts";
 import { openFilesMax, type ProxyProgram } from "../core/unit.ts";
 import { ProxyError } from "./errors.ts";
-
-const pullMs = 600_000;
 
 export async function findProgram(
   { image, driver }: { readonly image: string; readonly driver: "systemd" | "embedded" },
   commands: Pick<Commands, "find" | "run">,
-  pulling: () => void,
+  fetchImage: () => Promise<string>,
 ): Promise<ProxyProgram> {
   const [path, setpriv, podman] = ["haproxy", "setpriv", "podman"].map((name) => commands.find(name));
   const isRecent = path && supportedVersion((await commands.run(path, ["-v"])).output);
@@ -25,21 +23,11 @@ export async function findProgram(
         ? "cannot run HAProxy without setpriv; install util-linux"
         : "cannot serve routes without HAProxy; install haproxy 2.6 or later, or podman",
     );
-  if ((await commands.run(podman, ["image", "exists", image], { timeoutMs: 60_000 })).status !== 0) {
-    pulling();
-    // The agent's environment may name an HTTP proxy.
-    const environment = process.env as Record<string, string>;
-    const { status, errors } = await commands.run(podman, ["pull", "--quiet", image], {
-      timeoutMs: pullMs,
-      environment,
-    });
-    if (status !== 0)
-      throw new ProxyError(
-        `failed to pull ${image}: ${firstError(errors)}; install haproxy, or set another image`,
-      );
-  }
+  const localName = await fetchImage().catch((error: unknown) => {
+    throw new ProxyError(`${messageOf(error)}; or install haproxy, or run agent ingress set --image`);
+  });
   const hasCgroup = driver === "systemd" && !(await podmanDisablesCgroups());
-  return { type: "image", image, podman, cgroups: hasCgroup ? "split" : "disabled" };
+  return { type: "image", image, localName, podman, cgroups: hasCgroup ? "split" : "disabled" };
 }
 
 export function hasIpv6(): boolean {

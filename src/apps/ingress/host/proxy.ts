@@ -8,7 +8,7 @@ import { RunDirectory } from "./run-directory.ts";
 
 export type ProxyModules = Omit<ReconcilerModules, "report">;
 
-const stopped: ProxyStatus = { program: null, problem: null, routeProblems: new Map() };
+const stopped: ProxyStatus = { program: null, problem: null, routeProblems: new Map(), pendingRoutes: [] };
 const removalRetryMs = 5000;
 
 // biome-ignore lint/suspicious/noShadowRestrictedNames: nothing here uses the built-in Proxy
@@ -19,6 +19,7 @@ export class Proxy implements ProxyPort {
   #reconciler: Reconciler | null = null;
   #removal: Promise<void> = Promise.resolve();
   #retry: Timer | null = null;
+  #problemChanged: (() => void) | null = null;
   #hasLeft = false;
   #isClosed = false;
 
@@ -33,6 +34,10 @@ export class Proxy implements ProxyPort {
 
   get status(): ProxyStatus {
     return this.#status;
+  }
+
+  onProblemChange(listener: () => void): void {
+    this.#problemChanged = listener;
   }
 
   async apply(state: ProxyState | null): Promise<void> {
@@ -79,8 +84,9 @@ export class Proxy implements ProxyPort {
 
   #report(status: ProxyStatus): void {
     const { problem } = status;
-    if (problem && problem !== this.#status.problem)
-      this.#modules.logger.warn({ problem }, "proxy is not up to date");
+    const isChanged = problem !== this.#status.problem;
     this.#status = status;
+    if (isChanged && problem) this.#modules.logger.warn({ problem }, "proxy is not up to date");
+    if (isChanged) this.#problemChanged?.();
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Keeps HAProxy at the wanted state, from the first route until the proxy is removed or the agent stops. Targets have their own loop,
- * which waits only while HAProxy is being changed, and not for a fetch, a pull or a check.
+ * which waits only while HAProxy is being changed, and not for a fetch, a pull, a check or a slow reload. A HAProxy that is stuck is
+ * restarted.
  */
 import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
@@ -8,14 +9,17 @@ import type { Clock, Logger, Timer } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { Commands } from "../../../host/command/commands.ts";
+import type { FetchTool } from "../../images/core/tools.ts";
 import { defaultProxyImage } from "../../spec/ingress.ts";
 import { routeId } from "../../spec/route.ts";
-import { backendName } from "../core/names.ts";
+import type { ProxyConfig } from "../core/config.ts";
+import { addressOfServer, backendName } from "../core/names.ts";
+import type { ServerUse } from "../core/output.ts";
 import { type WantedServers, wantedServers } from "../core/servers.ts";
 import type { ProxyState, ProxyStatus, RouteCounts } from "../core/state.ts";
 import type { ProxyProgram } from "../core/unit.ts";
 import { Checker } from "./checker.ts";
-import { isDown } from "./errors.ts";
+import { isDown, isStuck } from "./errors.ts";
 import { Haproxy } from "./haproxy.ts";
 import type { ProxyUnit } from "./ingress-unit.ts";
 import { Planner, secretsOf } from "./planner.ts";
@@ -32,6 +36,7 @@ export interface ProxyOptions {
 export interface ReconcilerModules {
   readonly unit: ProxyUnit;
   readonly fetchSecrets: FetchSecrets;
+  readonly fetchImage: FetchTool;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly commands?: Pick<Commands, "find" | "run">;
@@ -41,11 +46,15 @@ export interface ReconcilerModules {
 const tickMs = 1000;
 const retryMsMax = 15_000;
 /** Registries limit the rate of pulls. */
-const pullRetryMsMax = 300_000;
+const pullRetryMsMax = 60_000;
 /** A slower fetch continues in the background, while the routes that need it respond with 503. */
 const fetchWaitMs = 2000;
 /** The service manager gets this long to restart a crashed proxy. */
 const restartWaitMs = 3000;
+/** A slower reload is a problem, and changes of targets no longer wait for it. */
+const slowReloadMs = 4000;
+/** Commands then get the previous counts. */
+const countsWaitMs = 1000;
 const sweepMs = 150_000;
 
 export class Reconciler {
@@ -59,6 +68,7 @@ export class Reconciler {
   readonly #haproxy: Haproxy;
   readonly #targets = new SharedRun(() => this.#applyTargets());
   readonly #routes = new SharedRun(() => this.#applyRoutes());
+  readonly #counting = new SharedRun(() => this.#count());
   #state!: ProxyState;
   #wanted: WantedServers = new Map();
   /** The state without its targets. */
@@ -73,7 +83,12 @@ export class Reconciler {
   #version: string | null = null;
   #problems: Record<"routes" | "targets", string | null> = { routes: null, targets: null };
   #routeProblems: ReadonlyMap<string, string> = new Map();
-  #busy: string[] = [];
+  #pendingRoutes: readonly string[] = [];
+  #needsRestart = false;
+  /** The routes that HAProxy has, as JSON. Null until the first attempt has succeeded. */
+  #loaded: ReadonlySet<string> | null = null;
+  readonly #busy: Record<"current" | "old", ServerUse[]> = { current: [], old: [] };
+  #counts: ReadonlyMap<string, RouteCounts> = new Map();
 
   /** It changes nothing before `after` has resolved. */
   constructor(options: ProxyOptions, modules: ReconcilerModules, after: Promise<void>) {
@@ -93,24 +108,33 @@ export class Reconciler {
     this.#wanted = wantedServers(state.routes);
     const targets = this.#targets.run();
     const fingerprint = JSON.stringify({ ...state, routes: state.routes.map(({ route }) => route) });
-    if (fingerprint !== this.#fingerprint) void this.#routes.run();
+    if (fingerprint !== this.#fingerprint) {
+      void this.#routes.run();
+      this.#findPending();
+      this.#report();
+    }
     this.#fingerprint = fingerprint;
     return targets;
   }
 
-  /** The previous result, if HAProxy runs but does not respond. */
+  /** A process that runs but does not respond counts with its previous result. */
   async busyAddresses(): Promise<string[]> {
-    this.#busy = await this.#exclusive(() => this.#haproxy.busyAddresses(this.#wanted)).catch((error) =>
-      isDown(error) ? [] : this.#busy,
+    const busy = this.#busy;
+    busy.current = await this.#exclusive(() => this.#haproxy.busyServers()).catch((error) =>
+      isDown(error) ? [] : busy.current,
     );
-    return this.#busy;
+    busy.old = await this.#haproxy.master.oldSessions().catch((error) => (isDown(error) ? [] : busy.old));
+    const removed = [...busy.current, ...busy.old].filter(
+      ({ backend, server }) => !this.#wanted.get(backend)?.names.includes(server),
+    );
+    return [...new Set(removed.map(({ server }) => addressOfServer(server)))];
   }
 
   async counts(): Promise<Map<string, RouteCounts>> {
-    const counts = await this.#exclusive(() => this.#haproxy.counts()).catch(() => null);
+    await this.#endsWithin(countsWaitMs, this.#counting.run());
     return new Map(
       this.#state.routes.flatMap(({ route }) => {
-        const own = counts?.get(backendName(route));
+        const own = this.#counts.get(backendName(route));
         return own ? [[routeId(route), own]] : [];
       }),
     );
@@ -134,6 +158,11 @@ export class Reconciler {
     return result;
   }
 
+  async #count(): Promise<void> {
+    if (this.#needsRestart) return;
+    this.#counts = await this.#exclusive(() => this.#haproxy.counts()).catch(() => new Map());
+  }
+
   async #applyTargets(): Promise<void> {
     this.#problems.targets = await this.#exclusive(() => this.#haproxy.setServers(this.#wanted)).then(
       () => null,
@@ -149,12 +178,19 @@ export class Reconciler {
       isComplete = await this.#converge();
       this.#problems.routes = null;
     } catch (error) {
-      this.#problems.routes = messageOf(error);
+      this.#noteFailure(error);
     }
     const delayMs = Math.min(500 * 2 ** this.#failures, this.#isPulling ? pullRetryMsMax : retryMsMax);
     this.#failures = isComplete ? 0 : this.#failures + 1;
     if (!isComplete) this.#retryAt = this.#modules.clock.now() + delayMs;
-    if (this.#problems.targets) await this.#targets.run();
+    if (this.#problems.targets && !this.#needsRestart) await this.#targets.run();
+    this.#report();
+  }
+
+  #noteFailure(error: unknown): void {
+    this.#needsRestart ||= isStuck(error);
+    const remedy = isStuck(error) ? ", and is being restarted; see agent logs argosy-ingress" : "";
+    this.#problems.routes = messageOf(error) + remedy;
     this.#report();
   }
 
@@ -164,8 +200,8 @@ export class Reconciler {
     const state = this.#state;
     await this.#exclusive(() => this.#secrets.store());
     const refs = secretsOf(state);
-    await this.#fetch(refs);
-    const isRunning = await this.#isRunning();
+    await this.#endsWithin(fetchWaitMs, this.#secrets.fetch(refs));
+    const isRunning = !this.#needsRestart && (await this.#isRunning());
     const program = await this.#program(state, isRunning);
     await this.#exclusive(() => this.#secrets.store());
     const needsStart = !isRunning || program !== haproxy.saved.program;
@@ -178,12 +214,13 @@ export class Reconciler {
       needsStart ? null : haproxy.config,
       checker,
     );
-    await this.#exclusive(async () => {
-      if (needsStart) await haproxy.start(program, config, this.#wanted);
-      else if (config.text !== haproxy.config || haproxy.saved.needsReload)
-        await haproxy.reload(config, this.#wanted);
-      await this.#secrets.keepOnly([...refs, ...served.certificates]);
-    });
+    if (needsStart) {
+      await this.#exclusive(() => haproxy.start(program, config, this.#wanted));
+      this.#needsRestart = false;
+    } else if (config.text !== haproxy.config || haproxy.saved.needsReload) await this.#reload(config);
+    await this.#exclusive(() => this.#secrets.keepOnly([...refs, ...served.certificates]));
+    this.#loaded = new Set(state.routes.map(({ route }) => JSON.stringify(route)));
+    this.#findPending();
     this.#version = await haproxy.version();
     this.#routeProblems = new Map(
       state.routes.flatMap(({ route }) => {
@@ -194,15 +231,40 @@ export class Reconciler {
     return refs.every((ref) => this.#secrets.has(ref));
   }
 
-  async #fetch(refs: Parameters<SecretCache["fetch"]>[0]): Promise<void> {
+  /** A change of targets during a reload reaches only one of the two workers, so `finishReload` repeats it. */
+  async #reload(config: ProxyConfig): Promise<void> {
+    const haproxy = this.#haproxy;
+    const isPrompt = async (step: Promise<unknown>): Promise<boolean> => {
+      if (await this.#endsWithin(slowReloadMs, step)) return true;
+      this.#problems.routes = "HAProxy has not finished its reload, and is restarted if it stays stuck";
+      this.#report();
+      return false;
+    };
+    const finish = (isLoaded: boolean): Promise<void> => haproxy.finishReload(isLoaded, config, this.#wanted);
+    const listing = haproxy.master.processes();
+    await isPrompt(listing);
+    const before = await listing;
+    const slow = await this.#exclusive(async () => {
+      await haproxy.prepareReload(config, this.#wanted);
+      const loading = haproxy.master.reload(before, haproxy.reloadLimitMs);
+      return (await isPrompt(loading)) ? finish(await loading) : { loading };
+    });
+    if (!slow) return;
+    const isLoaded = await slow.loading;
+    await this.#exclusive(() => finish(isLoaded));
+  }
+
+  /** Slower work continues in the background. */
+  async #endsWithin(ms: number, work: Promise<unknown>): Promise<boolean> {
     const done = new AbortController();
-    const timeout = sleep(
-      this.#modules.clock,
-      fetchWaitMs,
-      AbortSignal.any([done.signal, this.#ended.signal]),
+    const timeout = sleep(this.#modules.clock, ms, AbortSignal.any([done.signal, this.#ended.signal]));
+    return Promise.race([work.then(() => true), timeout.then(() => false)]).finally(() => done.abort());
+  }
+
+  #findPending(): void {
+    this.#pendingRoutes = this.#state.routes.flatMap(({ route }) =>
+      this.#loaded?.has(JSON.stringify(route)) === false ? routeId(route) : [],
     );
-    await Promise.race([this.#secrets.fetch(refs), timeout]);
-    done.abort();
   }
 
   async #isRunning(): Promise<boolean> {
@@ -224,8 +286,7 @@ export class Reconciler {
     if (current && (current.type === "host" || current.image === image)) return current;
     const program = await findProgram({ ...this.#options, image }, this.#commands, () => {
       this.#isPulling = true;
-      this.#problems.routes ??= `pulling ${image}`;
-      this.#report();
+      return this.#modules.fetchImage(image, this.#ended.signal);
     });
     this.#isPulling = false;
     return program;
@@ -242,8 +303,8 @@ export class Reconciler {
 
   async #tick(): Promise<void> {
     const now = this.#modules.clock.now();
-    if (this.#problems.targets && this.#version !== null) await this.#targets.run();
-    const hasStopped = this.#version !== null && (await this.#haproxy.version().catch(() => "")) === null;
+    const hasStopped = this.#version !== null && !this.#needsRestart && !(await this.#responds());
+    if (this.#problems.targets && this.#version !== null && !this.#needsRestart) await this.#targets.run();
     const isDue =
       this.#retryAt !== null &&
       (now >= this.#retryAt || (this.#secrets.hasArrivals && !this.#problems.routes));
@@ -253,6 +314,16 @@ export class Reconciler {
     await this.#exclusive(() => this.#haproxy.sweep()).catch(() => {});
   }
 
+  /** False if the worker is gone or stuck. */
+  async #responds(): Promise<boolean> {
+    try {
+      return (await this.#haproxy.version()) !== null;
+    } catch (error) {
+      if (isStuck(error)) this.#noteFailure(error);
+      return !isStuck(error);
+    }
+  }
+
   #report(): void {
     if (this.#ended.signal.aborted) return;
     const { program } = this.#haproxy.saved;
@@ -260,6 +331,7 @@ export class Reconciler {
       program: this.#version && (program?.type === "image" ? program.image : `haproxy ${this.#version}`),
       problem: this.#problems.routes ?? this.#problems.targets,
       routeProblems: this.#routeProblems,
+      pendingRoutes: this.#pendingRoutes,
     });
   }
 }

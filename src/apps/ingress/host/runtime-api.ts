@@ -5,7 +5,8 @@ import { proxyFiles } from "../core/names.ts";
 import { type Processes, parseProcesses } from "../core/output.ts";
 import { ProxyError } from "./errors.ts";
 
-const silenceMs = 30_000;
+/** Counted second by second, so that a pause of the agent or of the whole machine is not held against HAProxy. */
+const silenceSecondsMax = { worker: 10, master: 3 } as const;
 const responseBytesMax = 64 * 2 ** 20;
 /** A line of commands must fit in one of HAProxy's buffers, and contain a limited number of words. */
 const commandsPerLine = 16;
@@ -22,16 +23,13 @@ export class RuntimeApi {
   async worker(...commands: readonly string[]): Promise<string> {
     let output = "";
     for (let start = 0; start < commands.length; start += commandsPerLine)
-      output += await this.#send(
-        proxyFiles.workerSocket,
-        commands.slice(start, start + commandsPerLine).join(";"),
-      );
+      output += await this.#send("worker", commands.slice(start, start + commandsPerLine).join(";"));
     return output;
   }
 
   /** The master keeps a connection open until it reads `quit`. */
   master(command: string): Promise<string> {
-    return this.#send(proxyFiles.masterSocket, `${command};quit`);
+    return this.#send("master", `${command};quit`);
   }
 
   async processes(): Promise<Processes> {
@@ -40,12 +38,19 @@ export class RuntimeApi {
     return processes;
   }
 
-  #send(socketFile: string, line: string): Promise<string> {
+  #send(process: "worker" | "master", line: string): Promise<string> {
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = [];
-      const socket = connect(`${this.#directory}/${socketFile}`);
-      socket.setTimeout(silenceMs, () => socket.destroy(new Error(`no response in ${silenceMs / 1000} s`)));
+      const socket = connect(`${this.#directory}/${proxyFiles[`${process}Socket`]}`);
+      let silentSeconds = 0;
+      const timer = setInterval(() => {
+        if (++silentSeconds < silenceSecondsMax[process]) return;
+        socket.destroy();
+        reject(new ProxyError(`HAProxy did not respond for ${silentSeconds} s`, "proxy.stuck"));
+      }, 1000);
+      socket.on("close", () => clearInterval(timer));
       socket.on("data", (chunk: Buffer) => {
+        silentSeconds = 0;
         chunks.push(chunk);
         if (socket.bytesRead > responseBytesMax) socket.destroy(new Error("the response is too large"));
         // HAProxy 3 ignores the rest of the line, and so its `quit`.

@@ -56,6 +56,7 @@ export class HostIngress {
     this.table = new RouteTable(machine);
     for (const [name, endpoints] of directory.services) this.table.set(name, endpoints);
     directory.onChange((changes) => this.#take(changes));
+    modules.proxy.onProblemChange(() => this.#report && this.#send(this.#report));
     view.onChange(({ records, metadata, everywhere }) => {
       const isOwn = (key: string): boolean =>
         key === ingressSettingsKey || key.startsWith(certificatesPrefix);
@@ -74,11 +75,17 @@ export class HostIngress {
   async status(): Promise<HostStatus> {
     const { proxy, view } = this.#modules;
     const counts = [...(await proxy.counts())].filter(([, { requests }]) => requests > 0);
-    const { program, problem, routeProblems } = proxy.status;
+    const { program, problem, routeProblems, pendingRoutes } = proxy.status;
     const unreadable = ingressSettingsIn(view.registry.records)
       ? null
       : "it cannot read the ingress settings, and ignores all changes; upgrade it, or run agent ingress set";
-    return { program, problem: unreadable ?? problem, routeProblems: [...routeProblems], counts };
+    return {
+      program,
+      problem: unreadable ?? problem,
+      routeProblems: [...routeProblems],
+      pendingRoutes,
+      counts,
+    };
   }
 
   /** By route ID, the counts of the routes that the proxy knows. */
@@ -146,7 +153,7 @@ export class HostIngress {
 
   /** Counts only once the proxy and the balancer open nothing new to the withdrawn replicas. */
   async #check(): Promise<void> {
-    const { proxy, view, balancedRevision, connected, report, clock } = this.#modules;
+    const { proxy, view, balancedRevision, connected, clock } = this.#modules;
     const revision = this.#revision;
     const again = (ms: number): void => this.#after("check", ms, () => void this.#checks.run());
     if (this.#isClosed) return;
@@ -165,9 +172,15 @@ export class HostIngress {
       requests: await proxy.busyAddresses(),
       connections: [...this.#withdrawn.keys()],
     };
-    if (!isDeepStrictEqual(next, this.#report) && !this.#isClosed) report(next);
-    this.#report = next;
+    this.#send(next);
     if (next.requests.length + next.connections.length > 0) again(pollMs.requests);
+  }
+
+  #send({ revision, requests, connections }: IngressReport): void {
+    const { problem } = this.#modules.proxy.status;
+    const next = { revision, requests, connections, ...(problem && { problem }) };
+    if (!isDeepStrictEqual(next, this.#report) && !this.#isClosed) this.#modules.report(next);
+    this.#report = next;
   }
 
   #after(name: "apply" | "check", ms: number, work: () => void): void {

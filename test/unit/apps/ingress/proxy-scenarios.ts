@@ -453,6 +453,53 @@ test("no request fails across reloads and target changes", async (t) => {
   for (const each of [agent, idle, session, idleH2]) each.destroy();
 });
 
+/** The master of HAProxy 2.6 has no socket for a moment after a start. */
+const processes = () => until(() => api.processes().catch(() => null));
+
+test("a stuck reload is reported, blocks neither targets nor counts, and ends with a restart", async (t) => {
+  await world.serve([to([one], {})]);
+  const master = Number(/^(\d+) +master/m.exec(await api.master("show proc"))[1]);
+  process.kill(master, "SIGSTOP");
+  const [{ loads }, added] = [world, to([one], { host: "new.test", http: "only" })];
+  await world.apply({ routes: [to([one], {}), added] });
+  t.same(world.proxy.status.pendingRoutes, ["new.test"]);
+  await world.apply({ routes: [to([two], {}), added] });
+  t.equal((await request("https://a.test/")).seen.address, two.address);
+  t.ok((await world.proxy.counts()).has("a.test"));
+  t.match(await until(() => world.proxy.status.problem), /restarted/);
+  t.equal(world.loads, loads, "all this happened before the repair");
+  await until(() => !world.proxy.status.problem);
+  t.equal(await status("http://new.test/"), 200);
+  t.same(world.proxy.status.pendingRoutes, []);
+});
+
+test("an old worker that misses its signal is reported and ended", async (t) => {
+  const { current } = await processes();
+  // Only an LSM can deny the signal, so the worker's responses are simulated.
+  const { master } = RuntimeApi.prototype;
+  t.teardown(() => Object.assign(RuntimeApi.prototype, { master }));
+  RuntimeApi.prototype.master = async function (command) {
+    if (command === `@!${current} show info`) return "Stopping: 0";
+    return master.call(this, command);
+  };
+  const held = request("https://a.test/hold").catch((error) => error.code);
+  await until(() => two.held.pop());
+  await world.apply({ routes: [to([two], {})] });
+  t.match(await until(() => world.proxy.status.problem), /restarted/);
+  await world.apply({ routes: [to([one], {})] });
+  await until(() => !world.proxy.status.problem);
+  t.equal(await held, "ECONNRESET");
+  t.same((await processes()).old, []);
+  t.equal((await request("https://a.test/")).seen.address, one.address);
+});
+
+test("a worker that stops responding is replaced", async (t) => {
+  process.kill((await processes()).current, "SIGSTOP");
+  t.match(await until("a problem", () => world.proxy.status.problem, { everyMs: 5 }), /did not respond/);
+  await until(() => !world.proxy.status.problem);
+  t.equal(await status("https://a.test/"), 200);
+});
+
 test("a new agent adopts the proxy without a leader, a crash is repaired, and leaving removes it", async (t) => {
   const guarded = to([one], { path: "/plain", basicAuth: "plain", usersVersion: 1 });
   await world.serve([to([one], {}), guarded]);

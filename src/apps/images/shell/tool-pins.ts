@@ -1,0 +1,29 @@
+/** Looks up the image of a tool when a host lacks it, and records it, so that the servers keep it and hand it out. */
+import { ImageError } from "../core/errors.ts";
+import { type Tool, type ToolImage, toolImage, toolKey } from "../core/tools.ts";
+import type { ImageRecords } from "./image-records.ts";
+import type { Resolver } from "./resolver.ts";
+
+/** Whether an operator has chosen this image. A worker must not use the cluster's logins for any other. */
+export type IsToolImage = (tool: Tool, name: string) => boolean;
+
+/** Returns the revision from which the record is current. Rejects with AgentError. */
+export async function pinTool(
+  { tool, name }: { readonly tool: Tool; readonly name: string },
+  modules: { records: ImageRecords; resolver: Pick<Resolver, "lookUp">; isToolImage: IsToolImage },
+): Promise<number> {
+  const { records, resolver, isToolImage } = modules;
+  await records.sync();
+  if (!isToolImage(tool, name))
+    throw new ImageError("images.denied", `it is not the cluster's image of ${tool}`);
+  const found = await resolver.lookUp(name);
+  if (!("pin" in found))
+    throw new ImageError(
+      "images.missing",
+      found.problem ?? "the cluster does not have it; run agent image push",
+    );
+  const known = toolImage(records.registry, tool);
+  if (known?.name !== name || known.pin.digest !== found.pin.digest)
+    await records.update(toolKey(tool), (): ToolImage => ({ format: 1, name, pin: found.pin }));
+  return records.registry.records.get(toolKey(tool))?.revision ?? 0;
+}
