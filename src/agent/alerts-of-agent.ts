@@ -56,8 +56,10 @@ export function openAlerts(modules: AlertsModules): FastifyPluginAsync {
     leader.lead(controller, async () => {
       const { AlertOperations } = await import("../apps/alerts/shell/operations.ts");
       const { post } = await import("../apps/alerts/shell/post.ts");
+      const { HttpClient } = await import("../host/outgoing/http-client.ts");
       return new AlertOperations(controller, {
-        ...{ kv, post, clock, logger: modules.logger.child({ module: "alerts" }) },
+        post: post.bind(null, new HttpClient()),
+        ...{ kv, clock, logger: modules.logger.child({ module: "alerts" }) },
         clusterId: server ? hex(server.identity.clusterId) : "",
         secrets: security && secrets,
         hosts: () => hostsOf(modules),

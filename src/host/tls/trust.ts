@@ -54,6 +54,12 @@ export function hostAuthorities(environment: NodeJS.ProcessEnv = process.env): s
   return plain.length > 0 || file || path ? [...new Set(plain)] : [...rootCertificates];
 }
 
+/** Changes when a CA is installed or removed, and is much cheaper than reading them. */
+export function hostAuthoritiesStamp({ SSL_CERT_FILE: file, SSL_CERT_DIR: path }: NodeJS.ProcessEnv): string {
+  const paths = [...(file ? [file] : bundles), ...(path ? path.split(":") : directories)];
+  return paths.map((each) => orNull(() => statSync(each, { throwIfNoEntry: false })?.ctimeMs)).join();
+}
+
 /** A file that is missing or unreadable adds no CA, as in Go. */
 function orNull<Value>(read: () => Value): Value | null {
   try {

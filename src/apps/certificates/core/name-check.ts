@@ -1,4 +1,8 @@
-/** Explains why a host name does not lead to the cluster. */
+/**
+ * Decides whether a host name leads to the cluster, and explains why not. The rules are those of Let's Encrypt:
+ * https://letsencrypt.org/docs/challenge-types/ and https://letsencrypt.org/docs/ipv6-support/.
+ */
+import ipaddr from "ipaddr.js";
 
 export type Probe = { readonly address: string } & (
   | { readonly result: "ok" | "refused" | "timeout" | "no-route" | "reset" | "link-local" }
@@ -16,6 +20,35 @@ const hairpin =
   "if only this cluster cannot reach the address (NAT without hairpinning), run agent ingress set --skip-name-check";
 const addressesShown = 3;
 
+/** Null unless it is a redirect that the CA follows. */
+export function redirectTarget(from: URL, status: number, location: string | undefined): URL | null {
+  const url = location && [301, 302, 303, 307, 308].includes(status) ? URL.parse(location, from.href) : null;
+  const isFollowed =
+    url &&
+    /^https?:$/.test(url.protocol) &&
+    ["", "80", "443"].includes(url.port) &&
+    !/^(\[|[\d.]+$)/.test(url.hostname);
+  return isFollowed ? url : null;
+}
+
+/** No CA can reach such an address, and a cloud's metadata service has one. */
+export function isLinkLocal(address: string): boolean {
+  return rangeOf(address) === "linkLocal";
+}
+
+/** A server on the internet must not make the leader request a URL of its choice from the private network. */
+export function mayFollowTo(
+  address: string,
+  { first, isChallenge }: { first: string | null; isChallenge: boolean },
+): boolean {
+  const isPublic = (each: string | null): boolean => each === null || rangeOf(each) === "unicast";
+  return !isLinkLocal(address) && (isPublic(address) || isChallenge || !isPublic(first));
+}
+
+function rangeOf(address: string): string {
+  return ipaddr.process(address.split("%")[0]!).range();
+}
+
 export function lookupProblem(host: string, isAbsent: boolean): NameProblem {
   const message = isAbsent
     ? `${host} has no DNS record; add an A or AAAA record with the address of a host that runs the ingress`
@@ -25,9 +58,14 @@ export function lookupProblem(host: string, isAbsent: boolean): NameProblem {
 
 export function probeProblem(host: string, probes: readonly Probe[]): NameProblem | null {
   const isV6 = ({ address }: Probe): boolean => address.includes(":");
-  // A leader without IPv6 cannot test such an address, but the CA may reach it.
+  const [v6, v4] = [probes.filter(isV6), probes.filter((probe) => !isV6(probe))];
+  const allWork = (some: readonly Probe[]): boolean =>
+    some.length > 0 && some.every(({ result }) => result === "ok");
+  // The CA prefers IPv6, and falls back to IPv4 if it cannot connect. A leader without IPv6 cannot test such an address.
+  if (allWork(v6)) return null;
+  const harmless = allWork(v4) ? ["no-route", "refused", "timeout"] : ["no-route"];
   const failed = probes.filter(
-    (probe) => probe.result !== "ok" && !(probe.result === "no-route" && isV6(probe)),
+    (probe) => probe.result !== "ok" && !(isV6(probe) && harmless.includes(probe.result)),
   );
   if (failed.length === 0) return null;
   failed.sort((a, b) => (a.address < b.address ? -1 : 1));

@@ -3,7 +3,7 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject } from "n
 import { calculateJwkThumbprint, FlattenedSign, type JWK } from "jose";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { clientTlsOptions } from "../../../host/tls/client-tls.ts";
+import { HttpClient } from "../../../host/outgoing/http-client.ts";
 import { IssueError, rejected, unavailable } from "../core/errors.ts";
 import {
   type AcmeResponse,
@@ -41,10 +41,10 @@ export class AcmeClient implements Acme {
 
   constructor(options: AcmeOptions & { readonly timeoutMs?: number }, clock: Clock) {
     const { settings, accountKey, signal, timeoutMs = 30_000 } = options;
-    const tls = settings.acmeRoots ? { ca: settings.acmeRoots } : clientTlsOptions({});
+    const tls = settings.acmeRoots ? { ca: [settings.acmeRoots], ignoresHostCas: true } : {};
     this.#options = options;
     this.#clock = clock;
-    this.#transport = { tls, timeoutMs, signal };
+    this.#transport = { client: new HttpClient(), tls, timeoutMs, signal };
     this.#key = createPrivateKey(accountKey);
     this.#jwk = createPublicKey(accountKey).export({ format: "jwk" });
   }

@@ -1,10 +1,12 @@
 /** HTTPS requests to a CA, with limits on their time and size, and its errors in words. */
 import type { IncomingHttpHeaders } from "node:http";
-import { request } from "node:https";
-import type { ConnectionOptions } from "node:tls";
-import { errnoOf } from "../../../base/errors.ts";
 import { printable } from "../../../base/printable.ts";
-import { agentVersion } from "../../../base/version.ts";
+import {
+  type HttpClient,
+  HttpError,
+  readBody,
+  type TlsSettings,
+} from "../../../host/outgoing/http-client.ts";
 import { IssueError, unavailable } from "../core/errors.ts";
 
 const responseBytesMax = 256 * 1024;
@@ -17,7 +19,8 @@ export interface AcmeResponse {
 }
 
 export interface Transport {
-  readonly tls: ConnectionOptions;
+  readonly client: HttpClient;
+  readonly tls: TlsSettings;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
@@ -34,39 +37,25 @@ export async function send(
 ): Promise<AcmeResponse> {
   const timeout = AbortSignal.timeout(transport.timeoutMs);
   const signal = AbortSignal.any([transport.signal, timeout]);
-  const headers = {
-    "user-agent": `argosy/${agentVersion}`,
-    ...(body && { "content-type": "application/jose+json" }),
-  };
+  const headers = body ? { "content-type": "application/jose+json" } : {};
   try {
-    return await new Promise((resolve, reject) => {
-      const sent = request(url, { ...transport.tls, method, headers, signal, agent: false }, (response) => {
-        const chunks: Buffer[] = [];
-        let size = 0;
-        response.on("data", (chunk: Buffer) => {
-          size += chunk.length;
-          if (size <= responseBytesMax) return void chunks.push(chunk);
-          reject(malformed("a response of more than 256 KiB"));
-          sent.destroy();
-        });
-        response.on("error", reject).on("end", () =>
-          resolve({
-            status: response.statusCode!,
-            headers: response.headers,
-            text: Buffer.concat(chunks).toString(),
-          }),
-        );
-      });
-      sent.on("error", reject).end(body);
+    const response = await transport.client.send(new URL(url), {
+      method,
+      headers,
+      body,
+      signal,
+      tls: transport.tls,
     });
+    const bytes = await readBody(response, responseBytesMax);
+    if (!bytes) throw malformed("a response of more than 256 KiB");
+    return { status: response.statusCode!, headers: response.headers, text: bytes.toString() };
   } catch (error) {
-    if (error instanceof IssueError) throw error;
-    const cause = timeout.aborted
-      ? `no response within ${transport.timeoutMs / 1000} s`
-      : (errnoOf(error) ?? "connection failed");
-    const advice = /CERT|SIGNATURE|ISSUER/.test(cause)
-      ? "pass the root of its TLS certificate with agent ingress set --acme-roots"
-      : "check the leader's network and --acme-directory";
+    if (!(error instanceof HttpError)) throw error;
+    const cause = timeout.aborted ? `no response within ${transport.timeoutMs / 1000} s` : error.message;
+    const advice =
+      error.code === "http.untrusted"
+        ? "pass the root of its TLS certificate with agent ingress set --acme-roots"
+        : "check the leader's network and --acme-directory";
     throw unavailable(`cannot reach the CA at ${new URL(url).host} (${cause}); ${advice}`);
   }
 }

@@ -1,23 +1,37 @@
 /** Fetches a challenge from each address of a name, as the CA will. */
 import { randomBytes } from "node:crypto";
 import { lookup } from "node:dns/promises";
-import { get } from "node:http";
-import { get as getSecure } from "node:https";
 import { errnoOf } from "../../../base/errors.ts";
-import { lookupProblem, type NameProblem, type Probe, probeProblem } from "../core/name-check.ts";
+import { HttpClient, HttpError, readBody } from "../../../host/outgoing/http-client.ts";
+import {
+  isLinkLocal,
+  lookupProblem,
+  mayFollowTo,
+  type NameProblem,
+  type Probe,
+  probeProblem,
+  redirectTarget,
+} from "../core/name-check.ts";
 
 export interface NameCheckOptions {
   readonly port?: number;
   readonly tlsPort?: number;
   readonly timeoutMs?: number;
+  readonly client?: HttpClient;
   readonly resolve?: (host: string) => Promise<readonly { readonly address: string }[]>;
 }
 
+interface Check extends Required<NameCheckOptions> {
+  readonly url: URL;
+  readonly expected: string;
+}
+
+const connectMs = 10_000;
+const redirectsMax = 10;
 const addressesMax = 32;
 const bodyLengthMax = 256;
 const results: Readonly<Record<string, "refused" | "timeout" | "no-route">> = {
   ECONNREFUSED: "refused",
-  ABORT_ERR: "timeout",
   ETIMEDOUT: "timeout",
   EHOSTUNREACH: "timeout",
   ENETUNREACH: "no-route",
@@ -30,64 +44,74 @@ export async function checkName(
   thumbprint: string,
   options: NameCheckOptions = {},
 ): Promise<NameProblem | null> {
-  const { resolve = (name) => lookup(name, { all: true }) } = options;
+  const token = randomBytes(32).toString("base64url");
+  const check: Check = {
+    port: 80,
+    tlsPort: 443,
+    timeoutMs: 30_000,
+    client: new HttpClient(),
+    resolve: (name) => lookup(name, { all: true }),
+    ...options,
+    url: new URL(`http://${host}/.well-known/acme-challenge/${token}`),
+    expected: `${token}.${thumbprint}`,
+  };
+  // A proxy may be the leader's only way to a public address, but it may also refuse the cluster's own.
+  if (check.client.usesProxy(check.url) && (await probe(null, check)).result === "ok") return null;
   let addresses: string[];
   try {
-    addresses = [...new Set((await resolve(host)).map(({ address }) => address))].slice(0, addressesMax);
+    addresses = await addressesOf(host, check);
   } catch (error) {
     return lookupProblem(host, ["ENOTFOUND", "ENODATA"].includes(errnoOf(error) ?? ""));
   }
-  return probeProblem(
-    host,
-    await Promise.all(addresses.map((address) => probe(address, host, thumbprint, options))),
-  );
+  return probeProblem(host, await Promise.all(addresses.map((address) => probe(address, check))));
 }
 
-function probe(
-  address: string,
-  host: string,
-  thumbprint: string,
-  options: NameCheckOptions,
-  isSecure = false,
-): Promise<Probe> {
-  const { port = 80, tlsPort = 443, timeoutMs = 5000 } = options;
-  // No CA can reach such an address, and a cloud's metadata service has one.
-  if (/^(?:(?:::ffff:)?169\.254\.|fe[89ab].:)/i.test(address))
-    return Promise.resolve({ address, result: "link-local" });
-  const token = randomBytes(32).toString("base64url");
-  const path = `/.well-known/acme-challenge/${token}`;
-  const signal = AbortSignal.timeout(timeoutMs);
-  return new Promise((resolve) => {
-    const failed = (error: unknown): void =>
-      resolve({ address, result: results[errnoOf(error) ?? ""] ?? "reset" });
-    // A CA does not verify the certificate either.
-    const transport = isSecure ? { port: tlsPort, servername: host, rejectUnauthorized: false } : { port };
-    const request = (isSecure ? getSecure : get)(
-      { ...transport, host: address, path, headers: { host }, agent: false, signal },
-      (response) => {
-        const status = response.statusCode!;
-        // A CDN or a load balancer in front may redirect to HTTPS, and the CA follows.
-        if (!isSecure && response.headers.location === `https://${host}${path}`) {
-          const secure = probe(address, host, thumbprint, options, true);
-          resolve(
-            secure.then((found) => (found.result === "ok" ? found : { address, result: "foreign", status })),
-          );
-          request.destroy();
-          return;
-        }
-        let body = "";
-        const finish = (): void => {
-          const isOurs = status === 200 && body.trimEnd() === `${token}.${thumbprint}`;
-          resolve(isOurs ? { address, result: "ok" } : { address, result: "foreign", status });
-          request.destroy();
-        };
-        response.setEncoding("latin1").on("error", failed).on("end", finish);
-        response.on("data", (chunk: string) => {
-          body += chunk;
-          if (body.length > bodyLengthMax) finish();
-        });
-      },
-    );
-    request.on("error", failed).on("close", () => resolve({ address, result: "reset" }));
-  });
+async function addressesOf(host: string, { resolve }: Check): Promise<string[]> {
+  return [...new Set((await resolve(host)).map(({ address }) => address))].slice(0, addressesMax);
+}
+
+/** `first` is the address to begin with, or null for the proxy. Only its own response is reported, and none after a redirect. */
+async function probe(first: string | null, check: Check): Promise<Probe> {
+  const address = first ?? "";
+  if (first && isLinkLocal(first)) return { address, result: "link-local" };
+  const signal = AbortSignal.timeout(check.timeoutMs);
+  let status: number | undefined;
+  try {
+    let url: URL | null = check.url;
+    for (let redirects = 0; url && redirects <= redirectsMax; redirects++) {
+      const addresses = await routeTo(url, first, check);
+      if (addresses?.length === 0) break;
+      // A CA does not verify the certificate either.
+      const request = {
+        headers: { Host: url.host },
+        tls: { isInsecure: true },
+        addresses,
+        connectMs,
+        signal,
+      };
+      const response = await check.client.send(withPort(url, check), request);
+      status ??= response.statusCode;
+      const body = response.statusCode === 200 ? await readBody(response, bodyLengthMax) : null;
+      response.destroy();
+      if (body?.toString().trimEnd() === check.expected) return { address, result: "ok" };
+      url = redirectTarget(url, response.statusCode!, response.headers.location);
+    }
+  } catch (error) {
+    if (!(error instanceof HttpError)) throw error;
+    if (status === undefined) return { address, result: results[error.message] ?? "reset" };
+  }
+  return { address, result: "foreign", status: status! };
+}
+
+/** The addresses to connect to, or undefined for the proxy. */
+async function routeTo(url: URL, first: string | null, check: Check): Promise<string[] | undefined> {
+  if (first && url.hostname === check.url.hostname) return [first];
+  if (check.client.usesProxy(url)) return undefined;
+  const addresses = await addressesOf(url.hostname, check).catch(() => []);
+  const isChallenge = url.pathname === check.url.pathname;
+  return addresses.filter((address) => mayFollowTo(address, { first, isChallenge }));
+}
+
+function withPort(url: URL, { port, tlsPort }: Check): URL {
+  return Object.assign(new URL(url), { port: url.port || `${url.protocol === "https:" ? tlsPort : port}` });
 }

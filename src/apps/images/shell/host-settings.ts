@@ -1,6 +1,5 @@
 /** Reads the files in which this host's podman keeps its mirrors, logins and certificates. They are read at each use, as podman does. */
 import { readdir, readFile } from "node:fs/promises";
-import { BlockList, isIP } from "node:net";
 import { join } from "node:path";
 import { parse as parseToml } from "smol-toml";
 import type { ImageName } from "../../spec/image.ts";
@@ -45,20 +44,6 @@ async function jsonOf<Value>(path: string): Promise<Value | null> {
   }
 }
 
-function isExcepted(url: URL, exception: string): boolean {
-  const host = url.hostname.replace(/^\[|\]$/g, "");
-  const [, name = "", bits, port] = isIP(exception)
-    ? ["", exception]
-    : (/^\[?(.*?)\]?(?:\/(\d+)|:(\d+))?$/.exec(exception) ?? []);
-  if (port && port !== (url.port || (url.protocol === "https:" ? "443" : "80"))) return false;
-  if (!isIP(name))
-    return name === "*" || host === name || (name !== "" && host.endsWith(name.replace(/^\*?\.?/, ".")));
-  const [family, width] = isIP(name) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
-  const range = new BlockList();
-  range.addSubnet(name, Math.min(Number(bits ?? width), width), family);
-  return isIP(host) === isIP(name) && range.check(host, family);
-}
-
 export class HostSettings {
   readonly #root: string;
   readonly #home: string;
@@ -68,16 +53,6 @@ export class HostSettings {
     this.#root = root;
     this.#home = join(root, environment.HOME ?? "root");
     this.environment = environment;
-  }
-
-  /** Follows the rules of Go's httpproxy package, as podman does. Node's own lack address ranges, subdomains and loopback. */
-  proxyFor(url: URL): string | undefined {
-    const variable = (name: string): string =>
-      this.environment[name.toUpperCase()] || this.environment[name] || "";
-    const proxy = variable(url.protocol === "https:" ? "https_proxy" : "http_proxy");
-    const exceptions = ["localhost", "127.0.0.0/8", "::1", ...variable("no_proxy").toLowerCase().split(",")];
-    if (!proxy || exceptions.some((each) => isExcepted(url, each.trim()))) return undefined;
-    return proxy.includes("://") ? proxy : `http://${proxy}`;
   }
 
   /** Throws ImageError. */
@@ -130,9 +105,7 @@ export class HostSettings {
       return (await Promise.all(paths.flat().map(textOf))).filter((text) => text !== null);
     };
     const [ca, [cert], [key]] = await Promise.all([read(".crt"), read(".cert"), read(".key")]);
-    const bundles = ["etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt"];
-    const system = await Promise.all(bundles.map((path) => textOf(join(this.#root, path))));
-    return { ca: [...ca, ...system.filter((text) => text !== null)], ...(cert && key && { cert, key }) };
+    return { ca, ...(cert && key && { cert, key }) };
   }
 
   async acceptsUnsigned(name: ImageName): Promise<boolean> {

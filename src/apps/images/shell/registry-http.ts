@@ -1,12 +1,9 @@
-/** One HTTP request to a registry or its token service: certificates, proxies, redirects and brief retries. */
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
-import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+/** One HTTP request to a registry or its token service: its certificates, redirects and brief retries. */
+import type { IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
-import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { HttpClient, HttpError } from "../../../host/outgoing/http-client.ts";
 import { ImageError } from "../core/errors.ts";
 import type { Endpoint } from "../core/registry-settings.ts";
-import { digestOf } from "./content-store.ts";
 import type { HostSettings } from "./host-settings.ts";
 import { stalled } from "./transfer.ts";
 
@@ -27,11 +24,11 @@ const retryAfterMsMax = { brief: 3000, patient: 25_000 } as const;
 export class RegistryHttp {
   readonly #settings: HostSettings;
   readonly #silenceMs: number;
-  /** Parsing a bundle of CAs takes tens of milliseconds. */
-  #context: { readonly key: string; readonly value: SecureContext } | null = null;
+  readonly #client: HttpClient;
 
   constructor(settings: HostSettings, silenceMs: number) {
     this.#settings = settings;
+    this.#client = new HttpClient(settings.environment);
     this.#silenceMs = silenceMs;
   }
 
@@ -78,53 +75,22 @@ export class RegistryHttp {
     target: Endpoint,
     { method, headers, isPatient, signal }: Request,
   ): Promise<IncomingMessage> {
-    const isSecure = url.protocol === "https:";
-    const proxy = this.#settings.proxyFor(url);
-    const silenceMs = this.#silenceMs * (isPatient ? 2 : 1);
-    const tls = isSecure && {
-      secureContext: await this.#secureContext(target),
-      rejectUnauthorized: !target.isInsecure,
-    };
-    // `timeout` closes the connection to a proxy that does not respond to CONNECT.
-    const options = { proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy }, timeout: 2 * silenceMs };
+    const tls = { ...(await this.#settings.certificates(target.registry)), isInsecure: target.isInsecure };
     const silence = new AbortController();
-    const timer = setTimeout(() => silence.abort(), silenceMs);
-    const ended = AbortSignal.any([signal, silence.signal]);
-    const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
-    // Node reports an abort only once the request has a socket, which a proxy can delay.
-    ended.addEventListener("abort", reject);
+    const timer = setTimeout(() => silence.abort(), this.#silenceMs * (isPatient ? 2 : 1));
     try {
-      ended.throwIfAborted();
-      const agent = tls ? new HttpsAgent({ ...options, ...tls }) : new HttpAgent(options);
-      const request = { method, agent, signal: ended, headers: { "user-agent": "argosy", ...headers } };
-      const outgoing = (isSecure ? httpsRequest : httpRequest)(url, request);
-      outgoing.on("response", resolve).on("error", reject).end();
-      // Node emits no error for a response that switches protocols.
-      outgoing.on("close", () => reject(new Error("no response")));
-      return await promise;
+      return await this.#client.send(url, {
+        method,
+        headers,
+        tls,
+        signal: AbortSignal.any([signal, silence.signal]),
+      });
     } catch (error) {
       signal.throwIfAborted();
-      throw silence.signal.aborted
-        ? stalled(target.registry)
-        : unreachable(proxy ? `${url.host} through the proxy` : url.host, target, error);
+      if (!(error instanceof HttpError)) throw error;
+      throw silence.signal.aborted ? stalled(target.registry) : unreachable(url, target, error);
     } finally {
       clearTimeout(timer);
-      ended.removeEventListener("abort", reject);
-    }
-  }
-
-  async #secureContext({ registry }: Endpoint): Promise<SecureContext> {
-    const { ca, ...client } = await this.#settings.certificates(registry);
-    const key = digestOf(Buffer.from(JSON.stringify([ca, client])));
-    try {
-      if (this.#context?.key !== key)
-        this.#context = { key, value: createSecureContext({ ca: [...ca, ...rootCertificates], ...client }) };
-      return this.#context.value;
-    } catch {
-      throw new ImageError(
-        "images.unreachable",
-        `a file in /etc/containers/certs.d/${registry} is not valid`,
-      );
     }
   }
 }
@@ -135,12 +101,13 @@ export function checkedUrl(text: string, base: URL | undefined, { registry, isIn
   throw new ImageError("images.unreachable", `${registry} refers to an address without HTTPS`);
 }
 
-function unreachable(route: string, { registry }: Endpoint, error: unknown): ImageError {
-  const errno = errnoOf(error) ?? "no response";
-  const problem = /certificate/i.test(messageOf(error))
-    ? `${registry} has no trusted certificate (${errno}); put its CA in /etc/containers/certs.d/${registry}/ca.crt on the servers`
-    : errno === "EPROTO" || errno.startsWith("ERR_SSL")
-      ? `${registry} does not speak HTTPS; mark it as insecure in /etc/containers/registries.conf on the servers`
-      : `cannot reach ${route} (${errno})`;
-  return new ImageError("images.unreachable", problem);
+function unreachable({ host }: URL, { registry }: Endpoint, { detail, message }: HttpError): ImageError {
+  const problems = {
+    "http.untrusted": `${registry} has no trusted certificate (${message}); put its CA in /etc/containers/certs.d/${registry}/ca.crt on the servers`,
+    "http.not-tls": `${registry} does not speak HTTPS; mark it as insecure in /etc/containers/registries.conf on the servers`,
+    "http.tls-settings": `a file in /etc/containers/certs.d/${registry} is not valid`,
+    "http.proxy": `cannot reach ${host} (${message}); check HTTPS_PROXY and NO_PROXY on the servers`,
+    "http.failed": `cannot reach ${host} (${message})`,
+  };
+  return new ImageError("images.unreachable", problems[detail.code]);
 }

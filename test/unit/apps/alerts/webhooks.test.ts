@@ -10,6 +10,7 @@ import {
   retryDelayMs,
 } from "../../../../src/apps/alerts/core/webhooks.ts";
 import { post } from "../../../../src/apps/alerts/shell/post.ts";
+import { HttpClient } from "../../../../src/host/outgoing/http-client.ts";
 
 const messageOf = (text, count = 1) => ({
   ...{ id: 3, time: 5, resolved: [], omitted: { firing: 0, resolved: 0 } },
@@ -85,7 +86,8 @@ test("receivers that misbehave", async (t) => {
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.teardown(() => server.close().closeAllConnections());
   const place = `127.0.0.1:${server.address().port}`;
-  const send = (url, timeoutMs = 60_000) => post(url, requestOf("json", messageOf("x"), "c"), timeoutMs);
+  const send = (url, timeoutMs = 60_000) =>
+    post(new HttpClient({}), url, requestOf("json", messageOf("x"), "c"), timeoutMs);
   for (const [url, error] of [
     [`http://${place}/200`, /^null$/],
     [`http://u:p@${place}/auth`, /^null$/],

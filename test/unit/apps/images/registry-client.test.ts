@@ -6,6 +6,7 @@ import { digestOf } from "../../../../src/apps/images/shell/content-store.ts";
 import { HostSettings } from "../../../../src/apps/images/shell/host-settings.ts";
 import { RegistryClient } from "../../../../src/apps/images/shell/registry-client.ts";
 import { parseImage } from "../../../../src/apps/spec/image.ts";
+import { proxyFor } from "../../../../src/host/outgoing/proxy-variables.ts";
 import { authority, loopback } from "../../../support/certificates.ts";
 import { freePort } from "../../../support/ports.ts";
 import { until } from "../../../support/until.ts";
@@ -227,9 +228,7 @@ test("HTTPS_PROXY and NO_PROXY", async (t) => {
     ["10.0.0.0/8", "10.1.2.3:5000", true],
     ["10.0.0.0/8,fd00::/8", "11.1.2.3", false],
   ] as const) {
-    const chosen = new HostSettings("/", { HTTPS_PROXY: "proxy:1", NO_PROXY }).proxyFor(
-      new URL(`https://${address}`),
-    );
+    const chosen = proxyFor(new URL(`https://${address}`), { HTTPS_PROXY: "proxy:1", NO_PROXY });
     t.equal(chosen, isDirect ? undefined : "http://proxy:1", `${NO_PROXY} ${address}`);
   }
 });

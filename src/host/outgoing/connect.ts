@@ -1,0 +1,53 @@
+/** Happy Eyeballs (RFC 8305). Node's own version abandons an attempt when it starts the next, so it never reaches a distant server. */
+import { connect, isIP, type Socket } from "node:net";
+import { errnoOf } from "../../base/errors.ts";
+
+const attemptDelayMs = 250;
+const addressesMax = 16;
+/** These only say that this host lacks an address family. */
+const unroutable: readonly unknown[] = ["ENETUNREACH", "EADDRNOTAVAIL", "EAFNOSUPPORT"];
+
+/** The first connection that succeeds. `addresses` must not be empty. */
+export function connectToAny(
+  addresses: readonly string[],
+  port: number,
+  signal: AbortSignal,
+): Promise<Socket> {
+  signal.throwIfAborted();
+  const { promise, resolve, reject } = Promise.withResolvers<Socket>();
+  const waiting = alternating(addresses).slice(0, addressesMax);
+  const attempts = new Set<Socket>();
+  let failure: Error | undefined;
+  const startNext = (): void => {
+    const host = waiting.shift();
+    if (host === undefined) return;
+    const socket = connect({ host, port, noDelay: true });
+    attempts.add(socket);
+    socket.on("connect", () => {
+      attempts.delete(socket);
+      resolve(socket);
+    });
+    socket.on("error", (error) => {
+      if (!attempts.delete(socket)) return;
+      if (!failure || unroutable.includes(errnoOf(failure))) failure = error;
+      startNext();
+      if (attempts.size === 0) reject(failure);
+    });
+  };
+  const abort = (): void => reject(signal.reason);
+  startNext();
+  const timer = setInterval(startNext, attemptDelayMs);
+  signal.addEventListener("abort", abort);
+  return promise.finally(() => {
+    clearInterval(timer);
+    signal.removeEventListener("abort", abort);
+    for (const socket of attempts) socket.destroy();
+    attempts.clear();
+  });
+}
+
+/** The two families take turns, beginning with that of the first address. */
+function alternating(addresses: readonly string[]): string[] {
+  const families = [...Map.groupBy(new Set(addresses), (address) => isIP(address)).values()];
+  return addresses.flatMap((_, index) => families.flatMap((family) => family[index] ?? []));
+}
