@@ -97,7 +97,7 @@ export class Registry {
   /** The requests of agents that the registry has logged, such as `GET /v2/app/blobs/DIGEST 200`. */
   requests(): string[] {
     const log = this.#host.read("/root/registry/access.log");
-    return [...log.matchAll(/"(\w+ \S+) HTTP\S+" (\d+) .*"argosy"$/gm)].map(
+    return [...log.matchAll(/"(\w+ \S+) HTTP\S+" (\d+) .*"argosy\/\S+"$/gm)].map(
       ([, request, status]) => `${request} ${status}`,
     );
   }

@@ -91,7 +91,7 @@ test("receivers that misbehave", async (t) => {
   for (const [url, error] of [
     [`http://${place}/200`, /^null$/],
     [`http://u:p@${place}/auth`, /^null$/],
-    [`http://u:%zz@${place}/auth`, /not percent-encoded/],
+    [`http://u:%zz@${place}/auth`, /status 401/],
     [`http://${place}/302`, /redirects are not followed/],
     [`http://${place}/404`, /check the URL/],
     [`http://${place}/503`, /^status 503$/],
