@@ -125,7 +125,7 @@ async function openHost(
     const { registry } = view;
     if (!security || security.clusterKey)
       return readProxySecrets(refs, { registry, table: ingress.table, secrets });
-    return fetchFromLeader({ revision: registry.revision, secrets: refs }, security.callLeader);
+    return fetchFromLeader({ revision: registry.changeRevision, secrets: refs }, security.callLeader);
   };
   const subnet = (): { subnet: string; gateway: string } | null => {
     const addresses = attacher?.addresses();

@@ -119,6 +119,7 @@ interface JobKeys {
 /** Listed by `reset` or `become`, then changed by `apply` alone; it takes anything that lies under the prefix. */
 export class Registry {
   #revision = 0;
+  #changeRevision = 0;
   #contents = new Map<string, UnitContent>();
   #jobs = new Map<string, JobKeys>();
   #units = new Map<string, Unit>();
@@ -139,6 +140,11 @@ export class Registry {
   /** The store's revision that this stands for. 0 before the first list. */
   get revision(): number {
     return this.#revision;
+  }
+
+  /** Of the newest change. Another agent can wait for it, but not for `revision`, which after a list may be that of any key in the store. */
+  get changeRevision(): number {
+    return this.#changeRevision;
   }
 
   /** Units whose object and content are both there. */
@@ -249,6 +255,7 @@ export class Registry {
     this.#defaultLost = fresh.#defaultLost;
     this.#engine = fresh.#engine;
     this.#resetRevision = revision;
+    this.#changeRevision = fresh.#changeRevision;
     this.#revision = revision;
     return touched;
   }
@@ -264,6 +271,7 @@ export class Registry {
 
   /** Takes changes in revision order. */
   apply(changes: readonly RegistryChange[], revision: number): RegistryDelta {
+    for (const change of changes) this.#changeRevision = Math.max(this.#changeRevision, change.revision);
     const touched = new Touched();
     const jobs = new Set<string>();
     const arrived = new Set<string>();

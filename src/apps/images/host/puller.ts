@@ -239,7 +239,7 @@ export class Puller implements PinnedImages {
           isServer && isLive && id !== machineId && features?.includes(imagesFeature) !== false,
       )
       .sort((a, b) => rank(a.id).localeCompare(rank(b.id)));
-    for (const server of servers) yield peers.part(server, part, records.registry.revision);
+    for (const server of servers) yield peers.part(server, part, records.registry.changeRevision);
   }
 
   /** With this host's own settings, and still by digest. */

@@ -203,7 +203,7 @@ export class ImageCache {
           .part(
             leader,
             { ...version, manifest, digest },
-            records.registry.revision,
+            records.registry.changeRevision,
             true,
           )(offset, signal)
           .catch((error: unknown) => {
