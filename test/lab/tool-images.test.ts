@@ -25,13 +25,15 @@ test("the images of HAProxy and restic come through the cluster", { skip }, asyn
   const agent = (words: string, input = "") => run(server, `agent ${words} 2>&1`, input);
   const join = async (host: Host) => {
     await installImage(host);
-    await host.must("rm -f /usr/sbin/haproxy /usr/bin/restic");
+    await host.must("rm -f /usr/sbin/haproxy /usr/bin/restic /etc/resolv.conf");
     await run(host, "agent join -", await run(server, "agent token create --role worker"));
   };
   const serves = (host: Host) =>
     until(`${host.name} serves the route`, async () => {
       const request = `${curl} -fk --resolve shop.internal:443:${host.ip} https://shop.internal/hostname`;
       return (await dev.exec(request)).code === 0;
+    }).catch(async (cause) => {
+      throw new Error(await agent("ingress status"), { cause });
     });
   const registry = new Registry(dev);
   await installImages([dev], ["haproxy", "restic"]);

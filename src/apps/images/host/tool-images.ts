@@ -2,7 +2,7 @@
 import { AgentError } from "../../../base/errors.ts";
 import type { PinnedImages } from "../../replicas/host/replica-host.ts";
 import { imageText, isDigest, parseImage } from "../../spec/image.ts";
-import { ImageError } from "../core/errors.ts";
+import { hasCode, ImageError } from "../core/errors.ts";
 import { type Tool, toolImage, toolVersion } from "../core/tools.ts";
 import type { ImageHost } from "../shell/ports.ts";
 import { type LocalImages, localName } from "./local-images.ts";
@@ -23,35 +23,20 @@ export class ToolImages {
 
   /** Returns its name in podman. Rejects with AgentError, or with the signal's reason. */
   async fetch(tool: Tool, image: string, signal: AbortSignal): Promise<string> {
-    const { images } = this.#modules;
+    const { images, puller } = this.#modules;
     const name = parseImage(image);
     if (!name) return images.require(image, signal);
     // podman cannot give an image a name with a digest.
     const local = isDigest(name.reference) ? localName(name, name.reference) : imageText(name);
     for (const each of new Set([image, local])) if (await images.has(each)) return each;
-    try {
-      if (await images.tag(await this.#fromCluster(tool, image, signal), local)) return local;
-      throw new ImageError("images.missing", `podman did not keep ${image}; check its disk`);
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!(error instanceof AgentError)) throw error;
-      // The servers may run an earlier release, or lack this host's login or mirror.
-      return images.require(image, signal).catch(() => Promise.reject(signal.reason ?? error));
-    }
-  }
-
-  async #fromCluster(tool: Tool, image: string, signal: AbortSignal): Promise<string> {
-    const { puller } = this.#modules;
-    const problem = await this.#askLeader(tool, image, signal).then(
-      () => "its setting has changed meanwhile",
-      (error: unknown) => (error instanceof AgentError ? error.message : Promise.reject(error)),
+    const obstacle = await this.#askLeader(tool, image, signal).then(
+      () => new ImageError("images.missing", `${image} is no longer the cluster's image of ${tool}`),
+      (error: unknown) => (error instanceof AgentError ? error : Promise.reject(error)),
     );
-    const { name, pin } = toolImage(this.#host.records.registry, tool) ?? {};
-    if (!pin || name !== image)
-      throw new ImageError(
-        "images.missing",
-        problem.includes(image) ? problem : `failed to pull ${image}: ${problem}`,
-      );
+    signal.throwIfAborted();
+    const recorded = toolImage(this.#host.records.registry, tool);
+    if (recorded?.name !== image) return this.#pullDirectly(image, obstacle, signal);
+    const { pin } = recorded;
     const failure = await puller.fetch({
       service: tool,
       version: toolVersion,
@@ -60,8 +45,20 @@ export class ToolImages {
       signal,
       progress: () => {},
     });
-    if (failure) throw new ImageError("images.missing", failure.problem);
-    return puller.nameOf(image, pin);
+    if (!failure && (await images.tag(puller.nameOf(image, pin), local))) return local;
+    throw new ImageError("images.missing", failure?.problem ?? `podman did not keep ${image}`);
+  }
+
+  /** The servers may run an earlier release, or lack this host's login or mirror. */
+  async #pullDirectly(image: string, obstacle: Error, signal: AbortSignal): Promise<string> {
+    if (hasCode(obstacle, "images.missing")) throw obstacle;
+    this.#host.logger.warn(
+      { image, problem: obstacle.message },
+      "the servers cannot supply an image; pulling it directly",
+    );
+    return this.#modules.images.require(image, signal).catch((error: Error) => {
+      throw new ImageError("images.missing", `${error.message}; from the servers: ${obstacle.message}`);
+    });
   }
 
   async #askLeader(tool: Tool, image: string, signal: AbortSignal): Promise<void> {
@@ -70,7 +67,8 @@ export class ToolImages {
     const leader = hosts.find(({ id, url }) =>
       located?.self ? id === this.#host.machineId : url === located?.url,
     );
-    if (!leader) throw new ImageError("images.unreachable", "the cluster has no leader; check agent status");
+    if (!leader)
+      throw new ImageError("images.missing", `cannot get ${image} without a leader; check agent status`);
     await records.reached(await peers.pinTool(leader, { tool, name: image }, signal));
   }
 }

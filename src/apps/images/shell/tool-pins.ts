@@ -7,7 +7,7 @@ import type { Resolver } from "./resolver.ts";
 /** Whether an operator has chosen this image. A worker must not use the cluster's logins for any other. */
 export type IsToolImage = (tool: Tool, name: string) => boolean;
 
-/** Returns the revision from which the record is current. Rejects with AgentError. */
+/** Returns the revision from which the record is current. Rejects with AgentError: `images.missing` if no host can pull it either. */
 export async function pinTool(
   { tool, name }: { readonly tool: Tool; readonly name: string },
   modules: { records: ImageRecords; resolver: Pick<Resolver, "lookUp">; isToolImage: IsToolImage },
@@ -17,9 +17,10 @@ export async function pinTool(
   if (!isToolImage(tool, name))
     throw new ImageError("images.denied", `it is not the cluster's image of ${tool}`);
   const found = await resolver.lookUp(name);
-  if (!("pin" in found))
+  if (found.type === "failed") throw new ImageError("images.missing", found.problem);
+  if (found.type === "hosts")
     throw new ImageError(
-      "images.missing",
+      "images.unreachable",
       found.problem ?? "the cluster does not have it; run agent image push",
     );
   const known = toolImage(records.registry, tool);

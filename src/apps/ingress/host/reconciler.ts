@@ -47,6 +47,7 @@ const tickMs = 1000;
 const retryMsMax = 15_000;
 /** Registries limit the rate of pulls. */
 const pullRetryMsMax = 60_000;
+const slowPullMs = 60_000;
 /** A slower fetch continues in the background, while the routes that need it respond with 503. */
 const fetchWaitMs = 2000;
 /** The service manager gets this long to restart a crashed proxy. */
@@ -284,9 +285,12 @@ export class Reconciler {
     const current = isRunning ? this.#haproxy.saved.program : null;
     this.#isPulling = false;
     if (current && (current.type === "host" || current.image === image)) return current;
-    const program = await findProgram({ ...this.#options, image }, this.#commands, () => {
+    const program = await findProgram({ ...this.#options, image }, this.#commands, async () => {
       this.#isPulling = true;
-      return this.#modules.fetchImage(image, this.#ended.signal);
+      const fetching = this.#modules.fetchImage(image, this.#ended.signal);
+      if (!(await this.#endsWithin(slowPullMs, fetching))) this.#problems.routes ??= `still pulling ${image}`;
+      this.#report();
+      return fetching;
     });
     this.#isPulling = false;
     return program;

@@ -44,9 +44,14 @@ test("a proxy host has each key, with one of its values", async (t) => {
 
 test("the state of a route names its first obstacle", async (t) => {
   const failed = { name: "h2", status: readHostStatus({ problem: "port 80\x1b is busy", counts: 7 }) };
+  const behind = {
+    name: "h2",
+    status: readHostStatus({ program: "haproxy 2.6", pendingRoutes: [route.host, 7] }),
+  };
   for (const [hosts, certificate, targets, state, problem] of [
     [[], "valid", [1], "failed", /no host has the metadata/],
     [[failed], "valid", [1], "failed", /^h2: port 80[ -~]* is busy/],
+    [[serving, behind], "valid", [1], "pending", /proxy on h2 has not loaded it/],
     [[serving], "pending", [1], "pending", /being ordered/],
     [[serving], "expired", [1], "failed", /expired/],
     [[serving], "valid", [], "down", /agent service status web/],
