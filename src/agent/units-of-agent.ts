@@ -25,6 +25,7 @@ import {
   type ServiceState,
   type Version,
 } from "../apps/services/core/records.ts";
+import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { agentVersion } from "../base/version.ts";
@@ -48,6 +49,7 @@ import { incarnationOf } from "../units/shell/incarnation.ts";
 import { NodePeerHttp } from "../units/shell/peer-http.ts";
 import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
 import { UnitsModule, type UnitsModules } from "../units/shell/units.ts";
+import { writeNeedrestartConfig } from "../units/systemd/needrestart.ts";
 import type { AgentStatus, MachineStatus, UnitStatus } from "./status-document.ts";
 
 /** Systemd gives a service 90 s to stop, unless it is told otherwise. */
@@ -142,6 +144,10 @@ export async function openUnits(
     const opened = await openUnitDriver({ ...config, ...options, isFirst }, { clock, logger });
     if (!opened.driver) return opened;
     manager = opened.driver;
+    if (replicas.driver === "systemd")
+      await writeNeedrestartConfig().catch((error: unknown) =>
+        logger.warn({ problem: messageOf(error) }, "cannot exempt the cluster's units from needrestart"),
+      );
     return {
       driver: new ReplicaDriver(replicas, { ...replicaModules, inner: ingressUnit.share(opened.driver) }),
     };

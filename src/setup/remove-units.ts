@@ -13,6 +13,7 @@ import type { Clock, Logger } from "../base/ports.ts";
 import { machineIdOf } from "../server/identity.ts";
 import { probeEmbedded } from "../supervisor/host/probe.ts";
 import { fenceFiles } from "../units/systemd/fence.ts";
+import { removeNeedrestartConfig } from "../units/systemd/needrestart.ts";
 import { defaultUnitsDirectory, isSystemdHost, probeSystemd } from "../units/systemd/probe.ts";
 import { systemctl } from "./service.ts";
 
@@ -56,6 +57,7 @@ export async function removeUnits(
     if (problem !== null) return { problem };
     await removeFence();
   }
+  if (await isSystemdHost()) await removeNeedrestartConfig();
   await rm(join(dataDir, "replicas"), { recursive: true, force: true });
   return { units };
 }
