@@ -45,6 +45,7 @@ export async function startService(dataDir: string): Promise<void> {
   try {
     const text = serviceUnit(await permanentExecutable(), dataDir, existsSync("/sys/fs/selinux/enforce"));
     await writeFile(`${unitPath}.tmp`, text, { flush: true });
+    await chmod(`${unitPath}.tmp`, 0o644);
     await rename(`${unitPath}.tmp`, unitPath);
   } catch (cause) {
     throw new TrustError("trust.unavailable", `cannot install ${name}: ${messageOf(cause)}`, cause);
@@ -74,22 +75,16 @@ export async function removeService(dataDir: string): Promise<void> {
 export async function serviceFailure(): Promise<string | null> {
   const state = await systemctl("show", "--property=NRestarts,ActiveState", name);
   if (!/^NRestarts=([2-9]|\d\d)|^ActiveState=(failed|inactive)/m.test(state)) return null;
-  const log = await run("journalctl", [
-    "--unit",
-    name,
-    "--identifier",
-    "argosy",
-    "--lines",
-    "1",
-    "--output",
-    "cat",
-  ]).catch(() => "");
+  const words = [`--unit=${name}`, "--identifier=argosy", "--lines=1", "--output=cat", "--quiet"];
+  const log = await run("journalctl", words).catch(() => "");
   return `${name} failed${log.trim() === "" ? "" : ` (${log.trim()})`}; see journalctl -u ${name}`;
 }
 
 async function permanentExecutable(): Promise<string> {
   if (/^\/(usr|opt)\//.test(process.execPath)) return process.execPath;
   await mkdir(dirname(copyPath), { recursive: true });
+  // sudo keeps a strict umask, which would hide the command from other users.
+  await chmod(dirname(copyPath), 0o755);
   await copyFile(process.execPath, `${copyPath}.tmp`);
   await chmod(`${copyPath}.tmp`, 0o755);
   await rename(`${copyPath}.tmp`, copyPath);

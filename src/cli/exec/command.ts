@@ -146,7 +146,8 @@ async function sendInput(link: Link, { terminal }: CommandStart, given: Argument
 function enterRawMode(): void {
   process.stdin.setRawMode(true);
   // Node's raw mode still adds a carriage return to each line feed, which garbles full-screen programs. Leaving it restores this too.
-  spawnSync("stty", ["-opost"], { stdio: ["inherit", "ignore", "ignore"] });
+  // Some versions of uutils' stty act on standard output, so both are the terminal.
+  spawnSync("stty", ["-opost"], { stdio: [0, 0, "ignore"] });
 }
 
 function terminalSize(): Size {

@@ -47,7 +47,8 @@ export async function pushArchive(
   if (typeof archive !== "string") await pipeline(archive, createWriteStream(path));
   await mkdir(root);
   const words = ["--extract", "--force-local", "--no-same-owner", `--file=${path}`, `--directory=${root}`];
-  const tar = spawn("tar", words, { stdio: ["ignore", "ignore", "pipe"] });
+  const env = { ...process.env, TAR_OPTIONS: undefined };
+  const tar = spawn("tar", words, { env, stdio: ["ignore", "ignore", "pipe"] });
   let errors = "";
   tar.stderr.on("data", (chunk) => (errors = `${errors}${chunk}`.slice(0, 1000)));
   if ((await failureOf(tar)) !== null)

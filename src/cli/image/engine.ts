@@ -74,6 +74,12 @@ export async function isRemote(engine: Engine): Promise<boolean> {
   );
 }
 
+/** podman 4 replaced --pull-always with a value of --pull. */
+async function pullFlag(engine: Engine): Promise<string> {
+  if (engine === "docker") return "--pull";
+  return / 3\./.test((await query(engine, ["--version"])).output) ? "--pull-always" : "--pull=always";
+}
+
 /** The builder's output goes to standard error. */
 export async function buildImage(engine: Engine, image: string, build: Build): Promise<void> {
   const { context, dockerfile, target, network, platform, args, labels } = build;
@@ -85,7 +91,7 @@ export async function buildImage(engine: Engine, image: string, build: Build): P
     // podman's own format drops HEALTHCHECK and SHELL.
     ...(engine === "podman" ? ["--format=docker"] : []),
     ...(build.noCache ? ["--no-cache"] : []),
-    ...(build.pull ? [engine === "podman" ? "--pull-always" : "--pull"] : []),
+    ...(build.pull ? [await pullFlag(engine)] : []),
     ...Object.entries(args).map(([name, value]) => `--build-arg=${name}=${value}`),
     ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
   ];
