@@ -1,16 +1,20 @@
 /** Collects the facts that come from the local agent's API and from the other hosts. */
 import type { ConnectionOptions } from "node:tls";
+import { fetchNetworkConfig } from "../agent/fetch-network-config.ts";
 import { openAddressesOf } from "../agent/status.ts";
 import type { AgentStatus } from "../agent/status-document.ts";
-import { AgentError } from "../base/errors.ts";
+import { AgentError, messageOf } from "../base/errors.ts";
 import { agentVersion } from "../base/version.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
 import { placeOf } from "../config/urls.ts";
+import { readInterfaces } from "../host/primary-address.ts";
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
 import type { PeerCheck } from "../network/api/network.ts";
 import { peersPerCheckMax } from "../network/api/network-request.ts";
 import { parseNetworkConfig } from "../network/core/config.ts";
+import { isPublicAddress } from "../network/core/exposure.ts";
 import { clientUrlOf, peerUrlOf } from "../trust/core/records.ts";
+import { HostFiles } from "../trust/host/host-files.ts";
 import type { MachineView } from "../units/core/service.ts";
 import { type AgentFacts, type Facts, isUnknown, type Maybe, type Unknown } from "./core/facts.ts";
 import { failure, usageError } from "./errors.ts";
@@ -24,7 +28,7 @@ import { readOrEmpty } from "./proc.ts";
 export type OverlaySettings = Maybe<{ readonly backend: string; readonly network: string | null } | null>;
 
 export interface ClusterFacts
-  extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open" | "ingress"> {
+  extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open" | "ingress" | "publicAddress"> {
   readonly network: OverlaySettings;
   /** From the agent, or from the subnet file that it left. */
   readonly addressRange: string | null;
@@ -91,13 +95,14 @@ export async function clusterFacts(
     if (!isSecured || isUnknown(status) || !status.members.some(({ leader }) => leader)) return null;
     return attempt(() => ingressFacts(client, status.self.name));
   };
-  const [status, machines, links, overlay, settings, ingress] = await Promise.all([
+  const [status, machines, links, overlay, settings, ingress, publicAddress] = await Promise.all([
     reading,
     listing,
     probing(),
     config.network.mode === "off" ? [] : ask(() => checkOverlay(client)),
     ask(() => overlaySettings(client)),
     routing(),
+    publicAddressFacts(local, options),
   ]);
   const backend = options.backend ?? (state === "new" ? "vxlan" : undefined);
   const known = settings === null || isUnknown(settings) ? null : settings.network;
@@ -111,12 +116,28 @@ export async function clusterFacts(
     links,
     overlay,
     ingress,
+    publicAddress,
     addressRange: network,
     network: config.network.mode === "off" ? null : backend ? { backend, network } : configured,
     memory: isUnknown(status) ? undefined : status.memory,
     versions: isUnknown(status) ? status : versionFacts(status, machines),
     open: { clients: openClients(local, status), peers: openPeers(config) },
   };
+}
+
+async function publicAddressFacts(
+  { config, state, isSecured }: LocalAgent,
+  { backend }: DoctorOptions,
+): Promise<Facts["publicAddress"]> {
+  const address = config.network.publicIps.ipv4;
+  if (!isSecured || config.network.mode === "off" || !address || !isPublicAddress(address)) return null;
+  const host = { address, role: config.role, interfaces: readInterfaces() };
+  if (state === "new") return backend === "wireguard" ? null : { ...host, cluster: null };
+  // The host's certificate may be missing or damaged, which the certificate check reports.
+  return fetchNetworkConfig(new HostFiles(config.dataDir), 1).then(
+    (networkConfig) => ({ ...host, cluster: { networkConfig } }),
+    (error: unknown) => ({ unknown: `the overlay on the public address ${address}: ${messageOf(error)}` }),
+  );
 }
 
 function localEndpoint({ adminSocket, listenClient }: AgentConfig): string {

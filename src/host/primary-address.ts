@@ -36,7 +36,7 @@ function defaultInterface(table: string): string | undefined {
 }
 
 /** Empty where netlink sockets are forbidden, for example by systemd's RestrictAddressFamilies=. */
-function readInterfaces(): ReturnType<typeof networkInterfaces> {
+export function readInterfaces(): ReturnType<typeof networkInterfaces> {
   try {
     return networkInterfaces();
   } catch {

@@ -1,17 +1,11 @@
 /** Detects the host's firewalls, and opens ufw and firewalld for the cluster. */
 import { networkInterfaces } from "node:os";
-import { utf8 } from "../base/bytes.ts";
-import { messageOf } from "../base/errors.ts";
-import { silent } from "../base/ports.ts";
-import { sleep } from "../base/sleep.ts";
-import { systemClock as clock } from "../host/clock.ts";
 import { Commands } from "../host/command/commands.ts";
 import { parseNetworkConfig } from "../network/core/config.ts";
 import { objectsOf, textOf } from "../network/core/firewall/nft-json.ts";
 import { dropsTheRest } from "../network/core/firewall/obstacle.ts";
 import { Nft } from "../network/host/nft/nft.ts";
-import { networkPrefix } from "../trust/core/records.ts";
-import type { HostFiles, HostSettings } from "../trust/host/host-files.ts";
+import type { HostSettings } from "../trust/host/host-files.ts";
 import {
   commandLine,
   type Firewall,
@@ -21,7 +15,6 @@ import {
 } from "./core/firewall-rules.ts";
 import { failure } from "./errors.ts";
 
-const readAttemptsMax = 3;
 const timeoutMs = 60_000;
 /** The exit code of firewall-cmd for a policy that already exists. */
 const nameConflict = 26;
@@ -46,7 +39,9 @@ export async function detectFirewalls(address: string): Promise<Firewall[]> {
   // The agent adds its own rules to the FORWARD chain of iptables.
   if (
     !hasUfw &&
-    /^-(P INPUT DROP|A INPUT -j (DROP|REJECT))/m.test((await query("iptables", "-S", "INPUT")) ?? "")
+    /^-(P INPUT DROP|A INPUT -j (DROP|REJECT))/m.test(
+      (await query("iptables", "-w", "5", "-S", "INPUT")) ?? "",
+    )
   )
     found.push({ type: "custom", hook: "input", chain: "the iptables chain INPUT" });
   return commands.find("nft") === null ? found : [...found, ...(await droppingChains(new Nft({ commands })))];
@@ -68,36 +63,6 @@ async function droppingChains(nft: Nft): Promise<Firewall[]> {
     }
   }
   return found;
-}
-
-/** The overlay's configuration as JSON, or null. It is read from the servers, because this host's agent may not run yet. Throws AgentError. */
-export async function fetchNetworkConfig(files: HostFiles): Promise<string | null> {
-  const options = {
-    endpoints: files.settings()!.servers,
-    tls: files.dialing(silent),
-    requestTimeoutMs: 5000,
-  };
-  const { RemoteKv } = await import("../client/remote-kv.ts");
-  const kv = new RemoteKv(options, { clock, logger: silent });
-  // Serializable, because the firewall may be the reason why there is no quorum.
-  const request = { key: utf8.encode(`${networkPrefix}/config`), serializable: true };
-  try {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const [stored] = (await kv.range(request)).kvs;
-        return stored ? utf8.decode(stored.value) : null;
-      } catch (error) {
-        if (attempt === readAttemptsMax)
-          throw failure(
-            `cannot read the network configuration (${messageOf(error)}); check that a server is running`,
-          );
-        // A follower may not have applied this host's join yet.
-        await sleep(clock, 1000);
-      }
-    }
-  } finally {
-    kv.close();
-  }
 }
 
 /** Throws SetupError. */

@@ -1,17 +1,27 @@
-/** The warnings of `agent init` and `agent join` about the host's programs and firewalls, and `--open-firewall`. */
+/** The warnings of `agent init` and `agent join` about the host's programs, address and firewalls, and `--open-firewall`. */
+
 import { existsSync } from "node:fs";
 import { programProblem } from "../agent/core/programs.ts";
+import { fetchNetworkConfig } from "../agent/fetch-network-config.ts";
 import { hostPrograms } from "../agent/programs.ts";
 import { AgentError } from "../base/errors.ts";
 import { problemText } from "../base/problem.ts";
+import { readInterfaces } from "../host/primary-address.ts";
+import { exposureOf, isPublicAddress } from "../network/core/exposure.ts";
 import { commandLine, ingressAdvice, rulesFor } from "./core/firewall-rules.ts";
-import { applyRules, detectFirewalls, fetchNetworkConfig, hostTraffic } from "./firewall.ts";
+import { applyRules, detectFirewalls, hostTraffic } from "./firewall.ts";
 import type { Setup } from "./steps.ts";
 
 /** Needs the host's identity. `networkConfig` is read from the servers unless it is given. A failure is only a warning. */
 export async function checkHost(setup: Setup, networkConfig?: string | null): Promise<void> {
   setup.progress.working("Checking this host");
   await checkPrograms(setup);
+  await checkAddress(setup, networkConfig).catch((error: unknown) => {
+    if (!(error instanceof AgentError)) throw error;
+    setup.progress.note(
+      `warning: failed to check what the public address exposes: ${error.message}; see agent doctor`,
+    );
+  });
   if (process.geteuid?.() !== 0) return;
   await checkFirewalls(setup, networkConfig).catch((error: unknown) => {
     if (!(error instanceof AgentError)) throw error;
@@ -31,6 +41,16 @@ async function checkPrograms({ progress, withService }: Setup): Promise<void> {
   // On RHEL, sudo's secure_path lacks /usr/local/bin.
   if (withService && SUDO_USER && !PATH.split(":").some((directory) => existsSync(`${directory}/agent`)))
     progress.note(`warning: agent is not on sudo's path; run it as sudo ${process.execPath}`);
+}
+
+async function checkAddress({ files, progress }: Setup, given: string | null | undefined): Promise<void> {
+  const { address, role } = files.settings()!;
+  if (!isPublicAddress(address)) return;
+  const networkConfig = given === undefined ? await fetchNetworkConfig(files) : given;
+  const exposure = exposureOf({ address, role, interfaces: readInterfaces(), cluster: { networkConfig } });
+  if (!exposure) return;
+  progress.note(`warning: ${exposure.problem}`);
+  for (const remedy of exposure.remedies) progress.note(`  ${remedy}`);
 }
 
 async function checkFirewalls(setup: Setup, networkConfig: string | null | undefined): Promise<void> {

@@ -117,6 +117,42 @@ test("agent doctor", { skip }, async (t) => {
     await run(h3, `rm -r ${dataDir}/plain`);
   });
 
+  steps.add("a public address causes a warning whose advice works", async (t) => {
+    const addresses = (verb) =>
+      Promise.all(
+        [h1, worker].map((host, at) => run(host, `ip address ${verb} 203.0.113.${at + 1}/24 dev eth0`)),
+      );
+    const warning = ({ ip }) =>
+      new RegExp(`is a public address.*UDP 8472.*--encrypt.*--advertise ${ip} `, "s");
+    await addresses("add");
+    t.match(await attempt(h1, "umask 077; agent init --advertise 203.0.113.1"), {
+      code: 0,
+      stderr: warning(h1),
+    });
+    t.equal(await run(h1, "stat -c %a /usr/local/lib/argosy /etc/systemd/system/argosy.service"), "755\n644");
+    const join = `agent join ${await run(h1, "agent token create --role worker")}`;
+    t.match(await attempt(worker, join), { code: 0, stderr: warning(worker) });
+    const { code, stdout } = await settled(
+      () => attempt(worker, "agent doctor"),
+      ({ stdout }) => stdout.includes(" 0 failed, 0 skipped"),
+    );
+    t.match({ code, stdout }, { code: 0, stdout: warning(worker) });
+
+    t.notMatch(await run(worker, `agent reset && ${join} --advertise ${worker.ip} 2>&1`), /public address/);
+    await run(h1, /agent net config set '.*'/.exec(stdout)![0]);
+    t.notMatch((await attempt(h1, "agent doctor")).stdout, /public address/);
+    for (const host of [worker, h1]) await run(host, "agent reset --force");
+    await addresses("del");
+  });
+
+  steps.add("the agent configures needrestart at each start, until agent reset", async (t) => {
+    const path = "/etc/needrestart/conf.d/zz-argosy.conf";
+    await run(h3, `agent init && rm ${path} && systemctl restart argosy`);
+    await hostsAre(h3, { h3: "up" });
+    t.match(h3.read(path), "/run/fleet/units/*.service");
+    await run(h3, `agent reset --force && test ! -e ${path}`);
+  });
+
   steps.setup("a healthy cluster passes every check, on servers and workers", async (t) => {
     await run(h1, "agent init; agent recovery-key >recovery.key");
     await run(worker, "agent join -", await run(h1, "agent token create --role worker"));

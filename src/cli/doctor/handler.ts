@@ -71,10 +71,11 @@ async function flagsFor({ words, environment, directory }: Invocation): Promise<
 }
 
 function screen(checks: readonly CheckResult[]): string {
-  const rows = checks.flatMap(({ id, status, summary, findings, skipped }) => {
+  const rows = checks.flatMap(({ id, status, summary, findings, warnings, skipped }) => {
     const lines = [
       ...(summary ? [summary] : []),
       ...findings.flatMap(({ problem, fix }) => [problem, `Fix: ${fix}`]),
+      ...warnings.flatMap(({ problem, fix }) => [`Warning: ${problem}`, `Fix: ${fix}`]),
       ...skipped.map((reason) => `Not checked: ${reason}`),
     ];
     const head = `${status === "failed" ? "FAILED" : status}`.padEnd(9) + id.padEnd(16);
@@ -83,5 +84,7 @@ function screen(checks: readonly CheckResult[]): string {
   const totals = ["passed", "failed", "skipped"].map(
     (wanted) => `${checks.filter(({ status }) => status === wanted).length} ${wanted}`,
   );
+  const warnings = checks.flatMap((check) => check.warnings).length;
+  if (warnings > 0) totals.push(`${warnings} warning${warnings === 1 ? "" : "s"}`);
   return `${rows.join("")}\n${totals.join(", ")}\n`;
 }

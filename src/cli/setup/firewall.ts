@@ -1,4 +1,5 @@
 /** `agent net firewall`. */
+import { fetchNetworkConfig } from "../../agent/fetch-network-config.ts";
 import {
   commandLine,
   describeTraffic,
@@ -7,7 +8,7 @@ import {
   withIngress,
 } from "../../setup/core/firewall-rules.ts";
 import { failure } from "../../setup/errors.ts";
-import { applyRules, detectFirewalls, fetchNetworkConfig, hostTraffic } from "../../setup/firewall.ts";
+import { applyRules, detectFirewalls, hostTraffic } from "../../setup/firewall.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
 import type { Handler } from "../command.ts";
 import { show } from "../output.ts";

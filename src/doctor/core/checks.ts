@@ -3,6 +3,7 @@
 import { programProblem } from "../../agent/core/programs.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";
 import { capacityText } from "../../base/size-text.ts";
+import { exposureOf } from "../../network/core/exposure.ts";
 import { type Facts, isUnknown, type LinkProbe, type Maybe, type OverlayPeer } from "./facts.ts";
 
 export interface Finding {
@@ -18,12 +19,15 @@ export interface CheckResult {
   /** What was measured; empty unless the check passed. */
   readonly summary: string;
   readonly findings: readonly Finding[];
+  /** Risks that do not affect `status`, because a firewall outside the host may cover them. */
+  readonly warnings: readonly Finding[];
   /** Why all or part of the check could not run. */
   readonly skipped: readonly string[];
 }
 
 class Report {
   readonly findings: Finding[] = [];
+  readonly warnings: Finding[] = [];
   readonly skipped: string[] = [];
 
   fail(problem: string, fix: string): void {
@@ -294,7 +298,9 @@ const versions: Check = ({ versions }, report) => {
   return `${agent} on ${count(others.length + 1, "host")}`;
 };
 
-const authentication: Check = ({ open, isSecured }, report) => {
+const authentication: Check = ({ open, isSecured, publicAddress }, report) => {
+  const exposure = report.has(publicAddress) && publicAddress && exposureOf(publicAddress);
+  if (exposure) report.warnings.push({ problem: exposure.problem, fix: exposure.remedies.join(" ") });
   if (report.has(open.clients) && open.clients.length > 0)
     report.fail(
       `no authentication on ${open.clients.join(", ")}, so anyone who can connect can run commands as root on every host`,
@@ -441,9 +447,9 @@ export function diagnose(facts: Facts): CheckResult[] {
     const isUnfounded = facts.areFlagsAssumed && ["ports", "certificates", "authentication"].includes(id);
     if (isUnfounded) report.skipped.push("the flags of the stopped agent are unknown; pass them after --");
     const summary = isUnfounded ? "" : check(facts, report);
-    const { findings, skipped } = report;
+    const { findings, warnings, skipped } = report;
     const status = findings.length > 0 ? "failed" : skipped.length > 0 ? "skipped" : "passed";
-    return { id, status, summary: status === "passed" ? summary : "", findings, skipped };
+    return { id, status, summary: status === "passed" ? summary : "", findings, warnings, skipped };
   });
 }
 
@@ -451,8 +457,15 @@ export function diagnose(facts: Facts): CheckResult[] {
 export function withoutConfiguration(finding: Finding): CheckResult[] {
   return Object.keys(checks).map((id) =>
     id === "agent"
-      ? { id, status: "failed", summary: "", findings: [finding], skipped: [] }
-      : { id, status: "skipped", summary: "", findings: [], skipped: ["the configuration is unknown"] },
+      ? { id, status: "failed", summary: "", findings: [finding], warnings: [], skipped: [] }
+      : {
+          id,
+          status: "skipped",
+          summary: "",
+          findings: [],
+          warnings: [],
+          skipped: ["the configuration is unknown"],
+        },
   );
 }
 

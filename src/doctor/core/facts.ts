@@ -2,6 +2,7 @@
 import type { HostProgram } from "../../agent/core/programs.ts";
 import type { RouteList } from "../../apps/ingress/core/views.ts";
 import type { Problem } from "../../base/problem.ts";
+import type { ExposureFacts } from "../../network/core/exposure.ts";
 
 /** A fact that could not be collected, with the reason. */
 export interface Unknown {
@@ -42,6 +43,8 @@ export interface Facts {
   /** Null without routes. */
   readonly ingress: Maybe<IngressFacts | null>;
   readonly versions: Maybe<VersionFacts>;
+  /** Null unless a secured host has a public address. */
+  readonly publicAddress: Maybe<ExposureFacts | null>;
   /** Addresses outside loopback that accept any client, and any peer. */
   readonly open: { readonly clients: Maybe<readonly string[]>; readonly peers: readonly string[] };
 }
