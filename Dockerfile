@@ -1,6 +1,6 @@
 # Two stages: the first builds the executable from a checkout, the second holds it and the libraries that it needs.
 #
-#   docker build -t argosy .
+#   docker build --build-arg ARGOSY_COMMIT=$(git rev-parse HEAD) -t argosy .
 #   docker run -d --name argosy -v argosy:/data argosy
 #   docker exec argosy agent status
 #
@@ -14,6 +14,8 @@ COPY package.json package-lock.json ./
 COPY build/bundled build/bundled
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
+# For `agent version`: the build context has no .git.
+ARG ARGOSY_COMMIT
 RUN npm run build
 RUN sh build/image-root.sh /image
 

@@ -17,6 +17,7 @@ export interface BundleOptions {
   readonly outfile: string;
   readonly arch: Arch;
   readonly version: string;
+  readonly commit: string | null;
 }
 
 /** What went in, for the build's own summary and to know later whether a rebuild is due. */
@@ -77,7 +78,10 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
     metafile: true,
     logLevel: "error",
     supported: { "import-meta": false },
-    define: { "import.meta.url": "__argosyFileUrl", __ARGOSY_VERSION__: JSON.stringify(options.version) },
+    define: {
+      "import.meta.url": "__argosyFileUrl",
+      __ARGOSY_BUILD__: JSON.stringify(`argosy-build ${options.version} ${options.commit ?? ""}`),
+    },
     plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk), privateNamesPlugin()],
   });
   const chunks = result.outputFiles.map(({ path, text }) => {

@@ -12,7 +12,7 @@ import { bundle } from "./bundle.ts";
 import { installEntryPoint } from "./entry-point.ts";
 import { installForeignModules } from "./foreign-modules.ts";
 import { type Arch, type Platform, platform, root } from "./platform.ts";
-import { type Report, sourceDigest, writeStamp } from "./sources.ts";
+import { type Report, sourceCommit, sourceDigest, writeStamp } from "./sources.ts";
 
 const run = promisify(execFile);
 
@@ -36,7 +36,10 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   const name = options.output.split("/").at(-1);
   await mkdir(work, { recursive: true });
   if (options.arch !== process.arch) await installForeignModules(options.arch, report);
-  const digest = await sourceDigest();
+  const commit = await sourceCommit();
+  if (commit === null)
+    report("cannot get the commit from git; set ARGOSY_COMMIT to show it in agent version");
+  const digest = await sourceDigest(commit);
 
   const config = JSON.parse(await readFile(`${root}sea-config.json`, "utf8"));
   // Relative paths, since they end up in the blob: the same input gives the same output in any directory.
@@ -50,6 +53,7 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
     outfile: `${root}${config.main}`,
     arch: options.arch,
     version,
+    commit,
   });
   report(`bundled ${source.inputs.length} files, ${kilobytes(source.bytes)}`);
   const addons = Object.entries(parts.addons).map(([addon, path]) => [`${addon}.node`, path] as const);

@@ -1,5 +1,12 @@
-/** The version of this program: what the build wrote in (package.json's), or `0.0.0-source` when run from source. */
-declare const __ARGOSY_VERSION__: string | undefined;
+/** The version and commit of this program. */
 
-export const agentVersion: string =
-  typeof __ARGOSY_VERSION__ === "undefined" ? "0.0.0-source" : __ARGOSY_VERSION__;
+/** `argosy-build VERSION [COMMIT]`, set by the build. The prefix lets tests find the version among the executable's other strings. */
+declare const __ARGOSY_BUILD__: string | undefined;
+
+const [, version, commit] = typeof __ARGOSY_BUILD__ === "undefined" ? [] : __ARGOSY_BUILD__.split(" ");
+
+/** The version in package.json, or `0.0.0-source` when run from source. */
+export const agentVersion: string = version ?? "0.0.0-source";
+
+/** Ends in `-dirty` if the sources had uncommitted changes. Null if the build could not determine it. */
+export const agentCommit: string | null = commit || null;

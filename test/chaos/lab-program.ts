@@ -1,6 +1,7 @@
 /** What runs on a lab host, and how its systemd runs it: the executable in two versions, and the service. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync } from "node:fs";
 import { executable } from "../lab/cluster.ts";
+import { writeNextRelease } from "../support/next-release.ts";
 
 /** The path of the program on a host, and of its log. */
 export const program = "/usr/local/bin/argosy";
@@ -28,13 +29,6 @@ RestartSec=200ms
 
 /** A copy of the executable; the next version says another number of itself. */
 export async function makeVersion(path: string, number: number): Promise<void> {
-  const image = readFileSync(executable);
-  const { version } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
-    version: string;
-  };
-  const [now, next] = [`agentVersion="${version}"`, `agentVersion="${version.slice(0, -1)}9"`];
-  const at = image.indexOf(now);
-  if (at < 0) throw new Error("the executable does not say its version where it is looked for");
-  if (number > 0) image.write(next, at);
-  writeFileSync(path, image, { mode: 0o755 });
+  if (number > 0) writeNextRelease(path);
+  else copyFileSync(executable, path);
 }

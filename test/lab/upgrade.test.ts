@@ -95,7 +95,7 @@ test("failed upgrades", { skip: (await skipReason()) ?? false }, async (t) => {
     await worker.powerOff();
     await worker.boot();
     t.match((await attempt(server, "agent upgrade --follow")).stderr, /h2 returned .* the host rebooted/);
-    t.equal(await run(worker, `${installed} version`), `agent ${builtVersion}`);
+    t.match(await run(worker, `${installed} version`), `agent ${builtVersion} (`);
   });
 
   steps.add(
@@ -111,7 +111,7 @@ test("failed upgrades", { skip: (await skipReason()) ?? false }, async (t) => {
       t.match(await latest(), { state: "cancelled", problem: null });
       await workerRuns(builtVersion);
       for (const host of lab.hosts) {
-        t.equal(await run(host, `${installed} version`), `agent ${builtVersion}`);
+        t.match(await run(host, `${installed} version`), `agent ${builtVersion} (`);
         await until(`${host.name} has removed the upgrade's files`, async () => {
           const found = await run(
             host,

@@ -20,7 +20,9 @@ const faults = {
 /** Writes an executable of version `nextVersion` to `path`, and returns that version. It passes `agent version` despite a `fault`. */
 export function writeNextRelease(path: string, fault?: keyof typeof faults): string {
   const bytes = readFileSync(`${root}/dist/agent`);
-  for (const [from, to] of [[builtVersion, nextVersion], ...(fault ? [faults[fault]] : [])]) {
+  // The bare number also occurs in unrelated strings, such as the CNI versions.
+  const versions = [builtVersion, nextVersion].map((version) => `argosy-build ${version}`);
+  for (const [from, to] of [versions, ...(fault ? [faults[fault]] : [])]) {
     let at = bytes.indexOf(from);
     assert(at >= 0 && from.length === to.length, `cannot replace ${from} in dist/agent`);
     for (; at >= 0; at = bytes.indexOf(from, at + from.length)) bytes.write(to, at);

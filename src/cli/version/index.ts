@@ -15,6 +15,6 @@ export const version: Action = {
     },
     ...outputOption,
   },
-  examples: [["version", "Print the agent's version"]],
+  examples: [["version", "Print the agent's version and the commit that it was built from"]],
   load: async () => (await import("./handler.ts")).handleVersion,
 };
