@@ -5,6 +5,7 @@ import { type Test, test } from "tap";
 import { BuiltAgent, builtExecutable } from "../support/built-agent.ts";
 import { isolatedHost } from "../support/isolated-host.ts";
 import { until } from "../support/until.ts";
+import { fieldsOf, metricsOf } from "./fields.ts";
 import { release, releasedCommits } from "./releases.ts";
 
 const releases = await Promise.all(Object.values(releasedCommits).map(release));
@@ -116,28 +117,8 @@ const commands = [
   "agent debug wal data --json | head -1",
 ];
 
-/** `a.b[].c: string` for every field. Hexadecimal ids as keys count as one. */
-function fieldsOf(value: unknown, path = ""): string[] {
-  if (Array.isArray(value)) return value.flatMap((each) => fieldsOf(each, `${path}[]`));
-  if (value === null || typeof value !== "object")
-    return [`${path}: ${value === null ? null : typeof value}`];
-  return Object.entries(value).flatMap(([name, each]) =>
-    fieldsOf(each, `${path}.${name.replace(/^[0-9a-f]{8,}$/, "ID")}`),
-  );
-}
-
 function fieldsOfText(text: string): string[] {
   return /^[[{]/.test(text) ? fieldsOf(JSON.parse(text)) : [];
-}
-
-/** Each metric with its type, each label name, and each gRPC method. */
-function metricsOf(text: string): string[] {
-  return text.split("\n").flatMap((line) => {
-    if (line.startsWith("# TYPE ")) return [line];
-    const [, name, labels = ""] = /^(\w+)\{(.*)\}/.exec(line) ?? [];
-    const names = labels.match(/grpc_method="\w+"|\w+(?==")/g) ?? [];
-    return names.map((label) => `${name} ${label}`);
-  });
 }
 
 /** Sends `requests` in order, and saves each response in `head-N` and `body-N`. Starting curl costs more than a request, so only a stream has its own. */

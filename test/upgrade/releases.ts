@@ -11,6 +11,8 @@ export const releasedCommits = {
   first: "8cc71c69f19a2201c651fff6dd061c6f864bceef",
   /** The first with `agent init` and services. */
   secured: "85aac275225856d8ad4e9f314cce045ccae68ec5",
+  /** The first with `agent upgrade`, projects, volume records, backups, images and routes. */
+  projects: "353da77c4083664e0fbb9a32f8f03dfe0e2e8d4a",
 };
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
