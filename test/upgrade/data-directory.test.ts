@@ -1,5 +1,5 @@
 /** A data directory that a released build wrote opens whole in this one. */
-import { readdirSync, rmSync } from "node:fs";
+import { globSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
 import { BuiltAgent, base64 } from "../support/built-agent.ts";
@@ -30,7 +30,11 @@ for (const { version, executable, skip } of releases)
       await agent.start(flags, executable);
       await fill(agent);
       const before = await contents(agent);
-      if (snapshots) await until("there is a snapshot file", () => agent.log.includes("snapshot file made"));
+      if (snapshots)
+        await until(
+          "there is a snapshot file",
+          () => globSync(`${agent.dataDir}/member/snap/*.snap`).length > 0,
+        );
       await agent.stop(signal);
       if (withoutDatabase) {
         // Without its manifest the database counts as damaged, and is rebuilt.
