@@ -1,11 +1,13 @@
 /** Saves directories as they were at one instant, while replicas write to them. */
+
+import { once } from "node:events";
 import { lstat, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Commands } from "../../../host/command/commands.ts";
+import { startThread } from "../../../host/thread/start-thread.ts";
 import type { Captured } from "../core/captured.ts";
-import { updateCtimes } from "./ctimes.ts";
 import { type Freeze, type FreezerHost, whileFrozen } from "./freezer.ts";
 import type { Restic } from "./restic.ts";
 import { unavailable } from "./restic-process.ts";
@@ -173,6 +175,24 @@ export class Capture {
     const { status, output, errors } = await run(this.#host.commands, words, signal);
     if (status === 0) return output;
     throw unavailable(`${words[0]} failed: ${errors.trim().split("\n").at(-1)}`);
+  }
+}
+
+async function updateCtimes(list: string, signal: AbortSignal): Promise<void> {
+  const file = new URL("./ctimes/worker.ts", import.meta.url);
+  const thread = startThread({
+    name: "ctimes",
+    file,
+    folder: "ctimes",
+    heapMegabytesMax: 32,
+    workerData: list,
+  });
+  try {
+    await once(thread, "message", { signal });
+  } catch (error) {
+    throw signal.reason ?? error;
+  } finally {
+    await thread.on("error", () => {}).terminate();
   }
 }
 
