@@ -82,4 +82,16 @@ test("the images of HAProxy and restic come through the cluster", { skip }, asyn
   await registry.stop();
   await join(late);
   t.ok(await serves(late), "a new host needs no registry");
+
+  await run(
+    worker,
+    `podman tag ${registryName}/haproxy:1 localhost/proxy; podman save -o ${sharedPath}/proxy.tar localhost/proxy`,
+  );
+  await run(server, `podman load -i ${sharedPath}/proxy.tar; agent image push localhost/proxy`);
+  await agent("ingress set --image localhost/proxy");
+  await until("h3 runs the pushed image", async () =>
+    /h3 +serving +localhost\/proxy/.test(await agent("ingress status")),
+  );
+  await agent("image prune --all");
+  t.match(await agent("image list"), /^proxy:latest /m, "a cleanup keeps its tag");
 });

@@ -84,8 +84,8 @@ export function knownImages(catalog: Catalog): Map<string, KnownImage> {
 
 /** The digests of the pushed images that a backup includes. */
 export function runningPushedImages(catalog: Catalog): string[] {
-  return [...knownImages(catalog)].flatMap(([digest, { pin, running }]) =>
-    pin.source === "pushed" && running.length > 0 ? digest : [],
+  return [...knownImages(catalog)].flatMap(([digest, { pin, running, tool }]) =>
+    pin.source === "pushed" && (running.length > 0 || tool === "haproxy") ? digest : [],
   );
 }
 

@@ -18,6 +18,7 @@ import {
   runsOn,
   wrongArchitecture,
 } from "../core/manifest.ts";
+import { toolVersion } from "../core/tools.ts";
 import type { ImageCache } from "../shell/cache.ts";
 import { digestOf, mismatch, readDocument } from "../shell/content-store.ts";
 import type { PartRequest } from "../shell/peers.ts";
@@ -122,9 +123,11 @@ export class Puller implements PinnedImages {
     } catch (error) {
       if (transfer.signal.aborted) return { problem: "it was cancelled" };
       if (!(error instanceof ImageError)) throw error;
-      // This host may have a login, a mirror, a route or disk space that the servers lack.
+      // This host may have a login, a mirror, a route or disk space that the servers lack. Earlier releases serve no tools.
       const mayHelp =
-        hasRegistry && hasCode(error, "images.unauthorized", "images.unreachable", "images.disk");
+        hasRegistry &&
+        (wanted.version === toolVersion ||
+          hasCode(error, "images.unauthorized", "images.unreachable", "images.disk"));
       const direct = mayHelp ? await this.#pullDirectly(wanted, transfer.signal) : {};
       return direct && { ...direct, problem: error.message };
     }

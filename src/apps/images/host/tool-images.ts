@@ -5,7 +5,10 @@ import { imageText, isDigest, parseImage } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import { type Tool, toolImage, toolVersion } from "../core/tools.ts";
 import type { ImageHost } from "../shell/ports.ts";
+import { RegistryClient } from "../shell/registry-client.ts";
 import { type LocalImages, localName } from "./local-images.ts";
+
+const lookupMs = 8000;
 
 interface Modules {
   readonly images: LocalImages;
@@ -51,7 +54,7 @@ export class ToolImages {
 
   /** The servers may run an earlier release, or lack this host's login or mirror. */
   async #pullDirectly(image: string, obstacle: Error, signal: AbortSignal): Promise<string> {
-    if (hasCode(obstacle, "images.missing")) throw obstacle;
+    if (hasCode(obstacle, "images.missing") && !(await this.#findsItself(image, signal))) throw obstacle;
     this.#host.logger.warn(
       { image, problem: obstacle.message },
       "the servers cannot supply an image; pulling it directly",
@@ -59,6 +62,18 @@ export class ToolImages {
     return this.#modules.images.require(image, signal).catch((error: Error) => {
       throw new ImageError("images.missing", `${error.message}; from the servers: ${obstacle.message}`);
     });
+  }
+
+  /** Without a way to the registry, podman would take minutes to fail, and hide the cause meanwhile. */
+  #findsItself(image: string, signal: AbortSignal): Promise<boolean> {
+    const registry = new RegistryClient({ settings: this.#host.settings, loginFor: async () => null });
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(lookupMs)]);
+    return registry
+      .resolve(parseImage(image)!, async () => true, limit)
+      .then(
+        () => true,
+        () => false,
+      );
   }
 
   async #askLeader(tool: Tool, image: string, signal: AbortSignal): Promise<void> {

@@ -75,7 +75,8 @@ export class ImageCache {
     const origin = {
       ...originOf(image, name, isRelayed ? undefined : { service, version }),
       // A restore would wait for the image of restic.
-      ...(image.source === "pushed" && version !== toolVersion && { restorable: image.digest }),
+      ...(image.source === "pushed" &&
+        (version !== toolVersion || service !== "restic") && { restorable: image.digest }),
     };
     let parent = await this.root(image.digest, origin);
     if (digest === image.digest)

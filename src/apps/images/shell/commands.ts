@@ -128,7 +128,7 @@ export class ImageCommands {
     const { records } = this.#host;
     await records.sync();
     const unused = [...knownImages(records.catalog).values()].filter(
-      ({ services }) => all && services.length === 0,
+      ({ services, tool }) => all && services.length === 0 && !tool,
     );
     for (const { pin, tags } of unused)
       for (const name of tags)

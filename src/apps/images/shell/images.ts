@@ -102,12 +102,23 @@ function openServer(
   const cache = new ImageCache(host, registry, restores);
   const resolver = new Resolver(host, { cache, registry });
   const pushes = new Pushes(host, { cache, resolver });
+  // With the first route, all hosts ask at once.
+  const lookups = new Map<string, Promise<number>>();
   return {
     ...{ cache, resolver },
     commands: new ImageCommands(host, { logins, registry }),
     distribution: new Distribution(host.store, pushes),
     copies: new Copies(host, { cache, pushes, restores }),
-    pinTool: (tool, name) => pinTool({ tool, name }, { records: host.records, resolver, isToolImage }),
+    pinTool(tool, name) {
+      const key = `${tool} ${name}`;
+      const modules = { records: host.records, resolver, isToolImage };
+      if (!lookups.has(key))
+        lookups.set(
+          key,
+          pinTool({ tool, name }, modules).finally(() => lookups.delete(key)),
+        );
+      return lookups.get(key)!;
+    },
     updates: new Updates(host, { resolver, cache, services }),
   };
 }

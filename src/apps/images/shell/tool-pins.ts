@@ -7,7 +7,7 @@ import type { Resolver } from "./resolver.ts";
 /** Whether an operator has chosen this image. A worker must not use the cluster's logins for any other. */
 export type IsToolImage = (tool: Tool, name: string) => boolean;
 
-/** Returns the revision from which the record is current. Rejects with AgentError: `images.missing` if no host can pull it either. */
+/** Returns the revision from which the record is current. Rejects with AgentError: `images.missing` if the registry refuses it. */
 export async function pinTool(
   { tool, name }: { readonly tool: Tool; readonly name: string },
   modules: { records: ImageRecords; resolver: Pick<Resolver, "lookUp">; isToolImage: IsToolImage },
@@ -24,7 +24,9 @@ export async function pinTool(
       found.problem ?? "the cluster does not have it; run agent image push",
     );
   const known = toolImage(records.registry, tool);
-  if (known?.name !== name || known.pin.digest !== found.pin.digest)
+  // If its tag is removed, a pushed image must not give way to a stranger's of the same name.
+  const staysPushed = known?.pin.source === "pushed" && found.pin.source !== "pushed";
+  if (known?.name !== name || (known.pin.digest !== found.pin.digest && !staysPushed))
     await records.update(toolKey(tool), (): ToolImage => ({ format: 1, name, pin: found.pin }));
   return records.registry.records.get(toolKey(tool))?.revision ?? 0;
 }
