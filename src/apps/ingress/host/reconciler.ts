@@ -195,7 +195,7 @@ export class Reconciler {
     this.#report();
   }
 
-  /** False if a secret is missing. */
+  /** False if a secret or the image is missing. */
   async #converge(): Promise<boolean> {
     const haproxy = this.#haproxy;
     const state = this.#state;
@@ -203,11 +203,18 @@ export class Reconciler {
     const refs = secretsOf(state);
     await this.#endsWithin(fetchWaitMs, this.#secrets.fetch(refs));
     const isRunning = !this.#needsRestart && (await this.#isRunning());
-    const program = await this.#program(state, isRunning);
+    let isComplete = true;
+    const program = await this.#program(state, isRunning).catch((error: unknown) => {
+      // A wrong image in the settings must not prevent the repair. The next attempt reports it.
+      if (!this.#needsRestart || !haproxy.saved.program) throw error;
+      isComplete = false;
+      return haproxy.saved.program;
+    });
     await this.#exclusive(() => this.#secrets.store());
     const needsStart = !isRunning || program !== haproxy.saved.program;
     const checker = new Checker(program, { files: this.#files, commands: this.#commands });
 
+    const checkedFrom = this.#modules.clock.now();
     const served = await this.#planner.certificates(state, haproxy.saved.certificates, checker);
     await this.#exclusive(() => haproxy.setCertificates(served.certificates, served.pems));
     const { config, problems } = await this.#planner.config(
@@ -218,7 +225,8 @@ export class Reconciler {
     if (needsStart) {
       await this.#exclusive(() => haproxy.start(program, config, this.#wanted));
       this.#needsRestart = false;
-    } else if (config.text !== haproxy.config || haproxy.saved.needsReload) await this.#reload(config);
+    } else if (config.text !== haproxy.config || haproxy.saved.needsReload)
+      await this.#reload(config, this.#modules.clock.now() - checkedFrom);
     await this.#exclusive(() => this.#secrets.keepOnly([...refs, ...served.certificates]));
     this.#loaded = new Set(state.routes.map(({ route }) => JSON.stringify(route)));
     this.#findPending();
@@ -229,11 +237,11 @@ export class Reconciler {
         return problem ? [[routeId(route), problem]] : [];
       }),
     );
-    return refs.every((ref) => this.#secrets.has(ref));
+    return isComplete && refs.every((ref) => this.#secrets.has(ref));
   }
 
   /** A change of targets during a reload reaches only one of the two workers, so `finishReload` repeats it. */
-  async #reload(config: ProxyConfig): Promise<void> {
+  async #reload(config: ProxyConfig, checkMs: number): Promise<void> {
     const haproxy = this.#haproxy;
     const isPrompt = async (step: Promise<unknown>): Promise<boolean> => {
       if (await this.#endsWithin(slowReloadMs, step)) return true;
@@ -247,7 +255,8 @@ export class Reconciler {
     const before = await listing;
     const slow = await this.#exclusive(async () => {
       await haproxy.prepareReload(config, this.#wanted);
-      const loading = haproxy.master.reload(before, haproxy.reloadLimitMs);
+      // The check did similar work, so it shows how slow this host is.
+      const loading = haproxy.master.reload(before, haproxy.reloadLimitMs + 5 * checkMs);
       return (await isPrompt(loading)) ? finish(await loading) : { loading };
     });
     if (!slow) return;

@@ -14,6 +14,8 @@ const workerIsGone = "Can't find the target PID";
 
 export class RuntimeApi {
   readonly #directory: string;
+  /** Until such a process responds again, calls fail after a second, so that those in the queue do not delay its restart. */
+  readonly #isSilent = { worker: false, master: false };
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -44,13 +46,15 @@ export class RuntimeApi {
       const socket = connect(`${this.#directory}/${proxyFiles[`${process}Socket`]}`);
       let silentSeconds = 0;
       const timer = setInterval(() => {
-        if (++silentSeconds < silenceSecondsMax[process]) return;
+        if (++silentSeconds < silenceSecondsMax[process] && !this.#isSilent[process]) return;
+        this.#isSilent[process] = true;
         socket.destroy();
-        reject(new ProxyError(`HAProxy did not respond for ${silentSeconds} s`, "proxy.stuck"));
+        reject(new ProxyError(`HAProxy did not respond for ${silenceSecondsMax[process]} s`, "proxy.stuck"));
       }, 1000);
       socket.on("close", () => clearInterval(timer));
       socket.on("data", (chunk: Buffer) => {
         silentSeconds = 0;
+        this.#isSilent[process] = false;
         chunks.push(chunk);
         if (socket.bytesRead > responseBytesMax) socket.destroy(new Error("the response is too large"));
         // HAProxy 3 ignores the rest of the line, and so its `quit`.
