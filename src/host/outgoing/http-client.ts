@@ -89,6 +89,9 @@ export class HttpClient {
     const proxy = URL.parse(variable);
     if (!proxy || !["http:", "https:"].includes(proxy.protocol))
       throw new HttpError("http.proxy", "the proxy variable is not an http:// or https:// URL");
+    // A part of the password would be taken for the host name, and appear in errors.
+    if ((proxy.pathname + proxy.search + proxy.hash).includes("@"))
+      throw new HttpError("http.proxy", "the password in the proxy variable is not percent-encoded");
     try {
       const socket = this.#secured(await connectTo(proxy, { signal }), proxy, {});
       if (url.protocol === "http:") return socket;

@@ -64,6 +64,7 @@ for (const scheme of ["http", "https"])
     await t.rejects(get(clientWith("wrong"), "https://far.test/"), {
       message: /^status 407 from the proxy [\d.:]+$/,
     });
+    await t.rejects(get(clientWith("p@ss/word"), "https://far.test/"), /not percent-encoded/);
     t.same(await post(client, "https://far.test/", { method: "POST", body: "x" }, 240_000), { status: 200 });
     t.match(await send("GET", "https://far.test/", undefined, { client, signal, timeoutMs: 240_000 }), {
       status: 200,

@@ -32,6 +32,7 @@ const addressesMax = 32;
 const bodyLengthMax = 256;
 const results: Readonly<Record<string, "refused" | "timeout" | "no-route">> = {
   ECONNREFUSED: "refused",
+  EACCES: "refused",
   ETIMEDOUT: "timeout",
   EHOSTUNREACH: "timeout",
   ENETUNREACH: "no-route",
@@ -106,10 +107,12 @@ async function probe(first: string | null, check: Check): Promise<Probe> {
 /** The addresses to connect to, or undefined for the proxy. */
 async function routeTo(url: URL, first: string | null, check: Check): Promise<string[] | undefined> {
   if (first && url.hostname === check.url.hostname) return [first];
-  if (check.client.usesProxy(url)) return undefined;
+  const isChallenge = url.href === url.origin + check.url.pathname;
+  const usesProxy = check.client.usesProxy(url);
+  if (usesProxy && isChallenge) return undefined;
   const addresses = await addressesOf(url.hostname, check).catch(() => []);
-  const isChallenge = url.pathname === check.url.pathname;
-  return addresses.filter((address) => mayFollowTo(address, { first, isChallenge }));
+  const allowed = addresses.filter((address) => mayFollowTo(address, { first, isChallenge }));
+  return usesProxy && allowed.length > 0 && allowed.length === addresses.length ? undefined : allowed;
 }
 
 function withPort(url: URL, { port, tlsPort }: Check): URL {

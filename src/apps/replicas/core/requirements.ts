@@ -54,7 +54,7 @@ export function missingFeatures(host: HostFacts): MissingFeature[] {
     init: !host.hasInit && "no init program for containers is installed; install catatonit",
     "no-new-privileges":
       host.stacksProfiles &&
-      "with no-new-privileges, the AppArmor profile of crun can block the container's signals and network; remove the option, or have podman use runc",
+      "with no-new-privileges, the AppArmor profile of crun can block the container's signals and network; remove the option, or replace the package crun with runc",
     "memory-limit": unenforced("memory", "Memory="),
     "cpu-limit": unenforced("cpu", "CPU="),
   };

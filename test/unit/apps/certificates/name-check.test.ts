@@ -17,6 +17,7 @@ test("what the addresses respond", async (t) => {
       www: `//ours.example.com${url}`,
       relative: url.startsWith("/x".repeat(9)) ? `//ours.example.com${url}` : `/x${url}`,
       loop: url,
+      inside: `//ours.example.com/admin/${url.split("/").pop()}`,
       literal: `https://127.0.0.1${url}`,
       unusual: `http://ours.example.com:${port}${url}`,
     }[name];
@@ -62,6 +63,7 @@ test("what the addresses respond", async (t) => {
   t.equal(await check("ours", through(tlsPort)), null, "the proxy does not reach it");
   for (const [name, more, message] of [
     ...["loop", "literal", "unusual"].map((name) => [name, { tlsPort }, /status 308/]),
+    ["inside", { ...through(port), ...failing("EAI_AGAIN") }, /DNS lookup .* failed/],
     ["other", {}, /127.0.0.1, where a server other than .* \(status 404\).*--skip-name-check/],
     ["cdn", { tlsPort: port }, /a server other than .* \(status 301\)/],
     ["endless", {}, /a server other than/],
