@@ -1,7 +1,8 @@
 /** The proxy's files. They belong to root, and HAProxy's group can read them. Names are relative to the directory. */
 import { chmod, chown, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { errnoOf } from "../../../base/errors.ts";
+import { makeReachable } from "../../replicas/host/run-parent.ts";
 import { proxyFiles } from "../core/names.ts";
 import { proxyUid } from "../core/unit.ts";
 import { ProxyError } from "./errors.ts";
@@ -19,8 +20,7 @@ export class RunDirectory {
   async create(): Promise<void> {
     if (process.geteuid?.() !== 0 || !usablePath.test(this.path))
       throw new ProxyError(`cannot run HAProxy in ${this.path}; run the agent as root`);
-    // The umask must not keep HAProxy out.
-    if (await mkdir(dirname(this.path), { recursive: true })) await chmod(dirname(this.path), 0o711);
+    makeReachable(this.path);
     const { certificates, maps, secrets, check, sockets } = proxyFiles;
     for (const name of ["", certificates, maps, secrets, check, sockets]) {
       const path = join(this.path, name);

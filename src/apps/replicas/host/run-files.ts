@@ -1,4 +1,5 @@
 /** A replica's run directory and secrets. */
+
 import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { chmod, chown, mkdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -10,6 +11,7 @@ import type { ReplicaUnit } from "../core/unit.ts";
 import { type Owner, processSettingsOf } from "./process-settings.ts";
 import { isMountPoint, mustRun } from "./programs.ts";
 import type { ReplicaHost } from "./replica-host.ts";
+import { makeReachable } from "./run-parent.ts";
 
 /** TMPFS_MAGIC and RAMFS_MAGIC. */
 const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
@@ -55,6 +57,7 @@ export async function prepareFiles(
   const owner = container || secrets.size === 0 ? null : (await processSettingsOf(unit)).owner;
   // systemd and podman read the secrets as root. With the embedded driver, the program reads them in place.
   const reader = driver === "embedded" ? owner : null;
+  makeReachable(runDirectory);
   mkdirSync(runDirectory, { recursive: true, mode: 0o711 });
   mkdirSync(files.directory, { recursive: true, mode: reader ? 0o711 : 0o700 });
   for (const path of [files.containerPid, files.endedPid, files.memoryEvents]) rmSync(path, { force: true });

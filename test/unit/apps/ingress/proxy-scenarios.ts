@@ -1,6 +1,6 @@
 /** Started by proxy.test.ts. The tests share one proxy, and run in order. */
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { createServer as createH2Server } from "node:http2";
 import { Agent } from "node:https";
 import { type AddressInfo, connect, createServer } from "node:net";
@@ -16,6 +16,8 @@ import { until } from "../../../support/until.ts";
 import { connectH2, embedded, replica, request, requestH2, runDirectory, to, World } from "./proxy-world.ts";
 
 tap.setTimeout(600_000);
+// As after a backup that ran before the first route.
+mkdirSync("/run/replicas", { mode: 0o700 });
 const world = new World();
 await world.open();
 const api = new RuntimeApi(runDirectory);

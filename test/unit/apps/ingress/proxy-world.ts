@@ -18,7 +18,7 @@ import { probeEmbedded } from "../../../../src/supervisor/host/probe.ts";
 import type { UnitDriver } from "../../../../src/units/core/driver.ts";
 import { until } from "../../../support/until.ts";
 
-export const runDirectory = "/run/ingress";
+export const runDirectory = "/run/replicas/ingress";
 export const embedded = embeddedOptions({
   dataDir: "/run/data",
   agentTtlMs: 30_000,
