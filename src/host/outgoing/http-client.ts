@@ -27,6 +27,8 @@ export interface HttpRequest {
   readonly tls?: TlsSettings;
   /** Connects to one of these, without a lookup or a proxy. */
   readonly addresses?: readonly string[] | undefined;
+  /** Sent first on the connection. */
+  readonly preamble?: string | undefined;
   readonly connectMs?: number;
   /** Also ends the response. */
   readonly signal: AbortSignal;
@@ -66,6 +68,7 @@ export class HttpClient {
     let socket: Socket | undefined;
     try {
       socket = proxy ? await this.#throughProxy(proxy, url, signal) : await connectTo(url, request);
+      if (request.preamble) socket.write(request.preamble);
       socket = this.#secured(socket, url, request.tls ?? {});
       const isForwarded = proxy !== undefined && url.protocol === "http:";
       const headers = {

@@ -64,7 +64,14 @@ export async function checkName(
   } catch (error) {
     return lookupProblem(host, ["ENOTFOUND", "ENODATA"].includes(errnoOf(error) ?? ""));
   }
-  return probeProblem(host, await Promise.all(addresses.map((address) => probe(address, check))));
+  const probes = addresses.map(async (address) => {
+    const plain = await probe(address, check);
+    if (plain.result !== "reset") return plain;
+    // If the leader's address is among the trusted proxies, the ingress may expect the PROXY protocol from it.
+    const announced = await probe(address, check, "PROXY UNKNOWN\r\n");
+    return announced.result === "ok" ? announced : plain;
+  });
+  return probeProblem(host, await Promise.all(probes));
 }
 
 async function addressesOf(host: string, { resolve }: Check): Promise<string[]> {
@@ -72,7 +79,7 @@ async function addressesOf(host: string, { resolve }: Check): Promise<string[]> 
 }
 
 /** `first` is the address to begin with, or null for the proxy. Only its own response is reported, and none after a redirect. */
-async function probe(first: string | null, check: Check): Promise<Probe> {
+async function probe(first: string | null, check: Check, preamble?: string): Promise<Probe> {
   const address = first ?? "";
   if (first && isLinkLocal(first)) return { address, result: "link-local" };
   const signal = AbortSignal.timeout(check.timeoutMs);
@@ -87,6 +94,7 @@ async function probe(first: string | null, check: Check): Promise<Probe> {
         headers: { Host: url.host },
         tls: { isInsecure: true },
         addresses,
+        preamble,
         connectMs,
         signal,
       };

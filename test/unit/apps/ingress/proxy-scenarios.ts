@@ -8,10 +8,12 @@ import { connect as connectTls } from "node:tls";
 import { hashSync } from "bcryptjs";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
+import { checkName } from "../../../../src/apps/certificates/shell/name-check.ts";
 import { proxyUid } from "../../../../src/apps/ingress/core/unit.ts";
 import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
 import { LogFilesReader } from "../../../../src/apps/logs/shell/log-files.ts";
 import { ingressUnit } from "../../../../src/apps/spec/ingress.ts";
+import { HttpClient } from "../../../../src/host/outgoing/http-client.ts";
 import { until } from "../../../support/until.ts";
 import { connectH2, embedded, replica, request, requestH2, runDirectory, to, World } from "./proxy-world.ts";
 
@@ -453,6 +455,17 @@ test("no request fails across reloads and target changes", async (t) => {
   await until(async () => (await world.proxy.busyAddresses()).length === 0);
   t.ok((await world.proxy.counts()).get("a.test")!.requests > sent / 3, "counts survive reloads");
   for (const each of [agent, idle, session, idleH2]) each.destroy();
+});
+
+test("the name check passes from an address that must send the PROXY protocol", async (t) => {
+  const { settings } = world.state;
+  await world.serve([to([one], { host: "a.example.com" })], {
+    settings: { trustedProxies: ["127.0.0.0/8"], proxyProtocol: true },
+  });
+  await t.rejects(request("http://a.example.com/"));
+  const options = { client: new HttpClient({}), resolve: async () => [{ address: "127.0.0.1" }] };
+  t.equal(await checkName("a.example.com", "THUMB", options), null);
+  await world.serve([to([one], {})], { settings });
 });
 
 /** The master of HAProxy 2.6 has no socket for a moment after a start. */
