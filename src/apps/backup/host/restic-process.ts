@@ -180,6 +180,8 @@ async function commandLine(
     // restic takes a lock for stale if it has this host name and its process is not visible.
     `--hostname=${hostname().slice(0, 50)}-restic`,
     ...["--security-opt=label=disable", "--cap-add=DAC_READ_SEARCH,MKNOD,SYS_ADMIN", "--user=0"],
+    // containers.conf may set a user namespace, in which files have other owners.
+    "--userns=host",
     ...[`--pidfile=${files}/pid`, `--workdir=${directory?.path ?? "/"}`, "--entrypoint=restic"],
     ...mounts.map(({ path, mode }) => `--volume=${path}:${path}:${mode}`),
     ...Object.entries(variables).map(([name, value]) => `--env=${name}=${value}`),

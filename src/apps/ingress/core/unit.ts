@@ -36,7 +36,7 @@ function command(program: ProxyProgram, directory: string, podmanFlags: readonly
     ];
   return [
     ...[program.podman, "run", "--rm", "--pull=never", "--log-driver=none", "--network=host", "--read-only"],
-    ...[`--user=${proxyUid}:${proxyUid}`, "--cap-drop=all", "--cap-add=NET_BIND_SERVICE"],
+    ...["--userns=host", `--user=${proxyUid}:${proxyUid}`, "--cap-drop=all", "--cap-add=NET_BIND_SERVICE"],
     // HAProxy sets no_new_privs itself. If podman did, AppArmor could deny its signals (../../replicas/host/apparmor.ts).
     ...["--image-volume=ignore", "--http-proxy=false", "--no-healthcheck"],
     ...[`--volume=${directory}:${directory}:ro,z`, "--workdir=/", "--entrypoint=haproxy"],

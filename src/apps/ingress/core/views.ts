@@ -134,11 +134,13 @@ function stateOf(
 ): [RouteView["state"], string | null] {
   if (proxies.length === 0)
     return ["failed", "no host has the metadata to run the proxy; see agent ingress status"];
+  // A deploy waits for this state, and so for the repair of a stuck proxy.
+  if (proxyProblem?.[0] === "pending") return proxyProblem;
   if (!proxies.some(({ state }) => state === "serving")) {
     if (proxies.some(({ state }) => state === "starting")) return ["pending", "the proxy is starting"];
     return ["failed", `${proxies[0]!.host}: ${proxies[0]!.problem}`];
   }
-  if (proxyProblem) return proxyProblem;
+  if (proxyProblem?.[0] === "failed") return proxyProblem;
   if (certificate?.state === "pending") return ["pending", "its certificate is being ordered"];
   if (certificate && certificate.state !== "valid")
     return ["failed", certificate.error ?? "its certificate has expired"];
