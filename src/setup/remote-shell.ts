@@ -114,7 +114,9 @@ export class RemoteShell implements AsyncDisposable {
     this.#sudo = "sudo -k -S ";
     if (this.#password !== null) outcome = await this.run(check);
     if (outcome.code === 0) return;
-    const advice = "log in as root, or allow this user to run sudo";
+    const password =
+      this.#password === null ? "; a password needs a terminal here, or else set NOPASSWD" : "";
+    const advice = `log in as root, or allow this user to run sudo without requiretty${password}`;
     throw failure(`sudo failed for ${destination} (${reasonOf(outcome)}); ${advice}`);
   }
 
