@@ -17,6 +17,7 @@ import { addressOfServer, backendName } from "../core/names.ts";
 import type { ServerUse } from "../core/output.ts";
 import { type WantedServers, wantedServers } from "../core/servers.ts";
 import type { ProxyState, ProxyStatus, RouteCounts } from "../core/state.ts";
+import { inheritedRoutes, pendingRoutes } from "../core/transition.ts";
 import type { ProxyProgram } from "../core/unit.ts";
 import { Checker } from "./checker.ts";
 import { isDown, isStuck } from "./errors.ts";
@@ -86,8 +87,8 @@ export class Reconciler {
   #routeProblems: ReadonlyMap<string, string> = new Map();
   #pendingRoutes: readonly string[] = [];
   #needsRestart = false;
-  /** The routes that HAProxy has, as JSON. Null until the first attempt has succeeded. */
-  #loaded: ReadonlySet<string> | null = null;
+  /** What HAProxy has, apart from its targets. Null until the first attempt has succeeded. */
+  #loaded: ProxyState | null = null;
   readonly #busy: Record<"current" | "old", ServerUse[]> = { current: [], old: [] };
   #counts: ReadonlyMap<string, RouteCounts> = new Map();
 
@@ -106,7 +107,10 @@ export class Reconciler {
 
   apply(state: ProxyState): Promise<void> {
     this.#state = state;
-    this.#wanted = wantedServers(state.routes);
+    this.#wanted = wantedServers([
+      ...state.routes,
+      ...inheritedRoutes(state.routes, this.#loaded?.routes ?? []),
+    ]);
     const targets = this.#targets.run();
     const fingerprint = JSON.stringify({ ...state, routes: state.routes.map(({ route }) => route) });
     if (fingerprint !== this.#fingerprint) {
@@ -228,7 +232,7 @@ export class Reconciler {
     } else if (config.text !== haproxy.config || haproxy.saved.needsReload)
       await this.#reload(config, this.#modules.clock.now() - checkedFrom);
     await this.#exclusive(() => this.#secrets.keepOnly([...refs, ...served.certificates]));
-    this.#loaded = new Set(state.routes.map(({ route }) => JSON.stringify(route)));
+    this.#loaded = state;
     this.#findPending();
     this.#version = await haproxy.version();
     this.#routeProblems = new Map(
@@ -272,9 +276,7 @@ export class Reconciler {
   }
 
   #findPending(): void {
-    this.#pendingRoutes = this.#state.routes.flatMap(({ route }) =>
-      this.#loaded?.has(JSON.stringify(route)) === false ? routeId(route) : [],
-    );
+    this.#pendingRoutes = this.#loaded ? pendingRoutes(this.#state, this.#loaded) : [];
   }
 
   async #isRunning(): Promise<boolean> {

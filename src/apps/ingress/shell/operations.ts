@@ -40,10 +40,15 @@ export class IngressOperations {
     const { catalog, wallMs } = this.#controller.cluster;
     const table = new RouteTable();
     for (const name of services ?? catalog.names) table.set(name, catalog.endpoints(name));
-    const hosts = table.routes.length > 0 ? await this.#proxyHosts() : [];
-    return routeListOf(table.routes, hosts, (host) =>
-      certificateOfHost(catalog.registry.records, host, wallMs),
+    // Read first, so that the proxies' responses cover each certificate that is shown.
+    const certificates = new Map(
+      table.routes.map(({ route: { host } }) => [
+        host,
+        certificateOfHost(catalog.registry.records, host, wallMs),
+      ]),
     );
+    const hosts = table.routes.length > 0 ? await this.#proxyHosts() : [];
+    return routeListOf(table.routes, hosts, (host) => certificates.get(host)!);
   }
 
   async settings(): Promise<IngressSettings> {

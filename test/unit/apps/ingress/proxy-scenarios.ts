@@ -457,6 +457,15 @@ test("no request fails across reloads and target changes", async (t) => {
   for (const each of [agent, idle, session, idleH2]) each.destroy();
 });
 
+test("removing a path fails no request that its parent can serve", async (t) => {
+  await world.serve([to([one], {}), to([one], { path: "/api" })]);
+  await until(() => world.proxy.status.pendingRoutes.length === 0);
+  const [{ loads }, seen] = [world, new Set()];
+  await world.apply({ routes: [to([one], {})] });
+  await until("the reload", async () => seen.add(await status("https://a.test/api")) && world.loads > loads);
+  t.same([...seen], [200]);
+});
+
 test("the name check passes from an address that must send the PROXY protocol", async (t) => {
   const { settings } = world.state;
   await world.serve([to([one], { host: "a.example.com" })], {

@@ -1,6 +1,7 @@
 /** The route table, the states that users see, and the secrets that a proxy may have. */
 import { test } from "tap";
 import { RouteTable, runsProxy } from "../../../../src/apps/ingress/core/table.ts";
+import { inheritedRoutes, pendingRoutes } from "../../../../src/apps/ingress/core/transition.ts";
 import { readHostStatus, routeListOf } from "../../../../src/apps/ingress/core/views.ts";
 import {
   encodedForHost,
@@ -92,4 +93,25 @@ test("a proxy gets only the secrets of routes, in responses of a bounded size", 
     },
   );
   t.same([calls, values.filter((value) => value.length === 65_536).length], [3, 40]);
+});
+
+test("a route is pending until the proxy has it and its first certificate", async (t) => {
+  const stateOf = (version, more = {}) => ({
+    routes: [{ route: { ...route, ...more } }],
+    certificates: version ? [{ version, hosts: [route.host] }] : [],
+  });
+  t.same(pendingRoutes(stateOf(1), stateOf(null)), [route.host]);
+  t.same(pendingRoutes(stateOf(1, { allow: [] }), stateOf(1)), [route.host]);
+  t.same(pendingRoutes(stateOf(2), stateOf(1)), []);
+});
+
+test("until the reload, a removed path is served only as its parent would serve it", async (t) => {
+  const at = (path, more = {}) => ({ route: { ...route, path, ...more }, targets: [path] });
+  for (const [wanted, targets] of [
+    [[at("/")], ["/"]],
+    [[at("/"), at("/a")], ["/a"]],
+    [[at("/"), at("/a", { allow: [] })], undefined],
+    [[at("/", { host: "b.example.com" })], undefined],
+  ])
+    t.strictSame(inheritedRoutes(wanted, [at("/a/b")])[0]?.targets, targets);
 });
