@@ -93,5 +93,5 @@ test("the images of HAProxy and restic come through the cluster", { skip }, asyn
     /h3 +serving +localhost\/proxy/.test(await agent("ingress status")),
   );
   await agent("image prune --all");
-  t.match(await agent("image list"), /^proxy:latest /m, "a cleanup keeps its tag");
+  t.match(await agent("image list"), /^proxy:latest .* haproxy$/m, "a cleanup keeps its tag");
 });

@@ -33,8 +33,8 @@ export const handleList: Handler = async (given, terminal) => {
       HOSTS: ({ hosts }) => hostsText(hosts),
       COPIES: ({ copies }) => hostsText(copies),
       SERVICES: ({ running }) => running.join(",") || null,
-      "KEPT FOR": ({ services, running }) =>
-        services.filter((name) => !running.includes(name)).join(",") || null,
+      "KEPT FOR": ({ services, running, tools = [] }) =>
+        [...tools, ...services.filter((name) => !running.includes(name))].join(",") || null,
     }),
   );
   for (const problem of list.problems) terminal.complain(`warning: ${problem}`);

@@ -54,7 +54,7 @@ export function exposureOf(facts: ExposureFacts): Exposure | null {
         ? `To encrypt it, as agent init --encrypt does, allow UDP 51820 between the hosts, run agent net config set '${withWireguard(text)}' on a server, and restart the services.`
         : "To encrypt it, run agent init --encrypt.",
       // The tunnel's socket listens on all addresses, so a private network alone does not prevent injection.
-      `Or use a private network on every host, and block ${traffic} from the internet. On this host, ${cluster ? "run agent reset, then " : ""}pass ${advertise} to agent init, join or machine add.`,
+      `Or use a private network on every host, and block ${traffic} from the internet. On ${address}, ${cluster ? "run agent reset (on the only server, that deletes the cluster), then " : ""}pass ${advertise} to agent init, join or machine add.`,
     ],
   };
 }

@@ -72,6 +72,7 @@ export const imageRoutes = {
             copies: list(host, "The hosts that store all its layers"),
             services: list(service, "The services with a kept version that uses it"),
             running: list(service, "Those that run it"),
+            tools: list(service, "haproxy or restic, if hosts run it in place of that program"),
           }),
         ),
         problems,

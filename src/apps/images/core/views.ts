@@ -14,6 +14,8 @@ export interface ImageView {
   readonly services: readonly string[];
   /** Those of them that run it. */
   readonly running: readonly string[];
+  /** `haproxy` or `restic`, if hosts run it in place of that program. */
+  readonly tools: readonly string[];
 }
 
 export interface ImageList {

@@ -70,9 +70,10 @@ export class ImageCommands {
     await records.sync();
     const { results, problems } = await this.#askHosts("inventory");
     const images = [...knownImages(records.catalog)].map(
-      ([digest, { pin, names, tags, services, running }]) => ({
+      ([digest, { pin, names, tags, services, running, tool }]) => ({
         ...{ digest, source: pin.source, size: pin.size, services, running },
         names: (tags.length > 0 ? tags : names).map(familiarName),
+        tools: tool ? [tool] : [],
         hosts: hostsWith(results, "unpacked", digest),
         copies: hostsWith(results, "complete", digest),
       }),

@@ -28,7 +28,7 @@ test("only an unencrypted overlay on a public address", async (t) => {
   t.match(warning(overlay({ Type: "vxlan", Port: 4789 })), "UDP 4789");
   t.match(warning(overlay({ Type: "ipip" })), "IP protocol 4");
   t.notMatch(warning({ role: "worker" }), "2380");
-  t.match(warning({ cluster: null }), /run agent init --encrypt\..* On this host, pass --advertise/);
+  t.match(warning({ cluster: null }), /run agent init --encrypt\..* On [\d.]+, pass --advertise/);
 });
 
 test("the suggested address is one that other hosts can reach", async (t) => {
