@@ -7,18 +7,28 @@ import { buildInitramfs, cacheDir, kernelPath } from "./image.ts";
 
 export type Accelerator = "kvm" | "tcg";
 
-const qemu = "qemu-system-x86_64";
-const probeMs = 10_000;
-const timeoutExitCode = 124;
+export interface GuestOptions {
+  readonly accelerator: Accelerator;
+  readonly minutes: number;
+}
 
-function machineFlags(accelerator: Accelerator): string[] {
-  const cpus = {
+export const qemu = "qemu-system-x86_64";
+/** With fixed addresses, QEMU translates a program once instead of once for each process. */
+export const fastKernelParameters = "mitigations=off nokaslr norandmaps nowatchdog";
+const probeMs = 10_000;
+export const timeoutExitCode = 124;
+
+export function cpuFlags(accelerator: Accelerator): string {
+  return {
     kvm: `-accel kvm -cpu host -smp ${Math.min(availableParallelism(), 4)}`,
     // With -icount, the clock of a busy guest advances by 1 ns per instruction, so slow emulation causes no timeouts.
     // The CPU model has no AVX, which is slower to emulate than the code that programs use without it.
     tcg: "-accel tcg -cpu Westmere -icount shift=0",
-  };
-  const flags = `-nodefaults -no-reboot -display none -nic none -m 4096 ${cpus[accelerator]}`;
+  }[accelerator];
+}
+
+function machineFlags(accelerator: Accelerator): string[] {
+  const flags = `-nodefaults -no-reboot -display none -nic none -m 4096 ${cpuFlags(accelerator)}`;
   return [...flags.split(" "), "-kernel", kernelPath];
 }
 
@@ -31,13 +41,9 @@ export function kvmWorks(): boolean {
 }
 
 /** Prints the script's output as it arrives, and returns its exit code. */
-export async function runInGuest(
-  script: string,
-  { accelerator, minutes }: { accelerator: Accelerator; minutes: number },
-): Promise<number> {
+export async function runInGuest(script: string, { accelerator, minutes }: GuestOptions): Promise<number> {
   const dir = mkdtempSync(`${cacheDir}/run-`);
-  // With fixed addresses, QEMU translates a program once instead of once for each process.
-  const parameters = "console=ttyS0 loglevel=5 panic=-1 mitigations=off nokaslr norandmaps nowatchdog";
+  const parameters = `console=ttyS0 loglevel=5 panic=-1 ${fastKernelParameters}`;
   const flags = [
     ...machineFlags(accelerator),
     ...["-initrd", buildInitramfs(dir, script), "-append", parameters],

@@ -93,6 +93,11 @@ export class Lab implements AsyncDisposable {
     return this.#switch.uplink(pid);
   }
 
+  /** Adds a TAP device to the switch, and returns its network namespace. */
+  addTap(name: string): Promise<string> {
+    return this.#switch.addTap(name);
+  }
+
   /** All cuts are undone and all cables are in. */
   async heal(): Promise<void> {
     await this.#switch.heal();

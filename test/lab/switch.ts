@@ -61,6 +61,13 @@ export class Switch {
     await inside("route", "add", "default", "via", `${this.net}.254`);
   }
 
+  /** Adds a TAP device as a port, for a virtual machine. Returns the network namespace that has the device. */
+  async addTap(name: string): Promise<string> {
+    await this.#ip("tuntap", "add", name, "mode", "tap");
+    await this.#ip("link", "set", name, "master", "br0", "up");
+    return this.#space;
+  }
+
   /** Takes the port out, if it is still there. */
   async unplug(number: number): Promise<void> {
     await this.#ip("link", "del", `p${number}`).catch(() => undefined);

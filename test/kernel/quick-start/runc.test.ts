@@ -1,0 +1,3 @@
+import { testQuickStart } from "./scenario.ts";
+
+testQuickStart({ security: "apparmor", runtime: "runc" });
