@@ -2,7 +2,7 @@
  * Runs programs of the host that do one thing and end: nft, iptables-restore, plugins. Input and output are files in memory, so that there
  * is no pipe to fill and nothing to read while the program runs.
  */
-import { accessSync, closeSync, constants, fstatSync, readSync, writeSync } from "node:fs";
+import { accessSync, closeSync, constants, existsSync, fstatSync, readSync, writeSync } from "node:fs";
 import { errnoName } from "../errno.ts";
 import { type ChildCalls, openChildCalls } from "./child-calls.ts";
 import { CommandError, notStarted } from "./errors.ts";
@@ -31,6 +31,15 @@ export interface CommandResult {
 
 export class Commands {
   #calls: Promise<ChildCalls> | null = null;
+  readonly #usesPipes: boolean;
+
+  /**
+   * SELinux runs nft and podman in their own domains, which may use the agent's pipes but not its memory files. The kernel replaces those
+   * with /dev/null, so nft would read no rules and succeed.
+   */
+  constructor({ usesPipes = existsSync("/sys/fs/selinux/enforce") }: { usesPipes?: boolean } = {}) {
+    this.#usesPipes = usesPipes;
+  }
 
   /** The file of a program by its name, or null. A name with a slash is a path. */
   find(program: string): string | null {
@@ -43,12 +52,23 @@ export class Commands {
   async run(program: string, args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
     const path = this.#pathOf(program);
     const calls = await this.#open(program);
+    const {
+      input = "",
+      environment = { PATH: systemPath.join(":") },
+      timeoutMs = timeoutMsDefault,
+    } = options;
+    if (this.#usesPipes) {
+      const { runProgram } = await import("./program.ts");
+      const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+      const result = await runProgram({ program, argv: [path, ...args], environment, signal }, input, calls);
+      if (result.status === null && signal.aborted) throw timedOut(program, timeoutMs);
+      return result;
+    }
     const files = [calls.memoryFile(), calls.memoryFile(), calls.memoryFile()];
     try {
       if (files.some((file) => file < 0)) throw notStarted(program, "memfd_create failed");
       // With a position: the program begins to read where the file begins.
-      if (options.input) writeSync(files[0]!, Buffer.from(options.input), 0, null, 0);
-      const environment = options.environment ?? { PATH: systemPath.join(":") };
+      if (input) writeSync(files[0]!, Buffer.from(input), 0, null, 0);
       const pid = await calls.spawn({
         path,
         argv: [program, ...args],
@@ -57,7 +77,7 @@ export class Commands {
         freshSignals: true,
       });
       if (pid < 0) throw notStarted(program, errnoName(-pid));
-      const status = await ended(calls, pid, program, options.timeoutMs ?? timeoutMsDefault);
+      const status = await ended(calls, pid, program, timeoutMs);
       return { status, output: contentOf(files[1]!), errors: contentOf(files[2]!) };
     } finally {
       for (const file of files) if (file >= 0) closeSync(file);

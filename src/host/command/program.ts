@@ -11,7 +11,7 @@ const errorsLengthMax = 4096;
 const pollMs = 20;
 /** Where the kernel reports the end, the timer only keeps the process alive. */
 const keepAliveMs = 60_000;
-/** How long standard error is read after the end, in case a descendant that left the process group holds it open. */
+/** How long an output is read after the end, in case a descendant that left the process group holds it open. */
 const lingerMs = 1000;
 
 export interface ProgramOptions {
@@ -65,6 +65,25 @@ export async function startProgram(request: Request, calls: ChildCalls): Promise
     return { status, errors: await errors.finally(() => clearTimeout(linger)) };
   });
   return { stdin, stdout, ended };
+}
+
+/** Runs a program to its end, and collects its output. */
+export async function runProgram(
+  request: Request,
+  input: string,
+  calls: ChildCalls,
+): Promise<ProgramResult & { readonly output: string }> {
+  const { stdin, stdout, ended } = await startProgram(request, calls);
+  const chunks: Buffer[] = [];
+  const closed = new Promise((resolve) =>
+    stdout.on("data", (chunk: Buffer) => chunks.push(chunk)).on("close", resolve),
+  );
+  stdin.end(input);
+  const result = await ended;
+  const linger = setTimeout(() => stdout.destroy(), lingerMs);
+  await closed;
+  clearTimeout(linger);
+  return { ...result, output: Buffer.concat(chunks).toString() };
 }
 
 async function spawn(
