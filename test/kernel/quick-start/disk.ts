@@ -3,7 +3,7 @@
  * per machine and security module, from the mirror that apt uses.
  */
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { must } from "../../lab/command.ts";
@@ -61,13 +61,9 @@ if [ -d /etc/selinux/default ]; then
 fi
 umount /proc`;
 
-/** Builds the directory $1. */
-const scriptFor = (security: SecurityModule) => `set -eu
-test ! -e "$1" || exit 0
-rm -rf --one-file-system "$1.part"
-mkdir "$1.part"
-cd "$1.part"
-mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | head -1)
+const bootstrap = (
+  security: SecurityModule,
+) => `mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | head -1)
 mmdebstrap --mode=root --variant=minbase --include=${packages.join()},${preinstalled},${securityPackages[security]} \\
   --aptopt='Acquire::Check-Valid-Until "false"' --dpkgopt=force-unsafe-io --customize-hook='set -e; ${addRepository}' \\
   trixie root "deb \${mirror:-http://deb.debian.org/debian} trixie main"
@@ -77,12 +73,38 @@ chroot root sh -ec '${configure}'
 echo "${guestIp} $(cat root/etc/ssh/ssh_host_ed25519_key.pub)" >known_hosts
 cp root/boot/vmlinuz-* vmlinuz
 mkfs.ext4 -q -E lazy_itable_init=0 -d root disk.img 16G
-rm -rf --one-file-system root
-mv "$1.part" "$1"`;
+rm -rf --one-file-system root`;
 
-/** Builds the disk unless it is cached. Returns a directory with `disk.img`, `vmlinuz`, and the `key` and `known_hosts` for ssh. */
+const guide = readFileSync(new URL("../../../docs/guide/installation.md", import.meta.url), "utf8");
+const policyCommands = /### SELinux on Debian.*?```sh\n(.*?)```/s.exec(guide)[1];
+
+/** Runs the guide's commands on a copy of the disk, because an emulated CPU would compile the policy for many minutes. */
+const extendPolicy = (stock: string) => `cp -a --sparse=always ${stock}/. .
+mkdir root
+mount -o loop disk.img root
+mount -t proc proc root/proc
+chroot root sh -e <<'GUIDE'
+cd /root
+${policyCommands}
+setfiles -m -F /etc/selinux/default/contexts/files/file_contexts /etc/selinux /var/lib/selinux /root
+GUIDE
+umount --recursive root`;
+
+/** Returns a directory with `disk.img`, `vmlinuz`, and the `key` and `known_hosts` for ssh. */
 export async function buildDisk(security: SecurityModule): Promise<string> {
-  const script = scriptFor(security);
+  const stock = await cachedDirectory(bootstrap(security));
+  return security === "selinux" ? cachedDirectory(extendPolicy(stock)) : stock;
+}
+
+/** Runs the commands in an empty directory, unless they have run before, and returns that directory. */
+async function cachedDirectory(commands: string): Promise<string> {
+  const script = `set -eu
+test ! -e "$1" || exit 0
+rm -rf --one-file-system "$1.part"
+mkdir "$1.part"
+cd "$1.part"
+${commands}
+mv "$1.part" "$1"`;
   const key = createHash("sha256").update(script).digest("hex").slice(0, 16);
   const directory = join(homedir(), ".cache", "argosy-test", "guest-disks", key);
   if (existsSync(directory)) return directory;

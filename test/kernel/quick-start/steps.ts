@@ -29,6 +29,17 @@ const [initCommand, ...deployCommands] = readmeScript
   .split(/^h\d# /m)
   .filter((command) => command !== "" && !/^agent (token|join)/.test(command));
 
+/** A profile that is stacked on crun's does not match. */
+const containerLabels = {
+  apparmor: /^containers-default-[\d.]+ \(enforce\)/,
+  selinux: /:container_t:s0:c\d+,c\d+/,
+};
+/** Debian's SELinux policy also denies some of its own services. */
+const denials = {
+  apparmor: /apparmor="DENIED"/,
+  selinux: /avc: +denied.* scontext=\S+:(container|spc|podman|initrc|iptables)_/,
+};
+
 const welcome = "Welcome to nginx!";
 const page = "/usr/share/nginx/html/index.html";
 
@@ -83,6 +94,15 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
       t.match(await guest.run("cat /sys/kernel/security/apparmor/profiles"), new RegExp(`^${runtime} `, "m"));
   }
 
+  async function assertConfined(t: Test) {
+    const labels = (await guest.run("ps -o label= -C nginx,haproxy")).split("\n");
+    t.same(
+      labels.filter((label) => !containerLabels[security].test(label)),
+      [],
+      "the containers are confined",
+    );
+  }
+
   steps.setup("the guest is a stock host without podman", async (t) => {
     t.comment(await guest.run("echo Debian $(cat /etc/debian_version), Linux $(uname -r)"));
     // Debian's SELinux policy makes systemd-network-generator fail.
@@ -100,7 +120,12 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
 
   steps.setup("machine add installs podman as a sudo user", async (t) => {
     t.match(await agent(`machine add ${sudoUser}@${guest.ip} --install-podman 2>&1`), "Installed podman");
-    const { host, version } = JSON.parse(await guest.run("podman info --format json"));
+    // Under Debian's SELinux policy, podman mislabels its storage if it first runs in a login shell.
+    const { host, version } = JSON.parse(
+      await guest.run(
+        "systemd-run --quiet --wait sh -c 'podman info --format json | cat >/run/podman.json'; cat /run/podman.json",
+      ),
+    );
     t.comment(`podman ${version.Version}, ${host.ociRuntime.package}`);
     t.equal(host.ociRuntime.name, runtime);
     t.equal(host.security[`${security}Enabled`], true);
@@ -115,7 +140,7 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
     }
     t.equal(output, welcome);
     t.match(await agent("ingress status"), /guest +serving +.*library\/haproxy/);
-    t.comment(await guest.run("ps -o label,comm -C agent,nginx,haproxy"));
+    await assertConfined(t);
   });
 
   const route = steps.add("a new route is served, and the old HAProxy workers exit", async (t) => {
@@ -161,6 +186,8 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
     await eventually("the main process has run the probe", async () => /probed$/m.test(await log()));
     t.match(await log(), probeOutput);
     t.match(await agent(`exec hardened -- sh -c '${probe}'`), probeOutput);
+    t.match(await agent("exec --tty hardened -- tty"), "/dev/pts/");
+    t.match(await agent("exec hardened -- cat /proc/self/attr/current"), containerLabels[security]);
     await agent("service remove hardened");
     await eventually(
       "the container has stopped",
@@ -212,12 +239,13 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
     await served(notes, "written after the restore");
     await served(shop, welcome);
     await assertEnforcing(t);
+    await assertConfined(t);
   });
 
   steps.add(`${security} has denied the containers nothing`, async (t) => {
     const records = (await guest.run("cat /var/log/audit/audit.log*")).split("\n");
     t.same(
-      records.filter((record) => /apparmor="DENIED"|avc: +denied/.test(record)),
+      records.filter((record) => denials[security].test(record)),
       [],
     );
   });
