@@ -14,12 +14,15 @@ function updateCtime(path: Buffer): void {
   closeSync(file);
 }
 
-let rest = "";
-// As latin1, any bytes of a name survive.
-createReadStream(workerData, "latin1")
-  .on("data", (chunk) => {
+async function updateAll(list: string): Promise<void> {
+  let rest = "";
+  // As latin1, any bytes of a name survive.
+  for await (const chunk of createReadStream(list, "latin1")) {
     const paths = (rest + chunk).split("\0");
     rest = paths.pop()!;
     for (const path of paths) updateCtime(Buffer.from(path, "latin1"));
-  })
-  .on("end", () => parentPort!.postMessage(null));
+  }
+}
+
+// A rejection becomes the thread's error event.
+void updateAll(workerData).then(() => parentPort!.postMessage(null));
