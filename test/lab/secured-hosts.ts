@@ -72,7 +72,7 @@ export function hostsAre(viewer: Host, expected: Record<string, string>) {
 export function footprintOf(host: Host) {
   return run(
     host,
-    `find ${dataDir} /etc/systemd/system /run/argosy* -path '*argosy*' -not -path '*/member/*' 2>/dev/null | sort
+    `find ${dataDir} /etc/systemd/system /run/argosy* -path '*argosy*' -not -path '*/member/*' -not -path '${dataDir}/usage*' 2>/dev/null | sort
     systemctl show --property=MainPID argosy.service
     cat ${dataDir}/host.json ${identityPath} 2>/dev/null | sha256sum`,
   );
