@@ -137,6 +137,9 @@ const volume = object({
     .example("db")
     .optional()
     .describe("Shares the named volume of this service. All replicas then run on the volume's host."),
+  sharing: choice("shared", "per-replica")
+    .optional()
+    .describe("Whether all replicas use one directory. Default: what the volume was created with."),
   create: flag.optional().describe("Creates a missing host directory"),
   relabel: choice("shared", "private")
     .optional()

@@ -6,6 +6,8 @@ export const replicaSection = "X-Replica";
 export interface ReplicaNeeds {
   readonly service: string;
   readonly version: number;
+  /** From 1. Absent in the units of earlier releases, and in those that only fetch an image. */
+  readonly slot?: number;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
   readonly spread: string | null;
@@ -76,6 +78,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
   return {
     service,
     version: count("Version"),
+    ...(count("Slot") > 0 && { slot: count("Slot") }),
     cpuMillis: count("CPU"),
     memoryBytes: count("Memory"),
     spread: all("Spread")[0] ?? null,
@@ -95,6 +98,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
   const entries: (readonly [string, string | number | null])[] = [
     ["Service", needs.service],
     ["Version", needs.version],
+    ["Slot", needs.slot ?? null],
     ["CPU", needs.cpuMillis],
     ["Memory", needs.memoryBytes],
     ["Spread", needs.spread],

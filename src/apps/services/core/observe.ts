@@ -25,6 +25,7 @@ export interface Replica {
   readonly name: string;
   readonly unit: Unit;
   readonly serial: number;
+  readonly slot: number;
   readonly version: number;
   /** The machine it is assigned to, and that machine's condition. */
   readonly machine: string | null;
@@ -64,6 +65,7 @@ export function observe(
   return {
     name,
     unit,
+    slot: requirements.replica!.slot ?? 1,
     serial: Number(unitNameParts(name).instance),
     version: versions.find((each) => unitVersionOf(each) === version)?.version ?? version,
     machine,

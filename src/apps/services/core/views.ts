@@ -54,6 +54,8 @@ export interface ServiceSummary {
 export interface ReplicaView {
   /** The unit, such as web@4.service. */
   readonly unit: string;
+  /** Earlier releases leave it out. */
+  readonly slot?: number;
   readonly version: number;
   readonly machineId: string | null;
   readonly host: string | null;
@@ -138,6 +140,19 @@ export interface DeployRequest {
   readonly pull?: Readonly<Record<string, PullPolicy>>;
 }
 
+/** What a command does to the directory behind one mount. */
+export interface DataChange {
+  /** Such as `db/data@2`. */
+  readonly volume: string;
+  /** The mount point. */
+  readonly target: string;
+  readonly slots: readonly number[];
+  /** Null until a host is chosen. */
+  readonly host: string | null;
+  /** `new` starts empty, or with the image's files. `unused` is no longer mounted by this service, and is not deleted. */
+  readonly outcome: "kept" | "new" | "unused";
+}
+
 export interface ServiceChange {
   readonly name: string;
   /** `scale`: only the number of replicas differs, so no replica is replaced. `cancel`: the rollout of `version` rolls back. */
@@ -147,6 +162,8 @@ export interface ServiceChange {
   /** Changed settings, one per line, each starting with `-` or `+`. */
   readonly diff: readonly string[];
   readonly warnings?: readonly string[];
+  /** Absent for a service without data. */
+  readonly data?: readonly DataChange[];
   /** Dry runs only: where each replica would go, or why it fits nowhere. */
   readonly placement: readonly { readonly host: string | null; readonly problem: string | null }[];
 }
