@@ -5,7 +5,7 @@ import type { SecretUse, VolumeSpec } from "../spec/spec.ts";
 import { readTmpfs } from "./container-options.ts";
 import type { SpecWriter } from "./draft.ts";
 import { reject } from "./problems.ts";
-import { expected, relabeling, wholeNumber } from "./values.ts";
+import { agreedSharing, expected, relabeling, sharingIn, wholeNumber } from "./values.ts";
 
 export interface Mount {
   /** Empty for an anonymous volume. */
@@ -19,13 +19,15 @@ export interface Mount {
 export interface VolumeDefinition {
   readonly name: string;
   readonly isExternal?: boolean;
+  readonly sharing?: VolumeSpec["sharing"];
   readonly type?: string | undefined;
   readonly device?: string | undefined;
   readonly options?: string | undefined;
 }
 
 const applied = ["U", "nocopy", "noexec", "nosuid", "nodev", "shared", "rshared", "slave", "rslave"] as const;
-const otherFlags = /^(|ro|rw|z|Z|from=.*|cached|delegated|consistent|r?private|rbind|exec|suid|dev|copy)$/;
+const otherFlags =
+  /^(|ro|rw|z|Z|(from|sharing)=.*|cached|delegated|consistent|r?private|rbind|exec|suid|dev|copy)$/;
 
 /** `[SOURCE:]TARGET[:OPTIONS]`. */
 export function parseMount(text: string): Mount {
@@ -47,7 +49,7 @@ export function addMount(
   const unknown = flags.find((flag) => !otherFlags.test(flag) && !options.some((option) => option === flag));
   if (unknown)
     reject(
-      `the mount option "${unknown}" is not supported; the options are ro, rw, z, Z, ${applied.join(", ")} and from=SERVICE`,
+      `the mount option "${unknown}" is not supported; the options are ro, rw, z, Z, ${applied.join(", ")}, sharing=KIND and from=SERVICE`,
     );
   const owner = flags.findLast((flag) => flag.startsWith("from="))?.slice("from=".length);
   const readOnly = flags.includes("ro");
@@ -56,6 +58,7 @@ export function addMount(
     target,
     readOnly,
     ...(owner !== undefined && { owner }),
+    ...sharingIn(flags),
     ...relabeling(source, flags),
     ...(options.length > 0 && { options }),
   };
@@ -76,12 +79,17 @@ export function addMount(
 }
 
 function addNamedVolume(
-  volume: VolumeSpec,
-  { name, isExternal, type, device, options = "" }: VolumeDefinition,
+  mount: VolumeSpec,
+  { name, isExternal, sharing, type, device, options = "" }: VolumeDefinition,
   spec: SpecWriter,
   directory: string,
 ): void {
+  const volume = { ...mount, ...agreedSharing(mount.sharing, sharing) };
   const { target, readOnly } = volume;
+  if (type && !isBind({ type, options }) && volume.sharing === (type === "tmpfs" ? "shared" : "per-replica"))
+    reject(
+      `the ${type} volume ${name} cannot be ${volume.sharing}; remove that setting, or the volume's type`,
+    );
   const restrictions = ["ro", "noexec", "nosuid", "nodev"].filter((flag) =>
     [readOnly && "ro", ...(volume.options ?? []), ...options.split(",")].includes(flag),
   );
@@ -96,7 +104,7 @@ function addNamedVolume(
       {
         source: device.replace(/^(?![/.])/, "./"),
         target,
-        flags: restrictions,
+        flags: [...restrictions, volume.sharing ? `sharing=${volume.sharing}` : ""],
       },
       spec,
       directory,

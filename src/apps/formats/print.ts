@@ -138,21 +138,25 @@ function resourceSettings(spec: ServiceSpec): Setting[] {
       if (localOnly) return deployKey("Publish", [`${text} local`]);
       return { compose: ["ports", [text]], unit: [section, container ? "PublishPort" : "Publish", text] };
     }),
-    ...volumes.map(({ source, target, readOnly, relabel, options = [], owner = spec.name }): Setting => {
-      const flags = [
-        ...(readOnly ? ["ro"] : []),
-        ...(relabel ? [relabel === "shared" ? "z" : "Z"] : []),
-        ...options,
-      ];
-      const text = (all: readonly string[]): string => [source, target, all.join()].filter(Boolean).join(":");
-      return {
-        compose: ["volumes", [text(flags)]],
-        unit:
-          owner === spec.name
-            ? [section, "Volume", text(flags)]
-            : ["X-Deploy", "Volume", text([...flags, `from=${localName(owner)}`])],
-      };
-    }),
+    ...volumes.map(
+      ({ source, target, readOnly, relabel, sharing, options = [], owner = spec.name }): Setting => {
+        const flags = [
+          ...(readOnly ? ["ro"] : []),
+          ...(relabel ? [relabel === "shared" ? "z" : "Z"] : []),
+          ...options,
+          ...(sharing ? [`sharing=${sharing}`] : []),
+        ];
+        const text = (all: readonly string[]): string =>
+          [source, target, all.join()].filter(Boolean).join(":");
+        return {
+          compose: ["volumes", [text(flags)]],
+          unit:
+            owner === spec.name || source.startsWith("/")
+              ? [section, "Volume", text(flags)]
+              : [section, "Volume", text([...flags, `from=${localName(owner)}`])],
+        };
+      },
+    ),
     ...files.map(({ target, content }) => ({
       remark: `${target} is stored with the service, as upload ${content}`,
     })),

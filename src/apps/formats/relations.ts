@@ -92,6 +92,14 @@ function shareVolumes(drafts: readonly Draft[]): void {
   );
   for (const [name, users] of Map.groupBy(named, ({ mount }) => mount.source)) {
     if (new Set(users.map(({ draft }) => draft)).size < 2) continue;
+    const stated = users.filter(({ mount }) => mount.sharing);
+    const sharing = stated[0]?.mount.sharing;
+    for (const { draft, mount, index } of stated)
+      if (mount.sharing !== sharing)
+        draft.problems.add(
+          draft.originOf(`volumes.${index}`)!,
+          `the volume ${name} is ${mount.sharing} here, but ${sharing} in ${stated[0]!.draft.name}; remove one of the settings`,
+        );
     const spread = users.find(({ draft }) => draft.format === "quadlet" && !isSingle(draft))?.draft;
     const owner = (users.find(({ mount }) => !mount.readOnly) ?? users[0]!).draft.name;
     if (spread)

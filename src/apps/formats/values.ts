@@ -75,23 +75,42 @@ function limit(field: "cpuMillis" | "memoryBytes", parse: (text: string) => numb
 export const cpuLimit: KeyReader = limit("cpuMillis", cpuMillis);
 export const memoryLimit: KeyReader = limit("memoryBytes", bytes);
 
-/** `SOURCE:TARGET[:OPTIONS]`, where the options are `ro`, `rw`, `z`, `Z` and `from=SERVICE`. */
+/** `SOURCE:TARGET[:OPTIONS]`, where the options are `ro`, `rw`, `z`, `Z`, `sharing=KIND` and `from=SERVICE`. */
 export function volume(text: string): VolumeSpec {
   const [source = "", target, options = "rw", ...more] = text.split(":");
   if (target === undefined) reject(`the anonymous volume "${text}" is not supported; write NAME:PATH`);
   if (more.length > 0) expected("SOURCE:PATH or SOURCE:PATH:ro", text);
   const flags = options.split(",");
-  const unknown = flags.find((flag) => !/^(ro|rw|z|Z|from=.*)$/.test(flag));
+  const unknown = flags.find((flag) => !/^(ro|rw|z|Z|(from|sharing)=.*)$/.test(flag));
   if (unknown !== undefined)
-    reject(`the mount option "${unknown}" is not supported; only ro, rw, z, Z and from=SERVICE are`);
+    reject(
+      `the mount option "${unknown}" is not supported; only ro, rw, z, Z, sharing=KIND and from=SERVICE are`,
+    );
   const owner = flags.findLast((flag) => flag.startsWith("from="))?.slice("from=".length);
   return {
     source: volumeSource(source),
     target,
     readOnly: flags.includes("ro"),
     ...(owner !== undefined && { owner }),
+    ...sharingIn(flags),
     ...relabeling(source, flags),
   };
+}
+
+export const sharingKind: (text: string) => NonNullable<VolumeSpec["sharing"]> = choice(
+  "shared",
+  "per-replica",
+);
+
+/** The `sharing=` among the options of a mount. */
+export function sharingIn(flags: readonly string[]): Pick<VolumeSpec, "sharing"> {
+  return agreedSharing(...flags.flatMap((flag) => /^sharing=(.*)/.exec(flag)?.[1] ?? []).map(sharingKind));
+}
+
+export function agreedSharing(...given: VolumeSpec["sharing"][]): Pick<VolumeSpec, "sharing"> {
+  const [sharing, other] = new Set(given.filter(Boolean));
+  if (other) reject("the volume is set to both shared and per-replica; remove one of the settings");
+  return sharing ? { sharing } : {};
 }
 
 /** A named volume is always relabeled as shared, because its next replica is another container. */

@@ -5,7 +5,7 @@ import type { Draft } from "../draft.ts";
 import { readLocalFile } from "../local-files.ts";
 import { addMount, fileMode, type Mount, parseMount, secretUse, type VolumeDefinition } from "../mounts.ts";
 import { reject } from "../problems.ts";
-import { boolean, bytes, choice, wholeNumber } from "../values.ts";
+import { boolean, bytes, choice, sharingKind, wholeNumber } from "../values.ts";
 import { externalName } from "./networks.ts";
 import type { ComposeValue, Project } from "./value.ts";
 
@@ -47,6 +47,8 @@ export function readVolumes(volumes: ComposeValue, draft: Draft, project: Projec
 /** A string is a tmpfs. */
 function longMount(item: ComposeValue): Mount | string {
   const fields = item.fields("type", "source", "target", "read_only", "bind", "volume", "tmpfs");
+  if (item.entries().has("x-argosy"))
+    reject("x-argosy has no effect on a mount; move it to the volume under the top-level key volumes");
   const type = choice("volume", "bind", "tmpfs")(fields.type?.text() ?? "volume");
   const [source, target] = [
     fields.source?.text() ?? "",
@@ -79,9 +81,19 @@ function octal(mode: ComposeValue): string {
 }
 
 function definitionOf(key: string, project: Project): VolumeDefinition {
-  const fields = project.declared("volumes", key).fields("name", "external", "driver", "driver_opts");
+  const fields = project
+    .declared("volumes", key)
+    .fields("name", "external", "driver", "driver_opts", "x-argosy");
+  let sharing: VolumeDefinition["sharing"];
+  fields["x-argosy"]?.attempt((settings) =>
+    settings.readKeys({
+      Sharing: (value) => {
+        sharing = sharingKind(value.text());
+      },
+    }),
+  );
   const external = externalName(key, fields);
-  if (external) return { name: external, isExternal: true };
+  if (external) return { name: external, isExternal: true, sharing };
   const driver = fields.driver?.text() || "local";
   if (driver !== "local") {
     fields.driver!.attempt(() =>
@@ -97,6 +109,7 @@ function definitionOf(key: string, project: Project): VolumeDefinition {
   if (size) size.problems.warn(size.origin, "a volume has no size limit, and can fill its disk");
   return {
     name: key,
+    sharing,
     type: type?.text(),
     device: device?.withHome(device.text()),
     options: o?.text(),

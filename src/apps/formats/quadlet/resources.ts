@@ -14,7 +14,7 @@ import {
 } from "../mounts.ts";
 import { reject } from "../problems.ts";
 import { pathFrom } from "../text-files.ts";
-import { boolean, choice, expected, type KeyReader } from "../values.ts";
+import { boolean, choice, expected, type KeyReader, sharingKind } from "../values.ts";
 import { expanded } from "./expand.ts";
 import { readSection, unquoted } from "./files.ts";
 
@@ -116,17 +116,30 @@ function definitionOf(source: string, spec: SpecWriter): VolumeDefinition {
         : "mount it on the host, and use its path";
     if (/^(Label=|VolumeName=|ServiceName=|Driver=local$|Copy=true$)/.test(`${key}=${value}`))
       problems.ignore(`[Volume] ${key}=`);
+    else if (key === "Sharing") problems.add({ file, line }, "Sharing= belongs in the section [X-Deploy]");
     else if (!(isMount && /^(Type|Device|Options)$/.test(key)))
       problems.warn(
         { file, line, key },
         `it is not applied, and ${name} is an ordinary named volume; ${advice}`,
       );
   }
-  if (!isMount) return { name };
+  const sharing = sharingOf(source, spec);
+  if (!isMount) return { name, sharing };
   spec.warn(
     `${source} mounts ${device || type}; if an earlier release created the named volume ${name} for it, copy that data over`,
   );
-  return { name, type, device: expanded(device, spec), options };
+  return { name, sharing, type, device: expanded(device, spec), options };
+}
+
+function sharingOf(source: string, { draft }: SpecWriter): VolumeDefinition["sharing"] {
+  let sharing: VolumeDefinition["sharing"];
+  for (const { file, line, name, value } of readSection(pathFrom(draft.position.file, source), "X-Deploy") ??
+    [])
+    draft.problems.attempt({ file, line, key: name }, () => {
+      if (name !== "Sharing") reject("a volume supports only Sharing= in [X-Deploy]");
+      sharing = sharingKind(unquoted(value));
+    });
+  return sharing;
 }
 
 function add(mount: Mount, spec: SpecWriter): void {
@@ -163,6 +176,7 @@ export const readMount: KeyReader = (text, spec) => {
     "nosuid",
     "nodev",
     "relabel",
+    "sharing",
     "bind-propagation",
     "tmpfs-size",
     "tmpfs-mode",
@@ -171,6 +185,7 @@ export const readMount: KeyReader = (text, spec) => {
   const flags: string[] = (["ro", "U", "z", "Z", "noexec", "nosuid", "nodev"] as const).filter((flag) =>
     boolean(options[flag] ?? "false"),
   );
+  if (options.sharing !== undefined) flags.push(`sharing=${options.sharing}`);
   if (options.rw === "false") flags.push("ro");
   if (choice("volume", "bind", "tmpfs")(options.type ?? "volume") === "tmpfs")
     return readTmpfs(

@@ -64,6 +64,7 @@ const summary: PropertiesOf<views.ServiceSummary> = {
 
 const replica: PropertiesOf<views.ReplicaView> = {
   unit,
+  slot: optional(integer(1, "From 1. A replacement has the slot of the replica that it replaces.")),
   version,
   machineId: nullable(machineId),
   host: nullable(host),
@@ -128,6 +129,18 @@ export const changes = list(
     version,
     diff: list(text("+ Replicas=3")),
     warnings: optional(list(text("the image has no tag"))),
+    data: optional(
+      list(
+        view<views.DataChange>("DataChange", {
+          volume: text("db/data"),
+          target: text("/data", "The mount point"),
+          slots: list(integer(1)),
+          host: nullable(text("h1", "Null until a host is chosen")),
+          outcome: choice("kept", "new", "unused"),
+        }),
+        "The directory behind each mount. An unused one is not deleted.",
+      ),
+    ),
     placement: list(object({ host: nullable(host), problem }), "Dry runs only"),
   }),
 );

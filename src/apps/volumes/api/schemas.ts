@@ -1,5 +1,15 @@
 /** The schemas of the types in core/views.ts. */
-import { choice, integer, list, machineId, nullable, text, time, view } from "../../../api/openapi/schema.ts";
+import {
+  choice,
+  integer,
+  list,
+  machineId,
+  nullable,
+  optional,
+  text,
+  time,
+  view,
+} from "../../../api/openapi/schema.ts";
 import { host } from "../../services/api/schemas.ts";
 import type * as views from "../core/views.ts";
 
@@ -12,6 +22,8 @@ export const volume = view<views.VolumeView>("Volume", {
   id,
   name: text("data"),
   type: choice("named", "host-path"),
+  sharing: optional(choice("per-replica", "shared")),
+  slot: optional(integer(1, "The slot that mounts this directory of a per-replica volume")),
   services,
   host,
   machineId,

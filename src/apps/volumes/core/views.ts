@@ -26,6 +26,9 @@ export interface VolumeView {
   readonly id: string;
   readonly name: string;
   readonly type: "named" | "host-path";
+  /** Earlier releases leave out these two. */
+  readonly sharing?: "shared" | "per-replica";
+  readonly slot?: number;
   /** The services that mount it now. */
   readonly services: readonly string[];
   readonly host: string;

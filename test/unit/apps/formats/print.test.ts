@@ -48,3 +48,10 @@ test("defaults are left out, and a later release's setting is not", async (t) =>
     "  # gpus: 2",
   ]);
 });
+
+test("the volumes of a stored spec", async (t) => {
+  const [spec] = (await read(t, quadlet("Volume=v:/v:U,sharing=shared\nVolume=/srv:/srv"))).specs;
+  const volumes = spec.volumes.map((mount) => ({ ...mount, owner: "old" }));
+  const { specs } = await read(t, { "a.container": printSpec({ ...spec, volumes }, "unit").join("\n") });
+  t.same(specs[0].volumes, [volumes[0], spec.volumes[1]], "a host path has no from=");
+});

@@ -1,0 +1,44 @@
+/** The sharing of a volume, and Swarm's template for the slot. */
+import { test } from "tap";
+import { compose, quadlet, read } from "./files.ts";
+
+const declared = (keys: string, mount = "v:/v") =>
+  compose(`volumes: ["${mount}"]`, `volumes:\n  v: {${keys}}`);
+const volumeFile = (text: string) => ({ ...quadlet("Volume=v.volume:/v"), "v.volume": text });
+
+test("each way to state the sharing", async (t) => {
+  for (const kind of ["shared", "per-replica"])
+    for (const files of [
+      declared(`x-argosy: {Sharing: ${kind}}`),
+      declared(`external: true, x-argosy: {Sharing: ${kind}}`),
+      declared("", `v:/v:ro,sharing=${kind}`),
+      declared("", `./uploads:/v:sharing=${kind}`),
+      volumeFile(`[Volume]\n[X-Deploy]\nSharing=${kind}`),
+      quadlet(`Mount=source=v,target=/v,sharing=${kind}`),
+      quadlet(`[X-Deploy]\nVolume=v:/v:sharing=${kind}`),
+    ])
+      t.equal((await read(t, files)).specs?.[0].volumes[0].sharing, kind, JSON.stringify(files));
+  t.notOk("sharing" in (await read(t, declared(""))).specs[0].volumes[0], "the leader applies the default");
+});
+
+test("bad, misplaced and conflicting values", async (t) => {
+  for (const [files, message] of [
+    [
+      declared("x-argosy: {Sharing: yes}"),
+      /line 4: volumes.v.x-argosy.Sharing: expected shared or per-replica/,
+    ],
+    [declared("x-argosy: {sharing: shared}"), /did you mean Sharing/],
+    [declared("x-argosy: shared"), /line 4: .*expected a mapping/],
+    [declared("", "v:/v:sharing="), /expected shared or per-replica/],
+    [declared("x-argosy: {Sharing: shared}", "v:/v:sharing=per-replica"), /both shared and per-replica/],
+    [declared("driver_opts: {type: tmpfs}, x-argosy: {Sharing: shared}"), /tmpfs volume v cannot be shared/],
+    [compose("volumes: [{source: v, target: /v, x-argosy: {Sharing: shared}}]"), /move it to the volume/],
+    [
+      compose(["volumes: ['v:/v:sharing=shared']", "volumes: ['v:/v:sharing=per-replica']"]),
+      /line 3: the volume v is per-replica here, but shared in a/,
+    ],
+    [volumeFile("[X-Deploy]\nSharing=all"), /v.volume, line 2: Sharing: expected shared or per-replica/],
+    [volumeFile("[Volume]\nSharing=shared"), /belongs in the section \[X-Deploy\]/],
+  ])
+    t.match((await read(t, files)).said, message);
+});
