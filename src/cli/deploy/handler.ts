@@ -66,7 +66,7 @@ export const handleDeploy: Handler = async (given, terminal) => {
         `agent: note: the files no longer define ${orphans.join(", ")}, which --prune removes`,
       );
     if (!body.dryRun) {
-      const code = await followChanges(changes, client, given, terminal);
+      const code = await followChanges(changes, client, given, terminal, orphans);
       if (code !== 0) return code;
       const steps = forSteps(given, terminal);
       const removed = application.prune
@@ -75,7 +75,7 @@ export const handleDeploy: Handler = async (given, terminal) => {
       const hasRoutes = body.services.some(({ routes }) => routes) || application.labelRoutes?.length;
       if (hasRoutes && !given.flag("detach"))
         await showRoutes(
-          changes.map(({ name }) => name),
+          changes.map(({ name }) => name).filter((name) => !orphans.includes(name)),
           client,
           steps,
         );
@@ -85,7 +85,8 @@ export const handleDeploy: Handler = async (given, terminal) => {
       given,
       terminal,
       response,
-      () => `${response.changes.map(previewText).join("")}Dry run: nothing was changed.\n`,
+      () =>
+        `${changes.map((change) => previewText(change, orphans)).join("")}Dry run: nothing was changed.\n`,
     );
   } catch (error) {
     if (!(error instanceof ServiceFileError)) throw error;
@@ -177,12 +178,14 @@ function withOwnVolumes(spec: ServiceSpec, all: readonly ServiceSpec[]): Service
   return { ...spec, volumes };
 }
 
-function previewText(change: ServiceChange): string {
+function previewText(change: ServiceChange, orphans: readonly string[]): string {
   const counts = new Map<string, number>();
   for (const { host, problem } of change.placement) {
     const place = host === null ? `cannot be placed: ${problem}` : `on ${host}`;
     counts.set(place, (counts.get(place) ?? 0) + 1);
   }
   const placement = [...counts].map(([place, count]) => `${count} replica${count === 1 ? "" : "s"} ${place}`);
-  return changeText(change) + [...change.diff, ...placement].map((line) => escaping`  ${line}\n`).join("");
+  return (
+    changeText(change, orphans) + [...change.diff, ...placement].map((line) => escaping`  ${line}\n`).join("")
+  );
 }

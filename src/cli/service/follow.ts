@@ -1,5 +1,6 @@
 /** Follows rollouts to their end. The controller does the work, so interrupting this command changes nothing. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { dataLines } from "../../apps/services/core/data-text.ts";
 import type { ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
 import { defaultDrainForMs, defaultRollout } from "../../apps/spec/spec.ts";
 import { shortDurationText } from "../../base/duration.ts";
@@ -39,8 +40,14 @@ interface Reporter {
   status(status: ServiceStatus, lines: readonly string[]): void;
 }
 
-export function changeText(change: ServiceChange): string {
-  return escaping`${change.name}: ${actionText(change)}\n` + warningsText(change);
+/** `orphans` are the services that the deployed files no longer define. */
+export function changeText(change: ServiceChange, orphans: readonly string[]): string {
+  if (orphans.includes(change.name))
+    return (
+      escaping`${change.name}: stopping, because another service takes over its data\n` +
+      remarksText({ ...change, data: [] })
+    );
+  return escaping`${change.name}: ${actionText(change)}\n` + remarksText(change);
 }
 
 function actionText({ action, version }: ServiceChange): string {
@@ -53,8 +60,11 @@ function actionText({ action, version }: ServiceChange): string {
   }[action];
 }
 
-function warningsText({ name, warnings = [] }: ServiceChange): string {
-  return warnings.map((text) => escaping`${name}: warning: ${text}\n`).join("");
+function remarksText(change: ServiceChange): string {
+  const { name, warnings = [] } = change;
+  return [...dataLines(change), ...warnings.map((text) => `warning: ${text}`)]
+    .map((text) => escaping`${name}: ${text}\n`)
+    .join("");
 }
 
 /** Returns the exit code. */
@@ -63,13 +73,21 @@ export async function followChanges(
   client: ApiClient,
   given: Arguments,
   terminal: Terminal,
+  orphans: readonly string[] = [],
 ): Promise<number> {
-  if (given.flag("detach")) return show(given, terminal, { changes }, () => changes.map(changeText).join(""));
+  const textOf = (change: ServiceChange): string => changeText(change, orphans);
+  if (given.flag("detach")) return show(given, terminal, { changes }, () => changes.map(textOf).join(""));
   const print = wantsJson(given) ? () => {} : (text: string) => terminal.out(text);
-  const names = changes.map(({ name }) => name);
+  // The service that gets an orphan's data waits for it to stop, and reports any failure.
+  const followed = changes.filter(({ name }) => !orphans.includes(name));
+  const names = followed.map(({ name }) => name);
   const board = terminal.board && !wantsJson(given) ? new Board(names, terminal.board) : null;
-  print(changes.map(board ? warningsText : changeText).join(""));
-  for (const change of changes) board?.set(change.name, actionText(change));
+  print(
+    changes
+      .map((change) => (board && followed.includes(change) ? remarksText(change) : textOf(change)))
+      .join(""),
+  );
+  for (const change of followed) board?.set(change.name, actionText(change));
   const health = new Map<string, string>();
   const reporter: Reporter = {
     warn: print,
@@ -82,7 +100,7 @@ export async function followChanges(
     },
   };
   const results = await Promise.all(
-    changes.map(async (change) => {
+    followed.map(async (change) => {
       const result = await follow(change, client, reporter, changes.length);
       board?.set(change.name, result.failure ? "failed" : outcomeText(change, result.status!), true);
       return result;

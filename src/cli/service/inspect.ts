@@ -60,6 +60,8 @@ export const handleStatus: Handler = reading(
           RESTARTS: ({ restarts }) => restarts,
           EXIT: ({ exitStatus }) => exitStatus,
           PROBLEM: ({ problem }) => problem,
+          // Last, because scripts read the other columns by position.
+          SLOT: ({ slot }) => slot ?? null,
         }),
       );
     if (runs.length > 0)

@@ -40,6 +40,8 @@ export const handleStatus: Handler = async (given, terminal) => {
     ["Path", volume.path],
     ["Size", sizeOf(volume.sizeBytes)],
     ["Last backup", volume.type === "named" ? timeText(volume.lastBackupAt) || "none" : ""],
+    ["Sharing", volume.sharing ?? ""],
+    ["Slot", `${volume.slot ?? ""}`],
     ["Operation", volume.task ? taskText(volume.task) : ""],
     ...volume.problems.map((problem) => ["Problem", problem] as const),
   ];

@@ -1,9 +1,11 @@
 /** A button that changes the cluster after a confirmation. */
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { dataLines } from "../../apps/services/core/data-text.ts";
+import type { DeployResponse, ServiceChange } from "../../apps/services/core/views.ts";
 import { asApiError } from "../api.ts";
 import { refreshAll } from "../live.ts";
-import { visible } from "../model/text.ts";
+import { sentence, visible } from "../model/text.ts";
 import { Notice } from "./layout.tsx";
 
 interface ActionProps {
@@ -15,6 +17,7 @@ interface ActionProps {
   readonly disabled?: boolean;
   /** The consequences, and the form's fields. */
   readonly children: ComponentChildren;
+  /** If the response has changes to data or warnings, the dialog stays open to show them. */
   readonly run: (form: FormData) => Promise<unknown>;
 }
 
@@ -47,15 +50,21 @@ function Confirmation({
   const dialog = useRef<HTMLDialogElement>(null);
   const [isBusy, setBusy] = useState(false);
   const [problem, setProblem] = useState<string | null>(null);
+  const [changes, setChanges] = useState<readonly ServiceChange[]>([]);
   // An update of the page must not turn an open "Drain" into "Undrain".
   const [fixed] = useState({ verb, question, children, run });
+  const isDone = changes.length > 0;
   const id = useId();
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = async (form: HTMLFormElement): Promise<void> => {
     setBusy(true);
     try {
-      await fixed.run(new FormData(form));
-      dialog.current?.close();
+      const response = (await fixed.run(new FormData(form))) as Partial<DeployResponse> | undefined;
+      const notable =
+        response?.changes?.filter((each) => each.warnings?.length || dataLines(each).length) ?? [];
+      setProblem(null);
+      setChanges(notable);
+      if (notable.length === 0) dialog.current?.close();
     } catch (error) {
       const { message, isDisconnected } = asApiError(error);
       setProblem(
@@ -76,17 +85,35 @@ function Confirmation({
         }}
       >
         <h2 id={id}>{visible(fixed.question)}</h2>
-        {fixed.children}
+        {isDone ? <Accepted changes={changes} /> : fixed.children}
         {problem && <Notice tone="bad" title={problem} />}
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
-            Cancel
+            {isDone ? "Close" : "Cancel"}
           </button>
-          <button type="submit" class={look === "danger" ? "danger" : "primary"} disabled={isBusy}>
-            {fixed.verb}
-          </button>
+          {!isDone && (
+            <button type="submit" class={look === "danger" ? "danger" : "primary"} disabled={isBusy}>
+              {fixed.verb}
+            </button>
+          )}
         </div>
       </form>
     </dialog>
+  );
+}
+
+function Accepted({ changes }: { changes: readonly ServiceChange[] }): JSX.Element {
+  return (
+    <>
+      <p role="status">The change has started.</p>
+      {changes.flatMap(dataLines).map((line) => (
+        <p key={line}>{visible(sentence(line))}</p>
+      ))}
+      {changes
+        .flatMap(({ warnings = [] }) => warnings)
+        .map((text) => (
+          <Notice key={text} tone="warn" title={sentence(text)} />
+        ))}
+    </>
   );
 }

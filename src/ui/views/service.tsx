@@ -216,6 +216,7 @@ function Rollout({
               </>
             ),
           },
+          { title: "Slot", kind: "optional", cell: ({ slot }) => slot },
           {
             title: "Machine",
             kind: "optional",

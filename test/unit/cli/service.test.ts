@@ -157,3 +157,41 @@ test("a deploy to a leader of an earlier release leaves out the create field of 
   t.notMatch(agent.changes[1], '"create"');
   t.match(agent.changes[1], "/srv/web");
 });
+
+test("a rename says what happens to the data, and why the old service stops", async (t) => {
+  const file = join(t.testdir(), "web.service");
+  writeFileSync(file, "[Service]\nExecStart=/bin/web\n");
+  const mount = (name: string, outcome: string, host: string | null = "h1") => ({
+    volume: `old/${name}`,
+    target: `/${name}`,
+    slots: [1],
+    host,
+    outcome,
+  });
+  const changes = [
+    {
+      ...change("create"),
+      data: [mount("a", "kept"), mount("b", "new", null), mount("c", "unused")],
+      warnings: ["b is empty"],
+    },
+    { ...change("scale"), name: "old", data: [mount("a", "unused")] },
+  ];
+  const text = `web: new service, version 2
+web: kept: old/a at /a on h1
+web: new and empty: old/b at /b
+web: no longer used, not deleted: old/c at /c on h1
+web: warning: b is empty
+old: stopping, because another service takes over its data
+`;
+  for (const [flag, end] of [
+    ["", "web: version 2 is deployed, 1 of 1 replicas healthy\n"],
+    [" --detach", ""],
+    [" --dry-run", "Dry run: nothing was changed.\n"],
+  ]) {
+    const agent = await scripted(t, {
+      "/deploys": [[200, { changes, orphans: ["old"] }]],
+      "/services/web": [[200, status("deployed")]],
+    });
+    t.has(await agent(`deploy ${file}${flag}`), { code: 0, out: text + end });
+  }
+});
