@@ -1,5 +1,6 @@
 /** The container options that Quadlet, Compose and `podman run` write in the same way. docs/reference/compose.md and quadlet.md list them. */
 import { reject } from "./problems.ts";
+import { namesSlot, withServiceName } from "./templates.ts";
 import {
   adds,
   boolean,
@@ -32,12 +33,11 @@ export const readAlias: KeyReader = (name, spec) => {
 };
 
 const readHostName: KeyReader = (text, spec) => {
-  const name = text.replace(/\{\{\s*(\S*?)\s*\}\}/g, (_, field) =>
-    field === ".Service.Name" ? spec.draft.name : `{{${field}}}`,
-  );
-  if (/\{\{(?!\.Node\.(Hostname|ID)\}\})/.test(name))
-    reject("only the templates .Node.Hostname, .Node.ID and .Service.Name are supported");
+  const name = withServiceName(text, spec.draft);
+  if (/\{\{(?!\.(Node\.Hostname|Node\.ID|Task\.Slot)\}\})/.test(name))
+    reject("only the templates .Node.Hostname, .Node.ID, .Task.Slot and .Service.Name are supported");
   spec.set("container.hostName", name);
+  if (namesSlot(name)) spec.set("container.expandsSlot", true);
   if (!name.includes("{") && name !== "localhost") readAlias(name, spec);
 };
 

@@ -1,10 +1,12 @@
 /** The mounts of a container, whichever format names them. */
+
 import { hash } from "node:crypto";
 import { posix, resolve } from "node:path";
 import type { SecretUse, VolumeSpec } from "../spec/spec.ts";
 import { readTmpfs } from "./container-options.ts";
 import type { SpecWriter } from "./draft.ts";
 import { reject } from "./problems.ts";
+import { namesSlot } from "./templates.ts";
 import { agreedSharing, expected, relabeling, sharingIn, wholeNumber } from "./values.ts";
 
 export interface Mount {
@@ -58,7 +60,7 @@ export function addMount(
     target,
     readOnly,
     ...(owner !== undefined && { owner }),
-    ...sharingIn(flags),
+    ...sharingIn(namesSlot(source) && !source.startsWith("/") ? [...flags, "sharing=per-replica"] : flags),
     ...relabeling(source, flags),
     ...(options.length > 0 && { options }),
   };
@@ -71,7 +73,8 @@ export function addMount(
     spec.addOnce("volumes", {
       ...volume,
       source: source.includes("/..") ? resolve(source) : source,
-      ...(create && { create }),
+      // A slot that moves to another host must not start there with an empty directory.
+      ...(create && !namesSlot(source) && { create }),
     });
   else if (source.startsWith("."))
     spec.draft.localMounts.push({ path: resolve(directory, source), volume, origin: spec.origin });

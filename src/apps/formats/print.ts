@@ -84,6 +84,7 @@ function containerSettings({ container }: ServiceSpec): Setting[] {
     autoUpdate,
     autoUpdateIntervalMs,
     dockerResolver: _implied,
+    expandsSlot: _impliedToo,
     ...plain
   } = rest;
   return [

@@ -1,4 +1,5 @@
 /** Sets the fields that depend on several keys, or on several services. */
+
 import { podMountPoint } from "../spec/mounts.ts";
 import {
   defaultRollout,
@@ -10,6 +11,7 @@ import {
 import type { Draft } from "./draft.ts";
 import { volumeName } from "./mounts.ts";
 import { reject } from "./problems.ts";
+import { completeTemplates } from "./templates.ts";
 
 export function relate(drafts: readonly Draft[]): void {
   for (const draft of drafts) joinPod(draft, drafts);
@@ -20,6 +22,7 @@ export function relate(drafts: readonly Draft[]): void {
     checkFixedAddresses(draft, drafts);
     completePorts(draft);
     completeOrder(draft);
+    completeTemplates(draft);
     const capabilities = draft.format === "compose" && draft.originOf("container.capAdd");
     if (capabilities && !/^(root|0)\b/.test(`${draft.get("container.user") ?? 0}`))
       draft

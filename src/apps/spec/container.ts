@@ -3,6 +3,8 @@ import { choice, duration, type Field, flag, integer, list, object, text } from 
 
 export const defaultAutoUpdateMs = 3_600_000;
 
+export const slotTemplate = "{{.Task.Slot}}";
+
 export const hourMs = 3_600_000;
 export const entriesMax = 64;
 export const wordsMax = 256;
@@ -64,7 +66,7 @@ export const container = object(
       .optional()
       .describe(`Time between the checks of \`autoUpdate\`. Default: ${defaultAutoUpdateMs}`),
     hostName: text(
-      /^(?:[\w.-]|\{\{\.Node\.(?:Hostname|ID)\}\}){1,64}$/,
+      /^(?:[\w.-]|\{\{\.(?:Node\.Hostname|Node\.ID|Task\.Slot)\}\}){1,64}$/,
       "a host name of at most 64 characters",
       "db",
     ).optional(),
@@ -113,6 +115,9 @@ export const container = object(
     stdinOpen: flag.optional(),
     scratchPaths: list(absolutePath, 16).optional().describe("Directories that last as long as the replica"),
     remoteVolumes: list(remoteVolume, entriesMax).optional(),
+    expandsSlot: flag
+      .optional()
+      .describe(`Replaces ${slotTemplate} in the environment, the host name and the mounts`),
   },
   "Container",
 );

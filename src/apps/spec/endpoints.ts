@@ -19,6 +19,9 @@ export interface Endpoint {
   readonly routePorts?: Readonly<Record<string, number>>;
 }
 
+/** The replica that a slot's DNS name leads to, healthy or not. */
+export type SlotEndpoint = Pick<Endpoint, "unit" | "addresses">;
+
 export interface Endpoints {
   readonly name: string;
   /** The virtual IP. It stays the same for as long as the service exists. */
@@ -31,6 +34,8 @@ export interface Endpoints {
   readonly bound?: readonly Omit<PublishedPort, "port">[];
   /** While no replica is healthy, the virtual IP leads to these addresses, so that services can find each other as they start. */
   readonly starting?: readonly string[];
+  /** From slot 1. Null for one without an address. */
+  readonly slots?: readonly (SlotEndpoint | null)[];
   readonly resolvesToReplicas?: true;
   /** `isEndpoints` does not check them, so that a bad one affects nothing else; use `routesIn`. */
   readonly routes?: readonly ServedRoute[];
@@ -51,6 +56,7 @@ export function isEndpoints(value: unknown): value is Endpoints {
     silent = [],
     bound = [],
     starting = [],
+    slots = [],
   } = (value ?? {}) as Partial<Endpoints>;
   const isPort = (number: unknown): boolean =>
     Number.isInteger(number) && Number(number) >= 0 && Number(number) < 65_536;
@@ -71,6 +77,8 @@ export function isEndpoints(value: unknown): value is Endpoints {
     bound.every((each) => isPublished(each) && isAddress(each.address)) &&
     Array.isArray(starting) &&
     starting.every(isAddress) &&
+    Array.isArray(slots) &&
+    slots.every((each) => each === null || isEndpoint({ ...each, ports: [] })) &&
     [replicas, silent].every((list) => Array.isArray(list) && list.every(isEndpoint))
   );
 }

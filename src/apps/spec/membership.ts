@@ -3,6 +3,7 @@
  * service with a project, networks or aliases, and every host's packet filter and DNS server follow it.
  */
 import { addressBytes } from "../../network/core/address.ts";
+import { slotTemplate } from "./container.ts";
 import { networksMax, type ServiceSpec } from "./spec.ts";
 
 export const membershipPrefix = "members/";
@@ -23,7 +24,7 @@ export interface Membership {
   readonly name: string;
   /** Empty if the service is not isolated. */
   readonly networks: readonly { readonly name: string; readonly aliases?: readonly string[] }[];
-  /** Names on all its networks. */
+  /** Names on all its networks. One with `slotTemplate` is a name for each slot. */
   readonly aliases: readonly string[];
   /** Replace the host's resolvers for its replicas. */
   readonly dnsServers: readonly string[];
@@ -36,7 +37,12 @@ export function hasMembership({
   aliases,
   container,
 }: Pick<ServiceSpec, "project" | "networks" | "aliases" | "container">): boolean {
-  return Boolean(project ?? networks ?? aliases ?? container?.dnsServers);
+  return Boolean(project ?? networks ?? aliases ?? container?.dnsServers ?? slotAliasesOf(container)[0]);
+}
+
+/** A host name such as `node{{.Task.Slot}}` resolves, as any other host name does. */
+export function slotAliasesOf(container: ServiceSpec["container"]): string[] {
+  return container?.hostName?.includes(slotTemplate) ? [container.hostName] : [];
 }
 
 /** The values end up in nft scripts, so a record that was edited by hand is ignored. */

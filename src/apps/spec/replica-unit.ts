@@ -4,6 +4,7 @@
  */
 import { missingSetting, replicaNeedsOf, replicaSection } from "../../units/core/replica.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
+import { slotTemplate } from "./container.ts";
 import { filesSecret } from "./names.ts";
 import type { SecretUse, ServiceSpec } from "./spec.ts";
 
@@ -30,6 +31,8 @@ export interface ReplicaSettings
     | "mayComplete"
   > {
   readonly service: string;
+  /** The unit's `Slot=`, which `settingsOf` adds. */
+  readonly slot?: number;
   readonly network: "overlay" | "host";
   readonly healthyForMs: number;
   /** Absent in the units of earlier releases. */
@@ -100,8 +103,28 @@ export function settingsOf(options: readonly UnitOption[]): ReplicaSettings | nu
   const chunks = options.filter(({ section, name }) => section === replicaSection && name === "Settings");
   if (chunks.length === 0) return null;
   try {
-    return JSON.parse(chunks.map(({ value }) => value.slice(1, -1)).join("")) as ReplicaSettings;
+    const settings = JSON.parse(chunks.map(({ value }) => value.slice(1, -1)).join("")) as ReplicaSettings;
+    const slot = replicaNeedsOf(options)?.slot;
+    return { ...withSlotExpanded(settings, slot), ...(slot && { slot }) };
   } catch {
     return null;
   }
+}
+
+function withSlotExpanded(settings: ReplicaSettings, slot = 1): ReplicaSettings {
+  const { container, volumes } = settings;
+  if (!container?.expandsSlot) return settings;
+  const { environment, hostName, remoteVolumes } = container;
+  const expanded = <Value>(value: Value): Value =>
+    JSON.parse(JSON.stringify(value).replaceAll(slotTemplate, `${slot}`));
+  return {
+    ...settings,
+    volumes: expanded(volumes),
+    container: {
+      ...container,
+      environment: expanded(environment),
+      ...(hostName && { hostName: expanded(hostName) }),
+      ...(remoteVolumes && { remoteVolumes: expanded(remoteVolumes) }),
+    },
+  };
 }

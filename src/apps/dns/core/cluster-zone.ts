@@ -1,8 +1,9 @@
 /** The names under argosy.internal, and their reverse names. */
 import { foldHostName } from "../../../base/host-name.ts";
 import { familyOf } from "../../../network/core/address.ts";
+import { slotTemplate } from "../../spec/container.ts";
 import { type Endpoint, type Endpoints, serviceDomain } from "../../spec/endpoints.ts";
-import { localName } from "../../spec/names.ts";
+import { fullName, localName, projectOf } from "../../spec/names.ts";
 import {
   addressRecord,
   canonicalAddress,
@@ -73,6 +74,13 @@ export class ClusterZone {
     if (relative === "") return { records: [] };
     if (!this.isLoaded) return "unknown";
     const services = this.#find(relative, scope);
+    const readings = [...this.#suffixReadings(relative, scope), ...templateReadings(relative)];
+    for (const [base, slot] of readings) {
+      const [service] = this.#find(base, scope);
+      const found =
+        service && !this.#hidesSlot(relative, services, service, scope) && slotLookup(name, service, slot);
+      if (found) return found;
+    }
     if (services.length > 0) return this.#serviceLookup(name, services);
     const [, number, parent = ""] = /^(?:([^.]+)\.)?(?:replicas|tasks)\.(.+)$/.exec(relative) ?? [];
     const [owner] = this.#find(parent, scope);
@@ -80,7 +88,10 @@ export class ClusterZone {
     const host = relativeName(name, machinesDomain);
     if (host !== null) return this.#machineLookup(name, host);
     // The client's own server decides. NXDOMAIN would send it on to the next search domain, and so to another project's service.
-    return scope === remoteScope && relative.includes(".") && this.scopes.hasName(localName(relative))
+    const names = [relative, ...readings.map(([base]) => base)];
+    return scope === remoteScope &&
+      relative.includes(".") &&
+      names.some((each) => this.scopes.hasName(localName(each)))
       ? "unknown"
       : "missing";
   }
@@ -89,7 +100,12 @@ export class ClusterZone {
   aliasLookup(name: string, scope: ClientScope): Lookup {
     const isTasks = /^tasks\.[^.]+$/.test(name) && scope !== openScope && scope !== remoteScope;
     const services = this.#named(isTasks ? name.slice("tasks.".length) : name, scope);
-    if (!services[0]) return "missing";
+    if (!services[0]) {
+      const slots = templateReadings(name).map(([base, slot]) =>
+        slotLookup(name, this.#named(base, scope)[0], slot),
+      );
+      return slots.find(Boolean) ?? "missing";
+    }
     return isTasks ? replicasLookup(name, services[0], undefined) : this.#serviceLookup(name, services);
   }
 
@@ -107,6 +123,24 @@ export class ClusterZone {
     // A replica's first search domain ends in its project.
     const suffix = `.${scope.project}`;
     return this.#named(relative.endsWith(suffix) ? relative.slice(0, -suffix.length) : relative, scope);
+  }
+
+  /** `db-2` and `db-2.shop`. An alias with dots has no such names, because `example-2.com` is another domain. */
+  #suffixReadings(relative: string, scope: ClientScope): SlotReading[] {
+    const [, name, slot, project] = /^([^.]+)-([1-9]\d*)(?:\.([^.]+))?$/.exec(relative) ?? [];
+    if (!name || (project && project !== scope.project && !this.#services.has(fullName(name, project))))
+      return [];
+    return [[project ? `${name}.${project}` : name, Number(slot)]];
+  }
+
+  /** A real name wins over a slot's, even if the client may not reach it. As for all names, the client's own project comes first. */
+  #hidesSlot(relative: string, named: readonly Endpoints[], service: Endpoints, scope: ClientScope): boolean {
+    const project = projectOf(service.name);
+    const name = relative.endsWith(`.${project}`) ? relative.slice(0, -project.length - 1) : relative;
+    return (
+      this.scopes.hasName(name, project) ||
+      named.some((each) => project !== scope.project || projectOf(each.name) === project)
+    );
   }
 
   #named(name: string, scope: ClientScope): Endpoints[] {
@@ -142,6 +176,22 @@ export class ClusterZone {
     const exists = addresses.length > 0 || this.#machines.some((each) => each.name.endsWith(`.${host}`));
     return exists ? { records: addressRecords(name, addresses, stableTtl) } : "missing";
   }
+}
+
+/** One way to read a name as that of a slot. */
+type SlotReading = readonly [service: string, slot: number];
+
+/** `node2` may be the alias `node{{.Task.Slot}}`. */
+function templateReadings(name: string): SlotReading[] {
+  return [...name.matchAll(/[1-9]\d*/g)].map(({ 0: digits, index }) => [
+    name.slice(0, index) + slotTemplate.toLowerCase() + name.slice(index + digits.length),
+    Number(digits),
+  ]);
+}
+
+function slotLookup(name: string, service: Endpoints | undefined, slot: number): Lookup | undefined {
+  if (!service?.slots || slot > service.slots.length) return undefined;
+  return { records: addressRecords(name, service.slots[slot - 1]?.addresses ?? [], shortTtl) };
 }
 
 function replicasLookup(name: string, service: Endpoints, number: string | undefined): Lookup {

@@ -55,8 +55,9 @@ export class Scopes {
     return theirs.length === 0 ? !isInternal : theirs.some(({ name }) => networks.includes(name));
   }
 
-  hasName(name: string): boolean {
-    return this.#byName.get(name).size > 0;
+  /** Without a `project`, in any. */
+  hasName(name: string, project?: string): boolean {
+    return [...this.#byName.get(name)].some((service) => !project || projectOf(service) === project);
   }
 
   /** The client's own project comes first, and hides the others even if the client may not reach its service. */

@@ -1,4 +1,5 @@
 /** One service of a Compose file. */
+
 import { qualifiedImage } from "../../spec/spec.ts";
 import {
   containerOptions,
@@ -13,6 +14,7 @@ import type { Draft, SpecWriter } from "../draft.ts";
 import { readComposeEnvFile, readPodmanEnvFile } from "../env-files.ts";
 import { reject } from "../problems.ts";
 import { readRoute } from "../routes.ts";
+import { namesSlot } from "../templates.ts";
 import {
   boolean,
   choice,
@@ -223,8 +225,11 @@ function readEnvironment(
   environment?.attempt(() =>
     environment.eachPair((name, value, item) => {
       if (/^\s|\s$|: /.test(name)) expected("NAME=VALUE without spaces in the name", name);
-      if (/\{\{\s*\.(Node|Task|Service)\./.test(value ?? ""))
-        item.problems.warn(item.origin, "Swarm's templates are expanded only in hostname");
+      if (/\{\{\s*\.(Node|Task|Service)\./.test(value ?? "") && !namesSlot(value!))
+        item.problems.warn(
+          item.origin,
+          "Swarm's templates are expanded only in hostname, and in a value with .Task.Slot",
+        );
       if (name !== "") own.set(name, { value: value ?? item.variables(name), item });
     }),
   );

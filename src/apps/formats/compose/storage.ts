@@ -1,10 +1,12 @@
 /** The volumes, configs and secrets of a Compose service. */
+
 import { posix } from "node:path";
 import { readTmpfs } from "../container-options.ts";
 import type { Draft } from "../draft.ts";
 import { readLocalFile } from "../local-files.ts";
 import { addMount, fileMode, type Mount, parseMount, secretUse, type VolumeDefinition } from "../mounts.ts";
 import { reject } from "../problems.ts";
+import { namesSlot } from "../templates.ts";
 import { boolean, bytes, choice, sharingKind, wholeNumber } from "../values.ts";
 import { externalName } from "./networks.ts";
 import type { ComposeValue, Project } from "./value.ts";
@@ -93,6 +95,10 @@ function definitionOf(key: string, project: Project): VolumeDefinition {
     }),
   );
   const external = externalName(key, fields);
+  const isPerSlot = !fields.driver_opts && namesSlot(external || `${fields.name?.node.value}`);
+  if (isPerSlot && sharing === "shared")
+    reject(`the name of ${key} has .Task.Slot, which makes it per-replica; remove that, or Sharing`);
+  if (isPerSlot) sharing = "per-replica";
   if (external) return { name: external, isExternal: true, sharing };
   const driver = fields.driver?.text() || "local";
   if (driver !== "local") {
@@ -104,7 +110,7 @@ function definitionOf(key: string, project: Project): VolumeDefinition {
     return { name: key };
   }
   // In Docker, two projects would then write to one volume.
-  fields.name?.ignore();
+  if (!isPerSlot) fields.name?.ignore();
   const { type, device, o, size } = fields.driver_opts?.fields("type", "device", "o", "size") ?? {};
   if (size) size.problems.warn(size.origin, "a volume has no size limit, and can fill its disk");
   return {

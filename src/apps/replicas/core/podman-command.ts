@@ -198,6 +198,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     ...mountArguments(unit, container, host),
     settings.oneOff === true && `--volume=${host.initPath}:${waiting.entrypoint[0]}:ro`,
     ...(init ? ["--init", host.initPath !== null && `--init-path=${host.initPath}`] : []),
+    settings.slot !== undefined && `--env=ARGOSY_SLOT=${settings.slot}`,
     ...container.environment.map(({ name, value }) => `--env=${name}=${value}`),
     entrypoint !== null && `--entrypoint=${entrypoint.length > 0 ? JSON.stringify(entrypoint) : ""}`,
     user !== null && `--user=${user}`,

@@ -48,6 +48,7 @@ function defaultLines(settings: ReplicaSettings, { driver }: RenderHost): Line[]
     const startMs = Math.max(deadlineMs, health?.startPeriodMs ?? 0, startTimeoutMsMin);
     lines.push(["Restart", "always"], ["RestartSec", "1s"], ["TimeoutStartSec", `${startMs}ms`]);
   }
+  if (settings.slot && !container) lines.push(["Environment", `ARGOSY_SLOT=${settings.slot}`]);
   if (memoryBytes) lines.push(["MemorySwapMax", "0"]);
   if (driver !== "systemd") return lines;
   // More than journald can take. Older versions of systemd read 0 as the host's default, not as unlimited.

@@ -30,6 +30,7 @@ export async function processSettingsOf(unit: ReplicaUnit): Promise<ProcessSetti
     await readSpecifierHost(unit.files.directory),
   );
   const given = new Map([["PATH", searchPath.join(":")]]);
+  if (unit.settings.slot) given.set("ARGOSY_SLOT", `${unit.settings.slot}`);
   if (loaded.load !== "loaded" || loaded.body.type !== "service")
     return { owner: null, environment: Object.fromEntries(given), workingDirectory: "/" };
   const { exec } = loaded.body.service;

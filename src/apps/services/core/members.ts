@@ -1,5 +1,5 @@
 /** Keeps a service's membership record (spec/membership.ts) in step with its replicas. */
-import { hasMembership, type Member, type Membership } from "../../spec/membership.ts";
+import { hasMembership, type Member, type Membership, slotAliasesOf } from "../../spec/membership.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -27,7 +27,7 @@ export function updateMembership(plan: Plan): void {
   const after: Membership = {
     name,
     networks: spec.networks?.map(({ internal: _internal, ...network }) => network) ?? [],
-    aliases: spec.aliases ?? [],
+    aliases: [...(spec.aliases ?? []), ...slotAliasesOf(spec.container)],
     dnsServers: spec.container?.dnsServers ?? [],
     // The subnet of a host that is gone may be leased to another.
     replicas: replicas

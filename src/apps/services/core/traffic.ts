@@ -8,7 +8,14 @@
 import ipaddr from "ipaddr.js";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
-import { type Endpoint, type Endpoints, listedIn, routesIn, virtualRange } from "../../spec/endpoints.ts";
+import {
+  type Endpoint,
+  type Endpoints,
+  listedIn,
+  routesIn,
+  type SlotEndpoint,
+  virtualRange,
+} from "../../spec/endpoints.ts";
 import { hasMembership } from "../../spec/membership.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Cluster, Replica } from "./observe.ts";
@@ -117,11 +124,35 @@ export function updateEndpoints(plan: Plan): void {
     ...(goal?.spec.resolvesToReplicas && { resolvesToReplicas: true }),
     ...(bound.length > 0 && { bound }),
     ...(starting.length > 0 && { starting }),
+    slots: slotsOf(plan, before, replicas),
     ...(routes.length > 0 && { routes }),
     replicas,
     ...(serving.length > 0 && silent.length > 0 && { silent: listOf(silent) }),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.endpoints = after;
+}
+
+/** Of two units in a slot, the one that receives traffic has the name, or else one on a live host, or else the newer. */
+function slotsOf(
+  plan: Plan,
+  before: Endpoints | undefined,
+  serving: readonly Endpoint[],
+): (SlotEndpoint | null)[] {
+  const units = new Set(serving.map(({ unit }) => unit));
+  const rank = ({ name, condition }: Replica): number =>
+    2 * Number(units.has(name)) + Number(condition === "live");
+  const slots: SlotEndpoint[] = [];
+  for (const replica of plan.replicas.toSorted((a, b) => rank(a) - rank(b) || a.serial - b.serial)) {
+    const { name, slot, report, condition } = replica;
+    if (plan.isLeaving(replica) || condition === "gone") continue;
+    const known = before?.slots?.[slot - 1];
+    // A new leader has no reports yet.
+    const found =
+      !report && condition === "suspect" && known?.unit === name ? known : endpointOf(replica, plan);
+    if (found) slots[slot - 1] = { unit: name, addresses: found.addresses };
+  }
+  const length = Math.max(slots.length, Number(goalOf(plan.state)?.replicas) || 0);
+  return Array.from({ length }, (_, index) => slots[index] ?? null);
 }
 
 function startingAddresses(plan: Plan): string[] {

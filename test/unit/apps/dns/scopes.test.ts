@@ -16,10 +16,19 @@ const members = {
   "mail.d": { networks: [], aliases: ["example.com"] },
   "api.d": { networks: [] },
   "api.e": { networks: [] },
+  "mq.f": { networks: [], aliases: ["bus", "node{{.Task.Slot}}", "n{{.Task.Slot}}.mq.test"] },
+  "mq-2.f": { networks: [], aliases: ["bus-1"] },
+  "db-1.g": { networks: [] },
+  "web-1.b": { networks: ["b_other"] },
 };
 const names = Object.keys(members);
 const addressOf = (name) => (names.includes(name) ? `10.1.1.${names.indexOf(name) + 2}` : name);
-const zones = zonesOf(names.map((name, at) => service(name, `241.0.0.${at}`, { 1: [addressOf(name)] })));
+const zones = zonesOf(
+  names.map((name, at) => ({
+    ...service(name, `241.0.0.${at}`, { 1: [addressOf(name)] }),
+    slots: [{ unit: name, addresses: [addressOf(name)] }, null],
+  })),
+);
 const { scopes } = zones.cluster;
 scopes.subnet = "10.1.1.0/24";
 
@@ -75,6 +84,32 @@ test("a client resolves what it may reach, and its own project first", async (t)
     t.equal(ask(client, name), wanted, `${client} asks for ${name}`);
   t.equal(ask("web.a", "4.1.1.10.in-addr.arpa", "PTR"), "1.replicas.db.a.argosy.internal");
   t.equal(ask("web.b", "4.1.1.10.in-addr.arpa", "PTR"), rcodes.nameError);
+});
+
+test("the names of slots", async (t) => {
+  const forms = ["db-1", "db-1.", "db-1.a.", "a_db-1"];
+  for (const [client, name, wanted] of [
+    ...forms.map((name) => ["web.a", name, addressOf("db.a")]),
+    ["web.a", "db-1.default.", addressOf("db")],
+    ["web.a", "legacy-1.a.", addressOf("legacy")],
+    ["edge.c", "web-1.a.", addressOf("web.a")],
+    ["web.a", "db-2.", rcodes.ok],
+    ["web.a", "db-3.", rcodes.nameError],
+    ["web.a", "db-01.", rcodes.nameError],
+    ["web.a", "db-1.b.", rcodes.nameError],
+    ["nginx.a", "db-2.", rcodes.nameError],
+    ["10.1.9.9", "db-2.a.", rcodes.serverFailure],
+    ["mq.f", "bus-2.", rcodes.ok],
+    ["mq.f", "mq-2", "mq-2.f"],
+    ["mq.f", "bus-1.f.", "mq-2.f"],
+    ["mq.f", "db-1", "db-1.g"],
+    ["web.b", "web-1.", rcodes.nameError],
+    ["mq.f", "node1.f.", addressOf("mq.f")],
+    ["mq.f", "n1.mq.test", addressOf("mq.f")],
+    ["api.d", "example-1.com", null],
+    ["api.d", "example-1.com.", rcodes.nameError],
+  ])
+    t.equal(ask(client, name), wanted, `${client} asks for ${name}`);
 });
 
 test("a reused address gets no networks of its former replica", async (t) => {

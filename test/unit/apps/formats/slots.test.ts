@@ -1,5 +1,7 @@
 /** The sharing of a volume, and Swarm's template for the slot. */
 import { test } from "tap";
+import { settingsOf, settingsOptions } from "../../../../src/apps/spec/replica-unit.ts";
+import { newerSettingsOf } from "../../../../src/apps/spec/settings.ts";
 import { compose, quadlet, read } from "./files.ts";
 
 const declared = (keys: string, mount = "v:/v") =>
@@ -41,4 +43,40 @@ test("bad, misplaced and conflicting values", async (t) => {
     [volumeFile("[Volume]\nSharing=shared"), /belongs in the section \[X-Deploy\]/],
   ])
     t.match((await read(t, files)).said, message);
+});
+
+test("the host expands .Task.Slot where Swarm does", async (t) => {
+  const keys = `hostname: "n{{.Task.Slot}}", command: ["{{.Task.Slot}}"], volumes: ["v:/v", "/srv/{{ .Task.Slot }}:/srv"],
+    environment: {ID: "{{.Service.Name}}-{{ .Task.Slot }}", OWN: "{{ .Service.Name }}"}`;
+  const {
+    specs: [spec],
+    said,
+  } = await read(t, compose(keys, "volumes: {v: {name: 'v-{{.Task.Slot}}'}}"));
+  const needs = Object.entries({ Service: "a", Slot: "2" }).map(([name, value]) => ({
+    section: "X-Replica",
+    name,
+    value,
+  }));
+  const onHost = (settings) => settingsOf([...needs, ...settingsOptions(settings)]);
+  t.has(onHost(spec), {
+    slot: 2,
+    container: {
+      hostName: "n2",
+      command: ["{{.Task.Slot}}"],
+      environment: [{ value: "a-2" }, { value: "{{ .Service.Name }}" }],
+    },
+    volumes: [
+      { source: "v", sharing: "per-replica" },
+      { source: "/srv/2", create: undefined },
+    ],
+    rollout: { order: "stop-first" },
+  });
+  t.match(said, "does not keep a replica on its host");
+  t.ok(newerSettingsOf(spec).includes("container.expandsSlot"), "an earlier release does not run it");
+  const { expandsSlot: _, ...container } = spec.container;
+  t.same(
+    onHost({ ...spec, container }).container,
+    container,
+    "a version of an earlier release keeps its text",
+  );
 });
