@@ -113,6 +113,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
   const services = openServices(config, {
     ...{ ...shell, server, secrets, lookUpImage },
     volumeHosts: hosts,
+    findVolumes: async (): Promise<void> => (await volumes.local())?.find(),
     joinedHosts: async () => security?.hostAddresses() ?? [],
     lacksClusterKey: security === null,
   });

@@ -21,6 +21,7 @@ export interface ServicesModules {
   readonly secrets: Secrets;
   readonly lacksClusterKey: boolean;
   readonly volumeHosts: () => Promise<VolumeHosts>;
+  readonly findVolumes: () => Promise<void>;
   readonly lookUpImage: OperationPorts["lookUpImage"];
   readonly joinedHosts: OperationPorts["joinedHosts"];
   readonly pass: PassHolder;

@@ -34,7 +34,7 @@ export class FakeDisks {
   }
 
   disk(machine, { owner, name }): Disk {
-    const key = JSON.stringify([machine, owner, name]);
+    const key = JSON.stringify([machine, isHostPath({ name }) ? "" : owner, name]);
     if (!this.#disks.has(key))
       this.#disks.set(key, { active: null, marker: 0, staged: new Map(), kept: new Map() });
     return this.#disks.get(key)!;

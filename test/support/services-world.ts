@@ -87,6 +87,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       ...ports,
       secrets: store,
       hasSecret: async (name, version) => secrets.has(name) || store.has(name, version),
+      findVolumes: () => volumes.find(),
       hasOverlay: async () => true,
       lookUpImage: async () => ({ type: "hosts", problem: null }),
       hasFiles: async (machine, paths) =>
@@ -177,8 +178,14 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
   /** Runs a command while time passes. */
   async function call(operation, ...args) {
     const result = operations[operation](...args);
-    result.catch(() => {});
+    let isSettled = false;
+    result
+      .catch(() => {})
+      .then(() => {
+        isSettled = true;
+      });
     await pass(200);
+    while (!isSettled) await pass(100);
     return result;
   }
   t.teardown(() => {

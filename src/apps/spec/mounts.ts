@@ -1,7 +1,7 @@
 /** Which of a service's mounts are its data. `spec.replicas` must be the present count, which scaling changes without a new version. */
 import { requirementsOf } from "../../units/core/requirements.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "./spec.ts";
-import { nameOfMount, type VolumeName } from "./volumes.ts";
+import { nameOfMount, overlaps, type Sharing, type VolumeName, volumeId } from "./volumes.ts";
 
 /** Sockets, devices and settings of the host, which files often mount without `ro`. */
 const systemPaths = ["/dev", "/proc", "/run", "/sys", "/var/run", "/etc/localtime", "/etc/timezone"];
@@ -10,12 +10,16 @@ function isBelow(path: string, directory: string): boolean {
   return `${path}/`.startsWith(directory.replace(/\/*$/, "/"));
 }
 
+/** False for the host's own files, and for SharedPaths=. */
+export function mayHoldData({ sharedPaths = [] }: ServiceSpec, { source }: VolumeSpec): boolean {
+  return ![...systemPaths, ...sharedPaths].some((each) => isBelow(source, each));
+}
+
 /** The host paths that only one replica writes to at a time. */
-export function writtenPathsOf({ mode, replicas, volumes, sharedPaths = [] }: ServiceSpec): VolumeSpec[] {
+export function writtenPathsOf(spec: ServiceSpec): VolumeSpec[] {
+  const { mode, replicas, volumes } = spec;
   if (mode === "job" || replicas === "all" || replicas > 1) return [];
-  const isShared = (path: string): boolean =>
-    [...systemPaths, ...sharedPaths].some((each) => isBelow(path, each));
-  return volumes.filter((mount) => !isNamedVolume(mount) && !mount.readOnly && !isShared(mount.source));
+  return volumes.filter((mount) => !isNamedVolume(mount) && !mount.readOnly && mayHoldData(spec, mount));
 }
 
 /** The file has Lost=run or Lost=stop, and so asks for its replica to start elsewhere when its host is lost. */
@@ -23,26 +27,61 @@ export function failsOver({ name, unit }: ServiceSpec): boolean {
   return (requirementsOf(`${name}.service`, unit).lost ?? "wait") !== "wait";
 }
 
-/** The mounts that tie a replica to its host. */
-export function dataMountsOf(spec: ServiceSpec): VolumeName[] {
-  const paths = writtenPathsOf(spec);
-  const mounts = [
-    ...spec.volumes.filter(isNamedVolume),
-    ...(paths.length > 0 && failsOver(spec) ? [] : paths),
-  ];
-  return [
-    ...new Map(
-      mounts.map((mount) => [`${mount.owner} ${mount.source}`, nameOfMount(spec.name, mount)]),
-    ).values(),
-  ];
+export interface DataMount extends VolumeName {
+  readonly target: string;
+  readonly sharing: Sharing;
+}
+
+/** A spec names the sharing only where it differs from what earlier releases conclude from `owner`. */
+export function sharingOf(mount: VolumeSpec): Sharing {
+  return mount.sharing ?? (mount.owner && isNamedVolume(mount) ? "shared" : "per-replica");
+}
+
+/** True if the mount ties a replica to its host. */
+export function isData(spec: ServiceSpec, mount: VolumeSpec): boolean {
+  if (isNamedVolume(mount) || mount.sharing) return true;
+  return writtenPathsOf(spec).includes(mount) && !failsOver(spec);
+}
+
+/** Each volume once, the named ones first. */
+export function dataMountsOf(spec: ServiceSpec): DataMount[] {
+  const mounts = spec.volumes
+    .filter((mount) => isData(spec, mount))
+    .sort((a, b) => Number(isNamedVolume(b)) - Number(isNamedVolume(a)))
+    .map((mount) => ({ ...nameOfMount(spec.name, mount), target: mount.target, sharing: sharingOf(mount) }));
+  return [...new Map(mounts.map((mount) => [volumeId(mount), mount])).values()];
+}
+
+export function writtenVolumesOf(spec: ServiceSpec): VolumeName[] {
+  const written = spec.volumes.filter((mount) => !mount.readOnly && mayHoldData(spec, mount));
+  return written.map((mount) => nameOfMount(spec.name, mount));
+}
+
+/** The part of a version that says who may write beside it. */
+export interface Writer {
+  readonly spec: ServiceSpec;
+  readonly createdAt: number;
+  /** By volume ID, the other services that the deployed files let write there. Absent if an earlier release stored the version. */
+  readonly sharesWith?: Readonly<Record<string, readonly string[]>> | undefined;
+}
+
+/** A volume that both write to, although no deploy allowed that. The later version decides, because it knew of the other. */
+export function contestedVolume(one: Writer, other: Writer): VolumeName | undefined {
+  const [earlier, { spec, sharesWith }] = one.createdAt <= other.createdAt ? [one, other] : [other, one];
+  if (!sharesWith || spec.name === earlier.spec.name) return undefined;
+  const theirs = writtenVolumesOf(earlier.spec);
+  return writtenVolumesOf(spec).find(
+    (name) =>
+      theirs.some((each) => overlaps(each, name)) && !sharesWith[volumeId(name)]?.includes(earlier.spec.name),
+  );
 }
 
 export function keepsData(spec: ServiceSpec): boolean {
-  return dataMountsOf(spec).length > 0;
+  return spec.volumes.some((mount) => isData(spec, mount));
 }
 
 export function sharesVolume({ volumes }: ServiceSpec): boolean {
-  return volumes.some(({ owner }) => owner !== undefined);
+  return volumes.some((mount) => sharingOf(mount) === "shared");
 }
 
 /** Why the service cannot have that many replicas; null if it can. */
@@ -51,9 +90,11 @@ export function sharingProblem(spec: ServiceSpec, replicas: ServiceSpec["replica
     return "a service that shares a network namespace has one replica";
   if (!sharesVolume(spec)) return null;
   if (replicas === "all") return "Replicas=all cannot be used with a shared volume, which is on one host";
-  const own = spec.volumes.find((mount) => isNamedVolume(mount) && !mount.owner);
+  const own = spec.volumes.find(
+    (mount) => (isNamedVolume(mount) || mount.sharing) && sharingOf(mount) !== "shared",
+  );
   if (replicas <= 1 || !own) return null;
-  return `its shared volume keeps all replicas on one host, where only one can use the volume ${own.source}; run one replica`;
+  return `its shared volume keeps all replicas on one host, where only one can use the volume ${own.source}; run one replica, or give both volumes the same Sharing`;
 }
 
 /** The services of a pod share an empty volume, which keeps them on one host and moves them together. It is not mounted. */

@@ -115,10 +115,6 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
   }
   const sharing = sharingProblem(spec, spec.replicas);
   if (sharing) yield ["replicas", sharing];
-  for (const [index, mount] of volumes.entries()) {
-    if (mount.owner && !isNamedVolume(mount))
-      yield [`volumes.${index}`, "only a named volume can have an owner"];
-  }
   if (spec.backupCommand && (spec.backup || spec.mode === "job"))
     yield ["backupCommand", "BackupCommand= cannot be used with Backup=no or in a job"];
   yield* repeats("publish", hostPorts(spec), "host port");

@@ -1,6 +1,6 @@
 /**
  * The records of volumes, which the controller, the volume commands and every host read. There is one record per owner: the service
- * under whose name the directories lie. See docs/internals/format-volumes.md.
+ * that first mounted them, and under whose name the directories lie. See docs/internals/format-volumes.md.
  */
 import type { VolumeSpec } from "./spec.ts";
 
@@ -13,7 +13,7 @@ export const volumeKeyPrefix = "volumes/";
 
 export interface VolumeName {
   readonly owner: string;
-  /** The name of a named volume, or the absolute host path that a single replica writes to. */
+  /** The name of a named volume, or an absolute host path in which a service keeps data. */
   readonly name: string;
 }
 
@@ -53,12 +53,16 @@ export interface Task {
   readonly problem: string | null;
 }
 
-/** One volume of one replica. */
+export type Sharing = NonNullable<VolumeSpec["sharing"]>;
+
+/** One directory of a volume. A host has at most one. */
 export interface Volume extends VolumeName, Place {
-  /** From 1. A service with several replicas has one instance of each volume per replica, on different hosts. */
+  /** The number in its ID, to which its backups belong. It equals `slot`, unless an earlier release gave that number to another. */
   readonly instance: number;
-  /** Its place in the replicas' order, where that is not `instance`. */
-  readonly rank?: number | undefined;
+  /** The slot that mounts it. All slots mount the first directory of a shared volume. */
+  readonly slot: number;
+  /** The same for all directories of a volume. Absent until a service has mounted it. */
+  readonly sharing?: Sharing | undefined;
   /** The services that have mounted it, including removed ones. */
   readonly services: readonly string[];
   /** The directory has had data. If it is missing, that is an error, and it is not created again. */
@@ -83,7 +87,7 @@ export function isOwnerRecord(value: unknown): value is OwnerRecord {
   const { format, lastGeneration, volumes } = (value ?? {}) as Partial<OwnerRecord>;
   const isVolume = (volume: Partial<Volume> | null): boolean =>
     [volume?.owner, volume?.name, volume?.machine].every((text) => typeof text === "string") &&
-    [volume?.generation, volume?.instance, volume?.rank ?? 0].every(Number.isSafeInteger) &&
+    [volume?.generation, volume?.instance, volume?.slot ?? 0].every(Number.isSafeInteger) &&
     [volume?.services, volume?.copies].every(Array.isArray);
   return (
     format === 1 && Number.isSafeInteger(lastGeneration) && Array.isArray(volumes) && volumes.every(isVolume)
@@ -108,8 +112,16 @@ export function volumeId(volume: VolumeName & { readonly instance?: number }): s
   return `${owner}${isHostPath(volume) ? ":" : "/"}${name}${instance > 1 ? `@${instance}` : ""}`;
 }
 
-export function rankOf({ rank, instance }: Volume): number {
-  return rank ?? instance;
+/** `/a//b` and `/a/./b/` both become `/a/b/`. */
+export function asPrefix(path: string): string {
+  return `/${path}/`.replace(/\/(?:\.?\/)+/g, "/");
+}
+
+/** True if the two have files in common on one host. */
+export function overlaps(one: VolumeName, other: VolumeName): boolean {
+  if (!isHostPath(one) || !isHostPath(other)) return isSameName(one, other);
+  const [a, b] = [asPrefix(one.name), asPrefix(other.name)];
+  return a.startsWith(b) || b.startsWith(a);
 }
 
 export function isRunning(task: Task | null): task is Task {

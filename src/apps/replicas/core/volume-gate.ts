@@ -1,17 +1,22 @@
 /** Whether a replica may launch now, as far as its volumes are concerned: one writer, and never on the wrong directory. */
 import type { Registry } from "../../../units/core/registry.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
+import { contestedVolume, type Writer } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import {
+  asPrefix,
   isOwnerRecord,
   isSameName,
   mountVerdict,
   nameOfMount,
+  overlaps,
   type Volume,
   volumeId,
   volumeKeyPrefix,
 } from "../../spec/volumes.ts";
 import type { ReplicaUnit } from "./unit.ts";
+
+export { asPrefix };
 
 type Unit = Pick<ReplicaUnit, "name" | "options" | "settings">;
 
@@ -53,7 +58,7 @@ export function gateVerdict(unit: Unit, running: readonly Unit[], cluster: Clust
   const volumes: (Volume | null)[] = [];
   for (const mount of mounts) {
     const name = nameOfMount(service, mount);
-    const isData = isNamedVolume(mount) || (isExclusive && !mount.readOnly);
+    const isData = isNamedVolume(mount) || mount.sharing !== undefined || (isExclusive && !mount.readOnly);
     // An earlier release did not pin such a replica, so the engine may have moved it away from its directory.
     const mayHaveMoved = !mount.readOnly && cluster.isSoleWriter(service, needs?.version ?? 0, mount.source);
     const records = recordsOf(cluster.registry, name.owner);
@@ -66,28 +71,36 @@ export function gateVerdict(unit: Unit, running: readonly Unit[], cluster: Clust
   }
   for (const other of running) {
     const isPredecessor = cluster.registry.units.get(other.name)?.target !== cluster.machine;
-    if (!isPredecessor && !(isExclusive && other.settings.service === service)) continue;
     const shared = mounts.find((mount) => usesToo(other, service, mount));
     if (!shared) continue;
-    const id = volumeId(nameOfMount(service, shared));
+    const isReplaced = isPredecessor || (isExclusive && other.settings.service === service);
+    const [mine, theirs] = [versionOf(unit, cluster), versionOf(other, cluster)];
+    const volume = isReplaced
+      ? nameOfMount(service, shared)
+      : mine && theirs && contestedVolume(mine, theirs);
+    if (!volume) continue;
+    const id = volumeId(volume);
     return { type: "wait", problem: `waiting for ${other.name} to stop, because it uses volume ${id}` };
   }
   return { type: "launch", volumes };
 }
 
-function usesToo({ settings }: Unit, service: string, mount: VolumeSpec): boolean {
-  const contains = (outer: string, inner: string): boolean => asPrefix(inner).startsWith(asPrefix(outer));
-  return settings.volumes.some((other) => {
-    if (isNamedVolume(mount) || isNamedVolume(other))
-      return isSameName(nameOfMount(service, mount), nameOfMount(settings.service, other));
-    if (mount.readOnly || other.readOnly) return false;
-    return contains(mount.source, other.source) || contains(other.source, mount.source);
-  });
+function versionOf({ options, settings }: Unit, { registry }: ClusterView): Writer | undefined {
+  const stored = registry.records.get(`versions/${settings.service}/${replicaNeedsOf(options)?.version}`);
+  try {
+    const version = JSON.parse(stored?.value ?? "{}") as Writer;
+    return Array.isArray(version.spec?.volumes) ? version : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
-/** `/a//b` and `/a/./b/` both become `/a/b/`. */
-export function asPrefix(path: string): string {
-  return `/${path}/`.replace(/\/(?:\.?\/)+/g, "/");
+function usesToo({ settings }: Unit, service: string, mount: VolumeSpec): boolean {
+  return settings.volumes.some(
+    (other) =>
+      (isNamedVolume(mount) || !(mount.readOnly || other.readOnly)) &&
+      overlaps(nameOfMount(service, mount), nameOfMount(settings.service, other)),
+  );
 }
 
 /**

@@ -7,6 +7,7 @@ import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isOwnerRecord, type OwnerRecord, type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
+import { withSlots } from "./data/migration.ts";
 import {
   goalOf,
   isState,
@@ -23,6 +24,8 @@ const statePrefix = recordKeys.state("");
 export class Catalog {
   readonly registry: Registry;
   readonly #parsed = new WeakMap<StoredRecord, unknown>();
+  /** Until the registry changes. */
+  readonly #volumes = new Map<string, OwnerRecord | undefined>();
   readonly #names = new Set<string>();
   readonly #owners = new Set<string>();
   readonly #projects = new MultiMap<string>();
@@ -40,6 +43,7 @@ export class Catalog {
   /** Call it after each change of the registry. Returns the services that the change concerns. */
   update({ units, records }: Pick<RegistryDelta, "units" | "records">): Set<string> {
     const touched = new Set<string>();
+    if (records.size > 0) this.#volumes.clear();
     for (const key of records) {
       if (key.startsWith(volumeKeyPrefix)) {
         const owner = key.slice(volumeKeyPrefix.length);
@@ -108,10 +112,14 @@ export class Catalog {
   }
 
   /** The specs that run, or would after a rollback or once a waiting rollout begins. */
-  specsInUse({ name, stable, target, rollout }: ServiceState): ServiceSpec[] {
+  specsInUse(state: ServiceState): ServiceSpec[] {
+    return this.versionsInUse(state).map(({ spec }) => spec);
+  }
+
+  versionsInUse({ name, stable, target, rollout }: ServiceState): Version[] {
     return [stable, rollout.phase === "rolled-back" ? null : target].flatMap((each) => {
       const version = this.version(name, each?.version);
-      return version ? withReplicas(version, each!.replicas).spec : [];
+      return version ? withReplicas(version, each!.replicas) : [];
     });
   }
 
@@ -120,6 +128,15 @@ export class Catalog {
   }
 
   volumes(owner: string): OwnerRecord | undefined {
+    if (!this.#volumes.has(owner)) {
+      const stored = this.storedVolumes(owner);
+      if (stored) this.#volumes.set(owner, withSlots(stored, this));
+    }
+    return this.#volumes.get(owner);
+  }
+
+  /** It has no slots if an earlier release wrote it. */
+  storedVolumes(owner: string): OwnerRecord | undefined {
     return this.#read<OwnerRecord>(recordKeys.volumes(owner), isOwnerRecord);
   }
 

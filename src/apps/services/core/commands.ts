@@ -3,11 +3,12 @@
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
-import { sharingProblem } from "../../spec/mounts.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { compareData } from "./data/compare.ts";
+import { Placement } from "./data/placement.ts";
 import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
-import { assertIdle, assertNotDraining, assertReplaceable } from "./guards.ts";
+import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
 import {
@@ -23,8 +24,7 @@ import {
 import { assertRoutesFree } from "./routes.ts";
 import { trialUnit } from "./template.ts";
 import type { RebalanceResponse } from "./views.ts";
-import { checkedVolumeHosts } from "./volume-guards.ts";
-import { unusedInstanceWarnings } from "./volume-warnings.ts";
+import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
 
 export function stateOf(name: string, catalog: Catalog): ServiceState {
@@ -70,8 +70,6 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
       `${name} ${what} and cannot be scaled; change its file and deploy it`,
     );
   }
-  const sharing = sharingProblem(spec, replicas);
-  if (sharing) throw new ServiceError("services.invalid", `${name}: ${sharing}`);
   const before = stateOf(name, cluster.catalog);
   const stable = { version: before.stable!.version, replicas };
   const rollout = {
@@ -79,14 +77,16 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
     phase: "deployed",
     startedAt: before.rollout.startedAt,
   } as const;
-  const warnings = unusedInstanceWarnings({ ...spec, replicas }, before, cluster);
+  const scaled = withReplicas(cluster.catalog.version(name, stable.version)!, replicas);
+  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
+  const report = compareData(scaled, { placement, specs: [scaled.spec], onlyScales: true });
   const edits =
     spec.replicas === replicas
       ? []
       : [
           {
             state: { ...before, stable, target: stable, rollout },
-            event: withWarnings(`scaled from ${spec.replicas} to ${replicas}`, warnings),
+            event: withWarnings(`scaled from ${spec.replicas} to ${replicas}`, report.warnings),
           },
         ];
   const diff = diffOf(spec, { ...spec, replicas });
@@ -99,13 +99,12 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
         version: stable.version,
         diff,
         placement: [],
-        warnings,
+        ...report,
       },
     ],
   };
 }
 
-/** The dashboard shows a service's events, but not the response to a command. */
 function withWarnings(event: string, warnings: readonly string[]): string {
   return [event, ...warnings].join("; warning: ");
 }
@@ -115,6 +114,12 @@ export function decideCancel(name: string, catalog: Catalog): Outcome | null {
   const { rollout, removing } = stateOf(name, catalog);
   if (removing || !(isInProgress(rollout.phase) || rollout.phase === "paused")) return null;
   const states = [name, ...rollout.peers].flatMap((each) => catalog.state(each) ?? []);
+  // The deploy has succeeded, and undoing a part of it could give a volume two writers.
+  if (
+    rollout.phase === "ready" &&
+    states.some((each) => each.rollout.id === rollout.id && each.rollout.phase === "deployed")
+  )
+    return null;
   const unfinished = states.filter(
     (each) => each.rollout.id === rollout.id && !each.removing && each.rollout.phase !== "deployed",
   );
@@ -159,7 +164,7 @@ export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog)
 }
 
 /** A rollout to the old version itself, so that replicas which still run it are kept. The number of replicas stays. */
-export function decideRollback(version: Version, cluster: Cluster): Outcome {
+export function decideRollback(version: Version, serverNames: readonly string[], cluster: Cluster): Outcome {
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
   const { stable } = before;
@@ -173,8 +178,9 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
   const spec = { ...version.spec, replicas };
-  checkedVolumeHosts(before, spec, cluster);
-  const warnings = unusedInstanceWarnings(spec, before, cluster);
+  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
+  assertSettingsSupported(version, placement.hostsOf(spec), serverNames, cluster);
+  const report = compareData({ ...version, spec }, { placement, specs: [spec] });
   assertRoutesFree([version], cluster.catalog);
   if (!running || unitVersionOf(running) !== unitVersionOf(version)) {
     assertNotDraining(withReplicas(version, replicas), cluster);
@@ -190,8 +196,10 @@ export function decideRollback(version: Version, cluster: Cluster): Outcome {
   const diff = diffOf(running && { ...running.spec, replicas }, spec);
   if (running) diff.push(...secretChanges(running, version), ...imageChanges(running, version));
   return {
-    edits: [{ state, event: withWarnings(`rollback to version ${version.version} requested`, warnings) }],
-    changes: [{ name, action: "update", version: version.version, diff, placement: [], warnings }],
+    edits: [
+      { state, event: withWarnings(`rollback to version ${version.version} requested`, report.warnings) },
+    ],
+    changes: [{ name, action: "update", version: version.version, diff, placement: [], ...report }],
   };
 }
 

@@ -1,18 +1,21 @@
 /**
  * Moves the replicas of a service one step towards its goal. Rollouts, rollbacks, scaling, drains and rebalancing all come down to
- * this: a replica is either current or outgoing, and outgoing ones are replaced.
+ * this: each wanted slot gets one current replica, and outgoing ones are replaced.
  *
  * The bound: a replica that may be serving is removed only if enough others are `stable` on live hosts. That is the wanted
  * number when new replicas start first, and `Parallelism` fewer when old ones stop first.
  */
-import { keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
-import { avoidedHosts, moveFailing } from "./moves.ts";
+import { dataMountsOf, keepsData, writtenPathsOf } from "../../spec/mounts.ts";
+import { launchOnData, positionOf } from "./data/controller.ts";
+import { awaitsHandover } from "./data/handover.ts";
+import { slotsUpTo } from "./data/placement.ts";
+import { moveFailing } from "./moves.ts";
 import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Target, Version } from "./records.ts";
 import { originalOf } from "./spares.ts";
-import { constraintsOf, forbidsOverlap, stopsFirst } from "./template.ts";
-import { heldHosts, placeVolumes } from "./volume-hosts.ts";
+import { forbidsOverlap, stopsFirst } from "./template.ts";
+import { lowestFree } from "./volume-records.ts";
 
 /** An outgoing replica that has been starting for this long does not count as possibly serving. */
 const stuckMs = 30_000;
@@ -35,8 +38,9 @@ interface Step {
   readonly wanted: number;
   /** With Replicas=all, the machines that should each have one. */
   readonly hosts: readonly string[] | null;
-  /** With data, the host of each replica, as far as it has one yet. */
-  readonly homes: readonly string[] | null;
+  /** The wanted slots, each with its host if that is fixed. */
+  readonly slots: ReadonlyMap<number, string | undefined>;
+  readonly hasData: boolean;
   current: Replica[];
   /** With the reason for replacing each. */
   readonly outgoing: Map<Replica, string>;
@@ -45,8 +49,11 @@ interface Step {
 export function converge(plan: Plan, goal: Target, version: Version): Progress {
   const hosts = goal.replicas === "all" ? eligibleHosts(version, plan.cluster) : null;
   const wanted = hosts?.length ?? (goal.replicas as number);
-  const homes = keepsData(version.spec) && !hosts ? homesFor(plan, version, wanted) : null;
-  const step: Step = { plan, version, wanted, hosts, homes, current: [], outgoing: new Map() };
+  const slots = hosts
+    ? slotsOfHosts(plan, version, hosts)
+    : new Map(slotsUpTo(wanted).map((slot) => [slot, plan.placement.hostOf(version.spec, slot)]));
+  const hasData = keepsData(version.spec);
+  const step: Step = { plan, version, wanted, hosts, slots, hasData, current: [], outgoing: new Map() };
   for (const replica of plan.replicas) if (!originalOf(replica, plan.replicas)) classify(step, replica);
   leaveDrainingHosts(step);
   removeSurplus(step);
@@ -59,55 +66,64 @@ export function converge(plan: Plan, goal: Target, version: Version): Progress {
     : stopsFirst(version, defaultLost) || holdsOldVolume(step);
   removeOutgoing(step, stopFirst);
   createMissing(step, stopFirst);
-  if (keepsData(version.spec)) tieToVolumes(step);
+  if (hasData) tieToVolumes(step);
   else if (plan.isEmpty) moveFailing(plan, version, step.current, step.outgoing.size > 0);
   return { current: step.current, wanted, hasOutdated };
 }
 
-function homesFor({ state: { homes } }: Plan, { spec }: Version, wanted: number): readonly string[] {
-  return sharesVolume(spec) && homes[0] ? Array<string>(wanted).fill(homes[0]) : homes.slice(0, wanted);
+/** With Replicas=all, a host keeps the slot of its replica or of its data. */
+function slotsOfHosts(
+  { replicas, volumes }: Plan,
+  { version, spec }: Version,
+  hosts: readonly string[],
+): Map<number, string> {
+  const claims = [
+    ...replicas
+      .filter((replica) => replica.version === version)
+      .map(({ slot, pin }) => ({ slot, machine: pin })),
+    ...dataMountsOf(spec).flatMap((mount) => volumes.instances(mount)),
+    ...replicas,
+  ];
+  const [slots, open] = [new Map<number, string>(), new Set(hosts)];
+  for (const { slot, machine } of claims)
+    if (!slots.has(slot) && open.delete(machine!)) slots.set(slot, machine!);
+  for (const machine of open)
+    slots.set(lowestFree([...slots.keys(), ...claims.map(({ slot }) => slot)]), machine);
+  return slots;
 }
 
 function classify(step: Step, replica: Replica): void {
   const { plan, version, hosts, outgoing } = step;
   const { name, unit, pin, draining } = replica;
   const isCurrent = replica.version === version.version;
-  const awaitsLaunch = isCurrent && unit.desired === "loaded" && keepsData(version.spec);
-  if (unit.desired !== "launched" && !awaitsLaunch) plan.remove(replica, "its unit is not launched");
+  const awaitsLaunch = isCurrent && unit.desired === "loaded" && step.hasData;
+  if (unit.desired !== "launched" && !awaitsLaunch && !replica.isCompleted)
+    plan.remove(replica, "its unit is not launched");
   else if (!isCurrent) outgoing.set(replica, `replaced by version ${version.version}`);
   else if (hosts) {
-    if (hosts.includes(pin!)) step.current.push(replica);
+    if (step.slots.get(replica.slot) === pin) step.current.push(replica);
     // Like a global unit, it keeps running on a draining host.
     else if (!draining || replica.condition === "gone")
       plan.remove(replica, "the host is no longer eligible");
-  } else if (isAwayFromData(step, replica))
-    plan.remove(
-      replica,
-      plan.state.homes.includes(pin!) ? `scaling to ${step.wanted}` : "its data is on another host",
-    );
+  } else if (isAwayFromData(step, replica)) plan.remove(replica, "its data is on another host");
   else if (plan.state.evicted.includes(name)) outgoing.set(replica, "rebalancing");
   else step.current.push(replica);
 }
 
-/** A replica that has not been launched yet is left to `tieToVolumes`. */
-function isAwayFromData({ homes }: Step, { unit, pin, machine }: Replica): boolean {
-  if (homes === null || (unit.desired === "loaded" && pin === null)) return false;
-  return (
-    homes.length > 0 &&
-    !homes.some((id) => id.startsWith(machine ?? pin ?? "-")) &&
-    unit.desired === "launched"
-  );
+function isAwayFromData({ slots, hasData }: Step, { slot, pin, machine, isCompleted }: Replica): boolean {
+  return hasData && !isCompleted && slots.get(slot)?.startsWith(machine ?? pin ?? "-") === false;
 }
 
 /** A replica stays on its draining host unless a replacement has been placed, or could be. */
 function leaveDrainingHosts(step: Step): void {
-  const { plan, version, wanted, current, outgoing } = step;
+  const { plan, version, current, outgoing } = step;
   const movable = current.filter(
-    ({ draining, pin, machine }) => draining && pin === null && machine !== null,
+    ({ draining, pin, report }) => draining && pin === null && report?.health !== "succeeded",
   );
-  if (movable.length === 0 || step.homes) return;
-  const replaced = Math.max(0, current.filter(({ machine }) => machine !== null).length - wanted);
-  const leaving = hasRoom(version, plan.cluster) ? movable : movable.slice(0, replaced);
+  if (movable.length === 0 || step.hasData) return;
+  const isReplaced = ({ slot }: Replica): boolean =>
+    current.some((other) => other.slot === slot && other.machine !== null && !other.draining);
+  const leaving = hasRoom(version, plan.cluster) ? movable : movable.filter(isReplaced);
   for (const replica of leaving) outgoing.set(replica, "the host is draining");
   step.current = current.filter((replica) => !outgoing.has(replica));
   if (leaving.length < movable.length) plan.wakeIn(roomCheckMs);
@@ -133,10 +149,10 @@ const worth = {
   stable: 5,
 };
 
-/** The least healthy replica, then the one with the most siblings on its host and in its zone, then the newest. */
+/** The least healthy replica, then the one with the most siblings on its host and in its zone, then the one in the last slot, then the newest. */
 function mostExpendable(replicas: readonly Replica[], crowding: (replica: Replica) => number): Replica {
   return replicas.reduce((a, b) =>
-    (worth[a.health] - worth[b.health] || crowding(b) - crowding(a)) < 0 ? a : b,
+    (worth[a.health] - worth[b.health] || crowding(b) - crowding(a) || b.slot - a.slot) < 0 ? a : b,
   );
 }
 
@@ -154,26 +170,40 @@ function crowdingAmong(replicas: readonly Replica[], { plan, version }: Step): (
     (onHost.get(replica.machine)?.length ?? 0);
 }
 
-/** What is left is the healthiest `wanted` replicas, but one whose host is silent may be healthier than it looks. */
+/** Leaves the healthiest replica in each wanted slot. One in a later slot serves on while a wanted one is placed but not stable. */
 function removeSurplus(step: Step): void {
-  while (step.current.length > step.wanted) {
-    const unstarted =
-      step.homes && step.current.findLast(({ machine, pin }) => !step.homes!.includes(pin ?? machine!));
-    const replica = unstarted ?? mostExpendable(step.current, crowdingAmong(step.current, step));
-    if (!step.plan.remove(replica, `scaling to ${step.wanted}`)) return;
-    step.current = step.current.filter((other) => other !== replica);
-  }
+  const { plan, slots, hasData } = step;
+  const surplus = step.current.filter(({ slot }) => !slots.has(slot));
+  const bySlot = Map.groupBy(
+    step.current.filter(({ slot }) => slots.has(slot)),
+    ({ slot }) => slot,
+  );
+  for (const [slot, replicas] of bySlot)
+    while (replicas.length > 1) {
+      const replica = mostExpendable(replicas, crowdingAmong(step.current, step));
+      plan.remove(replica, `slot ${slot} has another replica`);
+      replicas.splice(replicas.indexOf(replica), 1);
+    }
+  step.current = [...bySlot.values()].flat();
+  const needsRoom = step.current.some(
+    ({ name, machine }) => machine === null && plan.hasLasted(name, "pending", roomCheckMs),
+  );
+  const lacking = hasData || needsRoom ? 0 : step.wanted - step.current.filter(isStable).length;
+  const serving = surplus
+    .filter(({ health }) => worth[health] >= worth.unknown)
+    .sort((a, b) => worth[b.health] - worth[a.health])
+    .slice(0, lacking);
+  for (const replica of surplus)
+    if (!serving.includes(replica)) plan.remove(replica, `scaling to ${step.wanted}`);
 }
 
 const isStable = ({ health }: Replica): boolean => health === "stable";
 
 /** A deploy that also lowers the number of replicas keeps the old number until the new version has proven itself. */
-function sizeOf({ plan, wanted, current, hosts, homes }: Step): number {
-  const before = plan.state.stable?.replicas;
+function sizeOf({ plan, wanted, current, outgoing, slots, hosts, hasData }: Step): number {
   const isProven = current.length >= wanted && current.every(isStable);
-  const isShrinking =
-    plan.state.rollout.phase === "rolling" && typeof before === "number" && !hosts && !homes;
-  return isShrinking && !isProven ? Math.max(wanted, before) : wanted;
+  if (plan.state.rollout.phase !== "rolling" || hosts || hasData || isProven) return wanted;
+  return wanted + [...outgoing.keys()].filter(({ slot }) => !slots.has(slot)).length;
 }
 
 function removeOutgoing(step: Step, stopFirst: boolean): void {
@@ -184,10 +214,24 @@ function removeOutgoing(step: Step, stopFirst: boolean): void {
   const floor = Math.max(0, sizeOf(step) - (stopFirst ? version.spec.rollout.parallelism : 0));
   while (outgoing.size > 0) {
     const all = [...step.current, ...outgoing.keys()];
-    const replica = mostExpendable([...outgoing.keys()], crowdingAmong(all, step));
+    const candidates = nextToLeave(step, stopFirst);
+    if (candidates.length === 0) return;
+    const replica = mostExpendable(candidates, crowdingAmong(all, step));
     const stableOthers = all.filter((other) => other !== replica && isStable(other)).length;
     if (stableOthers < floor || !remove(replica)) return;
   }
+}
+
+/** The outgoing replicas whose slot no longer needs them. With stop-first, the others follow. */
+function nextToLeave(step: Step, stopFirst: boolean): Replica[] {
+  const { slots, current, outgoing } = step;
+  const replaced = new Set(current.filter(isStable).map(({ slot }) => slot));
+  const mayShrink = sizeOf(step) === step.wanted;
+  const isUnwanted = ({ slot }: Replica): boolean => (slots.has(slot) ? replaced.has(slot) : mayShrink);
+  const unwanted = [...outgoing.keys()].filter(isUnwanted);
+  return unwanted.length > 0 || !stopFirst
+    ? unwanted
+    : [...outgoing.keys()].filter(({ slot }) => slots.has(slot));
 }
 
 function isNotServing({ name, health, condition }: Replica, plan: Plan): boolean {
@@ -196,65 +240,34 @@ function isNotServing({ name, health, condition }: Replica, plan: Plan): boolean
 }
 
 function createMissing(step: Step, stopFirst: boolean): void {
-  const { plan, version, wanted, current, outgoing } = step;
+  const { plan, version, wanted, slots, current, outgoing } = step;
   if (stopFirst && plan.hasStopping) return;
-  const vacant = sizeOf(step) - current.length - outgoing.size;
+  if (current.length === wanted || awaitsHandover(plan, version)) return;
+  const filled = new Set(current.map(({ slot }) => slot));
+  const leaving = new Map([...outgoing.keys()].map((replica) => [replica.slot, replica]));
+  const open = [...slots.keys()].filter((slot) => !filled.has(slot));
+  const vacant = open.filter((slot) => !leaving.has(slot));
+  const crowding = crowdingAmong([...current, ...outgoing.keys()], step);
+  const occupied = open
+    .flatMap((slot) => leaving.get(slot) ?? [])
+    .sort((a, b) => worth[a.health] - worth[b.health] || crowding(b) - crowding(a));
   const surge = version.spec.rollout.parallelism - current.filter((replica) => !isStable(replica)).length;
-  const count = Math.min(wanted - current.length, stopFirst ? vacant : Math.max(vacant, surge));
-  if (count <= 0) return;
-  const occupied = new Set([...outgoing.keys()].map(({ pin, machine }) => pin ?? machine));
-  const isShared = sharesVolume(version.spec);
-  const open = openHosts(step.hosts ?? step.homes ?? [], current);
-  const held = heldHosts(plan, version.spec);
-  const usable = open.filter((id) => !held.includes(id));
-  const [free, later] = [usable.filter((id) => !occupied.has(id)), usable.filter((id) => occupied.has(id))];
-  const pins = stopFirst && !isShared ? free : [...free, ...later];
-  // Replicas without a fixed host are created only beyond the hosts that are still to be freed. The first one places a shared volume.
-  const limit = pins.length + Math.max(0, (isShared ? 1 : wanted) - current.length - open.length);
+  const replacing = stopFirst ? [] : occupied.slice(0, Math.max(0, surge - vacant.length));
   const [replaced] = outgoing.values();
   const reason = replaced?.startsWith("replaced") ? "rollout" : (replaced ?? `the service needs ${wanted}`);
-  for (let i = 0; i < Math.min(count, limit); i++)
-    plan.create(version, { machine: pins[i], avoid: avoidedHosts(plan.state) }, reason);
-}
-
-/** Each replica takes one entry of `hosts`. */
-function openHosts(hosts: readonly string[], replicas: readonly Replica[]): string[] {
-  const open = [...hosts];
-  for (const { pin, machine, unit } of replicas) {
-    const index = open.indexOf((unit.desired === "launched" ? (machine ?? pin) : pin) ?? "");
-    if (index >= 0) open.splice(index, 1);
+  for (const slot of [...vacant, ...replacing.map((replica) => replica.slot)]) {
+    const position = positionOf(plan, version, slot, slots.get(slot));
+    if (position && !plan.create(version, position, reason)) return;
   }
-  return open;
 }
 
 /** A replica starts only once its unit names its machine, so it cannot be moved away from data that it wrote. */
-function tieToVolumes({ plan, version, current, wanted, hosts }: Step): void {
-  const started = current.filter(({ unit }) => unit.desired === "launched");
+function tieToVolumes({ plan, version, current }: Step): void {
   for (const replica of current) {
-    const { machine, condition, unit, pin } = replica;
-    if (unit.desired !== "loaded" || plan.isFull) continue;
-    const homes = hosts ?? homesFor(plan, version, wanted);
-    const open = openHosts(homes, started);
-    const isNewHost = homes.length < wanted && !plan.state.homes.includes(machine!);
-    if (machine === null) {
-      // Its host was chosen before a task or a service that shares the volume changed the list.
-      if (homes.length === wanted && !open.some((id) => id.startsWith(pin ?? "-")))
-        plan.remove(replica, "its data is on another host");
-      // The scheduler may give that host to a replica without a fixed one. The replacement is then free to go elsewhere.
-      else if (homes.includes(pin!) && !open.includes(pin!) && constraintsOf(version.spec).machineId === null)
-        plan.remove(replica, "another replica has started on its host");
-      continue;
-    }
-    const canHold = (open.includes(machine) || isNewHost) && !heldHosts(plan, version.spec).includes(machine);
-    if (condition === "live" && canHold && placeVolumes(plan, version, machine)) {
-      plan.launch(replica, version);
-      started.push({ ...replica, pin: machine });
-    } else if (
-      condition === "gone" ||
-      (condition === "live" && plan.hasLasted(replica.name, "refused", refusalMs))
-    ) {
+    const { name, condition, unit, isCompleted } = replica;
+    if (unit.desired !== "loaded" || isCompleted || plan.isFull) continue;
+    if (condition === "live" && launchOnData(plan, replica, version)) continue;
+    if (condition === "gone" || (condition === "live" && plan.hasLasted(name, "refused", refusalMs)))
       plan.remove(replica, "its host cannot hold the volume");
-      plan.set({ avoid: machine });
-    }
   }
 }

@@ -3,8 +3,13 @@
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
-import { sharesVolume, sharingProblem } from "../../spec/mounts.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
+import { volumeId } from "../../spec/volumes.ts";
+import { bindMounts, type Files } from "./data/binding.ts";
+import { compareData } from "./data/compare.ts";
+import { type PathSearch, recordFirstHosts, withoutEmptyCopies } from "./data/first-hosts.ts";
+import { conflictsOf, contested, withSharers } from "./data/handover.ts";
+import { Placement } from "./data/placement.ts";
 import { outagesOf } from "./dependencies.ts";
 import {
   assertIdle,
@@ -28,24 +33,16 @@ import {
   type Target,
   unitVersionOf,
   type Version,
+  withReplicas,
 } from "./records.ts";
 import { assertRoutesFree } from "./routes.ts";
 import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
-import {
-  checkedVolumeHosts,
-  inheritedHosts,
-  keptHosts,
-  type PathSearch,
-  withFilledHost,
-  withoutEmptyCopies,
-} from "./volume-guards.ts";
-import { withOwners } from "./volume-owners.ts";
-import { volumeWarnings } from "./volume-warnings.ts";
+import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
 
 /** What the shell has looked up for a deploy. */
-export interface DeployFacts {
+export interface DeployFacts extends Files {
   readonly cause: string;
   readonly user?: string | undefined;
   /** The current version of each secret that exists. */
@@ -64,16 +61,15 @@ export interface DeployFacts {
   readonly force?: boolean;
   readonly dryRun?: boolean;
   readonly provenance?: Provenance;
-  /** Services that the client removes after this deploy. */
-  readonly pruned?: readonly string[];
 }
 
 export interface Outcome {
   readonly changes: readonly ServiceChange[];
   readonly edits: readonly Edit[];
+  readonly volumes?: VolumeRecords;
 }
 
-interface Change {
+interface Draft {
   readonly before: ServiceState | undefined;
   readonly version: Version;
   readonly action: ServiceChange["action"];
@@ -82,61 +78,77 @@ interface Change {
   readonly replicas: Target["replicas"];
 }
 
-interface Draft extends Change {
-  readonly homes: Pick<ServiceState, "homes" | "abandoned">;
-}
-
-export function decideDeploy(specs: readonly ServiceSpec[], facts: DeployFacts, cluster: Cluster): Outcome {
-  const drafts = withOwners(specs, cluster.catalog).map((spec) => draftOf(spec, facts, cluster));
-  const changed = drafts.filter(({ action }) => action !== "none");
+export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, cluster: Cluster): Outcome {
+  const ofFiles = draftsOf(boundSpecs(given, facts, cluster), facts, cluster);
+  const stopped = stoppedOrphans(ofFiles, facts, cluster);
+  const drafts = [...ofFiles, ...stopped];
+  const changed = ofFiles.filter(({ action }) => action !== "none");
+  const specs = drafts.map((draft) => goalOfDraft(draft).spec);
+  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog), specs);
+  recordFirstHosts(
+    changed.map((draft) => goalOfDraft(draft).spec),
+    facts.paths,
+    placement,
+  );
+  const pruned = facts.application?.prune ? facts.orphans : [];
   assertPortsFree(
     changed.map(({ version }) => version),
     facts.agentPorts,
     cluster.catalog,
-    facts.pruned,
+    pruned,
   );
   assertRoutesFree(
     changed.map(({ version }) => version),
     cluster.catalog,
-    facts.pruned,
+    pruned,
   );
   if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const draft of changed) {
     const { before, version, replicas, action } = draft;
     if (before) assertIdle(before, cluster);
-    assertSettingsSupported(version, volumeHostsFor(draft, cluster), facts.serverNames, cluster);
+    assertSettingsSupported(version, placement.hostsOf(goalOfDraft(draft).spec), facts.serverNames, cluster);
     if (action === "update" && !version.unitsOf) {
       assertNotDraining(version, cluster);
       assertReplaceable(version, cluster);
     }
     if (replicas === "all") assertSomeHost(version, cluster);
   }
-  const names = changed.map(({ version }) => version.spec.name);
-  const placements = facts.dryRun ? placementsOf(changed, cluster) : null;
-  return {
-    changes: drafts.map((draft) => {
-      const { version, action, diff } = draft;
-      return {
-        name: version.spec.name,
-        action,
-        version: version.version,
-        diff,
-        placement: placements?.get(draft) ?? [],
-        warnings: [
-          ...draft.warnings,
-          ...(action === "none"
-            ? []
-            : volumeWarnings(
-                { ...version.spec, replicas: draft.replicas },
-                draft.homes,
-                facts.paths,
-                cluster,
-              )),
-        ],
-      };
-    }),
-    edits: facts.dryRun ? [] : drafts.flatMap((draft) => editsOf(draft, names, facts, cluster)),
-  };
+  for (const { before } of stopped) assertIdle(before!, cluster);
+  const names = [...changed, ...stopped].map(({ version }) => version.spec.name);
+  const placements = facts.dryRun ? placementsOf(changed, placement) : null;
+  const changes = drafts.map((draft): ServiceChange => {
+    const { version, action, diff } = draft;
+    const command = { ...facts, placement, specs, onlyScales: action === "none" };
+    const report = compareData(goalOfDraft(draft), command);
+    return {
+      name: version.spec.name,
+      action,
+      version: version.version,
+      diff,
+      placement: placements?.get(draft) ?? [],
+      ...report,
+      warnings: [...draft.warnings, ...report.warnings],
+    };
+  });
+  if (facts.dryRun) return { changes, edits: [] };
+  const edits = [
+    ...ofFiles.flatMap((draft) => editsOf(draft, names, facts, cluster)),
+    ...stopped.map((draft) => editOf(draft, names, facts.cause, cluster)),
+  ];
+  return { changes, edits, volumes: placement.records };
+}
+
+/** A restart or an update of an image or a secret deploys a stored spec, whose mounts are bound already. */
+export function boundSpecs(
+  specs: readonly ServiceSpec[],
+  facts: Files & Pick<DeployFacts, "cause">,
+  cluster: Cluster,
+): readonly ServiceSpec[] {
+  return facts.cause === "deploy" ? bindMounts(specs, facts, cluster) : specs;
+}
+
+function goalOfDraft({ version, replicas }: Draft): Version {
+  return withReplicas(version, replicas);
 }
 
 /** An unchanged service still records the files that deploy it. */
@@ -153,17 +165,55 @@ function editsOf(
   return isChanged ? [edit] : [];
 }
 
-function draftOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draft {
-  const change = changeOf(withoutEmptyCopies(spec, facts.paths.filled), facts, cluster);
-  const { before, action } = change;
-  const known = action === "create" ? inheritedHosts(spec, cluster) : keptHosts(before!, spec, cluster);
-  return { ...change, homes: withFilledHost(known, spec, facts.paths.filled, cluster) };
+function draftsOf(specs: readonly ServiceSpec[], facts: DeployFacts, cluster: Cluster): Draft[] {
+  const { catalog } = cluster;
+  const isBystander = (service: string): boolean =>
+    facts.cause === "deploy" &&
+    !facts.orphans?.includes(service) &&
+    !catalog.state(service)?.removing &&
+    !specs.some(({ name }) => name === service);
+  const draftOf = (spec: ServiceSpec, force: boolean): Draft => {
+    const draft = changeOf(withoutEmptyCopies(spec, facts.paths), { ...facts, force }, cluster);
+    if (draft.action === "none" || draft.action === "scale") return draft;
+    return { ...draft, version: withSharers(draft.version, specs, isBystander, catalog) };
+  };
+  const drafts = specs.map((spec) => draftOf(spec, facts.force === true));
+  // A service that returns to the file, beside the one that took its volume, needs a version that says so.
+  return drafts.map((draft, index) => {
+    const isExcluded = drafts.some(
+      ({ version }) =>
+        version.createdAt > draft.version.createdAt && contested(draft.version, version, catalog),
+    );
+    return isExcluded ? draftOf(specs[index]!, true) : draft;
+  });
 }
 
-function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cluster): Change {
+/**
+ * Scales the former writers of the deploy's volumes to 0, so that they return if it fails. Without --prune only the same file may do
+ * that, because a second file of the project sees all others' services as orphans.
+ */
+function stoppedOrphans(
+  drafts: readonly Draft[],
+  { application, orphans = [] }: DeployFacts,
+  cluster: Cluster,
+): Draft[] {
+  const stopped = new Map<string, Draft>();
+  for (const { version: next, replicas } of orphans.length > 0 ? drafts : [])
+    for (const { state, volume } of replicas === 0 ? [] : conflictsOf(next, cluster)) {
+      const mayStop = application?.prune || state.provenance?.source === application?.source;
+      if (!mayStop || !orphans.includes(state.name)) continue;
+      const version = cluster.catalog.versionsInUse(state).at(-1)!;
+      const diff = diffOf(version.spec, { ...version.spec, replicas: 0 });
+      const warnings = application?.prune
+        ? []
+        : [`it stops, because ${next.spec.name} takes over ${volumeId(volume)}`];
+      stopped.set(state.name, { before: state, version, action: "scale", diff, warnings, replicas: 0 });
+    }
+  return [...stopped.values()];
+}
+
+function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cluster): Draft {
   const { name, replicas } = spec;
-  const sharing = sharingProblem(spec, replicas);
-  if (sharing) throw invalid(spec, "replicas", `${name}: ${sharing}`);
   const before = catalog.state(name);
   if (!before && catalog.revisionOf(name) > 0)
     throw new ServiceError(
@@ -261,12 +311,17 @@ function secretVersion(spec: ServiceSpec, secret: string, { secretVersions }: De
   );
 }
 
-function placementsOf(drafts: readonly Draft[], cluster: Cluster): Map<Draft, ServiceChange["placement"]> {
+function placementsOf(
+  drafts: readonly Draft[],
+  placement: Placement,
+): Map<Draft, ServiceChange["placement"]> {
+  const { cluster } = placement;
   const units = drafts.map((draft) => {
     const { version, replicas } = draft;
-    const hosts = replicas === "all" ? eligibleHosts(version, cluster) : volumeHostsFor(draft, cluster);
+    const hosts = replicas === "all" ? eligibleHosts(version, cluster) : [];
     const length = replicas === "all" ? hosts.length : replicas;
-    const machineOf = (index: number): string | undefined => hosts[sharesVolume(version.spec) ? 0 : index];
+    const machineOf = (index: number): string | undefined =>
+      hosts[index] ?? placement.hostOf(goalOfDraft(draft).spec, index + 1);
     return Array.from({ length }, (_, index) => trialUnit(version, index, { machine: machineOf(index) }));
   });
   const without = drafts.flatMap(({ version }) =>
@@ -305,12 +360,11 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
   const rollout = newRollout(
     cluster,
     peers,
-    dependsOn.some((other) => peers.includes(other)) ||
+    (replicas !== 0 && dependsOn.some((other) => peers.includes(other))) ||
       (action !== "scale" && outagesOf(version, peers, cluster).length > 0),
   );
   const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
-  const known = before ?? { ...firstState(name, target, rollout), nextSerial };
-  const base = { ...known, ...draft.homes };
+  const base = before ?? { ...firstState(name, target, rollout), nextSerial };
   if (action === "scale")
     return { state: { ...base, target, rollout }, event: `${cause}: scaling to ${replicas}` };
   const versions = keptVersions(base, version, cluster);
@@ -322,10 +376,6 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
   ]);
   const state = { ...base, ...noMoves, format, target, rollout, versions, failed, lastTick };
   return { state, version, event: `${cause}: version ${version.version} created` };
-}
-
-function volumeHostsFor(draft: Draft, cluster: Cluster): string[] {
-  return checkedVolumeHosts(draft.homes, { ...draft.version.spec, replicas: draft.replicas }, cluster);
 }
 
 /** A new schedule begins now, without the ticks that it would have had. */

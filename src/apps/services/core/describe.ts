@@ -214,6 +214,7 @@ function viewOf(replica: Replica, state: ServiceState, cluster: Cluster): Replic
   const problem = problemOf(replica, cluster);
   return {
     unit: name,
+    slot: replica.slot,
     version,
     machineId: machine,
     host: machine && hostName(machine, cluster),
@@ -227,13 +228,14 @@ function viewOf(replica: Replica, state: ServiceState, cluster: Cluster): Replic
 }
 
 function tieOf(
-  { version: number, pin, draining, health }: Replica,
+  { version: number, pin, draining, health, report }: Replica,
   state: ServiceState,
   cluster: Cluster,
 ): string | null {
   const version = cluster.catalog.version(state.name, number);
   if (!version || health === "draining") return null;
   if (version.spec.mode === "job") return "a job runs to completion on its host";
+  if (report?.health === "succeeded") return "it has completed, and does not run again";
   if (keepsData({ ...version.spec, replicas: goalOf(state)?.replicas ?? 1 }))
     return "its volume is on this host";
   if (pin !== null) return version.spec.replicas === "all" ? "Replicas=all" : `MachineID=${pin}`;

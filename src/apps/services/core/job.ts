@@ -10,15 +10,15 @@ import { parseCalendar } from "../../../supervisor/core/directives/calendar.ts";
 import { nextElapse } from "../../../supervisor/core/directives/calendar-next.ts";
 import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { keepsData } from "../../spec/mounts.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
-import { avoidedHosts, avoidHost, isCrashing } from "./moves.ts";
+import { heldHosts, launchOnData, positionOf } from "./data/controller.ts";
+import { awaitsHandover } from "./data/handover.ts";
+import { avoidHost, isCrashing } from "./moves.ts";
 import { hostName, oneOffWriter, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { isInProgress, type Version } from "./records.ts";
 import type { JobRun } from "./views.ts";
-import { heldHosts, placeVolumes } from "./volume-hosts.ts";
 
 const retryBackoffMs = { first: 1000, max: 60_000 } as const;
 /** Timers follow the monotonic clock, so a step of the wall clock is noticed only this late. */
@@ -63,6 +63,7 @@ export function runJob(plan: Plan, version: Version | null): void {
     return;
   }
   if (version === null || !plan.isEmpty || heldHosts(plan, version.spec).length > 0) return;
+  if (awaitsHandover(plan, version)) return;
   const { schedule } = version.spec;
   const { ranFor, rollout } = plan.state;
   if (schedule === null && rollout.phase === "rolling" && ranFor !== rollout.id) {
@@ -89,6 +90,7 @@ export function runJobNow(plan: Plan): string {
   if (isInProgress(rollout.phase) || rollout.phase === "paused") refuse("its rollout has not finished");
   if (isBusy(runs[0], version) || (runs[0]?.state === "failed" && plan.hasStopping)) refuse(stillActive);
   if (oneOffWriter(plan.oneOffs) || heldHosts(plan, version.spec).length > 0) refuse("its volume is in use");
+  if (version.spec.replicas === 0) refuse("its volume was handed to another service; deploy its file");
   if (unknownSettingsOf(version.spec).length > 0) refuse("the leader runs an older release; upgrade it");
   startRun(plan, version, { tick: plan.cluster.wallMs, attempt: 1 });
   return plan.state.runs[0]!.unit;
@@ -120,15 +122,10 @@ function latestTick(schedule: string, first: number, now: number): number {
   return tick;
 }
 
-function startRun(
-  plan: Plan,
-  version: Version,
-  { tick, attempt }: Pick<JobRun, "tick" | "attempt">,
-  avoid: readonly string[] = avoidedHosts(plan.state),
-): void {
+function startRun(plan: Plan, version: Version, { tick, attempt }: Pick<JobRun, "tick" | "attempt">): void {
   const when = tick === null ? "run" : `run of ${new Date(tick).toISOString()}`;
-  const machine = keepsData(version.spec) ? plan.state.homes[0] : undefined;
-  const unit = plan.create(version, { machine, avoid }, attempt > 1 ? `${when}, attempt ${attempt}` : when)!;
+  const position = positionOf(plan, version, 1, plan.placement.hostOf(version.spec, 1)) ?? { slot: 1 };
+  const unit = plan.create(version, position, attempt > 1 ? `${when}, attempt ${attempt}` : when)!;
   const run: JobRun = {
     ...{ unit, version: version.version, tick, attempt, state: "running", host: null, exitStatus: null },
     ...{ startedAt: plan.cluster.wallMs, finishedAt: null, problem: null },
@@ -158,15 +155,14 @@ function followRun(plan: Plan, run: JobRun, limitMs: number | null): void {
 
 function launchRun(plan: Plan, replica: Replica, version: Version): void {
   const [run, ...older] = plan.state.runs;
-  const [home = replica.machine!] = plan.state.homes;
-  if (keepsData(version.spec) && (home !== replica.machine || !placeVolumes(plan, version, home))) {
+  if (!launchOnData(plan, replica, version)) {
+    if (!plan.hasLasted("refused", replica.name, retryBackoffMs.first)) return;
     // Another service has placed their shared volume first. The run has not started, so it can be placed again.
     if (!plan.removeNow(replica, "its volume is on another host")) return;
     plan.set({ runs: older });
-    startRun(plan, version, run!, [replica.machine!]);
+    startRun(plan, version, run!);
     return;
   }
-  plan.launch(replica, version);
   plan.set({ runs: [{ ...run!, host: hostName(replica.machine!, plan.cluster) }, ...older] });
 }
 

@@ -9,6 +9,7 @@ import { offerObstacle } from "../../../units/core/reservations.ts";
 import { unitNameParts } from "../../../units/core/unit-name.ts";
 import { isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
+import { slotsOfUnits } from "./data/migration.ts";
 import { goalOf, unitVersionOf, type Version } from "./records.ts";
 import { constraintsOf, needsOf, trialUnit } from "./template.ts";
 import type { ReplicaView } from "./views.ts";
@@ -33,13 +34,25 @@ export interface Replica {
   readonly draining: boolean;
   /** The machine that its unit names. */
   readonly pin: string | null;
+  /** A one-shot that is recorded as done. It has no process, whichever host has its unit. */
+  readonly isCompleted: boolean;
   readonly report: UnitReport | undefined;
   readonly health: ReplicaView["health"];
 }
 
+const completedReport = {
+  hash: "",
+  launched: true,
+  load: "loaded",
+  active: "inactive",
+  sub: "dead",
+  health: "succeeded",
+  exitStatus: 0,
+} as const;
+
 /** Oldest first. */
 export function replicasOf(service: string, cluster: Cluster): Replica[] {
-  const records = recordsOf(service, cluster.catalog);
+  const records = { ...recordsOf(service, cluster.catalog), slots: slotsOfUnits(service, cluster.catalog) };
   const replicas = cluster.catalog.replicasOf(service).map((unit) => observe(unit, cluster, records));
   return replicas.sort((a, b) => a.serial - b.serial);
 }
@@ -47,12 +60,13 @@ export function replicasOf(service: string, cluster: Cluster): Replica[] {
 export function observe(
   unit: Unit,
   { table, catalog, now }: Cluster,
-  { withdrawn, versions }: Records = recordsOf(unit.requirements.replica!.service, catalog),
+  { withdrawn, completed, versions, slots }: Records = recordsOf(unit.requirements.replica!.service, catalog),
 ): Replica {
   const { name, target: machine, requirements } = unit;
   const known = machine === null ? undefined : table.machines.get(machine);
   const condition = machine === null ? null : table.conditionOf(machine, now);
-  const report = known?.units.get(name);
+  const isCompleted = completed.includes(name);
+  const report = isCompleted ? { ...completedReport, name } : known?.units.get(name);
   const isWithdrawn = withdrawn.includes(name);
   const { version } = requirements.replica!;
   // The last report of a silent host proves nothing about the present.
@@ -65,21 +79,30 @@ export function observe(
   return {
     name,
     unit,
-    slot: requirements.replica!.slot ?? 1,
+    slot: slots?.[name] ?? requirements.replica!.slot ?? 1,
     serial: Number(unitNameParts(name).instance),
     version: versions.find((each) => unitVersionOf(each) === version)?.version ?? version,
     machine,
     condition,
     draining: known?.report.machine.draining === true,
     pin: requirements.machineId,
+    isCompleted,
     report,
-    health: isWithdrawn ? "draining" : machine === null ? "pending" : hasCompleted ? "stable" : reported,
+    health: isWithdrawn
+      ? "draining"
+      : isCompleted || hasCompleted
+        ? "stable"
+        : machine === null
+          ? "pending"
+          : reported,
   };
 }
 
 /** What all replicas of a service are compared with. */
 interface Records {
   readonly withdrawn: readonly string[];
+  readonly completed: readonly string[];
+  readonly slots?: Readonly<Record<string, number>>;
   /** Of the versions that share a unit, the one that should run comes first. */
   readonly versions: readonly Version[];
 }
@@ -88,7 +111,7 @@ function recordsOf(service: string, catalog: Catalog): Records {
   const state = catalog.state(service);
   const numbers = new Set(state && [goalOf(state)?.version, state.stable?.version, state.target.version]);
   const versions = [...numbers].flatMap((number) => catalog.version(service, number) ?? []);
-  return { withdrawn: state?.withdrawn ?? [], versions };
+  return { withdrawn: state?.withdrawn ?? [], completed: state?.completed ?? [], versions };
 }
 
 export function hostName(machine: string, { table }: Cluster): string {
@@ -148,6 +171,7 @@ export function obstacleText(obstacle: string): string {
 /** Why the replica is not healthy; null if it is, or if it is simply starting. */
 export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const { name, machine, condition, report, pin } = replica;
+  if (replica.isCompleted) return null;
   const lost = lostVolumeOf(replica, cluster);
   if (lost)
     return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost)}`;

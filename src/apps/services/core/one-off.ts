@@ -4,17 +4,18 @@
  */
 import type { UnitOption } from "../../../units/core/unit-file.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { dataMountsOf, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { oneOffFeature } from "../../spec/replica-unit.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
+import { isOnHeldHost } from "./data/controller.ts";
+import { conflictsOf } from "./data/handover.ts";
 import { isBusy } from "./job.ts";
 import { obstaclesText, oneOffWriter, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { isInProgress, type Version, withReplicas } from "./records.ts";
 import { type Position, trialUnit } from "./template.ts";
-import { isOnHeldHost, volumeHostsOf } from "./volume-hosts.ts";
 
 export interface OneOffRequest {
   readonly hasCommand: boolean;
@@ -50,6 +51,9 @@ export function startOneOff(plan: Plan, request: OneOffRequest, serverNames: rea
   const data = dataOf(version.spec);
   const isWriter = data.some(({ readOnly }) => !readOnly) || (data.length > 0 && !sharesVolume(version.spec));
   if (isWriter) assertNoWriter(plan, found, data[0]!);
+  const [other] = isWriter ? conflictsOf(found, cluster) : [];
+  if (other)
+    throw conflict(`${other.state.name} has taken over ${volumeId(other.volume)}; pass --no-volumes`);
   const position: Position = {
     machine: hostWithData(plan, version.spec),
     oneOff: isWriter ? "writer" : "plain",
@@ -80,7 +84,9 @@ function reasonToRemove(plan: Plan, replica: Replica): string | null {
 }
 
 function dataOf(spec: ServiceSpec): VolumeSpec[] {
-  return [...spec.volumes.filter(isNamedVolume), ...writtenPathsOf(spec)];
+  return spec.volumes.filter(
+    (mount) => isNamedVolume(mount) || mount.sharing || writtenPathsOf(spec).includes(mount),
+  );
 }
 
 function assertNoWriter(plan: Plan, version: Version, { source }: VolumeSpec): void {
@@ -100,9 +106,9 @@ function assertNoWriter(plan: Plan, version: Version, { source }: VolumeSpec): v
 
 /** A one-off replica never creates a volume, because the first replica decides where that is. */
 function hostWithData(plan: Plan, spec: ServiceSpec): string | undefined {
-  const mounts = dataMountsOf(spec);
+  const mounts = plan.placement.mountsOf(spec, 1);
   if (mounts.length === 0) return undefined;
-  const [machine = null] = volumeHostsOf(plan.state, spec, plan.volumes, plan.cluster.catalog);
+  const machine = plan.placement.hostOf(spec, 1) ?? null;
   for (const mount of mounts) {
     const volume = plan.volumes.on(machine, mount);
     if (!volume?.hasData)

@@ -7,6 +7,7 @@ import { keepsData } from "../../spec/mounts.ts";
 import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { unrecordedHosts } from "./data/migration.ts";
 import type { Cluster } from "./observe.ts";
 import type { Provenance } from "./records.ts";
 
@@ -104,7 +105,7 @@ function overlapsOf(specs: readonly ServiceSpec[], project: string, catalog: Cat
     const volumes = catalog.volumes(name)?.volumes;
     const hasData =
       volumes?.some((volume) => spec.volumes.some(({ source }) => source === volume.name)) ??
-      (keepsData(spec) && Boolean(remains?.homes.length));
+      (keepsData(spec) && unrecordedHosts(name, catalog).length > 0);
     if (!running && !hasData) return [];
     const provenance = (state ?? remains)?.provenance;
     return {
@@ -190,7 +191,12 @@ export function orphansOf(application: Application, project: string, catalog: Ca
 /** Taking over one service of another application must not make its other services orphans. */
 function earlierIds({ services, replace, source }: Application, project: string, catalog: Catalog): string[] {
   const earlier = services.flatMap((name) => catalog.state(fullName(name, project))?.provenance ?? []);
-  return earlier.flatMap((provenance) =>
+  // The file's path still identifies it when all of its services are renamed.
+  const ofFile = catalog
+    .inProject(project)
+    .flatMap((name) => catalog.state(name)?.provenance ?? [])
+    .filter((each) => source && each.source === source);
+  return [...earlier, ...ofFile].flatMap((provenance) =>
     replace && provenance.source !== source ? [] : (provenance.id ?? []),
   );
 }

@@ -2,6 +2,7 @@
 import { type Endpoints, listedIn } from "../../spec/endpoints.ts";
 import type { Membership } from "../../spec/membership.ts";
 import { replicaName } from "../../spec/replica-unit.ts";
+import { Placement } from "./data/placement.ts";
 import { type Cluster, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { drainMsOf, isTiedOncePlaced, type Position, replicaText } from "./template.ts";
@@ -10,11 +11,15 @@ import { VolumeRecords } from "./volume-records.ts";
 
 /** An action takes up to five of the 128 operations of a transaction. The rest follows in the next plan. */
 const actionsMax = 24;
+/** Of the units of one plan, well below the store's limit for a request. */
+const textLengthMax = 256 * 1024;
 
 export type Action =
   | { readonly type: "create"; readonly name: string; readonly text: string; readonly launched: boolean }
   /** Ties a placed replica to its machine and starts it. */
   | { readonly type: "launch"; readonly replica: Replica; readonly text: string }
+  /** Keeps a completed one-shot from starting again, on any host. */
+  | { readonly type: "complete"; readonly replica: Replica }
   | { readonly type: "remove"; readonly replica: Replica };
 
 export class Plan {
@@ -28,9 +33,9 @@ export class Plan {
   readonly actions: Action[] = [];
   readonly events: string[] = [];
   readonly volumes: VolumeRecords;
+  readonly placement: Placement;
   readonly #leaving = new Set<Replica>();
-  /** By version and position. The replicas that one plan creates usually share their text. */
-  readonly #texts = new Map<string, string>();
+  #textLength = 0;
   readonly #timeline: Timeline;
   readonly #before: ServiceState;
   state: ServiceState;
@@ -46,6 +51,7 @@ export class Plan {
     this.state = this.#before = state;
     this.cluster = cluster;
     this.volumes = new VolumeRecords(cluster.catalog);
+    this.placement = new Placement(cluster, this.volumes);
     const replicas = replicasOf(state.name, cluster);
     this.replicas = replicas.filter(({ health }) => health !== "draining");
     this.withdrawn = replicas.filter(({ health }) => health === "draining");
@@ -66,6 +72,7 @@ export class Plan {
   }
 
   get isFull(): boolean {
+    if (this.#textLength >= textLengthMax) return true;
     return this.actions.length > 0 && this.actions.length + this.volumes.read.size >= actionsMax;
   }
 
@@ -135,17 +142,22 @@ export class Plan {
     this.actions.push({
       type: "launch",
       replica,
-      text: this.#textOf(version, { machine: replica.machine! }),
+      text: this.#textOf(version, { slot: replica.slot, machine: replica.machine! }),
     });
   }
 
+  complete(replica: Replica): void {
+    const earlier =
+      this.state.completed?.filter((name) => this.cluster.catalog.registry.units.has(name)) ?? [];
+    this.set({ completed: [...earlier, replica.name] });
+    this.actions.push({ type: "complete", replica });
+  }
+
   #textOf(version: Version, position: Position): string {
-    const key = `${version.version} ${JSON.stringify(position)}`;
-    if (!this.#texts.has(key)) {
-      const { mayComplete: _mayComplete, ...spec } = version.spec;
-      this.#texts.set(key, replicaText(this.state.keepsRunning ? { ...version, spec } : version, position));
-    }
-    return this.#texts.get(key)!;
+    const { mayComplete: _mayComplete, ...spec } = version.spec;
+    const text = replicaText(this.state.keepsRunning ? { ...version, spec } : version, position);
+    this.#textLength += text.length;
+    return text;
   }
 
   /** A replica that receives traffic is withdrawn first, and traffic.ts removes it later. False if the plan is full. */

@@ -2,6 +2,7 @@
 import { recordsPrefix } from "../../../units/core/registry.ts";
 import type { ImagePin } from "../../spec/image.ts";
 import { membershipPrefix } from "../../spec/membership.ts";
+import type { Writer } from "../../spec/mounts.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { volumeKeyPrefix } from "../../spec/volumes.ts";
@@ -29,7 +30,7 @@ export function storeKey(recordKey: string): string {
 }
 
 /** Never changes once it is written, except that a version without `image` may get one. */
-export interface Version {
+export interface Version extends Writer {
   readonly version: number;
   readonly createdAt: number;
   readonly cause: string;
@@ -94,10 +95,12 @@ export interface ServiceState {
   readonly versions: readonly number[];
   readonly failed: readonly number[];
   readonly nextSerial: number;
-  /** The machines that hold its data, in the order in which replicas use them (volume-hosts.ts). */
+  /** For earlier releases: the hosts of the slots with data. Only data/migration.ts uses it. */
   readonly homes: readonly string[];
-  /** The machine of a removed service's volumes, which this one leaves behind when it first starts. */
-  readonly abandoned?: string | undefined;
+  /** The slots of the units that an earlier release created. Absent until data/migration.ts has recorded them. */
+  readonly slots?: Readonly<Record<string, number>> | undefined;
+  /** The one-shot replicas that have done their work. They keep their slots, and are not launched again. */
+  readonly completed?: readonly string[] | undefined;
   /** Replicas that a rebalance is replacing. */
   readonly evicted: readonly string[];
   /** Replicas that get no new connections and are about to be removed. */
@@ -124,7 +127,7 @@ export interface ServiceState {
   readonly provenance?: Provenance | undefined;
 }
 
-/** What outlives a removed service: a new one of that name finds the volumes, and reuses no replica's name. */
+/** What outlives a removed service: a new one of that name reuses no replica's name. */
 export type Remains = Pick<ServiceState, "nextSerial" | "homes" | "provenance">;
 
 export type EventRecord = readonly ServiceEvent[];
@@ -182,6 +185,7 @@ export function isState(value: unknown, name: string): boolean {
     state.runs,
     state.provenance ? state.provenance.services : [],
     state.avoidEarlier ?? [],
+    state.completed ?? [],
     ...Object.values(state.recorded ?? {}),
   ];
   return lists.every(Array.isArray) && [state.nextSerial, state.moves, state.lastTick].every(Number.isFinite);

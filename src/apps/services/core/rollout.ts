@@ -10,6 +10,9 @@
 import { shortDurationText } from "../../../base/duration.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { converge, type Progress } from "./converge.ts";
+import { isOnHeldHost, recordChangedSharing, recordUse } from "./data/controller.ts";
+import { handoverReason } from "./data/handover.ts";
+import { migrate, recordsSlots } from "./data/migration.ts";
 import { awaitedOutages } from "./dependencies.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
 import { updateMembership } from "./members.ts";
@@ -25,7 +28,6 @@ import { planSpares } from "./spares.ts";
 import { stopFirstAdvice } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
 import { stopWithdrawn, updateEndpoints } from "./traffic.ts";
-import { forgetEmptyVolumes, isOnHeldHost, recordVolumes } from "./volume-hosts.ts";
 
 /** The reports of a dependency's replicas do not cause a plan for the services that wait for it. */
 const dependencyPollMs = 500;
@@ -51,9 +53,12 @@ function planReplicas(plan: Plan): void {
   // This controller would create replicas without those settings.
   if (version && unknownSettingsOf(version.spec).length > 0) return;
   if (version?.spec.volumes.some(({ owner = state.name }) => !plan.volumes.isReadable(owner))) return;
-  if (plan.isEmpty && plan.volumes.isReadable(state.name)) recordVolumes(plan, version);
-  if (version?.spec.mayComplete) recordRunning(plan);
-  if (plan.isEmpty) stopForTasks(plan);
+  if (plan.isEmpty && plan.volumes.isReadable(state.name)) {
+    migrate(plan, version?.spec);
+    recordUse(plan, version?.spec);
+  }
+  if (plan.isEmpty && version?.spec.mayComplete) recordRunning(plan);
+  if (plan.isEmpty) stopForOthers(plan);
   if (plan.isEmpty && version) planSpares(plan, version);
   if (!plan.isEmpty || awaitsImage(plan, version)) return;
   for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
@@ -73,13 +78,22 @@ function recordRunning(plan: Plan): void {
   const before = plan.state.keepsRunning === true;
   const keepsRunning = reported.includes("stable") || (before && !reported.includes("succeeded"));
   if (keepsRunning !== before) plan.set({ keepsRunning });
+  for (const replica of plan.replicas) {
+    const isDone = replica.report?.health === "succeeded" && !replica.unit.requirements.replica!.once;
+    // A leader of an earlier release would replace a unit that is not launched.
+    if (isDone && !replica.isCompleted && !plan.isFull && recordsSlots(plan.cluster)) plan.complete(replica);
+  }
 }
 
-/** Stops the replicas whose volumes are being moved or replaced. Draining only helps if another replica can take the traffic. */
-function stopForTasks(plan: Plan): void {
-  const reason = "a task needs its volume";
-  const held = plan.replicas.filter((replica) => isOnHeldHost(plan, replica));
-  for (const replica of held) {
+/** Stops the replicas whose volumes a task or another service needs. Draining only helps if another replica can take the traffic. */
+function stopForOthers(plan: Plan): void {
+  const held = plan.replicas.flatMap((replica) => {
+    const reason = isOnHeldHost(plan, replica)
+      ? "a task needs its volume"
+      : handoverReason(plan, plan.version(replica.version));
+    return reason && !replica.isCompleted ? { replica, reason } : [];
+  });
+  for (const { replica, reason } of held) {
     const [run] = plan.state.runs;
     if (run?.state === "running" && run.unit === replica.name) finishRun(plan, replica, "cancelled", reason);
     else if (held.length < plan.replicas.length) plan.remove(replica, reason);
@@ -119,6 +133,7 @@ function followPeers(plan: Plan): void {
     if (!unfinished.some(({ name }) => dependencies.includes(name)) && !awaitsOutage(plan))
       plan.setRollout({ phase: "rolling" }, `dependencies are ready; rolling out version ${target.version}`);
   } else if (rollout.phase === "ready" && unfinished.length === 0) {
+    recordChangedSharing(plan);
     plan.set({
       stable: target,
       previous: stable && stable.version !== target.version ? stable.version : previous,
@@ -226,10 +241,7 @@ function clear(plan: Plan): void {
   for (const replica of plan.replicas) plan.remove(replica, reason);
   if (plan.replicas.length + plan.withdrawn.length > 0) return;
   if (removing) plan.isFinal = true;
-  else if (rollout.phase === "rolling-back") {
-    forgetEmptyVolumes(plan);
-    finishRollback(plan);
-  }
+  else if (rollout.phase === "rolling-back") finishRollback(plan);
 }
 
 function stepJob(plan: Plan, version: Version): void {
@@ -249,7 +261,8 @@ function stepJob(plan: Plan, version: Version): void {
     );
     return;
   }
-  runJob(plan, version);
+  const isStopped = version.spec.replicas === 0;
+  runJob(plan, isStopped ? null : version);
   if (!plan.isEmpty) return;
   if (run?.state === "running" && run.tick === null && isPastDeadline(plan, version)) {
     failLateRun(plan, plan.replicas[0], version.spec.rollout.deadlineMs);
@@ -257,7 +270,7 @@ function stepJob(plan: Plan, version: Version): void {
   }
   if (rollout.phase === "rolling-back") finishRollback(plan);
   if (rollout.phase !== "rolling") return;
-  if (version.spec.schedule !== null) succeed(plan);
+  if (version.spec.schedule !== null || isStopped) succeed(plan);
   else if (ranFor !== rollout.id || !run || isBusy(run, version)) return;
   else if (run.state === "succeeded") succeed(plan);
   else {

@@ -1,6 +1,6 @@
 /**
  * Replaces the replicas of an unreachable host without waiting for the agent TTL. Each replica that may run twice gets a spare: a replica
- * of the same version whose unit names it. While both exist, converge.ts sees only the original, and the engine does not move it.
+ * in the same slot whose unit names it. While both exist, converge.ts sees only the original, and the engine does not move it.
  *
  *     host unreachable ─► spare created ─┬─► the host returns, and the original is stable ─► the spare is removed
  *                                        └─► the host is gone, or the original does not recover ─► the original is removed
@@ -28,7 +28,8 @@ export function planSpares(plan: Plan, goal: Version): void {
   for (const spare of plan.replicas) {
     const original = originalOf(spare, plan.replicas);
     if (!original) continue;
-    covered.add(original);
+    covered.add(spare);
+    if (!isLost(spare, plan)) covered.add(original);
     if (!plan.isLeaving(original) && !plan.isLeaving(spare)) keepOne(plan, original, spare);
   }
   // The engine would not move the original until this spare has drained.
@@ -63,9 +64,9 @@ function createSpares(plan: Plan, version: Version, originals: readonly Replica[
   const avoid = avoidedHosts(plan.state);
   const units = originals.map((_, index) => trialUnit(version, index));
   const room = plan.cluster.engine.tryPlacing({ units }).filter(({ machine }) => machine !== null).length;
-  for (const { name, machine } of originals.slice(0, room)) {
+  for (const { name, slot, machine } of originals.slice(0, room)) {
     const reason = `a spare for ${name}, because ${hostName(machine!, plan.cluster)} is unreachable`;
-    plan.create(version, { avoid, spareFor: name }, reason);
+    plan.create(version, { slot, avoid, spareFor: name }, reason);
   }
 }
 
@@ -79,16 +80,9 @@ function keepOne(plan: Plan, original: Replica, spare: Replica): void {
     if (spare.machine === null) dropSpare("and fits on no host");
     else dropOriginal("its host is down");
   } else if (health === "stable") {
-    if (plan.hasLasted(`returned ${name}`, "", returnMs))
-      removeWithSpares(plan, spare, `it was a spare for ${name}, which is back`);
+    if (plan.hasLasted(`returned ${name}`, "", returnMs)) dropSpare("which is back");
   } else if (health !== "healthy" && plan.hasLasted(`recovering ${name}`, "", recoveryMs)) {
     if (["starting", "healthy", "stable"].includes(spare.health)) dropOriginal("it has not recovered");
     else dropSpare("and is no healthier");
   }
-}
-
-/** A spare that outlived `replica` would count as an ordinary replica, and could displace another. False if the plan is full. */
-function removeWithSpares(plan: Plan, replica: Replica, reason: string): boolean {
-  const spares = plan.replicas.filter((each) => each.serial > replica.serial && originalOf(each, [replica]));
-  return spares.every((spare) => removeWithSpares(plan, spare, reason)) && plan.remove(replica, reason);
 }

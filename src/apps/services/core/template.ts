@@ -19,6 +19,7 @@ import { unitVersionOf, type Version } from "./records.ts";
 
 /** Where one replica must, or should not, go. */
 export interface Position {
+  readonly slot?: number;
   readonly machine?: string | undefined;
   readonly avoid?: readonly string[] | undefined;
   /** The unit only fetches the image (pull.ts). */
@@ -56,7 +57,7 @@ export function trialUnit(version: Version, index: number, position: Position = 
 
 function replicaOptions(
   version: Version,
-  { machine, avoid, pullOnly, oneOff, spareFor }: Position,
+  { slot, machine, avoid, pullOnly, oneOff, spareFor }: Position,
 ): UnitOption[] {
   const { spec, network, secretVersions } = version;
   const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
@@ -74,6 +75,7 @@ function replicaOptions(
     ...replicaNeedsOptions({
       ...needs,
       ...{ avoid: avoid ?? [], pullOnly: pullOnly === true },
+      ...(slot && { slot }),
       ...(spareFor && { spareFor }),
       ...(oneOff && { oneOff, once: false, features: [...needs.features, oneOffFeature] }),
       ...(oneOff && container && { uses: [...needs.uses, "init"] }),

@@ -1,16 +1,27 @@
 /** The volume records as one decision reads and changes them. Its transaction compares the revision of every record that it read. */
-import { isSameName, type OwnerRecord, rankOf, type Volume, type VolumeName } from "../../spec/volumes.ts";
-import type { Catalog } from "./catalog.ts";
+import { isSameName, type OwnerRecord, type Volume, type VolumeName } from "../../spec/volumes.ts";
+
+export interface VolumeCatalog {
+  volumes(owner: string): OwnerRecord | undefined;
+  volumesRevision(owner: string): number;
+}
 
 const emptyRecord: OwnerRecord = { format: 1, lastGeneration: 0, volumes: [] };
 
+export function lowestFree(taken: Iterable<number>, first = 1): number {
+  const numbers = new Set(taken);
+  let number = first;
+  while (numbers.has(number)) number++;
+  return number;
+}
+
 export class VolumeRecords {
-  readonly #catalog: Catalog;
+  readonly #catalog: VolumeCatalog;
   /** Revisions by owner. */
   readonly read = new Map<string, number>();
   readonly changed = new Map<string, OwnerRecord>();
 
-  constructor(catalog: Catalog) {
+  constructor(catalog: VolumeCatalog) {
     this.#catalog = catalog;
   }
 
@@ -24,12 +35,14 @@ export class VolumeRecords {
     return this.#catalog.volumes(owner) !== undefined || this.#catalog.volumesRevision(owner) === 0;
   }
 
-  /** In the order in which replicas use them. */
+  /** In the order of their slots. */
   instances(name: VolumeName): Volume[] {
     const { volumes } = this.of(name.owner);
-    return volumes
-      .filter((volume) => isSameName(volume, name))
-      .sort((a, b) => rankOf(a) - rankOf(b) || a.instance - b.instance);
+    return volumes.filter((volume) => isSameName(volume, name)).sort((a, b) => a.slot - b.slot);
+  }
+
+  inSlot(slot: number, name: VolumeName): Volume | undefined {
+    return this.of(name.owner).volumes.find((volume) => volume.slot === slot && isSameName(volume, name));
   }
 
   on(machine: string | null, name: VolumeName): Volume | undefined {
@@ -41,19 +54,38 @@ export class VolumeRecords {
     return this.instances(volume).find(({ instance }) => instance === volume.instance);
   }
 
-  /** Adds an instance with the lowest free number from `first`. */
+  /** Adds a directory for the first slot from `slot` that has none. */
   add(
     name: VolumeName,
     fields: Pick<Volume, "machine" | "host" | "generation" | "createdAt">,
-    first = 1,
+    slot = 1,
   ): Volume {
-    const taken = new Set(this.instances(name).map(({ instance }) => instance));
-    let instance = first;
-    while (taken.has(instance)) instance++;
+    const others = this.instances(name);
+    const free = lowestFree(
+      others.map((each) => each.slot),
+      slot,
+    );
     return this.put({
-      ...{ owner: name.owner, name: name.name, instance, ...fields, services: [], hasData: false },
-      ...{ sizeBytes: null, lastBackupAt: null, backupProblem: null, copies: [], task: null },
+      owner: name.owner,
+      name: name.name,
+      instance: this.instanceFor(free, name),
+      slot: free,
+      sharing: others[0]?.sharing,
+      ...fields,
+      services: [],
+      hasData: false,
+      sizeBytes: null,
+      lastBackupAt: null,
+      backupProblem: null,
+      copies: [],
+      task: null,
     });
+  }
+
+  /** The number in the ID of a new directory. */
+  instanceFor(slot: number, name: VolumeName): number {
+    const taken = this.instances(name).map(({ instance }) => instance);
+    return taken.includes(slot) ? lowestFree(taken) : slot;
   }
 
   put(volume: Volume): Volume {
@@ -70,6 +102,12 @@ export class VolumeRecords {
     const lastGeneration = Math.max(wallMs, ...owners.map((owner) => this.of(owner).lastGeneration + 1));
     for (const owner of owners) this.changed.set(owner, { ...this.of(owner), lastGeneration });
     return lastGeneration;
+  }
+
+  /** For a deploy, which reads more records than a transaction can compare. */
+  onlyChanged(): this {
+    for (const owner of this.read.keys()) if (!this.changed.has(owner)) this.read.delete(owner);
+    return this;
   }
 
   #replace(old: Volume, added: readonly Volume[]): void {

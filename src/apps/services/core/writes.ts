@@ -4,9 +4,10 @@ import { registryKeys } from "../../../units/core/registry.ts";
 import { claimed, holds, put, remove, unchanged, writeUnit } from "../../../units/core/registry-writes.ts";
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import type { Catalog } from "./catalog.ts";
-import type { Replica } from "./observe.ts";
+import { remainsOf, storedForm } from "./data/migration.ts";
+import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
-import { type Remains, recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
+import { recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
 import { redactedEvent } from "./redact.ts";
 import type { ServiceEvent } from "./views.ts";
 import type { VolumeRecords } from "./volume-records.ts";
@@ -44,18 +45,21 @@ export class Write {
     const replicas = [...plan.replicas, ...plan.withdrawn, ...plan.pulls, ...plan.oneOffs];
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
     if (isFinal) {
-      const homes = state.stable ? state.homes : (this.#catalog.remains(state.name)?.homes ?? []);
-      const remains: Remains = { nextSerial: state.nextSerial, homes, provenance: state.provenance };
+      const remains = remainsOf(state, this.#catalog);
       this.#success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
     }
     this.#putEndpoints(plan);
     const membersKey = storeKey(recordKeys.membership(state.name));
     if (plan.membership) this.#success.push(put(membersKey, JSON.stringify(plan.membership)));
     else if (isFinal && this.#catalog.membership(state.name)) this.#success.push(remove(membersKey));
-    this.volumes(plan.volumes);
+    this.volumes(plan.volumes, plan.cluster);
     const hashes = new Map<string, string>();
     const users = new Set(replicas);
     for (const action of actions) {
+      if (action.type === "complete") {
+        this.#success.push(put(registryKeys.targetState(action.replica.name), "loaded"));
+        continue;
+      }
       if (action.type !== "create") {
         this.#compare.push(isStillPlaced(action.replica));
         users.delete(action.replica);
@@ -83,11 +87,13 @@ export class Write {
     return this;
   }
 
-  volumes({ read, changed }: VolumeRecords): this {
+  volumes({ read, changed }: VolumeRecords, cluster: Cluster): this {
     for (const [owner, revision] of read)
       this.#compare.push(unchanged(storeKey(recordKeys.volumes(owner)), revision));
     for (const [owner, record] of changed)
-      this.#success.push(put(storeKey(recordKeys.volumes(owner)), JSON.stringify(record)));
+      this.#success.push(
+        put(storeKey(recordKeys.volumes(owner)), JSON.stringify(storedForm(owner, record, cluster))),
+      );
     return this;
   }
 

@@ -6,7 +6,6 @@ import { runSliced } from "../../../base/time-slice.ts";
 import { readApplication } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
-import { keepsData } from "../../spec/mounts.ts";
 import { fullName, resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
@@ -22,9 +21,9 @@ import {
   rollbackVersion,
   stateOf,
 } from "../core/commands.ts";
-import { type DeployFacts, decideDeploy, type Outcome } from "../core/deploy.ts";
+import { boundSpecs, type DeployFacts, decideDeploy, type Outcome } from "../core/deploy.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
-import { assertPortsFree, assertSettingsSupported } from "../core/guards.ts";
+import { assertPortsFree } from "../core/guards.ts";
 import type { ImageLookup } from "../core/image-choice.ts";
 import { runJobNow } from "../core/job.ts";
 import type { Cluster } from "../core/observe.ts";
@@ -43,10 +42,9 @@ import type {
   ServiceSummary,
   VersionView,
 } from "../core/views.ts";
-import type { Edit } from "../core/writes.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
-import { type PathSearchPorts, searchPaths } from "./path-search.ts";
+import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
 
 export interface OperationPorts extends PathSearchPorts {
   readonly clock: Clock;
@@ -168,7 +166,8 @@ export class Operations {
         pull: renamed(pull),
         images: renamed(images),
         provenance,
-        pruned: application.prune ? orphans : [],
+        application,
+        orphans,
       };
       const deploy = async (dryRun: boolean): Promise<DeployResponse> => {
         const { specs, secretVersions } = await this.#contents.store(plan, application, dryRun);
@@ -229,14 +228,7 @@ export class Operations {
     const { changes } = await this.#change((cluster): Outcome => {
       const version = rollbackVersion(name, wanted, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
-      const { homes } = stateOf(name, cluster.catalog);
-      assertSettingsSupported(
-        version,
-        keepsData(version.spec) ? homes : [],
-        this.#ports.serverNames(),
-        cluster,
-      );
-      return decideRollback(version, cluster);
+      return decideRollback(version, this.#ports.serverNames(), cluster);
     });
     return { changes };
   }
@@ -360,7 +352,7 @@ export class Operations {
     specsOf: (cluster: Cluster) => readonly ServiceSpec[],
     how: Pick<
       DeployFacts,
-      "cause" | "user" | "force" | "dryRun" | "images" | "pull" | "provenance" | "pruned"
+      "cause" | "user" | "force" | "dryRun" | "images" | "pull" | "provenance" | "application" | "orphans"
     >,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {
@@ -370,12 +362,14 @@ export class Operations {
       machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||
       (await this.#ports.hasOverlay());
     const secretVersions = new Map([...(await this.#secretVersions(specsOf(cluster))), ...ownSecrets]);
+    const bound = (): readonly ServiceSpec[] => boundSpecs(specsOf(cluster), how, cluster);
+    await searchVolumes(bound(), cluster, this.#ports);
     const facts = {
       ...how,
       secretVersions,
       hasOverlay,
       lacksClusterKey: this.#ports.lacksClusterKey,
-      paths: await searchPaths(specsOf(cluster), cluster, this.#ports),
+      paths: await searchPaths(bound(), cluster, this.#ports),
       agentPorts: this.#ports.agentPorts,
       serverNames: this.#ports.serverNames(),
     };
@@ -421,12 +415,13 @@ export class Operations {
     });
   }
 
-  #change<Result extends { readonly edits: readonly Edit[] }>(
+  #change<Result extends Pick<Outcome, "edits" | "volumes">>(
     decide: (cluster: Cluster) => Result,
   ): Promise<Result> {
     return this.#controller.change((cluster, write) => {
       const result = decide(cluster);
       for (const edit of result.edits) write.edit(edit);
+      if (result.volumes?.changed.size) write.volumes(result.volumes.onlyChanged(), cluster);
       return result;
     });
   }

@@ -1,14 +1,33 @@
-/** Finds the hosts that already have files in the host paths of a deploy. */
+/** Finds the data that hosts already have for a deploy. */
+
+import { dataMountsOf } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import { isHostPath } from "../../spec/volumes.ts";
+import { type PathSearch, pathsToSearch } from "../core/data/first-hosts.ts";
+import { followsRecords } from "../core/data/placement.ts";
 import { type Cluster, hostName } from "../core/observe.ts";
-import { createdPathsOf, newPathsOf, type PathSearch } from "../core/volume-guards.ts";
-import { followsRecords } from "../core/volume-hosts.ts";
+import { VolumeRecords } from "../core/volume-records.ts";
 
 export interface PathSearchPorts {
+  /** Records the named volumes that live hosts have and the store does not know. */
+  readonly findVolumes?: () => Promise<void>;
   /** For each path, whether the host has files there, or null if it did not respond in time. */
   readonly hasFiles: (machine: string, paths: readonly string[]) => Promise<readonly (boolean | null)[]>;
   /** Only a cluster that was created by agent init has a list of its hosts. */
   readonly joinedHosts: () => Promise<readonly { readonly machineId: string; readonly name: string }[]>;
+}
+
+/** A volume that looks new may exist, if the store was restored from a snapshot. */
+export async function searchVolumes(
+  specs: readonly ServiceSpec[],
+  { catalog }: Cluster,
+  ports: PathSearchPorts,
+): Promise<void> {
+  const records = new VolumeRecords(catalog);
+  const looksNew = specs
+    .flatMap(dataMountsOf)
+    .some((mount) => !isHostPath(mount) && records.instances(mount).length === 0);
+  if (looksNew) await ports.findVolumes?.();
 }
 
 export async function searchPaths(
@@ -16,9 +35,7 @@ export async function searchPaths(
   cluster: Cluster,
   ports: PathSearchPorts,
 ): Promise<PathSearch> {
-  const paths = [
-    ...new Set(specs.flatMap((spec) => [...newPathsOf(spec, cluster.catalog), ...createdPathsOf(spec)])),
-  ];
+  const paths = [...new Set(specs.flatMap((spec) => pathsToSearch(spec, cluster.catalog)))];
   const filled = new Map(paths.map((path) => [path, [] as string[]]));
   const unchecked = new Map<string, string>();
   if (paths.length === 0) return { filled, unchecked };
@@ -27,9 +44,9 @@ export async function searchPaths(
     if (!machines.has(machineId)) unchecked.set(machineId, name);
   const search = async (id: string): Promise<void> => {
     const results = followsRecords(id, cluster) ? await ports.hasFiles(id, paths) : [null];
-    if (results.includes(null)) unchecked.set(id, hostName(id, cluster));
+    if (results.includes(null) && machines.size > 1) unchecked.set(id, hostName(id, cluster));
     for (const [index, path] of paths.entries()) if (results[index]) filled.get(path)!.push(id);
   };
-  if (machines.size > 1) await Promise.all([...machines.keys()].map(search));
+  await Promise.all([...machines.keys()].map(search));
   return { filled, unchecked };
 }

@@ -1,18 +1,12 @@
 /** Decides which volumes a command changes and where they go, or why it is refused. Each throws ServiceError. */
+
+import { latestSpec, Placement } from "../../services/core/data/placement.ts";
 import { assertIdle } from "../../services/core/guards.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
-import {
-  isHostPath,
-  type KeptCopy,
-  type Place,
-  rankOf,
-  type Volume,
-  volumeId,
-  waysOut,
-} from "../../spec/volumes.ts";
+import { isHostPath, type KeptCopy, type Place, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import {
   activeUsersOf,
   assertReachable,
@@ -48,7 +42,7 @@ export function chooseMove(id: string, request: MoveRequest, { cluster }: Change
   const path = volumes.find(isHostPath);
   if (path && !request.alreadyCopied)
     throw conflict(
-      `${volumeId(path)} is a host path, which the agent does not copy; scale ${path.owner} to 0, copy the directory, and run agent volume move ${volumeId(path)} --to HOST --already-copied`,
+      `${volumeId(path)} is a host path, which the agent does not copy; scale ${usersOf(path, catalog)[0]?.name ?? "its service"} to 0, copy the directory, and run agent volume move ${volumeId(path)} --to HOST --already-copied`,
     );
   const named = volumes.find((each) => !isHostPath(each));
   if (named)
@@ -114,7 +108,8 @@ export function chooseRevert(
 export function chooseImport(id: string, host: string | undefined, { cluster, records }: Change): Choice {
   const { catalog, wallMs } = cluster;
   const known = matchingVolume(id, catalog);
-  if (known && id.includes("/") && !withoutDefaultProject(id).startsWith(`${known.owner}/`))
+  const isNamedBy = (service: string): boolean => withoutDefaultProject(id).startsWith(`${service}/`);
+  if (known && id.includes("/") && ![known.owner, ...known.services].some(isNamedBy))
     throw conflict(
       `name the project: ${volumeId(known)} replaces that volume's data, and ${id.replace("/", ".default/")} creates a new volume`,
     );
@@ -137,8 +132,10 @@ export function chooseImport(id: string, host: string | undefined, { cluster, re
   readSpec({ name: owner, volumes: [{ source, target: "/" }] }, owner);
   if (!records.isReadable(owner))
     throw conflict(`${owner} has a record that this release cannot read; upgrade all servers`);
-  const [first] = records.of(owner).volumes.toSorted((a, b) => rankOf(a) - rankOf(b));
-  const sibling = catalog.state(owner)?.homes[0] ?? first?.machine;
+  const spec = latestSpec(owner, catalog);
+  const sibling =
+    (spec && new Placement(cluster, records).hostOf(spec, 1)) ??
+    records.of(owner).volumes.find(({ slot }) => slot === 1)?.machine;
   const to = host === undefined && sibling ? sibling : targetFor([], host, cluster);
   const other = records.on(to, { owner, name: source });
   if (other)

@@ -28,6 +28,8 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
     },
     path: isHostPath(volume) ? name : `${volumesDirectory}/${owner}/${name}`,
     state: isRunning(task) ? "busy" : !isUp ? "unavailable" : services.length > 0 ? "in use" : "unused",
+    slot: volume.slot,
+    ...(volume.sharing && { sharing: volume.sharing }),
     sizeBytes,
     lastBackupAt,
     problems: [

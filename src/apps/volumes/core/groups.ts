@@ -2,18 +2,19 @@
 
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
+import { followsRecords, latestSpec } from "../../services/core/data/placement.ts";
 import { type Cluster, hostName, obstacleText } from "../../services/core/observe.ts";
 import type { ServiceState } from "../../services/core/records.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
-import { followsRecords } from "../../services/core/volume-hosts.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { sharesVolume } from "../../spec/mounts.ts";
+import { sharesVolume, sharingOf } from "../../spec/mounts.ts";
 import { localName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import {
   isRunning,
   isSameName,
   nameOfMount,
+  overlaps,
   type Volume,
   type VolumeName,
   volumeId,
@@ -26,7 +27,15 @@ export function conflict(message: string): ServiceError {
 /** `text` is an ID, or the name of a service or volume that has one match. Undefined if nothing matches. */
 export function matchingVolume(text: string, catalog: Catalog): Volume | undefined {
   const all = catalog.allVolumes();
-  const exact = all.find((volume) => volumeId(volume) === withoutDefaultProject(text).replace(/@1$/, ""));
+  const id = withoutDefaultProject(text).replace(/@1$/, "");
+  // After a rename, the service's new name stands for the owner too.
+  const exact =
+    all.find((volume) => volumeId(volume) === id) ??
+    all.find(
+      (volume) =>
+        !latestSpec(volume.owner, catalog)?.replicas &&
+        usersOf(volume, catalog).some(({ name }) => volumeId({ ...volume, owner: name }) === id),
+    );
   const matches = exact ? [exact] : candidates(text, all, catalog);
   if (matches.length <= 1) return matches[0];
   const ids = matches.map(volumeId).sort().slice(0, 10).join(", ");
@@ -78,11 +87,10 @@ export function usersOf(volume: VolumeName & Pick<Volume, "services">, catalog: 
 export function activeUsersOf(volume: Volume, catalog: Catalog): ServiceState[] {
   const isHere = ({ target }: { readonly target: string | null }): boolean => target === volume.machine;
   return usersOf(volume, catalog).filter((state) => {
-    const counts = catalog.specsInUse(state).map(({ replicas }) => replicas);
-    const position = state.homes.indexOf(volume.machine);
-    const isWanted = counts.some(
-      (count) => count !== "all" && position >= 0 && position < Math.max(1, count),
-    );
+    const isWanted = catalog.specsInUse(state).some((spec) => {
+      const mount = spec.volumes.find((each) => isSameName(nameOfMount(spec.name, each), volume));
+      return mount && volume.slot <= (sharingOf(mount) === "shared" ? 1 : Math.max(1, Number(spec.replicas)));
+    });
     if (state.removing) return false;
     return isWanted || catalog.replicasOf(state.name).some(isHere);
   });
@@ -102,8 +110,10 @@ export function groupOf(volume: Volume, catalog: Catalog): Volume[] {
   const group = [volume];
   for (const member of group) {
     const links = linksOf(member);
+    const isNested = (other: Volume): boolean => other.owner === member.owner && overlaps(other, member);
     for (const other of others)
-      if (linksOf(other).some((name) => links.includes(name)) && others.delete(other)) group.push(other);
+      if ((isNested(other) || linksOf(other).some((name) => links.includes(name))) && others.delete(other))
+        group.push(other);
   }
   return group;
 }

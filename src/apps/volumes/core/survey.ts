@@ -1,6 +1,7 @@
 /** Compares the directories that a host has with the records, so that no data stays on a disk without being listed. */
+import { adoptRemoved } from "../../services/core/data/migration.ts";
 import { hostName } from "../../services/core/observe.ts";
-import { isRunning, type VolumeName } from "../../spec/volumes.ts";
+import { isRunning, type Volume, type VolumeName } from "../../spec/volumes.ts";
 import { type Change, volumeLimits } from "./tasks.ts";
 
 export interface FoundDirectory extends VolumeName {
@@ -10,8 +11,8 @@ export interface FoundDirectory extends VolumeName {
   readonly sizeBytes: number | null;
 }
 
-/** As many as one service can mount. */
-const namesPerOwnerMax = 64;
+/** A host's report is input, and must not fill the store. */
+const unclaimedPerHostMax = 256;
 
 /** `found` are the directories of one owner, whose record has not changed since the survey began. Returns the staged ones to delete. */
 export function recordSurvey(
@@ -22,10 +23,14 @@ export function recordSurvey(
   const { catalog, wallMs } = cluster;
   const host = hostName(machine, cluster);
   const leftovers: FoundDirectory[] = [];
+  const isUnclaimed = ({ services, task }: Volume): boolean => services.length === 0 && !task;
+  let unclaimed = catalog.allVolumes().filter((each) => each.machine === machine && isUnclaimed(each)).length;
   for (const directory of found) {
     const { owner, generation, state, sizeBytes } = directory;
+    if (!records.isReadable(owner)) continue;
+    if (state === "active" && unclaimed < unclaimedPerHostMax) adoptRemoved(directory, records, cluster);
     const instances = records.instances(directory);
-    if (!records.isReadable(owner) || instances.some(({ task }) => isRunning(task))) continue;
+    if (instances.some(({ task }) => isRunning(task))) continue;
     const isThis = (place: { machine: string; generation: number }): boolean =>
       place.machine === machine && place.generation === generation;
     const here = records.on(machine, directory);
@@ -39,13 +44,10 @@ export function recordSurvey(
     } else if (state === "staged") {
       // A later generation belongs to a task that this store does not know, because it was restored from a snapshot.
       if (generation <= records.of(owner).lastGeneration) leftovers.push(directory);
-    } else if (state === "active" && !here && isEarlierHost(directory)) {
-      const volume = records.add(
-        directory,
-        { machine, host, generation, createdAt: wallMs },
-        homesOf(owner).indexOf(machine) + 1,
-      );
-      records.put({ ...volume, services: [owner], hasData: true, sizeBytes });
+    } else if (state === "active" && !here && instances.every((each) => isUnclaimed(each) && each.hasData)) {
+      if (unclaimed++ >= unclaimedPerHostMax) continue;
+      const volume = records.add(directory, { machine, host, generation, createdAt: wallMs });
+      records.put({ ...volume, hasData: true, sizeBytes });
     } else if (
       instances[0] &&
       instances[0].copies.length < volumeLimits.copies - 1 &&
@@ -60,20 +62,6 @@ export function recordSurvey(
     }
   }
   return leftovers;
-
-  function homesOf(owner: string): readonly string[] {
-    return (catalog.state(owner) ?? catalog.remains(owner))?.homes ?? [];
-  }
-
-  /** A release without records placed a replica of the owner here. */
-  function isEarlierHost({ owner }: VolumeName): boolean {
-    const here = records.of(owner).volumes.filter((volume) => volume.machine === machine);
-    return (
-      homesOf(owner).includes(machine) &&
-      records.of(owner).lastGeneration === 0 &&
-      here.length < namesPerOwnerMax
-    );
-  }
 
   /** An active directory beside a record for this host is about to be settled. */
   function isLeftOver(directory: FoundDirectory): boolean {

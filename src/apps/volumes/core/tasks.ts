@@ -117,7 +117,7 @@ export function areStopped(volumes: readonly Volume[], cluster: Cluster): boolea
         .map((unit) => observe(unit, cluster))
         .filter(({ pin }) => pin);
       const here = [...replicasOf(service, cluster), ...pinned].filter(
-        ({ machine, pin }) => (machine ?? pin) === volume.machine,
+        ({ machine, pin, isCompleted }) => !isCompleted && (machine ?? pin) === volume.machine,
       );
       const specs = here.flatMap(({ version }) => catalog.version(service, version)?.spec ?? []);
       return !specs.some((spec) => mounts(spec, volume)) && !catalog.hasStopping(service, volume.machine);
@@ -133,7 +133,7 @@ export interface Outcome {
   readonly missing: ReadonlySet<string>;
 }
 
-/** Switches the volumes to the task's data, and their services to its host. */
+/** Switches the volumes to the task's data. Their slots follow. */
 export function commit(change: Change, volumes: readonly Volume[], { filled, missing }: Outcome): void {
   const { cluster, records, write } = change;
   const done = advance(change, volumes, "done");
@@ -154,25 +154,16 @@ export function commit(change: Change, volumes: readonly Volume[], { filled, mis
   }
   const event = `${kind} of ${idsOf(done)} finished on ${place.host}`;
   const users = from === to ? [] : usersOfAll(done, cluster.catalog);
-  for (const state of users) {
-    const homes = [
-      ...new Set(state.homes.filter((each) => each !== to).map((each) => (each === from ? to : each))),
-    ];
-    write.edit({ state: { ...state, homes }, event });
-  }
+  for (const { name } of users) write.event(name, event);
   if (users.length === 0) write.event(done[0]!.owner, event);
 }
 
 /** Drops the record of a volume whose directories have been deleted, or of one kept copy. */
 export function forget(change: Change, removed: Volume, copy: number | null): void {
-  const { cluster, records, write } = change;
+  const { records, write } = change;
   const [volume] = advance(change, [removed], "done") as [Volume];
   const event = `${copy === null ? "" : `copy ${copy} of `}volume ${volumeId(volume)} was removed`;
   if (copy !== null) records.put({ ...volume, copies: volume.copies.filter(({ id }) => id !== copy) });
   else records.delete(volume);
-  const state = cluster.catalog.state(volume.owner);
-  const hasOthers = records.of(volume.owner).volumes.some(({ machine }) => machine === volume.machine);
-  if (state && !hasOthers)
-    write.edit({ state: { ...state, homes: state.homes.filter((id) => id !== volume.machine) }, event });
-  else write.event(volume.owner, event);
+  write.event(volume.owner, event);
 }

@@ -61,7 +61,7 @@ export class HostVolumes {
   #running = 0;
 
   readonly #handlers: Handlers = {
-    survey: ({ owner }, { signal }) => this.#survey(owner, signal),
+    survey: ({ owner, measures = true }, { signal }) => this.#survey(owner, measures, signal),
     pull: (request, { signal }) => this.#pull(request, signal),
     "await-unused": (volume, { signal }) =>
       this.#modules.replicas.awaitUnused(volume, signal).then(() => undefined),
@@ -131,7 +131,7 @@ export class HostVolumes {
     return result;
   }
 
-  async #survey(only: string | null, signal: AbortSignal): Promise<FoundDirectory[]> {
+  async #survey(only: string | null, measures: boolean, signal: AbortSignal): Promise<FoundDirectory[]> {
     const { directories } = this.#modules;
     const found: FoundDirectory[] = [];
     for (const owner of only === null ? await directoriesIn(directories.root) : [only]) {
@@ -143,7 +143,9 @@ export class HostVolumes {
         if (!isDirectoryName(name) || (state !== "active" && state !== "kept" && state !== "staged"))
           continue;
         const generation = side?.generation ?? (await directories.read({ owner, name })).marker;
-        const sizeBytes = await this.#sizeOf(`${directories.root}/${owner}/${entry}`, signal);
+        const sizeBytes = measures
+          ? await this.#sizeOf(`${directories.root}/${owner}/${entry}`, signal)
+          : null;
         found.push({ owner, name, generation, state, sizeBytes });
       }
     }

@@ -52,7 +52,7 @@ const source = { ...directory, to: count };
 /** The check of each operation's request, and of its result. */
 const operations = {
   survey: [
-    fields({ owner: orNull(isDirectoryName) }),
+    fields({ owner: orNull(isDirectoryName), measures: oneOf(true, false, undefined) }),
     (value: unknown): value is FoundDirectory[] => Array.isArray(value) && value.every(found),
   ],
   pull: [

@@ -1,12 +1,15 @@
 /** What the leader does about volumes unasked: it ends orphaned tasks, measures sizes, and deletes what failed tasks have left. */
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { followsRecords } from "../../services/core/volume-hosts.ts";
+import { within } from "../../../base/within.ts";
+import { followsRecords } from "../../services/core/data/placement.ts";
 import { isLive } from "../core/groups.ts";
-import { recordSurvey } from "../core/survey.ts";
+import { type FoundDirectory, recordSurvey } from "../core/survey.ts";
 import type { VolumeLeader } from "./leader.ts";
 
 const checkMs = 5000;
+/** A deploy does not wait longer for a host. */
+const findMs = 4000;
 const surveyMs = { first: 30_000, period: 3_600_000 } as const;
 
 /** Runs until this agent stops leading. */
@@ -32,6 +35,29 @@ export async function maintain(leader: VolumeLeader): Promise<void> {
     }
     await sleep(clock, checkMs, leader.signal);
   }
+}
+
+/** Records the volumes that live hosts have and the store does not know, without measuring them. */
+export async function findVolumes(leader: VolumeLeader): Promise<void> {
+  const { hosts, clock } = leader.modules;
+  const { cluster } = leader;
+  const { catalog } = cluster;
+  const { revision } = catalog.registry;
+  const machines = [...cluster.table.machines.keys()].filter(
+    (id) => isLive(id, cluster) && followsRecords(id, cluster),
+  );
+  const reports = await Promise.all(
+    machines
+      .sort()
+      .map((id) => within(clock, findMs, (signal) => hosts.survey(id, null, signal, false)).catch(() => [])),
+  );
+  const isUnknown = ({ owner, name, state }: FoundDirectory): boolean =>
+    state === "active" &&
+    catalog.volumesRevision(owner) <= revision &&
+    !catalog.volumes(owner)?.volumes.some((each) => each.name === name);
+  for (const [index, unknown] of reports.map((found) => found.filter(isUnknown)).entries())
+    for (const found of Map.groupBy(unknown, ({ owner }) => owner).values())
+      await leader.update((change) => recordSurvey(change, machines[index]!, found));
 }
 
 /** Logs its failure, because the next survey repeats it. */

@@ -18,7 +18,7 @@ import { directoryAt, forget } from "../core/tasks.ts";
 import type { MoveRequest, TaskStart, VolumeView } from "../core/views.ts";
 import { Archives } from "./archives.ts";
 import { type RunningTask, type TaskRequest, VolumeLeader, type VolumeModules } from "./leader.ts";
-import { maintain, survey } from "./maintenance.ts";
+import { findVolumes, maintain, survey } from "./maintenance.ts";
 
 const measureMs = 5000;
 /** Live passes end when one sends less than this, or no less than the one before. */
@@ -46,6 +46,10 @@ export class VolumeOperations {
     if (measures && !isHostPath(volume) && isLive(volume.machine, leader.cluster))
       await Promise.race([this.#survey(volume), sleep(leader.modules.clock, measureMs)]);
     return this.#view(findVolume(id, leader.cluster.catalog));
+  }
+
+  find(): Promise<void> {
+    return findVolumes(this.leader);
   }
 
   move(id: string, request: MoveRequest): Promise<TaskStart> {

@@ -24,8 +24,13 @@ export interface VersionImage {
 }
 
 export interface VolumeHosts {
-  /** The directories of one owner, or of all. */
-  survey(machine: string, owner: string | null, signal: AbortSignal): Promise<FoundDirectory[]>;
+  /** The directories of one owner, or of all. Measuring them, the default, takes long for large ones. */
+  survey(
+    machine: string,
+    owner: string | null,
+    signal: AbortSignal,
+    measures?: boolean,
+  ): Promise<FoundDirectory[]>;
   /** Rejects if the host could not rename its present directory of the volume. */
   checkTarget(machine: string, volume: VolumeName, signal: AbortSignal): Promise<void>;
   pullImage(machine: string, image: VersionImage, signal: AbortSignal): Promise<void>;

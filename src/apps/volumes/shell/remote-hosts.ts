@@ -45,8 +45,13 @@ export class RemoteVolumeHosts implements VolumeHosts {
     return this.#copy(from, to, isFinal, call);
   }
 
-  async survey(machine: string, owner: string | null, signal: AbortSignal): Promise<FoundDirectory[]> {
-    const found = await this.#call(machine, "survey", { owner }, { signal });
+  async survey(
+    machine: string,
+    owner: string | null,
+    signal: AbortSignal,
+    measures = true,
+  ): Promise<FoundDirectory[]> {
+    const found = await this.#call(machine, "survey", { owner, measures }, { signal });
     return found
       .filter((each) => owner === null || each.owner === owner)
       .map(({ owner, name, generation, state, sizeBytes }) => ({

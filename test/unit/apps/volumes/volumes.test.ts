@@ -19,8 +19,8 @@ const key = (name) => Buffer.from(`/_coreos.com/fleet/services/${name}`);
 const lostMs = 15_000;
 
 /** db runs on h1, and has written one row. */
-async function worldWithDb(t, first = db()) {
-  const world = await servicesWorld(t, hosts);
+async function worldWithDb(t, first = db(), machines = hosts) {
+  const world = await servicesWorld(t, machines);
   await world.deploy(first);
   t.equal(world.hostsOf("db"), "h1");
   world.rowsOf("db")[0].push("row");
@@ -312,15 +312,6 @@ test("the warning about an unchecked host names every path that its advice moves
   t.match((await world.volume("list")).volumes, [{ host: "h2" }, { host: "h2" }]);
 });
 
-test("a service that returns to a host is told of the copy that it left there", async (t) => {
-  const world = await worldWithDb(t);
-  await world.call("remove", "db");
-  await world.pass();
-  await world.deploy(db("crash", { unit: [fleet("MachineID", "h2")] }));
-  const [change] = await world.deploy(db("good", { unit: [fleet("MachineID", "h1")] }));
-  t.match(change.warnings, [/starts empty; agent volume status db\/data lists the kept copies/]);
-});
-
 test("a drained host restarts its replica after a reboot, and can update it", async (t) => {
   const world = await worldWithDb(t);
   await world.drain("h1");
@@ -336,7 +327,7 @@ test("a drained host restarts its replica after a reboot, and can update it", as
 });
 
 test("volumes without records are adopted where they lie", async (t) => {
-  const world = await worldWithDb(t);
+  const world = await worldWithDb(t, db(), heldHosts);
   await world.call("scale", "db", 2);
   await world.deploy(spec("gone", "good", { volumes: [mount("old")] }));
   await world.call("remove", "gone");
@@ -354,13 +345,17 @@ test("volumes without records are adopted where they lie", async (t) => {
   t.strictSame([...world.running.keys()], before, "nothing restarts");
 });
 
-test("a removed service that is deployed without its host keeps the old data listed", async (t) => {
+test("a removed service leaves its data only when it is told to", async (t) => {
   const world = await worldWithDb(t);
-  await world.call("remove", "db");
-  const [change] = await world.deploy(db("good", { unit: [fleet("MachineID", "h2")] }));
-  t.match(change.warnings, [/earlier volume on h1 is not used/]);
-  isOn(t, world, "h2", []);
-  t.match(await world.volume("status", "db", false), { host: "h2", copies: [{ host: "h1" }] });
+  for (const host of ["h2", "h1"]) {
+    const elsewhere = db("good", { unit: [fleet("MachineID", host)] });
+    await world.call("remove", "db");
+    await t.rejects(world.deploy(elsewhere), /agent volume move db\/data/);
+    await world.volume("reset", "db/data", { to: host });
+    await world.deploy(elsewhere);
+    isOn(t, world, host, []);
+  }
+  t.match(await world.volume("status", "db", false), { copies: [{ host: "h1" }, { host: "h2" }] });
 });
 
 test("a failed first deploy keeps its volume, unless the corrected file excludes that host", async (t) => {
@@ -409,67 +404,6 @@ test("a second replica that the file ties to the same host waits, and is not cre
 
 const removeVolume = (world, id) => world.volume("remove", id, { confirm: id, copy: null, forget: false });
 
-test("a file that excludes the failing host is accepted after the removal that the error suggests", async (t) => {
-  const world = await servicesWorld(t, hosts);
-  world.faults.set("h1", { health: "unhealthy", restarts: 3, problem: "exited with status 1" });
-  await world.deploy(db("good 2", { replicas: 3 }));
-  const elsewhere = db("good", { unit: [fleet("MachineID", "h2")] });
-  await t.rejects(world.deploy(elsewhere), /agent volume remove db\/data$/);
-  await removeVolume(world, "db/data");
-  await world.deploy(elsewhere);
-  t.equal(world.hostsOf("db"), "h2");
-});
-
-test("a new instance does not take the place of a removed first one", async (t) => {
-  const world = await servicesWorld(t, hosts);
-  await world.deploy(db("good", { replicas: 2 }));
-  await world.call("remove", "db");
-  await world.pass();
-  await removeVolume(world, "db/data");
-  await world.deploy(db("good", { replicas: 2 }));
-  const numbers = world
-    .cluster()
-    .catalog.allVolumes()
-    .map(({ instance }) => instance);
-  t.strictSame(numbers.sort(), [1, 2], "it has the ID under which the removed one was backed up");
-  await world.deploy(db());
-  world.rowsOf("db")[0].push("row");
-  await world.call("remove", "db");
-  await world.pass();
-  await world.deploy(db());
-  isOn(t, world, "h2");
-});
-
-for (const steps of [
-  "replace move remove",
-  "replace remove move",
-  "replace remove move fail remove",
-  "replace remove rename remove",
-  "replace move remove failWithLogs",
-  "deploy remove failTwo",
-  "failTwo",
-])
-  test(`without instance 1, the first replica keeps instance 2 after: ${steps}`, async (t) => {
-    const world = await servicesWorld(t, hosts);
-    const actions = {
-      deploy: () => world.deploy(db()),
-      replace: () => world.deploy(db("good", { replicas: 2 })).then(actions.deploy),
-      rename: () => world.deploy(db("good", { volumes: [mount("other")] })),
-      move: () => world.volume("move", "db/data@2", { to: "h3" }),
-      remove: () => world.call("remove", "db").then(() => world.pass()),
-      fail: () => world.deploy(db("crash")),
-      failTwo: () => world.deploy(db("crash", { replicas: 2 })),
-      failWithLogs: () => world.deploy(db("crash", { volumes: [mount("data"), mount("logs")] })),
-    };
-    await world.deploy(db("good", { replicas: 2 }));
-    world.rowsOf("db")[1].push("row");
-    await actions.remove();
-    await removeVolume(world, "db/data");
-    for (const step of steps.split(" ")) await actions[step]();
-    await actions.deploy();
-    isOn(t, world, steps.includes(" move") ? "h3" : "h2");
-  });
-
 test("a deploy warns about a path's files on another host than that of its named volume", async (t) => {
   const world = await servicesWorld(t, hosts);
   await world.deploy(db("crash"));
@@ -487,8 +421,7 @@ test("an import does not create a volume in another instance's directory", async
   await world.call("remove", "db");
   await world.pass();
   await removeVolume(world, "db/data");
-  for (const request of [{}, { to: "h2" }])
-    await t.rejects(world.volume("import", "db/data", request), /h2 already has db\/data@2/);
+  await t.rejects(world.volume("import", "db/data", { to: "h2" }), /h2 already has db\/data@2/);
 });
 
 test("a replica that got one of its two volumes anew keeps both", async (t) => {
@@ -559,20 +492,9 @@ test("a service that borrows a volume never leads another to it", async (t) => {
   t.strictSame(world.rowsOf("app"), [[]]);
 });
 
-test("a service that returns to a host that it left does not use the old copy", async (t) => {
-  const world = await worldWithDb(t);
-  for (const host of ["h2", "h1"]) {
-    await world.call("remove", "db");
-    await world.deploy(db("good", { unit: [fleet("MachineID", host)] }));
-    isOn(t, world, host, []);
-  }
-  world.rowsOf("db")[0].push("new");
-  await world.volume("remove", "db/data", { confirm: "db/data", copy: 1, forget: false });
-  t.strictSame(
-    world.disks.all().flatMap(({ rows }) => rows),
-    ["new"],
-  );
-});
+/** Hosts whose format gate is closed. The store then holds what earlier releases write. */
+const heldOffer = { features: offer.features.filter((feature) => !feature.includes("volumes.sharing")) };
+const heldHosts = { h1: { offer: heldOffer }, h2: { offer: heldOffer }, h3: { offer: heldOffer } };
 
 /** As after an upgrade from a release without records. */
 async function dropRecords(world) {
@@ -581,7 +503,7 @@ async function dropRecords(world) {
 }
 
 test("the volume of a stopped service is adopted before another shares it", async (t) => {
-  const world = await worldWithDb(t);
+  const world = await worldWithDb(t, db(), heldHosts);
   await world.call("scale", "db", 0);
   await world.pass();
   await dropRecords(world);
@@ -595,7 +517,7 @@ test("the volume of a stopped service is adopted before another shares it", asyn
 test("a removed service of an earlier release returns to its first volume", async (t) => {
   for (const fault of ["its host is measured last", "a deploy fails"])
     await t.test(fault, async (t) => {
-      const world = await worldWithDb(t);
+      const world = await worldWithDb(t, db(), heldHosts);
       await world.call("scale", "db", 2);
       await world.pass();
       await world.call("remove", "db");
@@ -665,7 +587,10 @@ test("a read-only path that one host has is not created on the others", async (t
 test("a deploy that renames a volume says where the data is", async (t) => {
   const world = await worldWithDb(t);
   const [change] = await world.deploy(db("good", { volumes: [mount("typo", { target: "/mnt/data" })] }));
-  t.match(change.warnings, [/no longer mounts db\/data at \/mnt\/data; that data is kept/]);
+  t.match(change.warnings, [
+    /db\/typo starts empty/,
+    /no longer mounts db\/data at \/mnt\/data; that data is kept/,
+  ]);
   await world.call("rollback", "db", undefined);
   await world.pass();
   isOn(t, world, "h1");
@@ -703,22 +628,8 @@ test("the advice to move a new host path names the paths that are in use", async
   t.match(change.warnings, [/move db:\/srv\/b --to h2 .*current files of \/srv\/a,/]);
 });
 
-for (const other of ["logs", "/srv/logs"])
-  test(`a deploy is refused if the only instance of a volume is on another host than ${other}`, async (t) => {
-    const world = await servicesWorld(t, hosts);
-    await world.deploy(db("good", { replicas: 2 }));
-    await world.call("remove", "db");
-    await world.pass();
-    await removeVolume(world, "db/data");
-    await world.deploy(db("good", { volumes: [mount(other)], unit: [fleet("MachineID", "h3")] }));
-    await t.rejects(
-      world.deploy(db("good", { volumes: [mount("data"), mount(other)] })),
-      /move db\/data@2 --to h3/,
-    );
-  });
-
 test("a volume that an earlier release left without a record is not said to start empty", async (t) => {
-  const world = await worldWithDb(t);
+  const world = await worldWithDb(t, db(), heldHosts);
   const other = (name) => spec(name, "good", { volumes: [mount("data")] });
   await world.deploy(other("old"));
   for (const name of ["db", "old"]) await world.call("remove", name);

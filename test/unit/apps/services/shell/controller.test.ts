@@ -364,7 +364,7 @@ test("a damaged record is ignored", async (t) => {
   await t.rejects(world.deploy(spec("x")), /cannot read/);
 });
 
-test("a service that is removed and deployed again returns to its volume, or warns", async (t) => {
+test("a service that is removed and deployed again returns to its volume, or waits for it", async (t) => {
   const world = await servicesWorld(t);
   await world.deploy(spec("disk", "good", { volumes }));
   const home = world.hostsOf("disk");
@@ -376,8 +376,9 @@ test("a service that is removed and deployed again returns to its volume, or war
   world.powerOff(home);
   await world.pass(15_000);
   t.match(await world.deploy(spec("disk", "good", { volumes })), [
-    { warnings: [`earlier volume on ${home} is not used`] },
+    { warnings: [`it waits for ${home}, which is down`] },
   ]);
+  t.equal(world.hostsOf("disk"), "");
 });
 
 test("a rollout with Replicas=all does not succeed because every host is draining", async (t) => {

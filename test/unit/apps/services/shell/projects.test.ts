@@ -124,7 +124,7 @@ test("a project keeps its isolation, ports and volumes", async (t) => {
   );
   const [rows] = rowsOf("db.staging");
   const renamed = { ...db(), name: "postgres" };
-  t.match(await preview([renamed], staging), "db.staging still uses the volume data");
+  t.match(await preview([renamed], { ...staging, ...elsewhere }), "db.staging still uses the volume data");
   await call("remove", "db.staging");
   await pass();
   await apply([renamed], staging);
@@ -135,10 +135,7 @@ test("a project keeps its isolation, ports and volumes", async (t) => {
 test("the default project has only the application's own orphans", async (t) => {
   const { apply, preview } = await open(t);
   await apply([db(), web()]);
-  t.match(
-    await preview([{ ...db(), name: "pg" }, web()], { prune: true }),
-    "pg starts with an empty volume data",
-  );
+  t.match(await preview([{ ...db(), name: "pg" }, web()], { prune: true }), "create pg, none web, scale db");
   await apply([spec("other")], elsewhere);
   for (const _again of [1, 2]) t.same((await apply([db()])).orphans, ["web"]);
 });
@@ -153,7 +150,10 @@ test("a volume whose data is elsewhere does not start empty unasked", async (t) 
   await apply([db()], { ...expects, startEmpty: true });
   t.equal(await preview([db()], expects), "none db.staging");
   t.match(
-    await preview([db({}, { volumes: [], files: [{ target: "/data", content: 1 }] })], staging),
+    await preview([db({}, { volumes: [], files: [{ target: "/data", content: 1 }] })], {
+      ...staging,
+      contents: [btoa("x")],
+    }),
     "which this deploy would hide",
   );
 });

@@ -95,7 +95,7 @@ test("a spare that is still draining does not hold up the next failover", async 
   t.notMatch(world.hostsOf("web"), host);
 });
 
-test("the spare of a spare is removed too when the original is back", async (t) => {
+test("a spare gets no spare of its own", async (t) => {
   const world = await servicesWorld(t, { ...hosts, h4: probed, h5: probed });
   await world.deploy(spec("web", "good"));
   world.powerOff("h1");
@@ -107,8 +107,5 @@ test("the spare of a spare is removed too when the original is back", async (t) 
   world.running.get("web@1.service").set({ health: "stable" });
   await world.pass(8000);
   t.equal(world.hostsOf("web"), "h1");
-  t.match(
-    world.events("web").join("\n"),
-    /web@3.service on h3: it was a spare for web@1.service, which is back/,
-  );
+  t.notMatch(world.events("web").join("\n"), "a spare for web@2");
 });

@@ -1,0 +1,195 @@
+/**
+ * Binds the mounts of a deploy to the volumes of its project. A file names a volume, and the stored spec also has its `owner` and its
+ * sharing. In a file's specs, the services that mount one volume all name one of them as its owner; any other owner comes from `from=`.
+ */
+import type { Application } from "../../../spec/application.ts";
+import { failsOver, isData, mayHoldData, sharingOf } from "../../../spec/mounts.ts";
+import { defaultProject, externalOwner, projectOf } from "../../../spec/names.ts";
+import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
+import { isHostPath, nameOfMount, overlaps, type Sharing, type Volume, volumeId } from "../../../spec/volumes.ts";
+import type { Catalog } from "../catalog.ts";
+import { invalid } from "../guards.ts";
+import type { Cluster } from "../observe.ts";
+import { hostPortsOf } from "../template.ts";
+import { recordsSlots } from "./migration.ts";
+import { areKeptApart, fits, latestSpec } from "./placement.ts";
+
+/** What is known of the files of a deploy. A plain API call has neither. */
+export interface Files {
+  readonly application?: Application | undefined;
+  /** The services that they no longer define. */
+  readonly orphans?: readonly string[] | undefined;
+}
+
+interface Use {
+  readonly spec: ServiceSpec;
+  readonly mount: VolumeSpec;
+}
+
+/** The mounts of one volume, or of host paths that contain each other. */
+interface Binding {
+  readonly uses: Use[];
+  readonly owner: string;
+}
+
+/** Throws ServiceError. */
+export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster: Cluster): ServiceSpec[] {
+  const { catalog } = cluster;
+  const copies = specs.map((spec) => ({ ...spec, volumes: spec.volumes.map(withoutPathOwner) }));
+  const uses = copies.flatMap((spec) => spec.volumes.map((mount) => ({ spec, mount })));
+  if (uses.length === 0) return copies;
+  const lenderOf = ({ mount }: Use): Use | undefined =>
+    uses.find((other) => other.spec.name === mount.owner && other.mount.source === mount.source);
+  const isBorrowed = (use: Use): boolean => lenderOf(use)?.mount.owner !== use.mount.owner;
+  const inherited = volumesOfProject(projectOf(specs[0]!.name), files, catalog);
+  const bindings = [
+    ...bindNames(uses.filter((use) => isNamedVolume(use.mount) && !isBorrowed(use)), inherited, files, catalog),
+    ...bindPaths(uses.filter(mayBindPath), inherited, cluster),
+  ];
+  const bound = new Map<VolumeSpec | undefined, VolumeSpec>();
+  for (const binding of bindings) {
+    const sharing = sharingFor(binding, catalog);
+    for (const use of binding.uses) bound.set(use.mount, storedMount(use, binding.owner, sharing, cluster));
+  }
+  for (const use of uses.filter(isBorrowed)) {
+    const { owner = "", source } = use.mount;
+    const theirs = bound.get(lenderOf(use)?.mount) ?? presentMount(owner, source, catalog);
+    bound.set(use.mount, { ...use.mount, owner: theirs?.owner ?? owner });
+  }
+  return copies.map((spec) => ({ ...spec, volumes: spec.volumes.map((mount) => bound.get(mount) ?? mount) }));
+}
+
+function withoutPathOwner(mount: VolumeSpec): VolumeSpec {
+  const { owner: _owner, ...plain } = mount;
+  return isNamedVolume(mount) ? { ...mount } : plain;
+}
+
+/** Those that any service of the files may take over. The default project holds several applications, each with its own volumes. */
+function volumesOfProject(project: string, { application, orphans = [] }: Files, catalog: Catalog): Volume[] {
+  const isOwn = (service: string): boolean => {
+    if (orphans.includes(service) || !application?.compose) return orphans.includes(service);
+    const { source, id } = (catalog.state(service) ?? catalog.remains(service))?.provenance ?? {};
+    const isSibling = (name: string): boolean => id !== undefined && catalog.state(name)?.provenance?.id === id;
+    return project !== defaultProject || source === application.source || application.services.some(isSibling);
+  };
+  const isInUse = ({ services }: Volume): number => Number(services.some((name) => catalog.state(name)));
+  return catalog
+    .allVolumes()
+    .filter(({ owner }) => owner !== externalOwner && projectOf(owner) === project)
+    .filter((volume) => isOwn(volume.owner) || (!isLent(volume.owner, volume.name, catalog) && volume.services.some(isOwn)))
+    .sort((a, b) => isInUse(b) - isInUse(a) || Number(b.hasData) - Number(a.hasData) || b.createdAt - a.createdAt);
+}
+
+function bindNames(uses: readonly Use[], inherited: readonly Volume[], { application }: Files, catalog: Catalog): Binding[] {
+  const ownersOf = (group: readonly Use[]): string[] => [...new Set(group.flatMap((use) => earlierOwner(use, catalog) ?? []))];
+  const groups = [...Map.groupBy(uses, ({ spec, mount }) => volumeId(nameOfMount(spec.name, mount))).values()].flatMap((group) => {
+    const owners = ownersOf(group);
+    // Release 0.2.0 gave each Quadlet file its own volume.
+    const wereSeparate = owners.length > 1 || owners.some((each) => catalog.state(each) && !catalog.state(each)!.provenance);
+    if (application && !application.compose && wereSeparate) return [...Map.groupBy(group, ({ spec }) => spec).values()];
+    if (owners.length <= 1) return [group];
+    const ids = owners.map((owner) => volumeId({ owner, name: group[0]!.mount.source })).join(" and ");
+    throw invalid(group[0]!.spec, "volumes", `${ids} both exist and cannot become one volume; give the shared volume another name`);
+  });
+  const taken = new Set(groups.flatMap((group) => ownersOf(group).map((owner) => volumeId({ owner, name: group[0]!.mount.source }))));
+  return groups.map((group) => {
+    const { spec, mount } = group[0]!;
+    const isMember = (service: string | undefined): boolean => group.some((use) => use.spec.name === service);
+    const isKeptByOwner = (owner: string): boolean =>
+      !isMember(owner) && uses.some((use) => use.spec.name === owner && use.mount.source === mount.source);
+    const owner =
+      ownersOf(group).find((each) => !isKeptByOwner(each)) ??
+      inherited.find(({ owner, name }) => name === mount.source && !taken.has(volumeId({ owner, name })))?.owner ??
+      (isMember(mount.owner) ? mount.owner! : spec.name);
+    taken.add(volumeId({ owner, name: mount.source }));
+    return { uses: group, owner };
+  });
+}
+
+function mayBindPath({ spec, mount }: Use): boolean {
+  if (isNamedVolume(mount) || mount.sharing) return !isNamedVolume(mount);
+  return mount.source !== "/" && mayHoldData(spec, mount) && spec.replicas !== "all" && !failsOver(spec);
+}
+
+/** Services whose constraints keep them apart have a directory each, like the members of a replicated database. */
+function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: Cluster): Binding[] {
+  const { catalog } = cluster;
+  const bindings: Binding[] = [];
+  const precedence = (use: Use): number => (earlierOwner(use, catalog) ? 2 : Number(isData(use.spec, use.mount)));
+  for (const use of uses.toSorted((a, b) => precedence(b) - precedence(a))) {
+    const { spec, mount } = use;
+    const path = nameOfMount(spec.name, mount);
+    const beside = bindings.filter((each) => each.uses.some((other) => overlaps(nameOfMount("", other.mount), path)));
+    const mayJoin = (binding: Binding): boolean => {
+      const specs = [spec, ...binding.uses.map((other) => other.spec)];
+      return recordsSlots(cluster) && specs.every(fitsOnOneHost) && !areKeptApart(specs, cluster);
+    };
+    const isFree = (volume: Volume): boolean =>
+      isHostPath(volume) && overlaps(volume, path) && fits(spec, volume.machine, cluster) !== false && !beside.some(({ owner }) => owner === volume.owner);
+    const owner =
+      earlierOwner(use, catalog) ??
+      beside.find(mayJoin)?.owner ??
+      inherited.find(isFree)?.owner ??
+      (isData(spec, mount) ? spec.name : undefined);
+    const binding = beside.find((each) => each.owner === owner);
+    if (binding) binding.uses.push(use);
+    else if (owner) bindings.push({ uses: [use], owner });
+  }
+  return bindings;
+}
+
+function fitsOnOneHost(spec: ServiceSpec): boolean {
+  const { replicas, replicasPerHost = Number.POSITIVE_INFINITY, network, volumes } = spec;
+  const hasOwnVolume = volumes.some((mount) => isNamedVolume(mount) && sharingOf(mount) === "per-replica");
+  const most = hasOwnVolume || hostPortsOf({ spec, network }).length > 0 ? 1 : replicasPerHost;
+  return Number(replicas) <= most;
+}
+
+/** What the file says, else what the volume has, else the default. Undefined for a host path that only one service writes to. */
+function sharingFor({ uses, owner }: Binding, catalog: Catalog): Sharing | undefined {
+  const { spec, mount } = uses[0]!;
+  const directories = catalog.volumes(owner)?.volumes.filter(({ name }) => name === mount.source) ?? [];
+  const known = uses.find((use) => use.mount.sharing)?.mount.sharing ?? directories[0]?.sharing;
+  const hasSeveral = uses.some((use) => use.spec !== spec);
+  if (known) return known;
+  if (!isNamedVolume(mount))
+    return hasSeveral || spec.mode === "job" || uses.every((use) => use.mount.readOnly) ? "shared" : undefined;
+  const present = [owner, ...uses.map((use) => use.spec.name)]
+    .map((service) => ({ service, mount: presentMount(service, mount.source, catalog) }))
+    .find((each) => each.mount && nameOfMount(each.service, each.mount).owner === owner)?.mount;
+  if (present) return sharingOf(present);
+  return directories.length <= 1 && (hasSeveral || mount.owner === spec.name) ? "shared" : "per-replica";
+}
+
+/** As earlier releases store it wherever that means the same, so that deploying an unchanged file restarts nothing. */
+function storedMount({ spec, mount }: Use, owner: string, sharing: Sharing | undefined, cluster: Cluster): VolumeSpec {
+  const { owner: _owner, ...plain } = mount;
+  const namesOwner = owner !== spec.name || (isNamedVolume(mount) && sharing === "shared");
+  const stored = namesOwner ? { ...plain, owner } : plain;
+  const isImplied = isNamedVolume(mount) ? sharingOf(stored) === sharing : sharing === undefined;
+  // With one replica both kinds mount the first directory, so such a deploy need not wait for the end of an upgrade.
+  const canWait = isNamedVolume(mount) && Number(spec.replicas) <= 1 && !recordsSlots(cluster);
+  return isImplied || canWait ? stored : { ...stored, sharing: sharing! };
+}
+
+function presentMount(service: string, source: string, catalog: Catalog): VolumeSpec | undefined {
+  return latestSpec(service, catalog)?.volumes.find((mount) => mount.source === source);
+}
+
+/** The owner mounts it as its own, so others may have it only through `from=`. */
+function isLent(owner: string, source: string, catalog: Catalog): boolean {
+  const mount = presentMount(owner, source, catalog);
+  return mount !== undefined && !mount.owner;
+}
+
+/** The owner of the volume that the service has, or last had, under this name. */
+function earlierOwner({ spec: { name: service }, mount }: Use, catalog: Catalog): string | undefined {
+  const { source } = mount;
+  const present = presentMount(service, source, catalog);
+  const isOfProject = (owner: string): boolean =>
+    owner !== externalOwner && projectOf(owner) === projectOf(service) && !isLent(owner, source, catalog);
+  if (present?.sharing || (present && isNamedVolume(present) && !present.owner)) return present.owner ?? service;
+  if (present?.owner && isOfProject(present.owner)) return present.owner;
+  if (catalog.volumes(service)?.volumes.some(({ name }) => name === source)) return service;
+  return catalog.allVolumes().find(({ owner, name, services }) => name === source && services.includes(service) && isOfProject(owner))?.owner;
+}

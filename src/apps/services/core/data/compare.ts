@@ -1,0 +1,53 @@
+/** Compares the directory behind each mount before and after a command. Every warning and refusal about data starts here. */
+import { dataMountsOf, podMountPoint } from "../../../spec/mounts.ts";
+import type { ServiceSpec } from "../../../spec/spec.ts";
+import { volumeId } from "../../../spec/volumes.ts";
+import { hostName } from "../observe.ts";
+import type { Version } from "../records.ts";
+import type { DataChange } from "../views.ts";
+import type { Command, Entry } from "./comparison.ts";
+import { slotsUpTo } from "./placement.ts";
+import { assertSafe } from "./refusals.ts";
+import { warningsOf } from "./warnings.ts";
+
+export interface DataReport {
+  readonly data?: readonly DataChange[];
+  readonly warnings: readonly string[];
+}
+
+/** `version` is what the service runs after the command, with its number of replicas. Throws ServiceError. */
+export function compareData(version: Version, command: Command): DataReport {
+  const { cluster } = command.placement;
+  const after = version.spec;
+  const state = cluster.catalog.state(after.name);
+  const before = state && cluster.catalog.goalVersion(state)?.spec;
+  const [old, next] = [entriesOf(before, command), entriesOf(after, command)];
+  const entries: Entry[] = [...next].map(([key, entry]) => ({ ...entry, isGained: !old.has(key) }));
+  for (const [key, entry] of old) if (entry.directory && !next.has(key)) entries.push({ ...entry, outcome: "unused" });
+  const comparison = { before, after, entries: entries.filter(({ target }) => target !== podMountPoint) };
+  assertSafe(version, comparison, command);
+  const data = comparison.entries.map(({ id, target, slots, directory, machine, outcome }) => ({
+    volume: id, target, slots, host: directory?.host ?? (machine ? hostName(machine, cluster) : null), outcome,
+  }));
+  return { ...(data.length > 0 && { data }), warnings: [...new Set(warningsOf(comparison, command))] };
+}
+
+function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command): Map<string, Entry> {
+  const { records } = placement;
+  const entries = new Map<string, Entry>();
+  if (!spec?.volumes.length) return entries;
+  const recorded = dataMountsOf(spec).flatMap((mount) => records.instances(mount).map(({ slot }) => slot));
+  const slots = spec.replicas === "all" ? new Set(recorded.length > 0 ? recorded : [1]) : slotsUpTo(spec.replicas);
+  for (const slot of slots)
+    for (const mount of placement.mountsOf(spec, slot)) {
+      const { directory } = mount;
+      const key = volumeId({ ...mount, instance: mount.slot });
+      if (entries.get(key)?.slots.push(slot)) continue;
+      const id = volumeId(directory ?? { ...mount, instance: records.instanceFor(mount.slot, mount) });
+      const machine = directory?.machine ?? placement.hostOf(spec, slot);
+      const hasFiles = paths?.filled.get(mount.name)?.some((host) => (machine ? host === machine : !placement.unsuitableHosts(spec, slot).includes(host)));
+      const isKept = hasFiles || directory?.hasData || directory?.services.length;
+      entries.set(key, { ...mount, id, slots: [slot], machine, outcome: isKept ? "kept" : "new", isGained: false });
+    }
+  return entries;
+}

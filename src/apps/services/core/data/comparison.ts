@@ -1,0 +1,32 @@
+/** What compare.ts is given, and what it finds. */
+import type { ServiceSpec } from "../../../spec/spec.ts";
+import type { DataChange } from "../views.ts";
+import type { Files } from "./binding.ts";
+import type { PathSearch } from "./first-hosts.ts";
+import type { Placement, SlotMount } from "./placement.ts";
+
+export interface Command extends Files {
+  readonly placement: Placement;
+  /** All services of the command, as it leaves them. */
+  readonly specs: readonly ServiceSpec[];
+  readonly paths?: PathSearch;
+  /** It replaces no replica. */
+  readonly onlyScales?: boolean;
+}
+
+/** One directory, with the slots of the service that mount it. */
+export interface Entry extends SlotMount {
+  readonly id: string;
+  readonly slots: number[];
+  readonly machine: string | undefined;
+  readonly outcome: DataChange["outcome"];
+  /** The service did not mount it before. */
+  readonly isGained: boolean;
+}
+
+export interface Comparison {
+  readonly before: ServiceSpec | undefined;
+  readonly after: ServiceSpec;
+  readonly entries: readonly Entry[];
+}
+

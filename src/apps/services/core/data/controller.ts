@@ -1,0 +1,104 @@
+/** The controller's steps for replicas with data: creating and launching them in their slots, and keeping the records current. */
+import { keepsData, sharesVolume, sharingOf } from "../../../spec/mounts.ts";
+import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
+import { isHeld, isSameName, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
+import { avoidedHosts } from "../moves.ts";
+import type { Replica } from "../observe.ts";
+import type { Plan } from "../plan.ts";
+import type { Version } from "../records.ts";
+import { type Position, trialUnit } from "../template.ts";
+import { recordsSlots } from "./migration.ts";
+import { slotsUpTo } from "./placement.ts";
+
+const roomCheckMs = 3000;
+
+/** Where a new unit of the slot goes. Null if it has to wait for a task, or for room on a suitable host. */
+export function positionOf(plan: Plan, version: Version, slot: number, machine: string | undefined): Position | null {
+  const { spec } = version;
+  const avoid = avoidedHosts(plan.state);
+  if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
+  // The first slot chooses the host of a shared volume.
+  if (slot > 1 && sharesVolume(spec)) return null;
+  if (!keepsData(spec)) return { slot, avoid: awayFromFailedVolume(plan, slot) ?? avoid };
+  const unsuitable = plan.placement.unsuitableHosts(spec, slot);
+  if (unsuitable.length === 0) return { slot, avoid };
+  const position = { slot, avoid: unsuitable };
+  const [trial] = plan.cluster.engine.tryPlacing({ units: [trialUnit(version, 0, position)] });
+  if (!unsuitable.includes(trial!.machine ?? "")) return position;
+  plan.wakeIn(roomCheckMs);
+  return null;
+}
+
+/** A failed deploy may have seeded a volume from the VOLUME of an image. The old version finds that data only on the same host. */
+function awayFromFailedVolume(plan: Plan, slot: number): string[] | undefined {
+  const { rollout, target } = plan.state;
+  const failed = rollout.phase === "rolling-back" ? plan.version(target.version) : undefined;
+  const host = failed && plan.placement.hostOf(failed.spec, slot);
+  return host ? [...plan.cluster.table.machines.keys()].filter((id) => id !== host) : undefined;
+}
+
+/** Launches a placed replica, and records its directories in the same transaction. False if its host cannot have them. */
+export function launchOnData(plan: Plan, replica: Replica, version: Version): boolean {
+  const { spec } = version;
+  const added = keepsData(spec) ? plan.placement.place(spec, replica.slot, replica.machine!) : [];
+  for (const volume of added ?? []) {
+    plan.events.push(`volume ${volumeId(volume)} is on ${volume.host}`);
+    markUsed(plan, volume, false);
+  }
+  if (added) plan.launch(replica, version);
+  return added !== null;
+}
+
+/** Records which directories the service mounts, which of them have data, and the sharing of new volumes. */
+export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
+  const { volumes: records, state } = plan;
+  for (const { unit, machine, version, health } of plan.replicas)
+    for (const mount of (unit.desired === "launched" && plan.version(version)?.spec.volumes) || []) {
+      const volume = records.on(machine, nameOfMount(state.name, mount));
+      if (volume) markUsed(plan, volume, ["healthy", "stable", "succeeded"].includes(health));
+    }
+  if (!goal || !keepsData(goal)) return;
+  // Scaling down to one replica makes its host paths data, without a launch.
+  const [only] = goal.replicas === 1 && state.rollout.phase === "deployed" ? plan.replicas.filter(({ slot }) => slot === 1) : [];
+  if (only?.machine && only.unit.desired === "launched") plan.placement.place(goal, 1, only.machine);
+  for (const slot of slotsUpTo(Number(goal.replicas) || 1))
+    for (const { directory } of plan.placement.mountsOf(goal, slot)) if (directory) markUsed(plan, directory, false);
+  for (const mount of goal.volumes) {
+    const name = nameOfMount(state.name, mount);
+    // A mount with from= says nothing about the volume itself.
+    const isDeclared = mount.sharing || (isNamedVolume(mount) && name.owner === state.name);
+    if (isDeclared && !records.instances(name)[0]?.sharing) setSharing(plan, mount);
+  }
+}
+
+/** Call it when a rollout succeeds, so that one which fails leaves the sharing as it was. */
+export function recordChangedSharing(plan: Plan): void {
+  const { name, stable, target } = plan.state;
+  const before = plan.version(stable?.version)?.spec.volumes ?? [];
+  for (const mount of plan.version(target.version)?.spec.volumes ?? []) {
+    const old = before.find((each) => isSameName(nameOfMount(name, each), nameOfMount(name, mount)));
+    if (old ? sharingOf(old) !== sharingOf(mount) : mount.sharing) setSharing(plan, mount);
+  }
+}
+
+function setSharing({ volumes: records, state, cluster }: Plan, mount: VolumeSpec): void {
+  const sharing = isNamedVolume(mount) ? sharingOf(mount) : mount.sharing;
+  for (const volume of recordsSlots(cluster) ? records.instances(nameOfMount(state.name, mount)) : [])
+    if (volume.sharing !== sharing) records.put({ ...volume, sharing });
+}
+
+function markUsed({ state: { name }, volumes: records }: Plan, volume: Volume, hasData: boolean): void {
+  if (volume.services.includes(name) && (volume.hasData || !hasData)) return;
+  const services = [...new Set([...volume.services, name])];
+  records.put({ ...volume, services, hasData: volume.hasData || hasData });
+}
+
+/** The hosts on which a task needs the volumes of `spec` unused. */
+export function heldHosts(plan: Plan, spec: ServiceSpec | undefined): string[] {
+  const volumes = spec?.volumes.flatMap((mount) => plan.volumes.instances(nameOfMount(spec.name, mount))) ?? [];
+  return volumes.filter(isHeld).map(({ machine }) => machine);
+}
+
+export function isOnHeldHost(plan: Plan, { version, pin, machine, isCompleted }: Replica): boolean {
+  return !isCompleted && heldHosts(plan, plan.version(version)?.spec).includes(pin ?? machine ?? "");
+}

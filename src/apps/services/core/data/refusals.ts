@@ -1,0 +1,119 @@
+/** The results of compare.ts that would harm data, or that no placement can satisfy. Each check throws ServiceError. */
+import { ServiceError } from "../../../spec/errors.ts";
+import { dataMountsOf, sharingProblem } from "../../../spec/mounts.ts";
+import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
+import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
+import { isHostPath, isRunning, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
+import { invalid } from "../guards.ts";
+import { hostName } from "../observe.ts";
+import type { Version } from "../records.ts";
+import type { Command, Comparison } from "./comparison.ts";
+import { hostOfImageData } from "./first-hosts.ts";
+import { conflictsOf, otherWritersOf, writesTo } from "./handover.ts";
+import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
+
+export function assertSafe(version: Version, comparison: Comparison, command: Command): void {
+  const { before, after } = comparison;
+  const sharing = sharingProblem(after, after.replicas);
+  if (sharing) throw invalid(after, "replicas", `${after.name}: ${sharing}`);
+  if (!command.onlyScales) assertNoTask(after, command);
+  const slots = after.replicas === "all" || after.volumes.length === 0 ? [] : slotsUpTo(after.replicas);
+  for (const slot of slots.slice(command.onlyScales ? Number(before?.replicas) : 0)) assertOneHost(after, slot, command);
+  if (after.replicas !== 0) assertOneWriter(version, comparison, command);
+  if (!command.application?.replace) assertNotHidden(comparison, command);
+  if (!command.application?.startEmpty) assertNotEmpty(comparison, command);
+}
+
+function assertNoTask(spec: ServiceSpec, { placement: { records } }: Command): void {
+  for (const mount of dataMountsOf(spec)) {
+    if (!records.isReadable(mount.owner))
+      throw conflict(`${volumeId(mount)} has a record that this release cannot read; upgrade all servers`);
+    const busy = records.instances(mount).find(({ task }) => isRunning(task));
+    if (busy)
+      throw conflict(`the ${busy.task!.kind} of volume ${volumeId(busy)} is still running; see agent volume status ${volumeId(busy)}`);
+  }
+}
+
+function assertOneHost(spec: ServiceSpec, slot: number, { placement, orphans = [] }: Command): void {
+  const { cluster, records } = placement;
+  const { specs, mounts, directories } = placement.groupOf(spec, slot);
+  const refusal = (problem: string): ServiceError => invalid(spec, "volumes", `${spec.name} ${problem}`);
+  const move = (volume: Volume, host: string): string =>
+    `agent volume move ${volumeId(volume)} --to ${host}${isHostPath(volume) ? " --already-copied" : ""}`;
+  // The advice should move a named volume, which the agent can copy.
+  const first = directories.find(isHostPath) ?? mounts.find(({ sharing }) => sharing === "shared")?.directory ?? directories[0];
+  if (!first) {
+    const others = specs.slice(1).filter(({ name }) => !orphans.includes(name));
+    if (others.length === 0 || !areKeptApart([spec, ...others], cluster)) return;
+    throw refusal(`shares a volume with ${others[0]!.name}, but no host meets the placement constraints of all its users; change them`);
+  }
+  const away = directories.find(({ machine }) => machine !== first.machine);
+  if (away) throw refusal(`needs volumes on both ${first.host} and ${away.host}; first run ${move(away, first.host)}`);
+  const [twin] = mounts.flatMap((mount) => (mount.directory ? [] : (records.on(first.machine, mount) ?? [])));
+  if (twin)
+    throw refusal(`needs a new ${twin.name} for slot ${slot} on ${first.host}, which has that of slot ${twin.slot}; first run ${move(twin, "HOST")}`);
+  if (fits(spec, first.machine, cluster) === false)
+    throw refusal(`has its volume on ${first.host}, which the placement constraints exclude; allow both hosts, run ${move(first, "HOST")}, and deploy this again`);
+}
+
+function assertOneWriter(version: Version, { after, entries }: Comparison, command: Command): void {
+  const { placement, specs, application, orphans = [] } = command;
+  const { cluster } = placement;
+  const isOutside = (service: string): boolean => !specs.some(({ name }) => name === service);
+  for (const { state, volume } of conflictsOf(version, cluster)) {
+    const advice = orphans.includes(state.name)
+      ? "pass --prune, which stops it first"
+      : `deploy a file that says which of them mount it, or run agent service remove ${state.name}`;
+    if (isOutside(state.name))
+      throw invalid(after, "volumes", `${state.name} still uses the volume ${volume.name}, and ${after.name} would be a second writer; ${advice}`);
+  }
+  for (const path of entries.filter((entry) => entry.isGained && isHostPath(entry) && writesTo(after, entry)))
+    for (const { spec } of otherWritersOf(after, cluster.catalog)) {
+      const { provenance, removing } = cluster.catalog.state(spec.name)!;
+      const isCopy =
+        (application?.compose && provenance?.source === application.source) ||
+        (localName(spec.name) === localName(after.name) && spec.container?.image === after.container?.image);
+      const isRunningThere = !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
+      if (isCopy && isRunningThere && projectOf(spec.name) !== projectOf(after.name))
+        throw invalid(after, "volumes", `${spec.name} of the project ${projectOf(spec.name)} writes to ${path.name}, and ${after.name} would be a second writer; run agent service remove ${exactName(spec.name)} first, use another path, or allow it with SharedPaths=`);
+    }
+}
+
+function assertNotHidden({ before, after }: Comparison, { application, placement }: Command): void {
+  if (!application) return;
+  const isFromEarlierRelease = !placement.cluster.catalog.state(after.name)?.provenance;
+  // A .volume file with a device was a plain named volume in earlier releases.
+  const devices = application.compose
+    ? []
+    : [
+        ...(after.container?.remoteVolumes ?? []).map(({ target }) => target),
+        ...(after.container?.tmpfs ?? []).map((mount) => mount.split(":")[0]),
+        ...(isFromEarlierRelease ? after.volumes.map(({ target }) => target) : []),
+      ];
+  const covered = [...(after.files ?? []).map(({ target }) => target), ...devices].filter(
+    (target) => !after.volumes.some((mount) => isNamedVolume(mount) && mount.target === target),
+  );
+  const hidden = before?.volumes.find((mount) => isNamedVolume(mount) && covered.includes(mount.target));
+  if (hidden)
+    throw invalid(after, "files", `${after.name} has the volume ${volumeId(nameOfMount(after.name, hidden))} at ${hidden.target}, which this deploy would hide with local files or a device; to keep using it, mount it by its name, or else copy it with agent volume export and pass --replace`);
+}
+
+/** A new volume must not stand in for data that is known to be elsewhere. */
+function assertNotEmpty({ after, entries }: Comparison, { application, placement: { cluster } }: Command): void {
+  for (const entry of entries.filter(({ outcome, slot }) => outcome === "new" && slot === 1)) {
+    const refusal = (problem: string): ServiceError =>
+      invalid(after, `volumes.${after.volumes.findIndex(({ target }) => target === entry.target)}`, `${problem}, or pass --start-empty`);
+    const source = hostOfImageData(after.name, entry, cluster);
+    if (source && source !== entry.machine)
+      throw refusal(`${after.name} has the data of ${entry.target} on ${hostName(source, cluster)}, where ${entry.id} cannot be created; add that volume in a deploy of its own`);
+    const { path } = application?.expectedData.find(({ service, target }) => service === localName(after.name) && target === entry.target) ?? {};
+    if (path === undefined) continue;
+    const cause = entry.owner === externalOwner ? `the external volume ${entry.name} does not exist` : `${path} holds data, and its volume would start empty`;
+    const quoted = /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
+    throw refusal(`${cause}; stop its writers and run agent volume import ${exactName(entry.owner)}/${entry.name} ${quoted}`);
+  }
+}
+
+function conflict(message: string): ServiceError {
+  return new ServiceError("services.conflict", message);
+}

@@ -1,0 +1,208 @@
+/** The rules of src/apps/volumes/DESIGN.md under the real controller. Random edits are the job of test/simulation/edits. */
+import { test } from "tap";
+import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
+import { servicesWorld, spec } from "../../../support/services-world.ts";
+
+const features = ["overlay", "systemd", "volumes", ...settingFeatures];
+const heldFeatures = features.filter((feature) => !feature.includes("volumes.sharing"));
+const key = (name) => Buffer.from(`/_coreos.com/fleet/services/${name}`);
+const mount = (source, more) => ({ source, target: `/mnt/${source.replaceAll("/", "")}`, ...more });
+const service = (name, source, { command = "good", options, ...more } = {}) =>
+  spec(name, command, { volumes: source ? [mount(source, options)] : [], ...more });
+
+async function open(t, offered = features) {
+  const offer = { features: offered };
+  const world = await servicesWorld(t, { h1: { offer }, h2: { offer }, h3: { offer } });
+  return {
+    ...world,
+    /** Deploys a Compose file, and writes a row to each empty directory: the name of the slot that first had it. */
+    async apply(specs, more) {
+      const services = specs.map(({ name }) => name);
+      const { changes } = await world.call(
+        "deploy",
+        specs,
+        false,
+        {},
+        { compose: true, source: "here", services, ...more },
+      );
+      await world.pass();
+      for (const [unit, { mounts }] of world.running) {
+        const { service, slot } = world.view.registry.units.get(unit).requirements.replica;
+        for (const { rows } of mounts) if (rows.length === 0) rows.push(`${service}-${slot}`);
+      }
+      return changes;
+    },
+    /** The first row that each slot sees. */
+    seenBy: async (name) =>
+      (await world.status(name)).replicas
+        .sort((a, b) => a.slot - b.slot)
+        .map(({ unit }) => world.running.get(unit)?.mounts[0]?.rows[0])
+        .join(" "),
+    stored: async (name) => JSON.parse(`${(await world.kv.range({ key: key(name) })).kvs[0].value}`),
+  };
+}
+
+for (const source of ["data", "/srv/data"]) {
+  test(`a renamed service gets ${source} after the old one has stopped, and returns it if it fails`, async (t) => {
+    const { apply, seenBy, events, call } = await open(t);
+    await apply([service("db", source)]);
+    await apply([service("pg", source, { command: "crash" })], { prune: true });
+    t.equal(await seenBy("db"), "db-1");
+    t.match(await apply([service("pg", source)]), [
+      { data: [{ outcome: "kept" }] },
+      { name: "db", action: "scale" },
+    ]);
+    t.same([await seenBy("db"), await seenBy("pg")], ["", "db-1"]);
+    t.match(
+      events().join("\n"),
+      /removed db@1.*created pg@1.*removed pg@1.*created db@2.*removed db@2.*created pg@2/s,
+    );
+    await t.rejects(call("scale", "db", 1), /pg still uses the volume/);
+  });
+
+  test(`${source} is handed to a service that the old writer depends on`, async (t) => {
+    const { apply, seenBy, events, call } = await open(t);
+    await apply([service("app", source)]);
+    await apply([service("app", null, { dependsOn: ["db"] }), service("db", source)]);
+    t.equal(await seenBy("db"), "app-1");
+    t.match(events().join("\n"), /removed app@1.*db takes over.*created db@1.*created app@2/s);
+    await t.rejects(call("rollback", "app"), /second writer/);
+  });
+}
+
+test("the sharing of a volume changes only when the file says so", async (t) => {
+  const { apply, seenBy, call, pass } = await open(t);
+  const web = (options, command) => service("web", "files", { replicas: 2, options, command });
+  await apply([service("web", "files")]);
+  t.match((await call("scale", "web", 2)).changes[0], {
+    data: [{ outcome: "kept" }, { outcome: "new", volume: "web/files@2" }],
+    warnings: [/slot 2 gets an empty volume.*Sharing: shared.*Sharing: per-replica/],
+  });
+  await pass();
+  const options = { owner: "web" };
+  t.match(await apply([web(options), service("cron", "files", { options })]), [
+    { action: "none" },
+    { warnings: [/does not see/] },
+  ]);
+  t.same([await seenBy("web"), await seenBy("cron")], ["web-1 web-2", "web-1"]);
+  await apply([web({ sharing: "shared" }, "crash")]);
+  t.match(await apply([web()]), [{ action: "none" }], "a failed deploy changes nothing");
+  t.match(await apply([web({ sharing: "shared" })]), [{ warnings: [/no longer mounts web\/files@2/] }]);
+  await call("remove", "web");
+  await apply([web()]);
+  t.equal(await seenBy("web"), "web-1 web-1");
+  await apply([web({ sharing: "per-replica" })]);
+  t.equal(await seenBy("web"), "web-1 web-2");
+});
+
+test("jobs and readers run beside a host path, unless constraints keep them apart", async (t) => {
+  const { apply, hostsOf, status } = await open(t);
+  const changes = await apply([
+    service("web", "/srv/app/static", { replicas: 2, options: { readOnly: true } }),
+    service("migrate", "/srv/app", { mode: "job", command: "succeed" }),
+    service("app", "/srv/app", { constraints: ["host=h3"] }),
+    service("other", "/srv/app", { constraints: ["host=h1"] }),
+  ]);
+  t.same([hostsOf("web"), (await status("migrate")).runs[0].host, hostsOf("other")], ["h3 h3", "h3", "h1"]);
+  t.match(changes[3].warnings, [/may run on different hosts/]);
+});
+
+test("a file under another project name does not take or duplicate data in silence", async (t) => {
+  const { apply } = await open(t);
+  await apply([service("db", "data"), service("mail", "/srv/mail")], { project: "shop" });
+  await t.rejects(apply([service("mail", "/srv/mail")], { project: "store" }), /mail.shop .* second writer/);
+  t.match(await apply([service("db", "data")], { project: "store" }), [
+    { warnings: [/starts empty.*db.shop\/data/] },
+  ]);
+});
+
+test("a volume that the store does not know is found by the deploy", async (t) => {
+  const { apply, disks, seenBy } = await open(t);
+  Object.assign(disks.disk("h3", { owner: "db.shop", name: "data" }), {
+    active: { rows: ["old"] },
+    marker: 7,
+  });
+  t.match(await apply([service("pg", "data")], { project: "shop" }), [{ warnings: [/found on h3/] }]);
+  t.equal(await seenBy("pg.shop"), "old");
+});
+
+test("slots keep their data when another slot's is moved or removed", async (t) => {
+  const { apply, call, volume, seenBy } = await open(t);
+  await apply([service("db", "data", { replicas: 2 })]);
+  await call("remove", "db");
+  await volume("move", "db/data@2", { to: "h3" });
+  await volume("remove", "db/data", { confirm: "db/data", copy: null, forget: false });
+  t.match(await apply([service("pg", "data", { replicas: 2 })]), [
+    { warnings: [/slot 1 gets an empty.*db\/data@2/] },
+  ]);
+  t.equal(await seenBy("pg"), "pg-1 db-2");
+});
+
+test("a new volume is created where the image's VOLUME has its data, and a rollback returns there", async (t) => {
+  const { apply, drain, running, pass, hostsOf, volume } = await open(t);
+  await drain("h1");
+  await apply([service("db")]);
+  await drain("h1", "false");
+  running.get("db@1.service").set({ health: "stable", imageVolumes: "/mnt/data" });
+  await pass();
+  await t.rejects(
+    apply([service("db", "data", { constraints: ["host=h1"] })]),
+    /has the data of \/mnt\/data on h2/,
+  );
+  await apply([service("db", "data", { command: "crash" })]);
+  t.same([(await volume("status", "db/data")).host, hostsOf("db")], ["h2", "h2"]);
+});
+
+test("a completed one-shot does not run again after a drain, a move or the loss of its host", async (t) => {
+  const { apply, drain, volume, powerOff, pass, running, status } = await open(t);
+  const once = { command: "succeed", mayComplete: true };
+  await apply([service("seed", "data", once), service("setup", null, once)]);
+  await drain("h2");
+  await volume("move", "seed/data", { to: "h3" });
+  for (const host of ["h1", "h2"]) powerOff(host);
+  await pass(20_000);
+  t.equal(running.size, 0);
+  for (const name of ["seed", "setup"])
+    t.match(await status(name), {
+      status: "completed",
+      replicas: [{ unit: `${name}@1.service`, tiedBy: /completed/ }],
+    });
+});
+
+test("a rollout keeps the slots, and scaling down ends with the first ones", async (t) => {
+  const { apply, call, pass, status, running } = await open(t);
+  const replicas = async () => (await status("web")).replicas.sort((a, b) => a.slot - b.slot);
+  const slots = async () => (await replicas()).map(({ slot }) => slot);
+  for (const command of ["good", "good 2"]) await apply([service("web", null, { replicas: 3, command })]);
+  t.same(await slots(), [1, 2, 3]);
+  const first = running.get((await replicas())[0].unit);
+  first.set({ health: "unhealthy" });
+  await pass(200);
+  await call("scale", "web", 1);
+  t.equal((await slots()).length, 2, "another replica serves while slot 1 cannot");
+  first.set({ health: "stable" });
+  await pass();
+  t.same(await slots(), [1]);
+});
+
+test("slots are derived from the order of release 0.3.0, and recorded once the gate is open", async (t) => {
+  const { apply, stored, kv, pass, offer, seenBy, running, call } = await open(t, heldFeatures);
+  await apply([service("db", "data", { replicas: 2 })]);
+  const state = await stored("state/db");
+  await kv.put({
+    key: key("state/db"),
+    value: Buffer.from(JSON.stringify({ ...state, homes: state.homes.toReversed() })),
+  });
+  await pass();
+  t.notMatch(JSON.stringify([await stored("volumes/db"), await stored("state/db")]), /"slots?"|"sharing"/);
+  for (const host of ["h1", "h2", "h3"]) offer(host, { features });
+  await pass();
+  t.match(
+    (await stored("volumes/db")).volumes.find(({ instance }) => instance === 2),
+    { slot: 1, sharing: "per-replica" },
+  );
+  t.same([...running.keys()], ["db@1.service", "db@2.service"], "nothing restarts");
+  await call("scale", "db", 1);
+  await pass();
+  t.equal(await seenBy("db"), "db-2");
+});
