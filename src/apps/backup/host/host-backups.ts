@@ -98,8 +98,6 @@ export class HostBackups {
         const path = directories.activePath(volume);
         if ((await directories.find(volume, volume.generation)) !== path)
           throw unavailable(`the directory ${path} is missing; restore it with agent volume restore`);
-        if (await directories.isUnmounted(path))
-          throw unavailable(`the disk of ${path} is not mounted; mount it again`);
       }
     };
     const writers = () =>

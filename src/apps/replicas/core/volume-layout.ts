@@ -3,6 +3,7 @@
  *
  *     NAME                the active directory, which replicas mount
  *     .NAME.generation    its generation; 0 if the file is missing
+ *     .NAME.seed          the unit whose image's VOLUME it was seeded from, and the generation
  *     .NAME.staged-G      filled by a task, and active only once the record names this machine and G
  *     .NAME.kept-G        a former active directory
  *     .NAME.partial-G     the image's files while they are copied
@@ -39,6 +40,10 @@ export function activePath(root: string, { owner, name }: VolumeName): string {
 
 export function markerPath(root: string, { owner, name }: VolumeName): string {
   return `${root}/${owner}/.${name}.generation`;
+}
+
+export function seedMarkerPath(root: string, { owner, name }: VolumeName): string {
+  return `${root}/${owner}/.${name}.seed`;
 }
 
 export function sidePath(root: string, { owner, name }: VolumeName, { kind, generation }: Side): string {

@@ -61,26 +61,34 @@ export async function fillFromImage(
     const source = await directoryInRoot(root, filling.target);
     if (source === null || !(await isEmpty(directory))) return;
     await directories.removeTree(partial);
-    await runToEnd(commands, ["cp", "--archive", "--no-target-directory", "--", source, partial]);
+    await copyTree(source, partial, commands);
     if (!(await isEmpty(partial))) await directories.sync(partial, new AbortController().signal);
     await rename(partial, complete);
     await syncDirectory(dirname(complete));
   }
-  const { uid, gid, mode } = await stat(complete);
-  // Earlier releases made volumes writable by all, and the replica may depend on that.
-  const isOpen = ((await stat(directory)).mode & 0o7777) === 0o777;
-  await chown(directory, uid, gid);
-  if (!isOpen) await chmod(directory, mode & 0o7777);
-  // As latin1, any bytes of a name survive.
-  for await (const { name } of await opendir(complete, { encoding: "latin1" })) {
-    const inside = (parent: string): Buffer =>
-      Buffer.concat([Buffer.from(`${parent}/`), Buffer.from(name, "latin1")]);
-    if ((await unlessMissing(lstat(inside(directory)))) === null)
-      await rename(inside(complete), inside(directory));
-  }
-  await syncDirectory(directory);
+  await moveEntries(complete, directory);
   await directories.removeTree(complete);
   await syncDirectory(dirname(complete));
+}
+
+export async function copyTree(from: string, to: string, commands: Commands): Promise<void> {
+  await runToEnd(commands, ["cp", "--archive", "--no-target-directory", "--", from, to]);
+}
+
+/** Gives `to` the owner and mode of `from`, and the entries that it lacks. */
+export async function moveEntries(from: string, to: string): Promise<void> {
+  const { uid, gid, mode } = await stat(from);
+  // Earlier releases made volumes writable by all, and the replica may depend on that.
+  const isOpen = ((await stat(to)).mode & 0o7777) === 0o777;
+  await chown(to, uid, gid);
+  if (!isOpen) await chmod(to, mode & 0o7777);
+  // As latin1, any bytes of a name survive.
+  for await (const { name } of await opendir(from, { encoding: "latin1" })) {
+    const inside = (parent: string): Buffer =>
+      Buffer.concat([Buffer.from(`${parent}/`), Buffer.from(name, "latin1")]);
+    if ((await unlessMissing(lstat(inside(to)))) === null) await rename(inside(from), inside(to));
+  }
+  await syncDirectory(to);
 }
 
 /**

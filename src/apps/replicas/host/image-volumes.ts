@@ -1,16 +1,26 @@
 /**
  * The directories for the paths that images declare with VOLUME. They outlast an unload, because an agent unloads all units when its host
- * shuts down, and are deleted when the registry no longer has the replica or has given it to another machine.
+ * shuts down, and are deleted when the replica is given to another machine. core/image-data.ts has the rules for a deleted replica.
  */
 import { createHash } from "node:crypto";
-import { readdir, rename } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readdir, readFile, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
+import { replaceFile } from "../../../host/replace-file.ts";
+import { syncDirectory } from "../../../host/sync-directory.ts";
+import { serviceOfName } from "../../spec/replica-unit.ts";
+import { type ImageData, isAwaited, isSameSlot } from "../core/image-data.ts";
 import type { ImageVolume } from "../core/unit.ts";
 import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 type Host = Pick<ReplicaHost, "local" | "cluster" | "logger" | "runDirectory">;
+
+interface Predecessor {
+  readonly name: string;
+  readonly data: ImageData;
+}
 
 export function imageVolumeOf(unit: string, target: string, host: Host): ImageVolume {
   const name = createHash("sha256").update(target).digest("hex").slice(0, 16);
@@ -22,11 +32,73 @@ function directoryOf({ local, runDirectory }: Host): string {
   return join(local.root, ".image-volumes", basename(runDirectory));
 }
 
+function descriptionOf(unit: string, host: Host): string {
+  return join(directoryOf(host), unit, "replica.json");
+}
+
+function hasDirectory(unit: string, host: Host): boolean {
+  return existsSync(join(directoryOf(host), unit));
+}
+
+async function readImageData(unit: string, host: Host): Promise<ImageData | null> {
+  const text = serviceOfName(unit) && (await unlessMissing(readFile(descriptionOf(unit, host), "utf8")));
+  try {
+    return JSON.parse(text ?? "null") as ImageData | null;
+  } catch {
+    return null;
+  }
+}
+
+/** Describes the directories of the unit `own.origin` for its successor. */
+export async function saveImageData(own: ImageData, host: Host): Promise<void> {
+  if (own.targets.length === 0 || !hasDirectory(own.origin, host)) return;
+  const saved = await readImageData(own.origin, host);
+  const text = JSON.stringify({ ...own, origin: saved?.origin ?? own.origin });
+  if (text !== JSON.stringify(saved))
+    await replaceFile(descriptionOf(own.origin, host), text, { mode: 0o600 });
+}
+
+/** Serializes the work on the directories of one service's units. */
+async function exclusively(unit: string, { local }: Host, work: () => Promise<void>): Promise<void> {
+  return (await local.directories()).exclusively({ owner: `${unit.split("@")[0]}@`, name: "" }, work);
+}
+
+/** Calls `use` with the deleted and unloaded units that have left data for this slot, the best match first. */
+export function withPredecessors(
+  own: ImageData,
+  host: Host,
+  use: (predecessors: readonly Predecessor[]) => Promise<void>,
+): Promise<void> {
+  const { cluster, local } = host;
+  return exclusively(own.origin, host, async () => {
+    const found: Predecessor[] = [];
+    for (const name of (await unlessMissing(readdir(directoryOf(host)))) ?? []) {
+      if (serviceOfName(name) !== serviceOfName(own.origin) || cluster.registry.units.has(name)) continue;
+      if (local.all().some(({ unit }) => unit.name === name)) continue;
+      const data = await readImageData(name, host);
+      if (data && isSameSlot(data, own) && isAwaited(data, cluster, (unit) => hasDirectory(unit, host)))
+        found.push({ name, data });
+    }
+    const serial = ({ name }: Predecessor): number => Number.parseInt(name.split("@")[1]!, 10);
+    await use(found.sort((a, b) => (b.data.slot ?? 0) - (a.data.slot ?? 0) || serial(b) - serial(a)));
+  });
+}
+
+/** The directories are renamed, so no two units ever have the same. */
+export function inheritImageData(own: ImageData, host: Host): Promise<void> {
+  return withPredecessors(own, host, async (predecessors) => {
+    const earlier = predecessors.find(({ data }) => data.version === own.version);
+    if (!earlier || hasDirectory(own.origin, host)) return;
+    await rename(join(directoryOf(host), earlier.name), join(directoryOf(host), own.origin));
+    await syncDirectory(directoryOf(host));
+  });
+}
+
 export class ImageVolumeCollector {
   readonly #host: Host;
   readonly #isLoaded: (unit: string) => boolean;
   /** Units that have a directory and are not loaded. */
-  readonly #idle = new Set<string>();
+  readonly #idle = new Map<string, ImageData | null>();
 
   constructor(host: Host, isLoaded: (unit: string) => boolean) {
     this.#host = host;
@@ -34,22 +106,34 @@ export class ImageVolumeCollector {
   }
 
   async scan(): Promise<void> {
-    for (const unit of await readdir(directoryOf(this.#host)).catch(() => [])) this.#idle.add(unit);
+    for (const unit of await readdir(directoryOf(this.#host)).catch(() => []))
+      if (!this.#isLoaded(unit))
+        await readImageData(unit, this.#host).then(
+          (data) => this.#idle.set(unit, data),
+          (error) => this.#warn(unit, error),
+        );
     await this.collect();
   }
 
   /** Never rejects. */
   async collect(): Promise<void> {
-    const { machine, registry } = this.#host.cluster;
-    if (registry.revision === 0) return;
-    for (const unit of this.#idle) {
-      const known = registry.units.get(unit);
-      if (!this.#isLoaded(unit) && known && (known.target ?? machine) === machine) continue;
+    if (this.#host.cluster.registry.revision === 0) return;
+    for (const [unit, data] of this.#idle) {
+      if (!this.#isLoaded(unit) && this.#isNeeded(unit, data)) continue;
       this.#idle.delete(unit);
-      await this.#remove(unit).catch((error) =>
-        this.#host.logger.warn({ unit, problem: messageOf(error) }, "replica task failed"),
-      );
+      await this.#remove(unit).catch((error) => this.#warn(unit, error));
     }
+  }
+
+  #isNeeded(unit: string, data: ImageData | null): boolean {
+    const { cluster } = this.#host;
+    const known = cluster.registry.units.get(unit);
+    if (known) return (known.target ?? cluster.machine) === cluster.machine;
+    return data !== null && isAwaited(data, cluster, (other) => hasDirectory(other, this.#host));
+  }
+
+  #warn(unit: string, error: unknown): void {
+    this.#host.logger.warn({ unit, problem: messageOf(error) }, "replica task failed");
   }
 
   /** The rename keeps a replica that returns after a crash from finding half of its files. */
@@ -58,7 +142,7 @@ export class ImageVolumeCollector {
     const directories = await this.#host.local.directories();
     const path = join(directoryOf(this.#host), unit);
     const trash = `${path.replace(/\.trash$/, "")}.trash`;
-    await directories.exclusively({ owner: unit, name: "" }, async () => {
+    await exclusively(unit, this.#host, async () => {
       if (this.#isLoaded(unit)) return;
       if (path !== trash) await directories.removeTree(trash);
       await unlessMissing(rename(path, trash));

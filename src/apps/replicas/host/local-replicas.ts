@@ -2,12 +2,14 @@
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../../spec/volumes.ts";
+import type { ImageData } from "../core/image-data.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import type { VolumeDirectories } from "./volume-directories.ts";
 
 export interface LocalReplica {
   readonly unit: ReplicaUnit;
   readonly found: FoundUnit;
+  readonly imageData: ImageData | null;
   /** True from the start of a launch until the service manager confirms that the unit's last process has ended. */
   readonly mayRun: boolean;
   /** Whether the other replicas of its pod may start. */

@@ -6,8 +6,10 @@ import { ServiceError } from "../../spec/errors.ts";
 import { podMountPoint } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, type Volume, type VolumeName, volumeId, waysOut } from "../../spec/volumes.ts";
+import { imageDataOf } from "../core/image-data.ts";
 import type { ImageVolume, ReplicaUnit } from "../core/unit.ts";
 import { type ClusterView, recordsOf } from "../core/volume-gate.ts";
+import type { Disks } from "./disks.ts";
 import {
   type Filling,
   fillFromImage,
@@ -16,9 +18,10 @@ import {
   needsFilling,
   withImageRoot,
 } from "./image-files.ts";
+import { seedVolume } from "./image-seed.ts";
+import { inheritImageData, saveImageData } from "./image-volumes.ts";
 import { processSettingsOf } from "./process-settings.ts";
 import type { ReplicaHost } from "./replica-host.ts";
-import type { VolumeDirectories } from "./volume-directories.ts";
 
 export interface Mounts {
   /** For each of the unit's mounts. */
@@ -27,7 +30,7 @@ export interface Mounts {
   readonly image?: string | null;
 }
 
-/** Returns a problem that the operator has to fix, or null. */
+/** Returns a problem that the operator has to fix, or null. Throws while a disk is not mounted, which may pass. */
 export async function prepareMounts(
   unit: ReplicaUnit,
   { volumes, imageVolumes, image }: Mounts,
@@ -35,6 +38,7 @@ export async function prepareMounts(
 ): Promise<string | null> {
   const { service, container, volumes: mounts } = unit.settings;
   const directories = await host.local.directories();
+  const own = imageDataOf(unit, imageVolumes);
   const fill = (name: VolumeName, filling: Filling): Promise<void> =>
     directories.exclusively(name, async () => {
       if (!container || !(await needsFilling(filling))) return;
@@ -51,13 +55,15 @@ export async function prepareMounts(
   for (const [index, mount] of mounts.entries()) {
     const volume = volumes[index] ?? null;
     if (!isNamedVolume(mount)) {
-      const problem =
-        (await prepareHostPath(mount, volume)) ?? (await checkMount(mount.source, volume, directories));
+      if (volume) await checkDisks(mount.source, volume, directories.disks);
+      const problem = await prepareHostPath(mount, volume);
       if (problem !== null) return problem;
+      if (volume) await directories.disks.remember(mount.source);
       continue;
     }
     const name = nameOfMount(service, mount);
     const directory = directories.activePath(name);
+    await checkDisks(directory, volume, directories.disks);
     const { hasActive, marker: generation } = await directories.settle(name, {
       machine: host.cluster.machine,
       volumes: () => knownVolumes(host.cluster, name.owner),
@@ -65,21 +71,41 @@ export async function prepareMounts(
     });
     if (!hasActive && volume?.hasData) return missing(volume);
     if (!hasActive) await directories.create(name, directory);
-    const problem = await checkMount(directory, volume, directories);
-    if (problem !== null) return problem;
+    await directories.disks.remember(directory);
     if (!container)
       await giveToProgram(unit, directory, { isNew: !hasActive, isOwn: name.owner === service });
     const partial = directories.sidePath(name, { kind: "partial", generation });
     const complete = directories.sidePath(name, { kind: "image", generation });
-    if (mount.target !== podMountPoint && !mount.options?.includes("nocopy"))
-      await fill(name, { target: mount.target, directory, partial, complete });
+    if (!container || mount.target === podMountPoint) continue;
+    const filling = { target: mount.target, directory, partial, complete };
+    const seeding = own && { unit, own, image: image ?? container.image, mount, volume, generation, filling };
+    if (seeding) await directories.exclusively(name, () => seedVolume(seeding, host));
+    if (!mount.options?.includes("nocopy")) await fill(name, filling);
   }
+  if (!imageVolumes[0]) return null;
+  // A named volume has had this check, and the user may have started it empty without the disk.
+  if (!mounts.some(isNamedVolume)) {
+    await directories.disks.assertMounted(imageVolumes[0].source);
+    await directories.disks.remember(imageVolumes[0].source);
+  }
+  if (own) await inheritImageData(own, host);
   for (const { source: directory, target } of imageVolumes) {
     const name = { owner: unit.name, name: target };
     await directories.create(name, directory);
     await fill(name, { target, directory, partial: `${directory}.partial`, complete: `${directory}.image` });
   }
+  if (own) await saveImageData(own, host);
   return null;
+}
+
+/** For a replica that is already running, which an earlier release may have launched. */
+export async function rememberDisks({ settings }: ReplicaUnit, { local }: ReplicaHost): Promise<void> {
+  for (const mount of settings.volumes) {
+    const directories = await local.directories();
+    if (isNamedVolume(mount))
+      await directories.disks.remember(directories.activePath(nameOfMount(settings.service, mount)));
+    else if (!mount.readOnly) await directories.disks.remember(mount.source);
+  }
 }
 
 /** Throws `services.unavailable` if the owner's record cannot be read. */
@@ -89,15 +115,10 @@ export function knownVolumes({ registry }: ClusterView, owner: string): readonly
   return volumes;
 }
 
-async function checkMount(
-  path: string,
-  volume: Volume | null,
-  directories: VolumeDirectories,
-): Promise<string | null> {
-  if (volume?.hasData && (await directories.isUnmounted(path)))
-    return `the disk of volume ${volumeId(volume)} is not mounted on ${volume.host}; mount it again, or ${waysOut(volume)}`;
-  if (volume) await directories.rememberMount(path);
-  return null;
+async function checkDisks(path: string, volume: Volume | null, disks: Disks): Promise<void> {
+  const hasData = volume?.hasData ?? false;
+  if (!hasData && volume?.task?.kind === "reset") await disks.waive(path);
+  await disks.assertMounted(path, { hasData });
 }
 
 async function prepareHostPath(

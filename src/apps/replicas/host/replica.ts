@@ -6,16 +6,18 @@ import type { FoundUnit } from "../../../units/core/driver.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type SystemdState, sameState, unknownState } from "../../../units/core/state.ts";
 import { hasMembership } from "../../spec/membership.ts";
-import type { HealthCheck } from "../../spec/spec.ts";
+import { type HealthCheck, isNamedVolume } from "../../spec/spec.ts";
 import type { RunState } from "../core/causes.ts";
+import { type ImageData, imageDataOf, isSameSlot } from "../core/image-data.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
 import { configuresNetwork, containerNameOf, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { type GateVerdict, gateVerdict } from "../core/volume-gate.ts";
 import { checkHealth } from "./checks.ts";
 import { fetchImage, type ImageFacts } from "./image-facts.ts";
+import { saveImageData } from "./image-volumes.ts";
 import type { LocalReplica } from "./local-replicas.ts";
-import type { Mounts } from "./mounts.ts";
+import { type Mounts, rememberDisks } from "./mounts.ts";
 import { hasLink } from "./network.ts";
 import { podman } from "./programs.ts";
 import type { JobRecord, ReplicaRecord } from "./records.ts";
@@ -76,6 +78,10 @@ export class Replica implements LocalReplica {
 
   get unit(): ReplicaUnit {
     return this.#unit;
+  }
+
+  get imageData(): ImageData | null {
+    return imageDataOf(this.#unit, this.#resources.record.imageVolumes ?? []);
   }
 
   get mayRun(): boolean {
@@ -141,6 +147,7 @@ export class Replica implements LocalReplica {
     const now = this.#host.clock.now();
     this.#resources.adopt(found);
     this.#isStarted = found.launched;
+    if (found.launched) rememberDisks(this.#unit, this.#host).catch((error) => this.#warn(error));
     this.#order = this.#job?.order ?? found.order;
     const state = this.#withRunFacts(found.state);
     this.#monitor.observe(state, now);
@@ -191,6 +198,8 @@ export class Replica implements LocalReplica {
       if (mayHaveContainer)
         await podman(this.#host.commands, removal, removalTimeoutMs).catch((error) => this.#warn(error));
       await this.#resources.release();
+      // An earlier release has not done this at the launch.
+      if (this.imageData) await saveImageData(this.imageData, this.#host).catch((error) => this.#warn(error));
       await this.#host.records.remove(this.#unit.name);
     });
   }
@@ -361,7 +370,7 @@ export class Replica implements LocalReplica {
     launch: (volumes: Mounts["volumes"]) => Promise<Failure | null>,
   ): Promise<Failure | null> {
     const { local } = this.#host;
-    if (this.#unit.settings.volumes.length === 0) return launch([]);
+    if (this.#unit.settings.volumes.length === 0 && !this.#predecessor()) return launch([]);
     while (isCurrent()) {
       const verdict = this.#verdict();
       if (verdict.type === "launch") {
@@ -378,7 +387,28 @@ export class Replica implements LocalReplica {
     return null;
   }
 
+  /** A deleted replica that is still loaded, and whose image's VOLUME this one may inherit or seed a volume from. */
+  #predecessor(): LocalReplica | undefined {
+    const { local, cluster } = this.#host;
+    const { service, volumes } = this.#unit.settings;
+    const own = this.imageData;
+    if (!own || !cluster.registry.units.has(this.#unit.name)) return undefined;
+    return local.all().find((other) => {
+      if (other.unit.settings.service !== service || cluster.registry.units.has(other.unit.name))
+        return false;
+      const data = other.imageData;
+      if (!data?.targets.length || !isSameSlot(data, own)) return false;
+      return data.version === own.version || volumes.some(isNamedVolume);
+    });
+  }
+
   #verdict(): GateVerdict {
+    const earlier = this.#predecessor()?.unit.name;
+    if (earlier)
+      return {
+        type: "wait",
+        problem: `waiting for ${earlier} to stop, because it has the data of the image's VOLUME`,
+      };
     const { local, cluster } = this.#host;
     const running = local.all().filter((replica) => replica !== this && replica.mayRun);
     return gateVerdict(

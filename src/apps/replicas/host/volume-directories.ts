@@ -1,6 +1,4 @@
 /** Reads and changes the directories of core/volume-layout.ts. An agent has one instance, which serializes the changes per owner. */
-import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
 import { chmod, mkdir, opendir, readdir, readFile, realpath, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { Commands } from "../../../host/command/commands.ts";
@@ -18,8 +16,10 @@ import {
   parseSide,
   type SettleStep,
   type Side,
+  seedMarkerPath,
   sidePath,
 } from "../core/volume-layout.ts";
+import { Disks, mountTable } from "./disks.ts";
 import { runToEnd } from "./programs.ts";
 import { unlessMissing } from "./records.ts";
 
@@ -33,11 +33,13 @@ export interface SettleRequest {
 
 export class VolumeDirectories {
   readonly root: string;
+  readonly disks: Disks;
   readonly #commands = new Commands();
   readonly #queues = new Map<string, Promise<unknown>>();
 
   constructor(root: string) {
     this.root = root;
+    this.disks = new Disks(root);
   }
 
   activePath(volume: VolumeName): string {
@@ -65,6 +67,7 @@ export class VolumeDirectories {
 
   /** The active or kept directory of this generation, or null. The active one may be newer than a store that was restored. */
   async find(volume: VolumeName, generation: number): Promise<string | null> {
+    await this.disks.assertMounted(this.activePath(volume), { hasData: true });
     const disk = await this.read(volume);
     if (disk.hasActive && disk.marker === generation) return this.activePath(volume);
     if (hasSide(disk, "kept", generation)) return this.sidePath(volume, { kind: "kept", generation });
@@ -74,6 +77,7 @@ export class VolumeDirectories {
   /** Returns the path of the staged directory, which is created if it is missing. `isFresh` first deletes what it holds. */
   async stage(volume: VolumeName, generation: number, { isFresh = false } = {}): Promise<string> {
     const side = { kind: "staged", generation } as const;
+    await this.disks.assertMounted(this.activePath(volume));
     if (isFresh) await this.remove(volume, side);
     return this.create(volume, this.sidePath(volume, side));
   }
@@ -94,9 +98,10 @@ export class VolumeDirectories {
     await runToEnd(this.#commands, ["sync", "--file-system", path], signal);
   }
 
-  /** Rejects with `services.conflict` if a directory that is in use would have to be renamed. */
+  /** Rejects with `services.conflict` if a disk is not mounted, or if a directory that is in use would have to be renamed. */
   settle(name: VolumeName, { machine, volumes, users }: SettleRequest): Promise<OnDisk> {
     return this.exclusively(name, async () => {
+      await this.disks.assertMounted(this.activePath(name));
       for (;;) {
         const disk = await this.read(name);
         const step = nextSettleStep(disk, { volumes: volumes(), name, machine });
@@ -123,26 +128,9 @@ export class VolumeDirectories {
         `cannot rename ${active}, because ${side} exists; move one of them away`,
       );
     if (type === "keep") await this.assertRenamable(volume);
+    else await this.disks.remember(active);
     await (type === "keep" ? rename(active, side) : rename(side, active));
     await syncDirectory(dirname(active));
-  }
-
-  /** Call it when a replica starts on a volume's directory or a host path. */
-  async rememberMount(path: string): Promise<void> {
-    const flag = this.#mountFlag(path);
-    const isMounted = (await mountsIn(path)).includes("");
-    if (!isMounted) await rm(flag, { force: true });
-    else if (!existsSync(flag)) await replaceFile(flag, `${path}\n`, { mode: 0o600, directoryMode: 0o700 });
-  }
-
-  /** A disk that has failed to mount leaves an empty directory, which looks like a new volume. */
-  async isUnmounted(path: string): Promise<boolean> {
-    if (!existsSync(this.#mountFlag(path)) || (await mountsIn(path)).includes("")) return false;
-    return isEmpty(path).catch(() => false);
-  }
-
-  #mountFlag(path: string): string {
-    return join(this.root, ".mounts", createHash("sha256").update(path).digest("hex"));
   }
 
   async assertRenamable(volume: VolumeName): Promise<void> {
@@ -176,6 +164,7 @@ export class VolumeDirectories {
       const { hasActive, sides } = await this.read(volume);
       if (hasActive || sides.length > 0) return;
       await rm(markerPath(this.root, volume), { force: true });
+      await rm(seedMarkerPath(this.root, volume), { force: true });
       await rmdir(dirname(this.activePath(volume))).catch(() => {});
     });
   }
@@ -186,6 +175,7 @@ export class VolumeDirectories {
     generation: number,
     choose: () => Promise<string | null>,
   ): Promise<void> {
+    await this.disks.assertMounted(this.activePath(volume));
     const trash = this.sidePath(volume, { kind: "trash", generation });
     if (hasSide(await this.read(volume), "trash", generation)) await this.removeTree(trash);
     const path = await this.exclusively(volume, async () => {
@@ -221,12 +211,7 @@ async function mountsIn(path: string): Promise<string[]> {
   const parent = await unlessMissing(realpath(dirname(path)));
   if (parent === null) return [];
   const real = join(parent, basename(path));
-  const unescaped = (field = ""): string =>
-    field.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)));
-  const points = (await readFile("/proc/self/mountinfo", "utf8"))
-    .split("\n")
-    .map((line) => unescaped(line.split(" ")[4]));
-  return points
+  return [...(await mountTable()).keys()]
     .filter((point) => `${point}/`.startsWith(`${real}/`))
     .map((point) => point.slice(real.length));
 }

@@ -150,12 +150,7 @@ test("mounts are neither deleted nor renamed", {
     await t.resolves(directories.assertRenamable({ owner: "db", name: "data" }));
     await t.rejects(directories.assertRenamable({ owner: "db", name: "own" }), /is a mount point/);
     t.ok(existsSync(`${base}/other disk/file`));
-    await directories.rememberMount(`${base}/db/own`);
-    t.notOk(await directories.isUnmounted(`${base}/db/own`));
   } finally {
     sh(base, "umount 'db/data/a b' db/own");
   }
-  t.ok(await directories.isUnmounted(`${base}/db/own`), "an empty mount point is not taken for the data");
-  await directories.rememberMount(`${base}/db/own`);
-  t.notOk(await directories.isUnmounted(`${base}/db/own`), "until a replica has been started empty");
 });
