@@ -53,6 +53,11 @@ export class Disks {
     );
   }
 
+  /** True if the files at `path` only lie under the mount point of the recorded disk, or are on an earlier one. */
+  async isAbsent(path: string): Promise<boolean> {
+    return absentDisks(await this.#inspect(path)).length > 0;
+  }
+
   /** Call it before anything writes to `path`. */
   remember(path: string): Promise<void> {
     return this.#update(path, recordsAfterUse);

@@ -1,10 +1,10 @@
 /** Performs the operations of requests.ts on this host. */
-import { existsSync } from "node:fs";
-import { opendir, readdir } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { text } from "node:stream/consumers";
-import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { messageOf } from "../../../base/errors.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
+import { hasFiles } from "../../replicas/host/disks.ts";
 import { imageProblem, imageSourceOf } from "../../replicas/host/images.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
@@ -142,6 +142,7 @@ export class HostVolumes {
         const state = side?.kind ?? "active";
         if (!isDirectoryName(name) || (state !== "active" && state !== "kept" && state !== "staged"))
           continue;
+        if (await directories.disks.isAbsent(directories.activePath({ owner, name }))) continue;
         const generation = side?.generation ?? (await directories.read({ owner, name })).marker;
         const sizeBytes = measures
           ? await this.#sizeOf(`${directories.root}/${owner}/${entry}`, signal)
@@ -214,17 +215,6 @@ export class HostVolumes {
       (volume) =>
         isSameName(volume, name) && volume.machine === cluster.machine && volume.generation === generation,
     );
-  }
-}
-
-/** True for a file too. Throws if the path cannot be read, because it may then have files. */
-async function hasFiles(path: string): Promise<boolean> {
-  try {
-    for await (const { name } of await opendir(path)) if (name !== "lost+found") return true;
-    return false;
-  } catch (error) {
-    if (errnoOf(error) !== "ENOENT" && errnoOf(error) !== "ENOTDIR") throw error;
-    return existsSync(path);
   }
 }
 

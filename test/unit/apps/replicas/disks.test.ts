@@ -4,6 +4,7 @@ import { test } from "tap";
 import { runFilesOf } from "../../../../src/apps/replicas/core/unit.ts";
 import { LocalReplicas } from "../../../../src/apps/replicas/host/local-replicas.ts";
 import { prepareMounts, rememberDisks } from "../../../../src/apps/replicas/host/mounts.ts";
+import { HostVolumes } from "../../../../src/apps/volumes/host/host-volumes.ts";
 import { sh } from "../volumes/real-hosts.ts";
 import { settings, volumeOf } from "./sample.ts";
 
@@ -83,6 +84,8 @@ test("nothing reads, creates or deletes a volume under an unmounted disk", optio
   );
   const request = { machine: "here", volumes: () => [volumeOf({ generation: 2 })], users: () => [] };
   await t.rejects(directories.settle(name, request), /not mounted/);
+  const { signal } = new AbortController();
+  t.same(await new HostVolumes({ directories, signal }).run("survey", { owner: null }, { signal }), []);
   t.equal(host.run("find v"), before);
 
   t.equal(await host.launch("new", { hasData: false, task: { kind: "reset" } }), null, "restore --empty");
