@@ -55,10 +55,11 @@ export function gateVerdict(unit: Unit, running: readonly Unit[], cluster: Clust
   const { service, volumes: mounts } = unit.settings;
   const needs = replicaNeedsOf(unit.options);
   const isExclusive = needs?.exclusive.some((resource) => resource.startsWith("the volume of ")) ?? false;
+  const keepsPaths = isExclusive && (needs?.slot ?? 1) === 1;
   const volumes: (Volume | null)[] = [];
   for (const mount of mounts) {
     const name = nameOfMount(service, mount);
-    const isData = isNamedVolume(mount) || mount.sharing !== undefined || (isExclusive && !mount.readOnly);
+    const isData = isNamedVolume(mount) || mount.sharing !== undefined || (keepsPaths && !mount.readOnly);
     // An earlier release did not pin such a replica, so the engine may have moved it away from its directory.
     const mayHaveMoved = !mount.readOnly && cluster.isSoleWriter(service, needs?.version ?? 0, mount.source);
     const records = recordsOf(cluster.registry, name.owner);

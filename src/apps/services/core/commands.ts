@@ -180,7 +180,7 @@ export function decideRollback(version: Version, serverNames: readonly string[],
   const spec = { ...version.spec, replicas };
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
   assertSettingsSupported(version, placement.hostsOf(spec), serverNames, cluster);
-  const report = compareData({ ...version, spec }, { placement, specs: [spec] });
+  const report = compareData({ ...version, spec }, { placement, specs: [spec], isRollback: true });
   assertRoutesFree([version], cluster.catalog);
   if (!running || unitVersionOf(running) !== unitVersionOf(version)) {
     assertNotDraining(withReplicas(version, replicas), cluster);

@@ -5,7 +5,7 @@
  * The bound: a replica that may be serving is removed only if enough others are `stable` on live hosts. That is the wanted
  * number when new replicas start first, and `Parallelism` fewer when old ones stop first.
  */
-import { dataMountsOf, keepsData, writtenPathsOf } from "../../spec/mounts.ts";
+import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { launchOnData, positionOf } from "./data/controller.ts";
 import { awaitsHandover } from "./data/handover.ts";
 import { slotsUpTo } from "./data/placement.ts";
@@ -255,7 +255,9 @@ function createMissing(step: Step, stopFirst: boolean): void {
   const replacing = stopFirst ? [] : occupied.slice(0, Math.max(0, surge - vacant.length));
   const [replaced] = outgoing.values();
   const reason = replaced?.startsWith("replaced") ? "rollout" : (replaced ?? `the service needs ${wanted}`);
-  for (const slot of [...vacant, ...replacing.map((replica) => replica.slot)]) {
+  // One replica chooses the host of a new shared volume, and the others follow.
+  const limit = sharesVolume(version.spec) && !slots.get(1) ? Number(current.length === 0) : wanted;
+  for (const slot of [...vacant, ...replacing.map((replica) => replica.slot)].slice(0, limit)) {
     const position = positionOf(plan, version, slot, slots.get(slot));
     if (position && !plan.create(version, position, reason)) return;
   }

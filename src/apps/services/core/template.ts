@@ -64,6 +64,7 @@ function replicaOptions(
   const { project, networks, aliases, pod, files, mayComplete } = spec;
   const secrets = spec.secrets.map((use) => ({ ...use, version: secretVersions[use.name] ?? 0 }));
   const needs = needsOf(version);
+  const staysWithData = slot !== undefined && machine !== undefined && spec.replicas !== "all";
   const fleet = (name: string, value: string): UnitOption => ({ section: "X-Fleet", name, value });
   return [
     ...spec.unit.filter(({ section }) => section !== "X-Fleet"),
@@ -71,7 +72,7 @@ function replicaOptions(
     // The first MachineID= and the last Lost= count.
     ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
     ...spec.unit.filter(({ section }) => section === "X-Fleet"),
-    ...(isTiedOncePlaced(spec) ? [fleet("Lost", "wait")] : []),
+    ...(isTiedOncePlaced(spec) || staysWithData ? [fleet("Lost", "wait")] : []),
     ...replicaNeedsOptions({
       ...needs,
       ...{ avoid: avoid ?? [], pullOnly: pullOnly === true },

@@ -228,7 +228,7 @@ test("a volume stays with its owner when another service begins to share it", as
   await world.deploy(spec("far", "good", { volumes: [mount("own")], unit: [fleet("MachineID", "h3")] }));
   await t.rejects(
     world.deploy(spec("far", "good", { volumes: [mount("own"), mount("data", { owner: "db" })] })),
-    /on both h1 and h3/,
+    /on both h3 and h1; first run agent volume move db\/data --to h3/,
   );
 });
 

@@ -10,6 +10,8 @@ export interface Command extends Files {
   /** All services of the command, as it leaves them. */
   readonly specs: readonly ServiceSpec[];
   readonly paths?: PathSearch;
+  /** It deploys a stored version, with the volumes that were bound back then. */
+  readonly isRollback?: boolean;
   /** It replaces no replica. */
   readonly onlyScales?: boolean;
 }

@@ -1,5 +1,5 @@
 /** The controller's steps for replicas with data: creating and launching them in their slots, and keeping the records current. */
-import { keepsData, sharesVolume, sharingOf } from "../../../spec/mounts.ts";
+import { keepsData, sharingOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isHeld, isSameName, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { avoidedHosts } from "../moves.ts";
@@ -17,8 +17,6 @@ export function positionOf(plan: Plan, version: Version, slot: number, machine: 
   const { spec } = version;
   const avoid = avoidedHosts(plan.state);
   if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
-  // The first slot chooses the host of a shared volume.
-  if (slot > 1 && sharesVolume(spec)) return null;
   if (!keepsData(spec)) return { slot, avoid: awayFromFailedVolume(plan, slot) ?? avoid };
   const unsuitable = plan.placement.unsuitableHosts(spec, slot);
   if (unsuitable.length === 0) return { slot, avoid };

@@ -1,6 +1,6 @@
 /** The results of compare.ts that would harm data, or that no placement can satisfy. Each check throws ServiceError. */
 import { ServiceError } from "../../../spec/errors.ts";
-import { dataMountsOf, sharingProblem } from "../../../spec/mounts.ts";
+import { dataMountsOf, mayHoldData, sharingProblem } from "../../../spec/mounts.ts";
 import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
 import { isHostPath, isRunning, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
@@ -20,6 +20,7 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
   const slots = after.replicas === "all" || after.volumes.length === 0 ? [] : slotsUpTo(after.replicas);
   for (const slot of slots.slice(command.onlyScales ? Number(before?.replicas) : 0)) assertOneHost(after, slot, command);
   if (after.replicas !== 0) assertOneWriter(version, comparison, command);
+  if (command.isRollback) assertPathsKept(comparison);
   if (!command.application?.replace) assertNotHidden(comparison, command);
   if (!command.application?.startEmpty) assertNotEmpty(comparison, command);
 }
@@ -40,15 +41,19 @@ function assertOneHost(spec: ServiceSpec, slot: number, { placement, orphans = [
   const refusal = (problem: string): ServiceError => invalid(spec, "volumes", `${spec.name} ${problem}`);
   const move = (volume: Volume, host: string): string =>
     `agent volume move ${volumeId(volume)} --to ${host}${isHostPath(volume) ? " --already-copied" : ""}`;
-  // The advice should move a named volume, which the agent can copy.
-  const first = directories.find(isHostPath) ?? mounts.find(({ sharing }) => sharing === "shared")?.directory ?? directories[0];
+  const isDraining = ({ machine }: Volume): boolean => cluster.table.machines.get(machine)?.report.machine.draining === true;
+  // The advice should move a named volume, which the agent can copy, to a host that can take it.
+  const takesAll = (host: Volume): boolean =>
+    !isDraining(host) && specs.every((each) => fits(each, host.machine, cluster)) &&
+    directories.every((each) => (records.on(host.machine, each) ?? each) === each);
+  const first = directories.find(isHostPath) ?? directories.find(takesAll) ?? directories[0];
   if (!first) {
     const others = specs.slice(1).filter(({ name }) => !orphans.includes(name));
     if (others.length === 0 || !areKeptApart([spec, ...others], cluster)) return;
     throw refusal(`shares a volume with ${others[0]!.name}, but no host meets the placement constraints of all its users; change them`);
   }
   const away = directories.find(({ machine }) => machine !== first.machine);
-  if (away) throw refusal(`needs volumes on both ${first.host} and ${away.host}; first run ${move(away, first.host)}`);
+  if (away) throw refusal(`needs volumes on both ${first.host} and ${away.host}; first run ${isDraining(first) ? `agent machine undrain ${first.host} and ` : ""}${move(away, first.host)}`);
   const [twin] = mounts.flatMap((mount) => (mount.directory ? [] : (records.on(first.machine, mount) ?? [])));
   if (twin)
     throw refusal(`needs a new ${twin.name} for slot ${slot} on ${first.host}, which has that of slot ${twin.slot}; first run ${move(twin, "HOST")}`);
@@ -77,6 +82,14 @@ function assertOneWriter(version: Version, { after, entries }: Comparison, comma
       if (isCopy && isRunningThere && projectOf(spec.name) !== projectOf(after.name))
         throw invalid(after, "volumes", `${spec.name} of the project ${projectOf(spec.name)} writes to ${path.name}, and ${after.name} would be a second writer; run agent service remove ${exactName(spec.name)} first, use another path, or allow it with SharedPaths=`);
     }
+}
+
+function assertPathsKept({ after, entries }: Comparison): void {
+  for (const { name, id, slot, outcome, directory } of entries.filter(isHostPath)) {
+    const isMounted = after.volumes.some((mount) => mount.source === name && mayHoldData(after, mount));
+    if (outcome === "unused" && slot === 1 && directory!.hasData && isMounted)
+      throw conflict(`that version of ${after.name} would not run beside the data in ${id}; deploy its file instead`);
+  }
 }
 
 function assertNotHidden({ before, after }: Comparison, { application, placement }: Command): void {

@@ -45,7 +45,8 @@ function* aboutNew(entry: Entry, { after, entries }: Comparison, command: Comman
     yield `${slots.length > 1 ? `slots ${listText(slots)} each get` : `slot ${slots} gets`} an empty volume at ${entry.target}, without the data of ${volumeId(sibling)}; ${bothSettings}`;
   const found = stored.find(({ copies }) => copies.some(({ cause }) => cause === "found"));
   if (found) yield `a host has data of ${entry.name} that the store did not know; see the copies in agent volume status ${volumeId(found)}`;
-  const related = stored.length === 0 && entry.slot === 1 && relatedVolume(entry, after, command);
+  const replaced = entries.find(({ outcome, target, directory }) => outcome === "unused" && target === entry.target && directory!.hasData);
+  const related = !sibling && entry.slot === 1 && (replaced?.directory ?? relatedVolume(entry, after, command));
   if (related)
     yield `${entry.id} starts empty; the data of ${volumeId(related)} stays on ${related.host}. To use it, undo this change, or copy it${isHostPath(entry) || isHostPath(related) ? "" : " with agent volume export and agent volume import"}`;
 }
@@ -61,7 +62,7 @@ function relatedVolume({ name }: Entry, after: ServiceSpec, command: Command): V
   };
   const isRelated = (volume: Volume): boolean => {
     const { services } = volume;
-    const mountsIt = (spec: ServiceSpec | undefined): boolean => Boolean(spec && dataMountsOf(spec).some((each) => isSameName(each, volume)));
+    const mountsIt = (spec: ServiceSpec | undefined): boolean => Boolean(spec && command.placement.mountsOf(spec, 1).some((each) => isSameName(each, volume)));
     if (volume.name !== name && !services.some((each) => each === after.name || orphans.includes(each))) return false;
     const stays = (service: string): boolean => !orphans.includes(service) && !specs.some((spec) => spec.name === service);
     const users = services.filter((each) => stays(each) && mountsIt(latestSpec(each, catalog)));
