@@ -484,7 +484,7 @@ test("a service that borrows a volume never leads another to it", async (t) => {
     app({ owner: "db2" }),
   );
   t.strictSame([world.rowsOf("db2"), world.rowsOf("app")], [[[]], [[]]]);
-  t.match(change.warnings, [/no longer mounts db\/data/]);
+  t.match(change.warnings, [/db2\/data starts empty/, /no longer mounts db\/data/]);
   await world.deploy(app({ owner: "db" }));
   t.strictSame(world.rowsOf("app"), [["row"]]);
   await world.call("remove", "app");
