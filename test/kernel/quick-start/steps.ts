@@ -230,6 +230,10 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
       needrestart -l -r a 2>&1`);
     t.match(output, /systemctl restart .*ssh\.service/, "it restarts other services");
     t.match(output, /deferred:.*argosy-ingress.*web@/s);
+    await eventually(
+      "the restarted agent has its replicas",
+      async () => (await guest.exec("agent exec -n web -- sh -c :")).code === 0,
+    );
     t.equal(await processes(), before);
   });
 
