@@ -64,6 +64,10 @@ export function addMount(
     ...relabeling(source, flags),
     ...(options.length > 0 && { options }),
   };
+  if (source.startsWith("/") && volume.sharing && namesSlot(source))
+    reject(
+      "a host path cannot have both .Task.Slot and sharing=; with sharing=per-replica alone, each slot has the path on its own host",
+    );
   if (/\/(docker|podman)\.sock$/.test(source))
     spec.warn(
       `${source} does not show or control the cluster's services, so discovery by labels, automatic updates and container dashboards will not work`,

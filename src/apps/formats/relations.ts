@@ -105,9 +105,9 @@ function shareVolumes(drafts: readonly Draft[]): void {
         );
     const spread = users.find(({ draft }) => draft.format === "quadlet" && !isSingle(draft))?.draft;
     const owner = (users.find(({ mount }) => !mount.readOnly) ?? users[0]!).draft.name;
-    if (spread)
+    if (spread && sharing !== "shared")
       spread.problems.note(
-        `each replica has its own volume ${name}, because ${spread.name} has several; to share it, add from=SERVICE to Volume=`,
+        `each replica has its own volume ${name}, because ${spread.name} has several; to share it, add sharing=shared to Volume=`,
       );
     else
       for (const { draft, mount, index } of users)

@@ -22,15 +22,17 @@ export function completeTemplates(draft: Draft): void {
   complete<VolumeSpec>(draft, "volumes", "source");
   complete<VolumeSpec>(draft, "volumes", "target");
   for (const [index, { source, readOnly }] of draft.list<VolumeSpec>("volumes").entries()) {
-    if (readOnly || !namesSlot(source)) continue;
+    if (!namesSlot(source)) continue;
     const spec = draft.at(draft.originOf(`volumes.${index}`)!);
-    if (!draft.get("rollout.order") && draft.get("mode") !== "job") spec.set("rollout.order", "stop-first");
+    if (!readOnly && !draft.get("rollout.order") && draft.get("mode") !== "job")
+      spec.set("rollout.order", "stop-first");
     if (draft.list<string>("sharedPaths").some((path) => source.startsWith(path.replace(/\/*$/, "/"))))
       continue;
     spec.addOnce("sharedPaths", source);
-    spec.warn(
-      `as in Swarm, ${source} does not keep a replica on its host; use a named volume, or list its parent in SharedPaths if all hosts share it`,
-    );
+    if (!readOnly)
+      spec.warn(
+        `as in Swarm, ${source} does not keep a replica on its host; use a named volume, or list its parent in SharedPaths if all hosts share it`,
+      );
   }
 }
 

@@ -31,6 +31,7 @@ test("bad, misplaced and conflicting values", async (t) => {
     ],
     [declared("x-argosy: {sharing: shared}"), /did you mean Sharing/],
     [declared("x-argosy: shared"), /line 4: .*expected a mapping/],
+    [declared("", "/srv/{{.Task.Slot}}:/v:sharing=per-replica"), /both .Task.Slot and sharing=/],
     [declared("", "v:/v:sharing="), /expected shared or per-replica/],
     [declared("x-argosy: {Sharing: shared}", "v:/v:sharing=per-replica"), /both shared and per-replica/],
     [declared("driver_opts: {type: tmpfs}, x-argosy: {Sharing: shared}"), /tmpfs volume v cannot be shared/],
@@ -78,5 +79,16 @@ test("the host expands .Task.Slot where Swarm does", async (t) => {
     onHost({ ...spec, container }).container,
     container,
     "a version of an earlier release keeps its text",
+  );
+});
+
+test("Quadlet files with several replicas share a volume that is stated to be shared", async (t) => {
+  const { specs } = await read(t, {
+    ...quadlet("Volume=v:/v:sharing=shared\n[X-Deploy]\nReplicas=2"),
+    ...quadlet("Volume=v:/v", "b"),
+  });
+  t.same(
+    specs.map(({ volumes }) => volumes[0].owner),
+    ["a", "a"],
   );
 });
