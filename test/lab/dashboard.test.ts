@@ -185,6 +185,18 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
         /^storefront:\n {2}image: .*environment:\n {4}- TOKEN=swordfish/s,
       );
       await check(t, "compose-service");
+      for (const [replicas, outcome] of [
+        ["0", "No longer used, not deleted"],
+        ["1", "Kept"],
+      ]) {
+        await click("button", "Scale");
+        await dialog().locator("input").fill(replicas);
+        await click("button", "Scale", dialog());
+        await dialog().getByText(`${outcome}: storefront.shop/uploads at /uploads on h1`).waitFor();
+        await check(t, "data");
+        await click("button", "Close", dialog());
+      }
+      await see(/^1 of 1$/);
 
       await go("Volumes");
       await see("Backups are not set up");

@@ -62,6 +62,26 @@ wait $!
 const cgi = (script: string): string =>
   `#!/bin/sh -e\nbody=$(${script})\nprintf 'Content-Type: text/plain\\r\\n\\r\\n%s\\n' "$body"\n`;
 
+const mariadbEntryPoint = `#!/bin/sh -e
+if [ ! -d /var/lib/mysql/mysql ]; then
+  { printf '%s;\\n' "CREATE DATABASE mysql" "USE mysql" "SET @auth_root_socket=NULL"
+    cat /usr/share/mysql/mysql_system_tables.sql /usr/share/mysql/mysql_system_tables_data.sql
+    echo "FLUSH PRIVILEGES;"
+    echo "CREATE DATABASE $MARIADB_DATABASE;"
+    echo "GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '$MARIADB_ROOT_PASSWORD';"
+  } | mariadbd --bootstrap
+fi
+exec "$@"
+`;
+
+const wordpressConfig = `<?php
+foreach (['HOST', 'NAME', 'USER', 'PASSWORD'] as $key) define("DB_$key", getenv("WORDPRESS_DB_$key"));
+define('WP_HTTP_BLOCK_EXTERNAL', true);
+define('DISABLE_WP_CRON', true);
+$table_prefix = 'wp_';
+require_once ABSPATH . 'wp-settings.php';
+`;
+
 export const recipes = {
   postgres: {
     tag: "docker.io/library/postgres:15",
@@ -132,6 +152,49 @@ export const recipes = {
     user: ["app", 1000],
     script: "chown -R 1000:1000 app/uploads",
     config: { User: "app", Env: ["VERSION=1"], Cmd: ["serve"], ExposedPorts: { "8000/tcp": {} } },
+  },
+  mariadb: {
+    tag: "docker.io/library/mariadb:10",
+    packages: ["mariadb-server-core"],
+    paths: ["usr/sbin/mariadbd", "usr/share/mysql/{english,charsets,mysql_system_tables*}"],
+    files: {
+      "usr/local/bin/docker-entrypoint.sh": mariadbEntryPoint,
+      "etc/my.cnf": "[mariadbd]\nskip-name-resolve\ninnodb-log-file-size=8M\n",
+    },
+    user: ["mysql", 999],
+    script: "install -d -o 999 -g 999 run/mysqld var/lib/mysql",
+    config: {
+      User: "mysql",
+      Entrypoint: ["docker-entrypoint.sh"],
+      Cmd: ["mariadbd"],
+      Volumes: { "/var/lib/mysql": {} },
+    },
+  },
+  /** PHP's own web server takes the place of Apache. Scripts and styles for browsers are left out. */
+  wordpress: {
+    tag: "docker.io/library/wordpress:6",
+    packages: ["wordpress", "php-cli", "php-mysql", "php-xml", "tzdata"],
+    paths: [
+      "usr/bin/php[0-9]*",
+      "usr/lib/php/*/{mysqlnd,mysqli,ctype,xml}.so",
+      "usr/share/zoneinfo/{UTC,Etc/UTC}",
+    ],
+    files: {
+      "etc/php.ini":
+        "extension=mysqlnd\nextension=mysqli\nextension=ctype\nextension=xml\ndisplay_errors=0\nlog_errors=1\n",
+      "var/www/html/wp-config.php": wordpressConfig,
+    },
+    user: ["www-data", 33],
+    script: `ln -sr usr/bin/php[0-9]* usr/local/bin/php
+      tar -C ../../packages/usr/share/wordpress --exclude={'*.js','*.css',wp-config.php} -c . | tar -C var/www/html -x
+      install -d -o 33 -g 33 var/www/html/wp-content/uploads`,
+    config: {
+      User: "www-data",
+      Env: ["PHPRC=/etc"],
+      WorkingDir: "/var/www/html",
+      Cmd: ["php", "-S", "0.0.0.0:8000"],
+      StopSignal: "SIGINT",
+    },
   },
   haproxy: {
     tag: "docker.io/library/haproxy:3.2",

@@ -1,5 +1,5 @@
 /**
- * Real images for lab hosts: PostgreSQL, Redis, nginx, HAProxy, a web application and restic (image-recipes.ts). They are built once per machine
+ * Real images for lab hosts: databases, proxies, web applications and restic (image-recipes.ts). They are built once per machine
  * from Debian's packages, which are downloaded but not installed. Building needs no container engine.
  */
 import { createHash } from "node:crypto";
@@ -80,7 +80,7 @@ async function download(work: string): Promise<string | undefined> {
   ]);
   if (plan.code !== 0) return plan.stderr.trim();
   const isNeeded = (name: string): boolean =>
-    wanted.includes(name) || /^(lib(?!llvm|z3|.*perl)|zlib|postgresql-(client-)?\d)/.test(name);
+    wanted.includes(name) || /^(lib(?!llvm|z3|.*perl|apache)|zlib|php\d|postgresql-(client-)?\d)/.test(name);
   const names = [...plan.stdout.matchAll(/^Inst (\S+)/gm)].map(([, name]) => name!).filter(isNeeded);
   const fetched = await attempt(["env", "-C", work, "apt-get", "-qq", "download", ...names]);
   if (fetched.code !== 0) return fetched.stderr.trim();

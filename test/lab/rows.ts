@@ -7,6 +7,20 @@ import { type Host, type Spawned, until } from "./hosts.ts";
 
 export const createTable = "CREATE TABLE rows (n bigint PRIMARY KEY)";
 
+/** A Compose file whose one service is PostgreSQL, with further `keys`. */
+export const databaseFile = (service: string, source: string, keys = ""): string => `volumes: {data: {}}
+services:
+  ${service}:
+    image: postgres:15
+    environment: {POSTGRES_HOST_AUTH_METHOD: trust}
+    ports: ["5432:5432"]
+    volumes: ["${source}:/var/lib/postgresql/data"]
+    stop_grace_period: 2m
+    healthcheck: {test: pg_isready -h 127.0.0.1}
+    x-argosy: {HealthyFor: 200ms, DrainFor: 0, Backup: no}
+    ${keys}
+`;
+
 const logName = "acknowledged";
 
 export class Rows {
@@ -35,11 +49,15 @@ export class Rows {
     this.#backedUp = this.#acknowledged().length;
   }
 
-  /** Stops writing, because the database is about to return to its last backup. */
-  async expectRestore(): Promise<void> {
+  async stop(): Promise<void> {
     this.#writer?.kill();
     await this.#writer?.ended();
     this.#writer = undefined;
+  }
+
+  /** Stops writing, because the database is about to return to its last backup. */
+  async expectRestore(): Promise<void> {
+    await this.stop();
     for (const row of this.#acknowledged().slice(this.#backedUp)) this.#excused.add(row);
   }
 

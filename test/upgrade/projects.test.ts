@@ -11,6 +11,7 @@ import { sharedPath } from "../lab/host-script.ts";
 import { type Host, Lab, until } from "../lab/hosts.ts";
 import { recipes } from "../lab/image-recipes.ts";
 import { imagesSkipReason, installImages } from "../lab/images.ts";
+import { createTable, databaseFile, Rows } from "../lab/rows.ts";
 import { call, etcdctl, shareMounts } from "../lab/secured-hosts.ts";
 import { allowSsh, sshdSkipReason } from "../lab/sshd.ts";
 import { Steps } from "../lab/steps.ts";
@@ -70,6 +71,9 @@ HealthyFor=200ms
 Route=echo.example.com:8080
 `;
 
+const bank = (service: string): string =>
+  databaseFile(service, "data", "deploy: { placement: { constraints: [node.hostname == h4] } }");
+
 const deploys = ["compose.yaml", "-p tools shard.container echo.service"];
 
 const listings = [
@@ -117,6 +121,7 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
   const [h1, h2, h3, worker, outside] = lab.hosts;
   const hosts = [h1, h2, h3, worker];
   const steps = new Steps();
+  const rows = new Rows(outside);
   let before: Awaited<ReturnType<typeof contents>>;
   let fieldsBefore: string[];
 
@@ -131,6 +136,9 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
   const upload = (name: string, text: string) =>
     curl(h2, `files.internal/cgi-bin/upload?${name}`, `-d ${text}`);
   const replicasOf = async (service: string) => (await call(h1, `/argosy/v1/services/${service}`)).replicas;
+
+  const inside = (service: string, script: string) => agent(`exec ${service} -- sh -c '${script}'`);
+  const backedUp = () => before.volumes.filter(({ id }) => id !== "db.bank/data");
 
   async function served(name: string): Promise<void> {
     try {
@@ -162,7 +170,14 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
       proxies: await onAll("pgrep -ox haproxy"),
       versions: await agent("get --prefix /_coreos.com/fleet/services/versions/"),
       tags: await agent("get --prefix /_coreos.com/fleet/services/images/tags/"),
-      volumes: (await json("volume list")).map(({ id, host, services }) => ({ id, host, services })),
+      volumes: (await json("volume list")).map(({ id, host, services, path, copies }) => ({
+        id,
+        host,
+        services,
+        path,
+        copies,
+      })),
+      inodes: await onAll("stat -c '%n %i' /var/lib/argosy-volumes/*/* 2>/dev/null || true"),
       backups: await json("backup list"),
       shards: await onShards("uploads/owner"),
       storedFile: await curl(h1, "reader.example.com/motd.txt"),
@@ -185,7 +200,7 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
     await startPebble(outside);
     for (const server of [h1, h2, h3]) await installImages([server], []);
     await installImages([outside], ["app"]);
-    await installImages([worker], ["haproxy", "restic"]);
+    await installImages([worker], ["haproxy", "restic", "postgres"]);
     await run(
       worker,
       `rm /usr/sbin/haproxy /usr/bin/restic; podman tag ${recipes.haproxy.tag} localhost/proxy`,
@@ -205,6 +220,7 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
   steps.setup("and fills it", async (t) => {
     const files = {
       "compose.yaml": compose,
+      "bank/compose.yaml": bank("db"),
       "shard.container": shard,
       "echo.service": echo,
       "motd.txt": "hello",
@@ -220,7 +236,8 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
       agent credentials create load --prefix /load/
       echo ann:secret | agent secret create users`,
     );
-    await Promise.all(deploys.map((words) => agent(`deploy ${words}`)));
+    await Promise.all([...deploys, "-p bank bank/compose.yaml"].map((words) => agent(`deploy ${words}`)));
+    await inside("db.bank", `psql -U postgres -c "${createTable}"`);
     outside.write(roots, `${outside.read(roots)}${await agent("certificate ca")}\n`);
     for (const name of names) await served(name);
     // After the routes: in this release, a restic that runs first makes /run/argosy-replicas inaccessible to HAProxy.
@@ -238,7 +255,7 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
     before = await contents();
     fieldsBefore = await fields();
     t.match(before.containers.at(-1), "argosy-ingress", "the worker's proxy is a container");
-    t.same(before.volumes.map(({ services }) => services.length).sort(), [1, 1, 2]);
+    t.same(before.volumes.map(({ services }) => services.length).sort(), [1, 1, 1, 2]);
   });
 
   steps.setup("the upgrade fails no request and loses no write", async (t) => {
@@ -250,6 +267,8 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
     );
     t.teardown(() => client.kill("SIGKILL"));
     await requestsOn(outside, 0, 0);
+    rows.start(hosts);
+    await rows.awaitMore();
 
     const written: string[] = [];
     const acknowledged: string[] = [];
@@ -321,6 +340,27 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
     await t.rejects(fetchFrom(other.address), "the projects are still isolated");
   });
 
+  steps.add("each replica has the slot of its volume, and that slot's name", async (t) => {
+    const replicas = await replicasOf("shard.tools");
+    for (const [slot, id] of [
+      [1, "shard.tools/data"],
+      [2, "shard.tools/data@2"],
+    ]) {
+      const { host } = before.volumes.find((volume) => volume.id === id);
+      t.equal(replicas.find((replica) => replica.slot === slot)?.host, host);
+      t.equal(await inside(replicas[0].unit, `wget -qO- shard-${slot}:8000/uploads/owner`), host);
+    }
+  });
+
+  steps.add("PostgreSQL has every acknowledged row after the upgrade and a rename", async (t) => {
+    h1.write("/root/bank/compose.yaml", bank("postgres"));
+    t.match(await agent("deploy --prune -p bank bank/compose.yaml"), "postgres.bank: kept: db.bank/data");
+    await rows.awaitMore();
+    await rows.stop();
+    t.ok(await rows.check((script) => inside("postgres.bank", script)));
+    t.match(await agent("logs postgres.bank"), "database system was shut down", "the old server had stopped");
+  });
+
   steps.add("new routes get certificates from the same ACME account and private CA", async (t) => {
     h1.write("/root/echo.service", `${echo}Route=new.example.com:8080\nRoute=new.internal:8080\n`);
     await agent("deploy -p tools echo.service");
@@ -333,11 +373,11 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
     const state = () => curl(worker, "reader.example.com/uploads/state");
     t.equal(await state(), "changed");
     await onShards("cgi-bin/upload?owner", "-d changed");
-    await Promise.all(before.volumes.map(({ id }) => agent(`volume restore ${id}`)));
+    await Promise.all(backedUp().map(({ id }) => agent(`volume restore ${id}`)));
     await served("reader.example.com");
     t.equal(await state(), "backed-up");
     t.same(await onShards("uploads/owner"), before.shards);
-    await agent(`volume backup ${before.volumes[0].id}`);
+    await agent(`volume backup ${backedUp()[0].id}`);
   });
 
   steps.add(
@@ -349,7 +389,7 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
       await run(h1, `${released.executable} machine add root@${outside.ip} --executable ${executable}`);
       t.equal(await run(outside, "agent version"), await agent("version"));
       hosts.push(outside);
-      const { id, host } = before.volumes.at(-1);
+      const { id, host } = backedUp().at(-1);
       await agent(`volume move ${id} --to ${outside.name}`);
       t.equal((await onShards("uploads/owner")).at(-1), `${outside.name}: ${host}`);
     },

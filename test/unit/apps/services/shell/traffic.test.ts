@@ -84,3 +84,17 @@ test("a replica that has just failed a check, or whose host is silent, is draine
   await world.call("scale", "web", 1);
   t.match(world.events("web").at(-1), /^draining web@2/);
 });
+
+test("a slot has the address of one replica, healthy or not", async (t) => {
+  const world = await servicesWorld(t);
+  const slots = () => world.endpoints("web").slots.map((each) => each?.unit.replace(".service", ""));
+  await world.deploy(spec("web", "good", { replicas: 2 }));
+  world.running.get("web@2.service").set({ health: "unhealthy" });
+  await world.pass(200);
+  t.same(slots(), ["web@1", "web@2"]);
+  world.running.get("web@2.service").set({ health: "stable" });
+  await world.deploy(spec("web", "good 2", { replicas: 2 }));
+  t.same(slots().sort(), ["web@3", "web@4"]);
+  await world.call("scale", "web", 1);
+  t.equal(slots().length, 1);
+});

@@ -1,0 +1,215 @@
+/** Ordinary edits of a Compose file keep the data of PostgreSQL and WordPress. h1 is a server, and h2 a worker. */
+import tap, { type Test, test } from "tap";
+import { skipReason } from "./cluster.ts";
+import { Lab, until } from "./hosts.ts";
+import { imagesSkipReason, installImages } from "./images.ts";
+import { createTable, databaseFile, Rows } from "./rows.ts";
+import { call, run } from "./secured-hosts.ts";
+import { Steps } from "./steps.ts";
+
+tap.setTimeout(1_200_000);
+
+const curl = "curl -sS --max-time 60 --noproxy '*'";
+const quick = "HealthyFor: 200ms, DrainFor: 0";
+
+const blog = (replicas: number, volume: string, more = ""): string => `
+x-wordpress: &wordpress
+  image: wordpress:6
+  environment: {WORDPRESS_DB_HOST: db, WORDPRESS_DB_NAME: blog, WORDPRESS_DB_USER: root, WORDPRESS_DB_PASSWORD: secret}
+  volumes: ["uploads:/var/www/html/wp-content/uploads"]
+volumes: {db: {}, uploads: {${volume}}}
+services:
+  db:
+    image: mariadb:10
+    environment: {MARIADB_DATABASE: blog, MARIADB_ROOT_PASSWORD: secret}
+    volumes: ["db:/var/lib/mysql"]
+    x-argosy: {${quick}, Health: tcp 3306}
+  web:
+    <<: *wordpress
+    scale: ${replicas}
+    x-argosy: {${quick}, Health: tcp 8000}
+${more}`;
+
+const shared = "x-argosy: {Sharing: shared}";
+
+const cron = `  cron:
+    <<: *wordpress
+    command: [sh, -c, "while php wp-cron.php; do sleep 60; done"]
+    stop_grace_period: 0s
+    x-argosy: {${quick}}
+`;
+
+/** Neither replica is healthy before it has reached both by name. */
+const peers = `
+volumes: {data: {name: "data-{{.Task.Slot}}"}}
+services:
+  peer:
+    image: localhost/app
+    hostname: "node{{.Task.Slot}}"
+    environment: {VERSION: "id{{.Task.Slot}}"}
+    volumes: ["data:/app/uploads"]
+    scale: 2
+    healthcheck:
+      test: test $$ARGOSY_SLOT -gt 0 && wget -qO- peer-1:8000 peer-2:8000
+    x-argosy: {${quick}}
+`;
+
+const program = `[Service]
+ExecStart=/bin/sh -c 'printenv ARGOSY_SLOT && exec sleep infinity'
+[X-Deploy]
+Health=exec printenv ARGOSY_SLOT
+HealthyFor=200ms
+`;
+
+/** https://codex.wordpress.org/XML-RPC_WordPress_API/Media */
+function uploadRequest(name: string): string {
+  const file = Object.entries({ name, type: "text/plain", bits: `<base64>${btoa(name)}</base64>` }).map(
+    ([key, value]) => `<member><name>${key}</name><value>${value}</value></member>`,
+  );
+  const values = ["1", "admin", "secret", `<struct>${file.join("")}</struct>`];
+  const params = values.map((value) => `<param><value>${value}</value></param>`).join("");
+  return `<methodCall><methodName>wp.uploadFile</methodName><params>${params}</params></methodCall>`;
+}
+
+const skip = (await skipReason()) ?? (await imagesSkipReason()) ?? false;
+
+test("slots", { skip }, async (t) => {
+  await using lab = await Lab.up(2);
+  const [h1, h2] = lab.hosts;
+  const steps = new Steps();
+  const uploads: { name: string; path: string }[] = [];
+
+  const agent = (words: string) => run(h1, `agent ${words} 2>&1`);
+  const inside = (service: string, script: string) => run(h1, `agent exec -i ${service} -- sh`, script);
+  const replicasOf = (service: string) =>
+    until(`${service} has settled`, async () => {
+      const { replicas, healthy, wanted } = await call(h1, `/argosy/v1/services/${service}`);
+      return healthy === wanted && replicas.length === wanted && replicas;
+    });
+
+  function deploy(project: string, text: string): Promise<string> {
+    h1.write(`/root/${project}/compose.yaml`, text);
+    return agent(`deploy --prune -p ${project} ${project}/compose.yaml`);
+  }
+
+  /** Only its own host can reach an isolated replica. */
+  function request(
+    { host, address }: { host: string; address: string },
+    path: string,
+    body = "",
+  ): Promise<string> {
+    return run(
+      host === h1.name ? h1 : h2,
+      `${curl} ${body && "-d @-"} 'http://${address}:8000${path}'`,
+      body,
+    );
+  }
+
+  /** Uploads a file through each replica, and then fetches all files so far from each. */
+  async function checkUploads(t: Test, count: number): Promise<void> {
+    const replicas = await replicasOf("web.blog");
+    t.equal(replicas.length, count);
+    for (const replica of replicas) {
+      const name = `file${uploads.length}.txt`;
+      const response = await request(replica, "/xmlrpc.php", uploadRequest(name));
+      const path = /\/wp-content\/uploads\/[^<]+/.exec(response)?.[0];
+      if (!path) throw new Error(`WordPress rejected the upload: ${response}`);
+      uploads.push({ name, path });
+    }
+    for (const replica of replicas)
+      t.equal(
+        await request(replica, `{${uploads.map(({ path }) => path)}}`),
+        uploads.map(({ name }) => name).join(""),
+        `slot ${replica.slot} serves all ${uploads.length} uploads`,
+      );
+  }
+
+  steps.setup("the cluster forms", async () => {
+    for (const host of lab.hosts) {
+      await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
+      host.write(
+        "/etc/containers/registries.conf.d/lab.conf",
+        '[[registry]]\nlocation = "docker.io"\nblocked = true\n',
+      );
+    }
+    await installImages(lab.hosts, ["postgres", "mariadb", "wordpress", "app"]);
+    await agent("init");
+    await run(h2, `agent join ${await run(h1, "agent token create --role worker")}`);
+  });
+
+  steps.add("replicas know their slot, and find each other before they are healthy", async (t) => {
+    h1.write("/root/plain.service", program);
+    await Promise.all([deploy("peers", peers), agent("deploy plain.service")]);
+    const second = (await replicasOf("peer.peers")).find(({ slot }) => slot === 2);
+    t.equal(
+      await inside(
+        second.unit,
+        "echo $ARGOSY_SLOT; wget -qO- peer-1:8000 peer-2.peers.argosy.internal:8000 node1:8000",
+      ),
+      "2\nid1 node1\nid2 node2\nid1 node1",
+    );
+    t.equal(await inside("plain", "echo $ARGOSY_SLOT; getent hosts peer-1 || echo isolated"), "1\nisolated");
+    t.match(await agent("service status peer"), /PROBLEM +SLOT\n.* 1\n.* 2$/);
+    t.match(await agent("volume status peer.peers/data@2"), /Sharing: +per-replica\nSlot: +2/);
+    await agent("service remove --detach peer plain");
+  });
+
+  for (const [project, source] of [
+    ["named", "data"],
+    ["bound", "/srv/postgres"],
+  ])
+    steps.add(`PostgreSQL on ${source} keeps every acknowledged row through a rename`, async (t) => {
+      await deploy(project, databaseFile("db", source));
+      await inside(`db.${project}`, `psql -U postgres -c "${createTable}"`);
+      const rows = new Rows(h1);
+      rows.start(lab.hosts);
+      await rows.awaitMore();
+      const output = await deploy(project, databaseFile("postgres", source));
+      t.match(output, /postgres\.\w+: kept: db\./);
+      t.match(output, `db.${project}: stopping, because`);
+      await rows.awaitMore();
+      await rows.stop();
+      t.ok(await rows.check((script) => inside(`postgres.${project}`, script)));
+      t.match(
+        await agent(`logs postgres.${project}`),
+        "database system was shut down",
+        "the old server had stopped",
+      );
+      await agent(`service remove postgres.${project}`);
+    });
+
+  const installed = steps.add(
+    "scaling WordPress warns of the empty volume, and the advice works",
+    async (t) => {
+      await deploy("blog", blog(1, ""));
+      const form =
+        "weblog_title=Blog&user_name=admin&admin_password=secret&admin_password2=secret&admin_email=a@blog.test";
+      t.match(
+        await request((await replicasOf("web.blog"))[0], "/wp-admin/install.php?step=2", form),
+        "Success!",
+      );
+      await checkUploads(t, 1);
+      const output = await agent("service scale web 2");
+      t.match(output, "new and empty: web.blog/uploads@2");
+      t.match(output, /warning: (?=.*Sharing: shared).*per-replica/);
+      await deploy("blog", blog(2, shared));
+      await checkUploads(t, 2);
+    },
+  );
+
+  steps.add(
+    "shared uploads survive scaling, and a cron service that comes and goes",
+    { needs: [installed] },
+    async (t) => {
+      t.notMatch(await agent("service scale web 3"), /warning|empty/);
+      await checkUploads(t, 3);
+      await deploy("blog", blog(2, shared, cron));
+      await checkUploads(t, 2);
+      t.equal(await inside("cron", "find wp-content/uploads -name '*.txt' | wc -l"), `${uploads.length}`);
+      t.match(await deploy("blog", blog(2, shared)), "cron.blog: removed");
+      await checkUploads(t, 2);
+    },
+  );
+
+  await steps.run(t);
+});
