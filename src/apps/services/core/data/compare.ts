@@ -5,6 +5,7 @@ import { volumeId } from "../../../spec/volumes.ts";
 import { hostName } from "../observe.ts";
 import type { Version } from "../records.ts";
 import type { DataChange } from "../views.ts";
+import { VolumeRecords } from "../volume-records.ts";
 import type { Command, Entry } from "./comparison.ts";
 import { slotsUpTo } from "./placement.ts";
 import { assertSafe } from "./refusals.ts";
@@ -36,6 +37,7 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
   const { records } = placement;
   const entries = new Map<string, Entry>();
   if (!spec?.volumes.length) return entries;
+  const before = new VolumeRecords(placement.cluster.catalog);
   const recorded = dataMountsOf(spec).flatMap((mount) => records.instances(mount).map(({ slot }) => slot));
   const slots = spec.replicas === "all" ? new Set(recorded.length > 0 ? recorded : [1]) : slotsUpTo(spec.replicas);
   for (const slot of slots)
@@ -46,7 +48,9 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
       const id = volumeId(directory ?? { ...mount, instance: records.instanceFor(mount.slot, mount) });
       const machine = directory?.machine ?? placement.hostOf(spec, slot);
       const hasFiles = paths?.filled.get(mount.name)?.some((host) => (machine ? host === machine : !placement.unsuitableHosts(spec, slot).includes(host)));
-      const isKept = hasFiles || directory?.hasData || directory?.services.length;
+      // The command may have recorded the directory itself, to keep it on the replica's host.
+      const stored = directory && before.on(directory.machine, mount);
+      const isKept = hasFiles || directory?.hasData || stored?.services.length;
       entries.set(key, { ...mount, id, slots: [slot], machine, outcome: isKept ? "kept" : "new", isGained: false });
     }
   return entries;

@@ -33,7 +33,7 @@ function* aboutUnused(entry: Entry, after: ServiceSpec, { specs, placement }: Co
   yield `it no longer mounts ${entry.id} at ${entry.target}; that data is kept, and agent service rollback ${after.name} returns to it`;
 }
 
-function* aboutNew(entry: Entry, { after, entries }: Comparison, command: Command): Generator<string> {
+function* aboutNew(entry: Entry, { before, after, entries }: Comparison, command: Command): Generator<string> {
   const { catalog } = command.placement.cluster;
   const stored = catalog.volumes(entry.owner)?.volumes.filter((each) => isSameName(each, entry)) ?? [];
   const left = stored.find(({ slot, machine }) => slot === entry.slot && machine !== entry.machine);
@@ -45,7 +45,10 @@ function* aboutNew(entry: Entry, { after, entries }: Comparison, command: Comman
     yield `${slots.length > 1 ? `slots ${listText(slots)} each get` : `slot ${slots} gets`} an empty volume at ${entry.target}, without the data of ${volumeId(sibling)}; ${bothSettings}`;
   const found = stored.find(({ copies }) => copies.some(({ cause }) => cause === "found"));
   if (found) yield `a host has data of ${entry.name} that the store did not know; see the copies in agent volume status ${volumeId(found)}`;
-  const replaced = entries.find(({ outcome, target, directory }) => outcome === "unused" && target === entry.target && directory!.hasData);
+  // A service without replicas has no entries for its earlier mounts.
+  const replaced = (before ? command.placement.mountsOf(before, 1) : []).find(
+    ({ target, directory }) => target === entry.target && directory?.hasData,
+  );
   const related = !sibling && entry.slot === 1 && (replaced?.directory ?? relatedVolume(entry, after, command));
   if (related)
     yield `${entry.id} starts empty; the data of ${volumeId(related)} stays on ${related.host}. To use it, undo this change, or copy it${isHostPath(entry) || isHostPath(related) ? "" : " with agent volume export and agent volume import"}`;
