@@ -15,11 +15,15 @@ npm run sim -- --one --seed N [--count M] [--services] [--minutes M] [--story] [
 npm run sim -- --shrink --seed N [--minutes M] [--runs MAX] [--lines L] [--keep JSON]
     Minimize a failing run by removing faults, clients, hosts and time for as long as it still fails.
 
+npm run sim -- --edits [--seed N] [--count M] [--verbose]
+    Edit and deploy Compose files, and check that no data is harmed. Prints the first failure of each kind, minimized.
+
 npm run sim -- --core --seed N [--count M] [--story]
     Simulate only the Raft core, at thousands of small clusters per minute.
 `;
 const scripts = {
   "--core": () => import("../simulation/run.ts"),
+  "--edits": () => import("../simulation/edits/run.ts"),
   "--one": () => import("../simulation/cluster/run.ts"),
   "--shrink": () => import("../simulation/shrink-run.ts"),
 } as const;

@@ -1,0 +1,110 @@
+/** The short form of `npm run sim -- --edits`, and the minimized sequences that have found bugs. */
+import { test } from "tap";
+import { repetitions } from "../support/repetitions.ts";
+import { Model } from "./edits/model.ts";
+import { simulate } from "./edits/simulate.ts";
+import type { Command, Service } from "./edits/steps.ts";
+
+function service(name: string, volumes: string[], more: Partial<Service> = {}): Service {
+  const mounts = volumes
+    .map((text) => text.split(":"))
+    .map(([source, target, option]) => ({ source, target, readOnly: option === "ro" }));
+  return { name, mounts, isJob: false, replicas: 1, dependsOn: [], release: 1, isBroken: false, ...more };
+}
+
+function deploy(...services: Service[]): Command {
+  return { type: "deploy", prune: true, file: { directory: "app", project: "shop", services, sharing: {} } };
+}
+
+const scale = (name: string, replicas: number): Command => ({
+  type: "scale",
+  service: `${name}.shop`,
+  replicas,
+});
+const drain: Command = { type: "drain", host: "h1" };
+const db = service("db", ["/srv/db:/a"]);
+const migrate = service("migrate", ["/srv/db:/a"], { isJob: true });
+const web = service("web", ["uploads:/a"]);
+const twoWebs = { ...web, replicas: 2 };
+const cron = service("cron", ["uploads:/a"]);
+
+const regressions: Record<string, Command[]> = {
+  "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
+  "scaling announces an empty volume": [deploy(web), scale("web", 2)],
+  "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
+  "a job runs beside its host path": [deploy(db), deploy(db, migrate)],
+  "a job does not roll back to another host": [
+    deploy(migrate),
+    deploy(db, migrate),
+    { type: "rollback", service: "migrate.shop" },
+  ],
+  "two replicas gain a new shared volume": [
+    deploy({ ...twoWebs, mounts: [] }),
+    deploy(twoWebs, { ...cron, dependsOn: ["web"] }),
+  ],
+  "a host path and a volume scale together": [
+    deploy(service("db", ["/srv/db:/a", "data:/b"])),
+    scale("db", 2),
+  ],
+  "a volume that replaces a shared one is announced": [
+    deploy(web, cron),
+    deploy(web, service("cron", ["data:/a"])),
+  ],
+  "a volume that replaces one of a stopped service is announced": [
+    deploy(web, cron),
+    scale("cron", 0),
+    deploy(web, service("cron", ["data:/a"])),
+  ],
+  "the first slot returns to a drained host": [deploy(db), drain, scale("db", 0), scale("db", 2)],
+  "an advised move avoids a drained host": [
+    deploy(service("db", ["data:/a"]), web),
+    drain,
+    deploy(service("db", ["data:/a", "uploads:/b"]), web),
+  ],
+};
+
+test("sequences that have found bugs", async (t) => {
+  const root = t.testdir();
+  for (const [title, commands] of Object.entries(regressions)) {
+    const { violation, sequence } = await simulate(
+      commands.map((command) => ({ command })),
+      root,
+    );
+    t.equal(violation?.message, undefined, title, { transcript: sequence.transcript });
+  }
+});
+
+test("random sequences", async (t) => {
+  const root = t.testdir();
+  for (let seed = 1; seed <= repetitions(400); seed++)
+    t.equal(
+      (await simulate(seed, root)).violation?.message,
+      undefined,
+      `npm run sim -- --edits --seed ${seed}`,
+    );
+});
+
+test("the model detects each broken rule", async (t) => {
+  const done = { outcome: "done", changes: [{ name: "web.shop", version: 1 }] } as const;
+  const start = (id: string, slot: number, found: string[]) =>
+    ({
+      type: "start",
+      id,
+      service: "web.shop",
+      slot,
+      host: `h${slot}`,
+      mounts: [{ ...web.mounts[0], found }],
+    }) as const;
+  const cases: Record<string, (model: Model) => void> = {
+    "two writers": (model) => model.observe([start("b", 1, ["a"])]),
+    "empty start": (model) => model.observe([start("b", 1, [])]),
+    "wrong data": (model) => model.observe([{ type: "stop", id: "a" }, start("b", 1, ["a"])]),
+    "silent empty start": (model) => model.apply(scale("web", 2), done, [start("b", 2, [])]),
+    "data deleted": (model) => model.checkNothingDeleted([]),
+  };
+  for (const [rule, violate] of Object.entries(cases)) {
+    const model = new Model();
+    model.apply(deploy(web), done, [start("a", 1, [])]);
+    t.throws(() => violate(model), { rule }, rule);
+  }
+});

@@ -1,0 +1,224 @@
+/** A host that runs the units assigned to it behind the real volume gate. Its processes write the model's tokens. */
+import { gateVerdict } from "../../../src/apps/replicas/core/volume-gate.ts";
+import { type ReplicaSettings, settingsOf } from "../../../src/apps/spec/replica-unit.ts";
+import { nameOfMount } from "../../../src/apps/spec/volumes.ts";
+import type { Registry, Unit } from "../../../src/units/core/registry.ts";
+import { drainingKey } from "../../../src/units/core/report.ts";
+import type { UnitOption } from "../../../src/units/core/unit-file.ts";
+import type { Files } from "../../support/fake-volume-hosts.ts";
+import { isPath } from "./steps.ts";
+import { clusterView, features, slotOf } from "./wiring.ts";
+import type { World } from "./world.ts";
+
+interface Replica {
+  readonly name: string;
+  readonly options: readonly UnitOption[];
+  readonly settings: ReplicaSettings;
+  unit: Unit;
+  phase: "loaded" | "waiting" | "running" | "stopping" | "ended";
+  state: object;
+  process: { readonly id: string; readonly directories: readonly Files[] } | null;
+}
+
+export const ttlMs = 12_000;
+const watchMs = 10;
+const stableMs = 200;
+const stopMs = { usual: 100, slow: 9000 } as const;
+
+export class Host {
+  readonly id: string;
+  readonly name: string;
+  readonly paths = new Map<string, Files>();
+  isOn = true;
+  stopsSlowly = false;
+  /** The registry as it was when the host was cut off. */
+  stale: Registry | null = null;
+  readonly #world: World;
+  readonly #replicas = new Map<string, Replica>();
+  /** A job's unit never runs twice. Its result is on disk. */
+  readonly #jobResults = new Map<string, object>();
+  #isAwake = false;
+
+  constructor(number: number, world: World) {
+    this.id = `${number}`.repeat(32);
+    this.name = `h${number}`;
+    this.#world = world;
+  }
+
+  get isReachable(): boolean {
+    return this.isOn && this.stale === null;
+  }
+
+  get registry(): Registry {
+    return this.stale ?? this.#world.store.registry;
+  }
+
+  get isWaiting(): boolean {
+    return this.#replicas.values().some(({ phase }) => phase === "waiting");
+  }
+
+  uses(files: Files | undefined): boolean {
+    return this.#replicas.values().some(({ process }) => process?.directories.includes(files!));
+  }
+
+  powerOff(): void {
+    this.isOn = false;
+    for (const { process } of this.#replicas.values())
+      if (process) this.#world.events.push({ type: "kill", id: process.id });
+    this.#replicas.clear();
+  }
+
+  wake(ms = watchMs): void {
+    if (this.#isAwake) return;
+    this.#isAwake = true;
+    this.#world.work(ms, () => {
+      this.#isAwake = false;
+      if (this.isOn) this.#reconcile();
+    });
+  }
+
+  #reconcile(): void {
+    const assigned = this.registry.assignedTo(this.id);
+    for (const replica of this.#replicas.values())
+      if (assigned.get(replica.name)?.content.hash !== replica.unit.content.hash) this.#stop(replica);
+    for (const [name, unit] of assigned) {
+      const { options } = unit.content;
+      if (!this.#replicas.has(name))
+        this.#replicas.set(name, {
+          name,
+          options,
+          unit,
+          settings: settingsOf(options)!,
+          phase: "loaded",
+          state: {},
+          process: null,
+        });
+      const replica = this.#replicas.get(name)!;
+      if (unit.desired === "launched" && ["loaded", "waiting"].includes(replica.phase)) this.#launch(replica);
+    }
+    if (this.isReachable) this.#report();
+  }
+
+  #launch(replica: Replica) {
+    const { name, settings, unit } = replica;
+    const isJob = settings.mode === "job";
+    const set = (phase: Replica["phase"], state: object): void =>
+      void Object.assign(replica, { phase, state });
+    const succeeded = { health: "succeeded", exitStatus: 0 };
+    const result = settings.pullOnly ? succeeded : this.#jobResults.get(name);
+    if (result) return set("ended", result);
+    const directories = this.#mount(replica);
+    if (typeof directories === "string") return set("waiting", { health: "starting", problem: directories });
+    const failed = {
+      health: isJob ? "failed" : "unhealthy",
+      restarts: 3,
+      exitStatus: 1,
+      problem: "exited with status 1",
+    };
+    if (settings.container!.image.endsWith("broken")) {
+      set("ended", { health: "starting" });
+      return this.#later(replica, stableMs, () => set("ended", failed));
+    }
+    const id = `${settings.service}-${++this.#world.processes}`;
+    const mounts = settings.volumes.map(({ source, target, readOnly }, index) => ({
+      source,
+      target,
+      readOnly,
+      found: [...directories[index]!.rows],
+    }));
+    this.#world.events.push({
+      type: "start",
+      id,
+      service: settings.service,
+      slot: slotOf(unit, this.registry),
+      host: this.name,
+      mounts,
+    });
+    replica.process = { id, directories };
+    this.#write(replica, id);
+    set("running", { health: isJob ? "starting" : "healthy" });
+    if (isJob) this.#jobResults.set(name, failed);
+    this.#later(replica, stableMs, () => {
+      if (!isJob) return set("running", { health: "stable" });
+      this.#exit(replica);
+      this.#jobResults.set(name, succeeded);
+      set("ended", succeeded);
+    });
+  }
+
+  /** The directory of each mount, or why the replica waits. */
+  #mount(replica: Replica): Files[] | string {
+    const { service, volumes } = replica.settings;
+    if (volumes.length === 0) return [];
+    const running = [...this.#replicas.values()].filter(({ process }) => process);
+    const verdict = gateVerdict(replica, running, clusterView(this.id, this.registry));
+    if (verdict.type === "wait") return verdict.problem;
+    const directories = volumes.map((mount, index) => {
+      const { source } = mount;
+      if (!isPath(source)) return this.#world.disks.mount(this.id, nameOfMount(service, mount));
+      if (!this.paths.has(source) && !verdict.volumes[index]?.hasData) this.paths.set(source, { rows: [] });
+      return this.paths.get(source) ?? `${source} is missing`;
+    });
+    return directories.find((each) => typeof each === "string") ?? (directories as Files[]);
+  }
+
+  #stop(replica: Replica): void {
+    if (!replica.process) this.#replicas.delete(replica.name);
+    if (replica.phase !== "running") return;
+    replica.phase = "stopping";
+    this.#later(replica, this.stopsSlowly ? stopMs.slow : stopMs.usual, () => {
+      this.#exit(replica);
+      this.#replicas.delete(replica.name);
+    });
+  }
+
+  #exit(replica: Replica): void {
+    const { id } = replica.process!;
+    this.#write(replica, `${id}.end`);
+    this.#world.events.push({ type: "stop", id });
+    replica.process = null;
+  }
+
+  #write({ settings, process }: Replica, token: string): void {
+    for (const [index, { rows }] of process!.directories.entries())
+      if (!settings.volumes[index]!.readOnly) rows.push(token);
+  }
+
+  /** Does nothing if the replica has left its present phase by then. */
+  #later(replica: Replica, ms: number, change: () => void): void {
+    const { name, phase } = replica;
+    this.#world.work(ms, () => {
+      if (this.#replicas.get(name) !== replica || replica.phase !== phase) return;
+      change();
+      this.wake(0);
+    });
+  }
+
+  #report(): void {
+    const { id, name } = this;
+    const draining = this.registry.metadataOf({ id, metadata: {} })[drainingKey] === "true";
+    const units = [...this.#replicas.values()].map(({ name, unit, phase, state }) => ({
+      name,
+      hash: unit.content.hash,
+      launched: phase !== "loaded",
+      load: "loaded",
+      active: phase === "loaded" ? "inactive" : "active",
+      sub: phase === "loaded" ? "dead" : "running",
+      ...state,
+    }));
+    const offer = { cpuMillis: 2000, memoryBytes: 2 ** 30, features };
+    void this.#world.engine.report({
+      machine: { id, name, primaryIp: "", metadata: {}, draining, clientUrl: id, offer },
+      incarnation: id,
+      challenged: false,
+      skipConfirmation: true,
+      revision: this.registry.revision,
+      ttlMs,
+      session: 0,
+      sequence: 0,
+      since: 0,
+      units,
+      gone: [],
+    });
+  }
+}

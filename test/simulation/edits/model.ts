@@ -1,0 +1,358 @@
+/**
+ * Checks the three promises of docs/guide/volumes.md. It imports nothing from the product, and knows only the files, the responses, and
+ * the tokens that each process found in its directories. A process appends its ID to each writable mount when it starts, and `ID.end`
+ * when it stops.
+ */
+import {
+  type Command,
+  type ComposeFile,
+  isPath,
+  type Mount,
+  mountText,
+  type Service,
+  type Sharing,
+  sourcesOf,
+} from "./steps.ts";
+
+export interface Start {
+  readonly type: "start";
+  readonly id: string;
+  readonly service: string;
+  readonly slot: number;
+  readonly host: string;
+  readonly mounts: readonly (Mount & { readonly found: readonly string[] })[];
+}
+
+/** A process that is killed writes no last token. */
+export type ProcessEvent = Start | { readonly type: "stop" | "kill"; readonly id: string };
+
+export interface Result {
+  /** A refused command has changed nothing. A failed one was accepted first. */
+  readonly outcome: "done" | "failed" | "refused";
+  readonly problem?: string;
+  readonly changes?: readonly {
+    readonly name: string;
+    readonly version: number;
+    readonly warnings?: readonly string[];
+  }[];
+  readonly notes?: readonly string[];
+  readonly removed?: readonly string[];
+  /** The IDs of the volumes that a task has changed. */
+  readonly volumes?: readonly string[];
+}
+
+export class Violation extends Error {
+  readonly rule: string;
+
+  constructor(rule: string, detail: string) {
+    super(`${rule}: ${detail}`);
+    this.rule = rule;
+  }
+}
+
+interface Directory {
+  /** What the next process must find. A restore replaces the array, so a writer on a lost host no longer adds to it. */
+  tokens: string[];
+  /** The contents that moves and restores have replaced. */
+  readonly copies: string[][];
+  /** What a restore may have put there, until a process has looked. */
+  restored: string[][] | null;
+}
+
+interface Volume {
+  /** Both, while a deploy changes the kind or if it is unknown which deploy created the volume. None for a host path without data. */
+  kinds: Set<Sharing>;
+  readonly directories: Map<number, Directory>;
+  /** The groups of services that a deployed file has made its writers. */
+  readonly writers: string[][];
+  /** Its empty start needs a warning, because it takes the place of a volume with data. */
+  replacesData: boolean;
+  /** The number of slots that may start empty, because a command said so or there was no data. */
+  announced: number;
+  /** The services that were warned that they may not get this host path's data. */
+  readonly apart: Set<string>;
+  /** The services that were deployed with this host path before any service kept data in it. */
+  readonly unbound: Set<string>;
+}
+
+const projectOf = (service: string): string => service.split(".")[1] ?? "default";
+const hasData = ({ directories }: Volume): boolean =>
+  directories
+    .values()
+    .some(({ tokens, restored }) => (restored ?? [tokens]).every(({ length }) => length > 0));
+const isSame = (a: readonly string[], b: readonly string[]): boolean =>
+  a.length === b.length && a.every((each) => b.includes(each));
+
+export const writes = ({ mounts }: Pick<Service, "mounts">, source: string): boolean =>
+  mounts.some((mount) => mount.source === source && !mount.readOnly);
+
+export class Model {
+  /** The last file that was deployed successfully, and all that were accepted. */
+  file: ComposeFile | null = null;
+  readonly files: ComposeFile[] = [];
+  /** What should run, by full name. */
+  readonly services = new Map<string, Service>();
+  readonly previous = new Map<string, Service>();
+  drained: string | null = null;
+  /** By the mounts of a version. A rollback also undoes a change of Sharing. */
+  readonly #kindsWhenDeployed = new Map<Service["mounts"], (readonly [Volume, Sharing])[]>();
+  readonly #versions = new Map<string, number>();
+  readonly #volumes = new Map<string, Volume>();
+  readonly #running = new Map<string, Start & { readonly outputs: string[][] }>();
+  /** Each token, with the number of directories that it was written to. */
+  readonly #written = new Map<string, number>();
+  /** The services that have had several replicas, which a host path does not keep apart. */
+  readonly #replicated = new Set<string>();
+
+  volume(service: string, source: string): Volume {
+    const key = `${projectOf(service)} ${source}`;
+    if (!this.#volumes.has(key))
+      this.#volumes.set(key, {
+        kinds: new Set(),
+        directories: new Map(),
+        writers: [],
+        replacesData: false,
+        announced: 0,
+        apart: new Set(),
+        unbound: new Set(),
+      });
+    return this.#volumes.get(key)!;
+  }
+
+  /** `events` are those since the command began. */
+  apply(command: Command, result: Result, events: readonly ProcessEvent[]): void {
+    const finish = result.outcome === "refused" ? undefined : this.#begin(command, result);
+    this.observe(events);
+    finish?.();
+    for (const name of result.removed ?? [])
+      for (const map of [this.services, this.previous, this.#versions]) map.delete(name);
+  }
+
+  observe(events: readonly ProcessEvent[]): void {
+    for (const event of events) {
+      if (event.type === "start") {
+        const outputs = event.mounts.flatMap((mount) => {
+          if (!mount.readOnly) this.#checkOneWriter(event, mount);
+          const tokens = this.#checkData(event, mount, events);
+          return mount.readOnly ? [] : [tokens];
+        });
+        this.#running.set(event.id, { ...event, outputs });
+      }
+      const { outputs } = this.#running.get(event.id)!;
+      if (event.type !== "start") this.#running.delete(event.id);
+      if (event.type === "kill") continue;
+      const token = event.type === "start" ? event.id : `${event.id}.end`;
+      for (const tokens of outputs) tokens.push(token);
+      this.#written.set(token, outputs.length);
+    }
+  }
+
+  /** `tokens` are those in all directories of all hosts. */
+  checkNothingDeleted(tokens: readonly string[]): void {
+    const found = Map.groupBy(tokens, (token) => token);
+    for (const [token, count] of this.#written)
+      if ((found.get(token)?.length ?? 0) < count)
+        throw new Violation("data deleted", `no host has ${token}`);
+  }
+
+  /** For a cluster that has settled with all hosts up. */
+  checkRunning(): void {
+    const text = (name: string, slot: number, mounts: readonly Mount[]): string =>
+      `${name} #${slot} [${mounts.map(mountText).sort()}]`;
+    const wanted = [...this.services].flatMap(([name, { isJob, replicas, mounts }]) =>
+      Array.from({ length: isJob ? 0 : replicas }, (_, index) => text(name, index + 1, mounts)),
+    );
+    const running = [...this.#running.values()].map(({ service, slot, mounts }) =>
+      text(service, slot, mounts),
+    );
+    if (!isSame(wanted, running))
+      throw new Violation(
+        "wrong replicas",
+        `wanted ${wanted.sort().join(", ")}; found ${running.sort().join(", ")}`,
+      );
+  }
+
+  /** Returns what to record once the command's events are checked. */
+  #begin(command: Command, result: Result): (() => void) | undefined {
+    if (command.type === "deploy") return this.#deploy(command.file, result);
+    if ("host" in command) this.drained = command.type === "drain" ? command.host : null;
+    if ("volume" in command && result.outcome === "done")
+      for (const id of result.volumes!) this.#replace(id, command);
+    if (command.type === "rollback")
+      for (const [volume, kind] of this.#kindsWhenDeployed.get(this.goalOf(command).mounts) ?? [])
+        if (volume.kinds.size > 0) volume.kinds.add(kind);
+    if ("service" in command)
+      this.#change(command.service, this.goalOf(command), result, command.type === "scale");
+    return undefined;
+  }
+
+  goalOf(command: Extract<Command, { service: string }>): Service {
+    const present = this.services.get(command.service)!;
+    const { replicas } = command.type === "scale" ? command : present;
+    return { ...((command.type === "rollback" && this.previous.get(command.service)) || present), replicas };
+  }
+
+  /** Scaling is never rolled back. */
+  #change(name: string, service: Service, result: Result, isFinal = false): void {
+    const { changes = [], notes = [] } = result;
+    const warnings = [...changes.flatMap((change) => change.warnings ?? []), ...notes].filter((text) =>
+      text.includes("empty"),
+    );
+    const change = changes.find((each) => each.name === name)!;
+    const before = this.services.get(name);
+    const inFile = this.file?.services.find((each) => each.name === service.name);
+    const twins = [...this.services].filter(
+      ([other, each]) => other === name || (!before && inFile && each.name === service.name),
+    );
+    for (const { source, target } of service.mounts) {
+      const volume = this.volume(name, source);
+      if (change.warnings?.some((text) => text.includes(`${source} may be empty`))) volume.apart.add(name);
+      if (!hasData(volume) && service.replicas > 0 && !before?.mounts.some((each) => each.source === source))
+        volume.replacesData = twins.some(([other, { mounts }]) =>
+          mounts.some(
+            (old) =>
+              old.target === target &&
+              hasData(this.volume(other, old.source)) &&
+              (other === name
+                ? !service.mounts.some((each) => each.source === old.source)
+                : old.source === source),
+          ),
+        );
+      if (warnings.some((text) => text.includes(source)) || !(hasData(volume) || volume.replacesData))
+        volume.announced = Math.max(volume.announced, service.replicas);
+    }
+    if (service.replicas > 1) this.#replicated.add(name);
+    if (result.outcome !== "done" && !isFinal) return;
+    const { version } = change;
+    if (before && version !== this.#versions.get(name)) this.previous.set(name, before);
+    this.#versions.set(name, version);
+    this.services.set(name, service);
+  }
+
+  #deploy(file: ComposeFile, result: Result): () => void {
+    const names = result.changes!.map(({ name }) => name);
+    const fullName = ({ name }: Service): string => names.find((each) => each.split(".")[0] === name)!;
+    const isDone = result.outcome === "done";
+    const finalKinds = new Map<Volume, Set<Sharing>>();
+    this.files.push(file);
+    for (const source of sourcesOf(file.services)) {
+      const volume = this.volume(names[0]!, source);
+      const kind = kindIn(file, source);
+      volume.writers.push(file.services.filter((each) => writes(each, source)).map(fullName));
+      if (!kind) continue;
+      if (file.sharing[source] || (isPath(source) && kind === "shared")) {
+        if (isDone || hasData(volume)) finalKinds.set(volume, new Set(isDone ? [kind] : volume.kinds));
+        volume.kinds.add(kind);
+      } else if (volume.directories.size === 0) volume.kinds.add(kind);
+    }
+    for (const service of file.services) {
+      const mounts = [...service.mounts];
+      const volumes = mounts.map(({ source }) => this.volume(fullName(service), source));
+      for (const { kinds, unbound } of isDone ? volumes : [])
+        unbound[kinds.size === 0 ? "add" : "delete"](fullName(service));
+      this.#kindsWhenDeployed.set(
+        mounts,
+        volumes.flatMap((volume) =>
+          [...(finalKinds.get(volume) ?? (volume.kinds.size > 0 ? volume.kinds : ["per-replica"]))].map(
+            (kind) => [volume, kind] as const,
+          ),
+        ),
+      );
+      this.#change(fullName(service), { ...service, mounts }, result);
+    }
+    for (const name of isDone ? names : []) {
+      const orphan = !file.services.some((each) => fullName(each) === name) && this.services.get(name);
+      if (!orphan) continue;
+      if (
+        !result.removed?.includes(name) &&
+        !sourcesOf(file.services).some((source) => sourcesOf([orphan]).includes(source))
+      )
+        throw new Violation(
+          "wrong replicas",
+          `${name} was stopped, although the file needs none of its volumes`,
+        );
+      this.services.set(name, { ...orphan, replicas: 0 });
+    }
+    if (isDone) this.file = file;
+    return () => {
+      for (const [volume, kinds] of finalKinds) volume.kinds = kinds;
+    };
+  }
+
+  #replace(id: string, command: Extract<Command, { volume: string }>): void {
+    const [, owner, source, slot = 1] = /^([^/:]+)[/:]([^@]+)(?:@(\d+))?$/.exec(id)!;
+    const directory = this.#directory(this.volume(owner!, source!), Number(slot));
+    directory.copies.push(...(directory.restored ?? [[...directory.tokens], directory.tokens]));
+    if (command.type === "restore") directory.restored = command.copy === null ? [[]] : [...directory.copies];
+  }
+
+  #directory({ directories }: Volume, number: number): Directory {
+    if (!directories.has(number)) directories.set(number, { tokens: [], copies: [], restored: null });
+    return directories.get(number)!;
+  }
+
+  #checkOneWriter(start: Start, { source, found }: Start["mounts"][number]): void {
+    const { kinds, writers } = this.volume(start.service, source);
+    for (const other of kinds.size > 0 ? this.#running.values() : []) {
+      if (other.host !== start.host || !found.includes(other.id)) continue;
+      const isAllowed =
+        other.service === start.service
+          ? (other.slot !== start.slot && kinds.has("shared")) ||
+            (isPath(source) && this.#replicated.has(start.service))
+          : writers.some((group) => group.includes(start.service) && group.includes(other.service));
+      if (!isAllowed)
+        throw new Violation("two writers", `${start.id} started on ${source} beside ${other.id}`);
+    }
+  }
+
+  /** Returns the tokens of the directory that the process should have. */
+  #checkData(
+    { id, service, slot, host }: Start,
+    { source, found }: Start["mounts"][number],
+    events: readonly ProcessEvent[],
+  ): string[] {
+    const volume = this.volume(service, source);
+    if (volume.kinds.size === 0 || volume.apart.has(service) || volume.unbound.has(service)) return [];
+    const numbers = [...volume.kinds].map((kind) => (kind === "shared" ? 1 : slot)).sort();
+    // Two empty directories look alike, but only replicas on one host can share one.
+    const isFirstSlot = (other: ProcessEvent): other is Start =>
+      other.type === "start" &&
+      other.service === service &&
+      other.slot === 1 &&
+      other.mounts.some((each) => each.source === source);
+    if (numbers.length > 1 && [...events, ...this.#running.values()].find(isFirstSlot)?.host !== host)
+      numbers.reverse();
+    for (const number of numbers) {
+      const directory = this.#directory(volume, number);
+      // A kept copy also has the tokens that were written while its task ran.
+      if (directory.restored?.some((copy) => isSame(copy, found.slice(0, copy.length || undefined)))) {
+        directory.restored = null;
+        directory.tokens = [...found];
+        volume.announced = Math.max(volume.announced, number);
+      }
+      const { tokens } = directory;
+      if (!(isPath(source) ? tokens.every((token) => found.includes(token)) : isSame(tokens, found)))
+        continue;
+      if (found.length === 0 && volume.announced < number)
+        throw new Violation(
+          "silent empty start",
+          `${id} in slot ${slot} got an empty ${source} on ${host} without a warning`,
+        );
+      // Only the first slot stays with a host path.
+      return isPath(source) && number > 1 ? [] : tokens;
+    }
+    const { tokens } = this.#directory(volume, numbers[0]!);
+    throw new Violation(
+      found.length === 0 ? "empty start" : "wrong data",
+      `${id} in slot ${slot} found [${found}] in ${source} on ${host}, and not [${tokens}]`,
+    );
+  }
+}
+
+/** The kind that a volume gets if this file creates it. Null for a host path in which no service keeps data. */
+export function kindIn({ services, sharing }: ComposeFile, source: string): Sharing | null {
+  const users = services.filter(({ mounts }) => mounts.some((mount) => mount.source === source));
+  if (isPath(source) && !users.some((each) => !each.isJob && each.replicas === 1 && writes(each, source)))
+    return null;
+  return sharing[source] ?? (users.length > 1 ? "shared" : "per-replica");
+}

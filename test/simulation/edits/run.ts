@@ -1,0 +1,52 @@
+/** `npm run sim -- --edits`: runs a range of seeds, and prints the first failure of each kind, minimized. */
+import { existsSync, mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { parseArgs } from "node:util";
+import { minimize, signatureOf, simulate } from "./simulate.ts";
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: "string", default: "1" },
+    count: { type: "string", default: "1" },
+    verbose: { type: "boolean", default: false },
+  },
+});
+const [first, count] = [Number(values.seed), Number(values.count)];
+if (![first, count].every((number) => Number.isSafeInteger(number) && number > 0))
+  throw new Error("--seed and --count must be positive whole numbers");
+using root = mkdtempDisposableSync(`${existsSync("/dev/shm") ? "/dev/shm" : tmpdir()}/argosy-edits-`);
+const failures = new Map<string, number[]>();
+const outcomes = new Map<string, number>();
+
+for (let seed = first; seed < first + count; seed++) {
+  // Weak references, such as those of AbortSignal.any, are released only between event-loop iterations.
+  await new Promise(setImmediate);
+  const run = await simulate(seed, root.path);
+  for (const outcome of run.sequence.outcomes) outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
+  if (values.verbose) console.log(`Seed ${seed}\n${run.sequence.transcript}\n`);
+  if (seed % 10_000 === 0) console.error(`at seed ${seed}`);
+  if (!run.violation) continue;
+  const signature = signatureOf(run.violation);
+  if (!failures.has(signature)) {
+    failures.set(signature, []);
+    const { sequence, violation } = await minimize(run, root.path);
+    console.log(`Seed ${seed}, minimized: ${violation!.message}\n${sequence.transcript}\n`);
+  }
+  failures.get(signature)!.push(seed);
+}
+
+const { user, system } = process.cpuUsage();
+const failed = [...failures.values()].flat().length;
+if (count > 1)
+  console.log(
+    [...outcomes]
+      .sort()
+      .map(([outcome, times]) => `${outcome} (${times})`)
+      .join(", "),
+  );
+for (const [signature, seeds] of failures)
+  console.log(`${seeds.length} failed with ${signature}; seeds ${seeds.slice(0, 8).join(" ")}`);
+console.log(
+  `${count - failed} of ${count} sequences passed, in ${((user + system) / 1000 / count).toFixed(1)} ms of CPU time each`,
+);
+process.exitCode = failed > 0 ? 1 : 0;

@@ -1,0 +1,135 @@
+/** Takes steps on a simulated or a real cluster, and has the model check each one. */
+import { seededRandom } from "../../support/random.ts";
+import { type ListedVolume, nextCommand, nextFault } from "./generator.ts";
+import { Model, type ProcessEvent, type Result, Violation } from "./model.ts";
+import { needsMove, reasonFor } from "./refusals.ts";
+import { type Command, commandLine, composeText, type Fault, type Program, type Step } from "./steps.ts";
+
+export interface Driver {
+  readonly hosts: readonly string[];
+  readonly program: Program;
+  /** Resolves when the command has ended and the cluster has settled. */
+  perform(command: Command): Promise<Result>;
+  /** Those since the last call, in order. */
+  events(): Promise<ProcessEvent[]>;
+  volumes(): Promise<readonly ListedVolume[]>;
+  /** The contents of all directories on all hosts. */
+  tokens(): Promise<string[]>;
+  readonly faults?: {
+    readonly isActive: () => boolean;
+    /** Resolves when the command should begin. */
+    readonly inject: (fault: Fault) => Promise<void>;
+    readonly awaitEnd: () => Promise<void>;
+  };
+}
+
+/** Enough for three slots of two volumes. */
+const advisedMovesMax = 6;
+
+export class Sequence {
+  readonly steps: Step[] = [];
+  /** For each command, its type and how it ended. */
+  readonly outcomes: string[] = [];
+  readonly #model = new Model();
+  readonly #driver: Driver;
+  readonly #log: (() => string[])[] = [];
+
+  constructor(driver: Driver) {
+    this.#driver = driver;
+  }
+
+  /** The commands with their files, responses and processes. */
+  get transcript(): string {
+    return this.#log.flatMap((lines) => lines()).join("\n");
+  }
+
+  /** A first deploy and 4 to 8 further steps. Even seeds have faults. Throws Violation. */
+  async generate(seed: number): Promise<void> {
+    const random = seededRandom(seed);
+    const { hosts, faults } = this.#driver;
+    for (let left = 5 + random.below(5); left > 0; left--) {
+      const { file, services, previous, drained } = this.#model;
+      const situation = {
+        file,
+        services,
+        drained,
+        hosts,
+        updated: [...previous.keys()],
+        volumes: await this.#driver.volumes(),
+      };
+      const command = nextCommand(situation, random);
+      const hasFault = faults && seed % 2 === 0 && random.chance(0.3);
+      await this.#take(hasFault ? { command, fault: nextFault(situation, random) } : { command });
+    }
+    await this.#finish();
+  }
+
+  async replay(steps: readonly Step[]): Promise<void> {
+    for (const step of steps) await this.#take(step);
+    await this.#finish();
+  }
+
+  async #take(step: Step): Promise<void> {
+    const { command, fault } = step;
+    this.steps.push(step);
+    if (fault) {
+      this.#log.push(() => [
+        `# ${fault.type} on ${fault.host} at ${fault.afterMs} ms, for ${fault.forMs} ms`,
+      ]);
+      await this.#driver.faults!.inject(fault);
+      this.#model.observe(await this.#events());
+    }
+    for (let moves = 0; moves <= advisedMovesMax; moves++) {
+      const { reason, problem } = await this.#perform(command);
+      if (reason !== needsMove) return;
+      const [, volume, to] = /agent volume move ([^\s,;]+)(?: --to (h\d))?/.exec(problem)!;
+      // Only the user can copy a host path.
+      if (volume!.includes(":")) return;
+      const move = await this.#perform({ type: "move", volume: volume!, to });
+      if (move.reason === "host has another slot") throw new Violation("useless advice", move.problem);
+      if (move.reason !== "done") return;
+    }
+    throw new Violation("useless advice", "the command is still refused after the moves that it asked for");
+  }
+
+  async #perform(command: Command): Promise<{ reason: string; problem: string }> {
+    const [driver, model] = [this.#driver, this.#model];
+    this.#log.push(() => [`$ ${commandLine(command)}`]);
+    if (command.type === "deploy")
+      this.#log.push(() => [composeText(command.file, driver.program).trimEnd().replace(/^/gm, "  | ")]);
+    const hasFault = driver.faults?.isActive() ?? false;
+    const result = await driver.perform(command);
+    const { outcome, problem = "", changes = [], notes = [] } = result;
+    this.#log.push(() =>
+      [...notes, ...changes.flatMap(({ warnings = [] }) => warnings), `${outcome} ${problem}`].map(
+        (line) => `  ${line}`,
+      ),
+    );
+    const reason = outcome === "done" ? outcome : reasonFor(command, result, model, hasFault);
+    model.apply(command, result, await this.#events());
+    if (reason === null) throw new Violation(`safe ${command.type} ${outcome}`, problem);
+    this.outcomes.push(`${command.type}: ${reason}`);
+    if (!hasFault) model.checkRunning();
+    return { reason, problem };
+  }
+
+  async #finish(): Promise<void> {
+    await this.#driver.faults?.awaitEnd();
+    this.#log.push(() => ["# all hosts are up"]);
+    this.#model.observe(await this.#events());
+    this.#model.checkRunning();
+    this.#model.checkNothingDeleted(await this.#driver.tokens());
+  }
+
+  async #events(): Promise<ProcessEvent[]> {
+    const events = await this.#driver.events();
+    if (events.length > 0) this.#log.push(() => [`    ${events.map(eventText).join("; ")}`]);
+    return events;
+  }
+}
+
+function eventText(event: ProcessEvent): string {
+  if (event.type !== "start") return `${event.type} ${event.id}`;
+  const mounts = event.mounts.map(({ source, found }) => ` ${source}=${found.length}`);
+  return `start ${event.id} #${event.slot} ${event.host}${mounts.join("")}`;
+}

@@ -1,0 +1,118 @@
+/** What a user does to an application, as plain data that can be printed, minimized and replayed. */
+
+export type Sharing = "shared" | "per-replica";
+
+export interface Mount {
+  /** The name of a volume, or an absolute host path. */
+  readonly source: string;
+  readonly target: string;
+  readonly readOnly: boolean;
+}
+
+export interface Service {
+  readonly name: string;
+  readonly isJob: boolean;
+  readonly replicas: number;
+  readonly mounts: readonly Mount[];
+  readonly dependsOn: readonly string[];
+  /** Changes the service without changing its mounts. */
+  readonly release: number;
+  /** The program exits with an error before it touches a directory. */
+  readonly isBroken: boolean;
+}
+
+export interface ComposeFile {
+  readonly directory: string;
+  readonly project: string | null;
+  readonly services: readonly Service[];
+  readonly sharing: Readonly<Record<string, Sharing>>;
+}
+
+/** `service` is a full name, and `volume` an ID. */
+export type Command =
+  | { readonly type: "deploy"; readonly file: ComposeFile; readonly prune: boolean }
+  | { readonly type: "scale"; readonly service: string; readonly replicas: number }
+  | { readonly type: "rollback" | "restart"; readonly service: string }
+  | { readonly type: "remove"; readonly services: readonly string[] }
+  | { readonly type: "move"; readonly volume: string; readonly to?: string }
+  | { readonly type: "restore"; readonly volume: string; readonly copy: number | null }
+  | { readonly type: "drain" | "undrain"; readonly host: string };
+
+export interface Fault {
+  readonly type: "power loss" | "partition" | "slow stops" | "leader change";
+  readonly host: string;
+  /** From the start of the command. It is negative for a fault that begins earlier. */
+  readonly afterMs: number;
+  readonly forMs: number;
+}
+
+export interface Step {
+  readonly command: Command;
+  readonly fault?: Fault;
+}
+
+export const isPath = (source: string): boolean => source.startsWith("/");
+
+export const mountText = ({ source, target, readOnly }: Mount): string =>
+  `${source}:${target}${readOnly ? ":ro" : ""}`;
+
+/** How a driver runs a service. */
+export interface Program {
+  readonly keys: (service: Service, project: string | null) => string;
+  readonly settings: readonly string[];
+  readonly mounts: readonly string[];
+}
+
+export function composeText({ project, services, sharing }: ComposeFile, program: Program): string {
+  const lines = [...(project ? [`name: ${project}`] : []), "services:"];
+  for (const service of services) {
+    const { name, isJob, replicas, dependsOn } = service;
+    const mounts = [...service.mounts.map(mountText), ...program.mounts];
+    const settings = isJob ? ["Mode: job"] : program.settings;
+    const keys = [program.keys(service, project)];
+    if (mounts.length > 0) keys.push(`volumes: [${mounts.join(", ")}]`);
+    if (replicas !== 1) keys.push(`scale: ${replicas}`);
+    if (dependsOn.length > 0) keys.push(`depends_on: [${dependsOn.join(", ")}]`);
+    if (settings.length > 0) keys.push(`x-argosy: {${settings.join(", ")}}`);
+    lines.push(`  ${name}: {${keys.join(", ")}}`);
+  }
+  const volumes = sourcesOf(services)
+    .filter((source) => !isPath(source))
+    .map((name) => `${name}: {${sharing[name] ? `x-argosy: {Sharing: ${sharing[name]}}` : ""}}`);
+  if (volumes.length > 0) lines.push(`volumes: {${volumes.join(", ")}}`);
+  return `${lines.join("\n")}\n`;
+}
+
+export function sourcesOf(services: readonly Service[]): string[] {
+  return [...new Set(services.flatMap(({ mounts }) => mounts.map(({ source }) => source)))];
+}
+
+export function withoutService(file: ComposeFile, name: string): ComposeFile {
+  const services = file.services
+    .filter((each) => each.name !== name)
+    .map((each) => ({ ...each, dependsOn: each.dependsOn.filter((other) => other !== name) }));
+  return { ...file, services };
+}
+
+/** A bare name could also mean the service of another project. */
+export const exact = (name: string): string => name.replace(/^[^./:]+(?=$|[/:])/, "$&.default");
+
+export function commandLine(command: Command): string {
+  switch (command.type) {
+    case "deploy":
+      return `agent deploy ${command.file.directory}/compose.yaml${command.prune ? " --prune" : ""}`;
+    case "scale":
+      return `agent service scale ${exact(command.service)} ${command.replicas}`;
+    case "rollback":
+    case "restart":
+      return `agent service ${command.type} ${exact(command.service)}`;
+    case "remove":
+      return `agent service remove ${command.services.map(exact).join(" ")}`;
+    case "move":
+      return `agent volume move ${command.volume}${command.to ? ` --to ${command.to}` : ""}`;
+    case "restore":
+      return `agent volume restore ${command.volume} ${command.copy === null ? "--empty" : `--copy ${command.copy}`}`;
+    default:
+      return `agent machine ${command.type} ${command.host}`;
+  }
+}

@@ -1,0 +1,157 @@
+/** The real engine, controller and volume tasks with simulated hosts. Time jumps from one event to the next. */
+import { Controller } from "../../../src/apps/services/shell/controller.ts";
+import { Operations } from "../../../src/apps/services/shell/operations.ts";
+import { ServiceError } from "../../../src/apps/spec/errors.ts";
+import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
+import { silent } from "../../../src/base/ports.ts";
+import { sleep } from "../../../src/base/sleep.ts";
+import { EngineLoop } from "../../../src/units/shell/engine-loop.ts";
+import { FakeDisks } from "../../support/fake-volume-hosts.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+import { Host, ttlMs } from "./host.ts";
+import { type ProcessEvent, Violation } from "./model.ts";
+import type { Fault } from "./steps.ts";
+import { Store } from "./store.ts";
+
+const callMs = 20;
+const tickMs = 50;
+/** Longer than a replica drains. */
+const quietMs = 6000;
+/** The time that the cluster gets to recover from a fault. */
+const recoveryMs = 20_000;
+const commandMsMax = 3_600_000;
+const writesMax = 3000;
+
+export class World {
+  readonly clock = new VirtualClock();
+  readonly hosts = [1, 2, 3, 4].map((number) => new Host(number, this));
+  readonly events: ProcessEvent[] = [];
+  readonly store = new Store((delta) => {
+    this.changedAt = this.clock.now();
+    this.engine.registryChanged(delta);
+    for (const host of this.hosts) if (delta.machines.has(host.id) || host.isWaiting) host.wake();
+  });
+  readonly disks = new FakeDisks({
+    registryOf: (machine) => this.host(machine).registry,
+    isInUse: (machine, files) => this.host(machine).uses(files),
+  });
+  engine: EngineLoop;
+  controller: Controller;
+  services: Operations;
+  volumes: VolumeOperations;
+  processes = 0;
+  /** The time of the last write, or of the last event on a host. */
+  changedAt = 0;
+  recoveredAt = 0;
+  #pending = 0;
+
+  host(idOrName: string): Host {
+    return this.hosts.find(({ id, name }) => id === idOrName || name === idOrName)!;
+  }
+
+  /** Schedules an event on a host. The cluster has not settled before it. */
+  work(ms: number, run: () => void): void {
+    this.#pending++;
+    // Events that fall on the same tick cost the controller one plan.
+    this.clock.agenda.at(Math.ceil((this.clock.now() + ms) / tickMs) * tickMs, () => {
+      this.#pending--;
+      this.changedAt = this.clock.now();
+      run();
+    });
+  }
+
+  /** Lets time pass until the promise settles. */
+  async run<Value>(promise: Promise<Value>): Promise<Value> {
+    const { agenda } = this.clock;
+    const end = agenda.now + commandMsMax;
+    let hasEnded = false;
+    const ended = () => {
+      hasEnded = true;
+    };
+    promise.then(ended, ended);
+    for (;;) {
+      // Node runs the next tick once no microtask is left.
+      await new Promise((resolve) => process.nextTick(resolve));
+      if (hasEnded) return promise;
+      if (agenda.now > end || this.store.registry.revision > writesMax)
+        throw new Violation("never ends", "the cluster does not settle");
+      const next = agenda.nextAt!;
+      // In place of the reports that only show that a host is alive.
+      for (const [id, known] of this.controller.cluster.table.machines)
+        if (known.receivedAt === agenda.now && this.host(id).isReachable) known.receivedAt = next;
+      agenda.runUntil(next);
+    }
+  }
+
+  async settled(): Promise<void> {
+    while (this.#pending > 0 || this.clock.now() < this.changedAt + quietMs)
+      await sleep(this.clock, quietMs / 2);
+  }
+
+  async inject({ type, host: name, afterMs, forMs }: Fault): Promise<void> {
+    const { agenda } = this.clock;
+    const host = this.host(name);
+    const start = agenda.now + Math.max(0, afterMs);
+    const end = start + (type === "leader change" ? 0 : forMs);
+    agenda.at(start, () => {
+      if (type === "leader change") this.electLeader();
+      if (type === "power loss") host.powerOff();
+      if (type === "partition") host.stale ??= this.store.snapshot();
+      if (type === "slow stops") host.stopsSlowly = true;
+    });
+    agenda.at(end, () => {
+      if (type === "power loss") host.isOn = true;
+      if (type === "partition") host.stale = null;
+      if (type === "slow stops") host.stopsSlowly = false;
+      host.wake();
+    });
+    // Slow stops are no reason for a command to fail.
+    if (type !== "slow stops") this.recoveredAt = Math.max(this.recoveredAt, end + recoveryMs);
+    if (afterMs < 0) await sleep(this.clock, -afterMs);
+  }
+
+  electLeader(): void {
+    const { clock, store } = this;
+    const modules = { kv: store, view: store, clock, logger: silent };
+    const http = { isUnreachable: (id, ms) => sleep(clock, ms).then(() => !this.host(id).isReachable) };
+    const startController = (context) => {
+      this.controller = new Controller(context, modules);
+      this.#openOperations(this.controller);
+      return this.controller;
+    };
+    this.engine?.close();
+    this.engine = new EngineLoop(
+      { machineId: this.hosts[0]!.id, ttlMs },
+      { ...modules, http, startController },
+    );
+    for (const host of this.hosts) host.wake();
+  }
+
+  #openOperations(controller: Controller): void {
+    const { clock } = this;
+    const serverNames = () => ["h1"];
+    const on = async (machine, work) => {
+      await sleep(clock, callMs);
+      const { isReachable, name } = this.host(machine);
+      if (!isReachable || controller.isClosed)
+        throw new ServiceError("services.unavailable", `${name} is not responding`);
+      return work();
+    };
+    const hosts = this.disks.hosts(on);
+    const volumes = openOperations(controller, { clock, logger: silent, serverNames, hosts });
+    this.volumes = volumes;
+    this.services = new Operations(controller, {
+      clock,
+      serverNames,
+      agentPorts: [2379],
+      secrets: { currentVersions: async () => new Map() },
+      findVolumes: () => volumes.find(),
+      hasOverlay: async () => true,
+      hasFiles: (machine, paths) =>
+        on(machine, () =>
+          paths.map((path) => Boolean(this.host(machine).paths.get(path)?.rows.length)),
+        ).catch(() => paths.map(() => null)),
+      joinedHosts: async () => this.hosts.map(({ id, name }) => ({ machineId: id, name })),
+    });
+  }
+}
