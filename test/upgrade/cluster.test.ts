@@ -104,7 +104,9 @@ for (const [direction, sender, receiver] of [
   ["new to old", builtExecutable, releasedExecutable],
 ]) {
   test(`a snapshot goes from ${direction}`, { skip: noRelease }, async (t) => {
-    const { members, flags } = await startCluster(t, [sender, sender, receiver], { "snapshot-count": "5" });
+    // With one member down, a slow write on either of the others would end the leader's term.
+    const settings = { "snapshot-count": "5", "election-timeout": "4000" };
+    const { members, flags } = await startCluster(t, [sender, sender, receiver], settings);
     const [first, second, behind] = members;
     await behind.stop();
     await fill(first);
