@@ -49,6 +49,7 @@ export async function completeTask(
 ): Promise<TaskResult> {
   const { client, given } = context;
   const steps = forSteps(given, context.terminal);
+  for (const warning of start.warnings ?? []) context.terminal.complain(`agent: warning: ${warning}`);
   if (given.flag("detach")) {
     steps.out(
       escaping`${start.volumes.join(", ")}: started; follow it with agent volume status ${start.volumes[0]!}\n`,

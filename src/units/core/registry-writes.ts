@@ -2,7 +2,7 @@
  * Writes to the registry as transactions of the store (fleet.md 8). Each names what it expects to find; if the compare
  * fails, nothing changed and the caller reads again.
  */
-import { utf8 } from "../../base/bytes.ts";
+import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { Compare, Init, RequestOp, TxnRequest } from "../../store/kv.ts";
 import type { Decision } from "./engine.ts";
 import { registryKeys } from "./registry.ts";
@@ -121,6 +121,12 @@ export const claimed = (claim: number): Init<Compare> => unchanged(registryKeys.
 /** The key's mod revision is as seen; 0 stands for absence. */
 export function unchanged(key: string, modRevision: number): Init<Compare> {
   return { key: utf8.encode(key), target: 2, result: 0, mod_revision: modRevision };
+}
+
+/** No key with this prefix was written after `revision`. */
+export function unchangedBelow(prefix: string, revision: number): Init<Compare> {
+  const key = utf8.encode(prefix);
+  return { key, range_end: prefixEnd(key), target: 2, result: 2, mod_revision: revision + 1 };
 }
 
 export function holds(key: string, value: string): Init<Compare> {

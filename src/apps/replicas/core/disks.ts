@@ -55,7 +55,7 @@ export function isBlankDisk({ realPath, hasFiles, mounted, records }: DiskFacts)
 export function recordsAfterUse({ path, mounted, records }: DiskFacts): DiskRecord[] {
   return [...mounted].map(([point, id]) => {
     const record = records.find((each) => each.point === point) ?? newRecord(point);
-    if (id !== null && record.former.includes(id)) return record;
+    if (id === null ? record.id !== null : record.former.includes(id)) return record;
     const replaced = record.id === null || record.id === id ? [] : [record.id];
     return {
       point,

@@ -70,7 +70,9 @@ export class Disks {
     );
   }
 
-  #update(path: string, change: (facts: DiskFacts) => DiskRecord[]): Promise<void> {
+  async #update(path: string, change: (facts: DiskFacts) => DiskRecord[]): Promise<void> {
+    // A file system that hangs must do so here, and not in the queue that all launches share.
+    if (change(await this.#inspect(path)).length === 0) return;
     const update = this.#updates.then(async () => {
       const facts = await this.#inspect(path);
       for (const record of change(facts)) {

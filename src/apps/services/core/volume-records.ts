@@ -104,12 +104,6 @@ export class VolumeRecords {
     return lastGeneration;
   }
 
-  /** For a deploy, which reads more records than a transaction can compare. */
-  onlyChanged(): this {
-    for (const owner of this.read.keys()) if (!this.changed.has(owner)) this.read.delete(owner);
-    return this;
-  }
-
   #replace(old: Volume, added: readonly Volume[]): void {
     const record = this.of(old.owner);
     const others = record.volumes.filter((each) => !isSameName(each, old) || each.instance !== old.instance);

@@ -1,7 +1,7 @@
 /** Changes to services as transactions. Each compares the engine's claim and the revision of every state that it was decided on. */
 import type { Compare, Init, RequestOp, TxnRequest } from "../../../store/kv.ts";
 import { registryKeys } from "../../../units/core/registry.ts";
-import { claimed, holds, put, remove, unchanged, writeUnit } from "../../../units/core/registry-writes.ts";
+import { claimed, holds, put, remove, unchanged, unchangedBelow, writeUnit } from "../../../units/core/registry-writes.ts";
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import type { Catalog } from "./catalog.ts";
 import { remainsOf, storedForm } from "./data/migration.ts";
@@ -90,6 +90,16 @@ export class Write {
   volumes({ read, changed }: VolumeRecords, cluster: Cluster): this {
     for (const [owner, revision] of read)
       this.#compare.push(unchanged(storeKey(recordKeys.volumes(owner)), revision));
+    return this.#putVolumes(changed, cluster);
+  }
+
+  /** A deploy reads more records than a transaction can compare one by one, so it compares their whole range. */
+  volumesOfDeploy({ changed }: VolumeRecords, cluster: Cluster): this {
+    this.#compare.push(unchangedBelow(storeKey(recordKeys.volumes("")), this.#catalog.registry.revision));
+    return this.#putVolumes(changed, cluster);
+  }
+
+  #putVolumes(changed: VolumeRecords["changed"], cluster: Cluster): this {
     for (const [owner, record] of changed)
       this.#success.push(
         put(storeKey(recordKeys.volumes(owner)), JSON.stringify(storedForm(owner, record, cluster))),

@@ -421,7 +421,7 @@ export class Operations {
     return this.#controller.change((cluster, write) => {
       const result = decide(cluster);
       for (const edit of result.edits) write.edit(edit);
-      if (result.volumes?.changed.size) write.volumes(result.volumes.onlyChanged(), cluster);
+      if (result.volumes?.changed.size) write.volumesOfDeploy(result.volumes, cluster);
       return result;
     });
   }

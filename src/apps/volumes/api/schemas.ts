@@ -60,4 +60,5 @@ export const taskStart = view<views.TaskStart>("VolumeTaskStart", {
   volumes: list(id),
   services,
   host,
+  warnings: optional(list(text("the data of db in /cache is in no volume, and does not move"))),
 });

@@ -3,7 +3,7 @@
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { followsRecords, latestSpec } from "../../services/core/data/placement.ts";
-import { type Cluster, hostName, obstacleText } from "../../services/core/observe.ts";
+import { type Cluster, hostName, obstacleText, replicasOf } from "../../services/core/observe.ts";
 import type { ServiceState } from "../../services/core/records.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -11,6 +11,7 @@ import { sharesVolume, sharingOf } from "../../spec/mounts.ts";
 import { localName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import {
+  isHostPath,
   isRunning,
   isSameName,
   nameOfMount,
@@ -110,7 +111,10 @@ export function groupOf(volume: Volume, catalog: Catalog): Volume[] {
   const group = [volume];
   for (const member of group) {
     const links = linksOf(member);
-    const isNested = (other: Volume): boolean => other.owner === member.owner && overlaps(other, member);
+    const isNested = (other: Volume): boolean =>
+      other.name === member.name
+        ? isHostPath(other)
+        : other.owner === member.owner && overlaps(other, member);
     for (const other of others)
       if ((isNested(other) || linksOf(other).some((name) => links.includes(name))) && others.delete(other))
         group.push(other);
@@ -120,6 +124,15 @@ export function groupOf(volume: Volume, catalog: Catalog): Volume[] {
 
 export function usersOfAll(volumes: readonly Volume[], catalog: Catalog): ServiceState[] {
   return [...new Set(volumes.flatMap((volume) => usersOf(volume, catalog)))];
+}
+
+/** A replica that leaves its host loses the VOLUME paths of its image that it does not mount. */
+export function imageDataWarnings(volumes: readonly Volume[], cluster: Cluster): string[] {
+  return usersOfAll(volumes, cluster.catalog).flatMap(({ name }) => {
+    const paths = replicasOf(name, cluster).find(({ machine }) => machine === volumes[0]!.machine)?.report
+      ?.imageVolumes;
+    return paths ? `the data of ${name} in ${paths} is in no volume, and does not move` : [];
+  });
 }
 
 export function isLive(machine: string, { table, now }: Cluster): boolean {

@@ -46,7 +46,8 @@ export function recordSurvey(
       if (generation <= records.of(owner).lastGeneration) leftovers.push(directory);
     } else if (state === "active" && !here && instances.every((each) => isUnclaimed(each) && each.hasData)) {
       if (unclaimed++ >= unclaimedPerHostMax) continue;
-      const volume = records.add(directory, { machine, host, generation, createdAt: wallMs });
+      const beside = records.of(owner).volumes.find((each) => each.machine === machine);
+      const volume = records.add(directory, { machine, host, generation, createdAt: wallMs }, beside?.slot);
       records.put({ ...volume, hasData: true, sizeBytes });
     } else if (
       instances[0] &&

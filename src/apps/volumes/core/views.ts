@@ -54,6 +54,7 @@ export interface TaskStart {
   /** The services that it stops for a while. */
   readonly services: readonly string[];
   readonly host: string;
+  readonly warnings?: readonly string[];
 }
 
 export interface MoveRequest {

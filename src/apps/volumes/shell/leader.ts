@@ -20,7 +20,14 @@ import {
   volumeId,
   volumesDirectory,
 } from "../../spec/volumes.ts";
-import { activeUsersOf, assertReachable, conflict, isLive, usersOfAll } from "../core/groups.ts";
+import {
+  activeUsersOf,
+  assertReachable,
+  conflict,
+  imageDataWarnings,
+  isLive,
+  usersOfAll,
+} from "../core/groups.ts";
 import {
   advance,
   areStopped,
@@ -182,12 +189,14 @@ export class VolumeLeader {
     const { cluster } = this;
     const { volumes } = own;
     const users = new Set(volumes.flatMap((volume) => activeUsersOf(volume, cluster.catalog)));
+    const warnings = kind === "move" ? imageDataWarnings(volumes, cluster) : [];
     if (!dryRun) void this.#run(own, procedure).finally(() => this.#tasks.delete(own));
     return {
       task: dryRun ? null : volumes[0]!.task!.id,
       volumes: volumes.map(volumeId),
       services: [...users].map(({ name }) => name),
       host: hostName(to, cluster),
+      ...(warnings.length > 0 && { warnings }),
     };
   }
 

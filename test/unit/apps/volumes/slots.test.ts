@@ -206,3 +206,44 @@ test("slots are derived from the order of release 0.3.0, and recorded once the g
   await pass();
   t.equal(await seenBy("db"), "db-2");
 });
+
+test("a deploy is refused when it cannot tell whose data a volume is", async (t) => {
+  const { apply, call } = await open(t);
+  for (const name of ["db", "pg"]) await apply([service(name, "data")]);
+  await call("remove", "db");
+  await t.rejects(apply([service("db", "data")], { source: "other" }), /db\/data now belongs to pg/);
+  const units = (...names) =>
+    apply(
+      names.map((name) => service(name, "data")),
+      { compose: false, project: "p", explicit: true, prune: true },
+    );
+  await units("a", "b");
+  await t.rejects(units("c", "d"), /rename one service per deploy/);
+});
+
+test("during an upgrade, edits that an earlier release would get wrong are refused", async (t) => {
+  const { apply, running, pass } = await open(t, heldFeatures);
+  await apply([service("db", "data"), service("cache")]);
+  await t.rejects(apply([service("pg", "data")]), /upgrade/);
+  running.get("cache@1.service").set({ health: "stable", imageVolumes: "/mnt/files" });
+  await pass();
+  await t.rejects(apply([service("cache", "files")]), /finish the upgrade/);
+});
+
+test("the data in an image's VOLUME is not dropped in silence by a rename, a host path or a move", async (t) => {
+  const { apply, running, pass, volume } = await open(t);
+  await apply([service("db", "logs")]);
+  running.get("db@1.service").set({ health: "stable", imageVolumes: "/mnt/data" });
+  await pass();
+  for (const next of [service("pg", "data"), service("db", "/data")])
+    await t.rejects(apply([next], { prune: true }), /db has the data of \/mnt\/data on h1/);
+  t.match(await volume("move", "db/logs", { dryRun: true }), { warnings: [/does not move/] });
+});
+
+test("100 services find the files in their host paths", async (t) => {
+  const { apply, disks, running } = await open(t);
+  const paths = Array.from({ length: 100 }, (_, index) => `/srv/${index}`);
+  for (const name of paths) disks.disk("h2", { name }).active = { rows: ["mine"] };
+  await apply(paths.map((path, index) => service(`s${index}`, path)));
+  t.equal([...running.values()].filter(({ host }) => host === "h2").length, 100);
+});

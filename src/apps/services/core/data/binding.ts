@@ -4,7 +4,7 @@
  */
 import type { Application } from "../../../spec/application.ts";
 import { failsOver, isData, mayHoldData, sharingOf } from "../../../spec/mounts.ts";
-import { defaultProject, externalOwner, projectOf } from "../../../spec/names.ts";
+import { defaultProject, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isHostPath, nameOfMount, overlaps, type Sharing, type Volume, volumeId } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
@@ -49,7 +49,7 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
   const bound = new Map<VolumeSpec | undefined, VolumeSpec>();
   for (const binding of bindings) {
     const sharing = sharingFor(binding, catalog);
-    for (const use of binding.uses) bound.set(use.mount, storedMount(use, binding.owner, sharing, cluster));
+    for (const use of binding.uses) bound.set(use.mount, storedMount(use, binding.owner, sharing));
   }
   for (const use of uses.filter(isBorrowed)) {
     const { owner = "", source } = use.mount;
@@ -72,15 +72,14 @@ function volumesOfProject(project: string, { application, orphans = [] }: Files,
     const isSibling = (name: string): boolean => id !== undefined && catalog.state(name)?.provenance?.id === id;
     return project !== defaultProject || source === application.source || application.services.some(isSibling);
   };
-  const isInUse = ({ services }: Volume): number => Number(services.some((name) => catalog.state(name)));
   return catalog
     .allVolumes()
     .filter(({ owner }) => owner !== externalOwner && projectOf(owner) === project)
-    .filter((volume) => isOwn(volume.owner) || (!isLent(volume.owner, volume.name, catalog) && volume.services.some(isOwn)))
-    .sort((a, b) => isInUse(b) - isInUse(a) || Number(b.hasData) - Number(a.hasData) || b.createdAt - a.createdAt);
+    .filter((volume) => isOwn(volume.owner) || (!isLent(volume.owner, volume.name, catalog) && volume.services.some(isOwn)));
 }
 
-function bindNames(uses: readonly Use[], inherited: readonly Volume[], { application }: Files, catalog: Catalog): Binding[] {
+function bindNames(uses: readonly Use[], inherited: readonly Volume[], files: Files, catalog: Catalog): Binding[] {
+  const { application } = files;
   const ownersOf = (group: readonly Use[]): string[] => [...new Set(group.flatMap((use) => earlierOwner(use, catalog) ?? []))];
   const groups = [...Map.groupBy(uses, ({ spec, mount }) => volumeId(nameOfMount(spec.name, mount))).values()].flatMap((group) => {
     const owners = ownersOf(group);
@@ -97,12 +96,46 @@ function bindNames(uses: readonly Use[], inherited: readonly Volume[], { applica
     const isMember = (service: string | undefined): boolean => group.some((use) => use.spec.name === service);
     const isKeptByOwner = (owner: string): boolean =>
       !isMember(owner) && uses.some((use) => use.spec.name === owner && use.mount.source === mount.source);
+    const free = inherited.filter(({ owner, name }) => name === mount.source && !taken.has(volumeId({ owner, name })));
+    const claimants = groups.filter((each) => each[0]!.mount.source === mount.source && ownersOf(each).length === 0);
     const owner =
       ownersOf(group).find((each) => !isKeptByOwner(each)) ??
-      inherited.find(({ owner, name }) => name === mount.source && !taken.has(volumeId({ owner, name })))?.owner ??
+      onlyOwnerOf(free, claimants.length, spec, catalog) ??
       (isMember(mount.owner) ? mount.owner! : spec.name);
-    taken.add(volumeId({ owner, name: mount.source }));
+    assertNotTakenOver({ uses: group, owner }, files, catalog);
     return { uses: group, owner };
+  });
+}
+
+/** A volume in use comes before one that earlier releases left under the same name. */
+function onlyOwnerOf(volumes: readonly Volume[], claimants: number, spec: ServiceSpec, catalog: Catalog): string | undefined {
+  const inUse = volumes.filter((volume) => usersOf(volume, catalog).length > 0);
+  const best = [inUse, volumes.filter(({ hasData }) => hasData), volumes.slice(0, 1)].find((each) => each.length > 0) ?? [];
+  const ids = new Set(best.map(({ owner, name }) => volumeId({ owner, name })));
+  if (ids.size === 0 || (ids.size === 1 && claimants <= 1)) return best[0]?.owner;
+  throw invalid(spec, "volumes", `cannot tell whether ${spec.name} should get ${[...ids].join(" or ")}; rename one service per deploy, and remove the volumes that you no longer need`);
+}
+
+/** A volume keeps its ID when its service is renamed, so a new service under the old name cannot have one of that ID. */
+function assertNotTakenOver({ uses, owner }: Binding, { application, orphans = [] }: Files, catalog: Catalog): void {
+  const { spec, mount } = uses[0]!;
+  const volume = catalog.volumes(owner)?.volumes.find(({ name }) => name === mount.source);
+  const users = volume ? usersOf(volume, catalog) : [];
+  if (!volume || uses.some((use) => users.includes(use.spec.name))) return;
+  const isOfFile = (service: string): boolean =>
+    orphans.includes(service) || (application?.compose === true && application.services.includes(localName(service)));
+  const hasTakenIt = (service: string): boolean =>
+    presentMount(service, mount.source, catalog)?.sharing !== undefined ||
+    (volume.sharing === "shared" && catalog.state(service)?.provenance?.id !== undefined);
+  const other = users.find((service) => hasTakenIt(service) && !isOfFile(service));
+  if (other)
+    throw invalid(spec, "volumes", `${volumeId(volume)} now belongs to ${other}, and ${spec.name} would be a second writer; give the volume of ${spec.name} another name`);
+}
+
+function usersOf({ owner, name, services }: Volume, catalog: Catalog): string[] {
+  return services.filter((service) => {
+    const mount = presentMount(service, name, catalog);
+    return mount && nameOfMount(service, mount).owner === owner;
   });
 }
 
@@ -129,7 +162,7 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
     const owner =
       earlierOwner(use, catalog) ??
       beside.find(mayJoin)?.owner ??
-      inherited.find(isFree)?.owner ??
+      (inherited.find((each) => isFree(each) && usersOf(each, catalog).length > 0) ?? inherited.find(isFree))?.owner ??
       (isData(spec, mount) ? spec.name : undefined);
     const binding = beside.find((each) => each.owner === owner);
     if (binding) binding.uses.push(use);
@@ -162,14 +195,12 @@ function sharingFor({ uses, owner }: Binding, catalog: Catalog): Sharing | undef
 }
 
 /** As earlier releases store it wherever that means the same, so that deploying an unchanged file restarts nothing. */
-function storedMount({ spec, mount }: Use, owner: string, sharing: Sharing | undefined, cluster: Cluster): VolumeSpec {
+function storedMount({ spec, mount }: Use, owner: string, sharing: Sharing | undefined): VolumeSpec {
   const { owner: _owner, ...plain } = mount;
   const namesOwner = owner !== spec.name || (isNamedVolume(mount) && sharing === "shared");
   const stored = namesOwner ? { ...plain, owner } : plain;
   const isImplied = isNamedVolume(mount) ? sharingOf(stored) === sharing : sharing === undefined;
-  // With one replica both kinds mount the first directory, so such a deploy need not wait for the end of an upgrade.
-  const canWait = isNamedVolume(mount) && Number(spec.replicas) <= 1 && !recordsSlots(cluster);
-  return isImplied || canWait ? stored : { ...stored, sharing: sharing! };
+  return isImplied ? stored : { ...stored, sharing: sharing! };
 }
 
 function presentMount(service: string, source: string, catalog: Catalog): VolumeSpec | undefined {

@@ -51,7 +51,7 @@ export function recordFirstHosts(specs: readonly ServiceSpec[], search: PathSear
   for (const { spec, slot } of slots) {
     const mounts = placement.mountsOf(spec, slot);
     if (mounts.length === 0 || placement.hostOf(spec, slot)) continue;
-    const [withImageData] = mounts.flatMap((mount) => hostOfImageData(spec.name, mount, cluster) ?? []);
+    const [withImageData] = mounts.flatMap((mount) => (isHostPath(mount) ? [] : (hostOfImageData(spec.name, mount, cluster) ?? [])));
     const machine = withImageData ?? hostWithFiles(spec, slot, search, placement);
     if (machine) placement.place(spec, slot, machine);
   }
@@ -76,7 +76,7 @@ export function hostOfImageData(service: string, mount: SlotMount, cluster: Clus
   const replica = replicasOf(service, cluster).find(
     ({ slot, report }) => slot === mount.slot && report?.imageVolumes?.split(", ").some(isCovered),
   );
-  return (!isHostPath(mount) && replica?.machine) || undefined;
+  return replica?.machine ?? undefined;
 }
 
 /** A service that comes from Docker has its files on one host already. */

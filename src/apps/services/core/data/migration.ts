@@ -40,7 +40,7 @@ interface Plan {
 type EarlierVolume = Omit<Volume, "slot"> & { readonly slot?: number; readonly rank?: number };
 
 /** A host offers it once it has this release and its format gate is open. */
-const slotsFeature = settingFeature("volumes.sharing=shared");
+export const slotsFeature: string = settingFeature("volumes.sharing=shared");
 
 export function recordsSlots({ table }: Pick<Cluster, "table">): boolean {
   return [...table.machines.values()].every(({ report }) => report.machine.offer?.features.includes(slotsFeature) !== false);
@@ -100,9 +100,12 @@ export function slotsOfUnits(service: string, catalog: Catalog): Readonly<Record
     let slot = recorded && (recorded[name] ?? replica!.slot);
     if (slot === undefined) {
       const spec = catalog.version(service, replica!.version)?.spec;
-      const [mount] = spec && machineId && !sharesVolume(spec) ? dataMountsOf(spec) : [];
-      const directory = mount && !isHostPath(mount) ? records.on(target ?? machineId, mount) : undefined;
-      slot = directory?.slot ?? replica!.slot;
+      const [mount] = spec && !sharesVolume(spec) ? dataMountsOf({ ...spec, replicas: 1 }) : [];
+      const ofData = mount && records.on(target ?? machineId, mount)?.slot;
+      const isOwn = mount && machineId && !isHostPath(mount);
+      // Several replicas may be on the host of a path.
+      const isFree = ofData !== undefined && !taken.get(replica!.version)!.includes(ofData);
+      slot = (isOwn ? ofData : undefined) ?? replica!.slot ?? (isFree ? ofData : undefined);
     }
     if (slot === undefined) return true;
     if (slot !== replica!.slot) slots[name] = slot;
@@ -140,16 +143,27 @@ export function migrate(plan: Plan, goal: ServiceSpec | undefined): void {
 function adoptRunning({ state, cluster, volumes: records }: Plan, goal: ServiceSpec | undefined): void {
   const { catalog } = cluster;
   for (const mount of goal ? dataMountsOf(goal) : []) {
-    if (mount.owner !== state.name || records.instances(mount).length > 0) continue;
+    if (mount.owner !== state.name) continue;
     const mountsIt = (version: number | undefined): boolean =>
       catalog.version(state.name, version)?.spec.volumes.some(({ source }) => source === mount.name) === true;
     const running = catalog
       .replicasOf(state.name)
       .filter(({ desired, requirements }) => desired === "launched" && mountsIt(requirements.replica!.version))
       .flatMap(({ target }) => target ?? []);
-    const listed = isHostPath(mount) || catalog.storedVolumes(state.name) ? [] : state.homes;
-    const hosts = [...new Set([...listed.filter((id) => running.includes(id)), ...running, ...listed])];
-    adopt(mount, isHostPath(mount) || mount.sharing === "shared" ? hosts.slice(0, 1) : hosts, records, cluster);
+    const [first, ...later] = records.instances(mount);
+    if (isHostPath(mount)) {
+      const [machine, other] = running;
+      if (!machine || other) continue;
+      // When it scaled down, release 0.3.0 could record the path on the host of the replica that left.
+      const isBesideData = dataMountsOf(goal!).some((each) => !isHostPath(each) && records.inSlot(1, each)?.machine === machine);
+      if (!first) adopt(mount, running, records, cluster);
+      else if (isBesideData && first.machine !== machine && later.length === 0)
+        records.put({ ...first, machine, host: cluster.table.nameOf(machine) || machine.slice(0, 8) });
+      continue;
+    }
+    const listed = catalog.storedVolumes(state.name) ? [] : state.homes;
+    const hosts = [...new Set([...state.homes.filter((id) => running.includes(id)), ...running, ...listed])];
+    adopt(mount, mount.sharing === "shared" ? hosts.slice(0, first ? 0 : 1) : hosts, records, cluster);
   }
 }
 

@@ -7,9 +7,10 @@ import { isHostPath, isRunning, nameOfMount, type Volume, volumeId } from "../..
 import { invalid } from "../guards.ts";
 import { hostName } from "../observe.ts";
 import type { Version } from "../records.ts";
-import type { Command, Comparison } from "./comparison.ts";
+import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData } from "./first-hosts.ts";
 import { conflictsOf, otherWritersOf, writesTo } from "./handover.ts";
+import { slotsFeature } from "./migration.ts";
 import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
 
 export function assertSafe(version: Version, comparison: Comparison, command: Command): void {
@@ -112,19 +113,34 @@ function assertNotHidden({ before, after }: Comparison, { application, placement
 }
 
 /** A new volume must not stand in for data that is known to be elsewhere. */
-function assertNotEmpty({ after, entries }: Comparison, { application, placement: { cluster } }: Command): void {
+function assertNotEmpty({ after, entries }: Comparison, command: Command): void {
+  const { application } = command;
   for (const entry of entries.filter(({ outcome, slot }) => outcome === "new" && slot === 1)) {
     const refusal = (problem: string): ServiceError =>
       invalid(after, `volumes.${after.volumes.findIndex(({ target }) => target === entry.target)}`, `${problem}, or pass --start-empty`);
-    const source = hostOfImageData(after.name, entry, cluster);
-    if (source && source !== entry.machine)
-      throw refusal(`${after.name} has the data of ${entry.target} on ${hostName(source, cluster)}, where ${entry.id} cannot be created; add that volume in a deploy of its own`);
+    const problem = imageDataProblem(after.name, entry, command);
+    if (problem) throw refusal(problem);
     const { path } = application?.expectedData.find(({ service, target }) => service === localName(after.name) && target === entry.target) ?? {};
     if (path === undefined) continue;
     const cause = entry.owner === externalOwner ? `the external volume ${entry.name} does not exist` : `${path} holds data, and its volume would start empty`;
     const quoted = /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
     throw refusal(`${cause}; stop its writers and run agent volume import ${exactName(entry.owner)}/${entry.name} ${quoted}`);
   }
+}
+
+/** Only a named volume of the same service and host can start with the data in an image's VOLUME. */
+function imageDataProblem(service: string, entry: Entry, { placement: { cluster }, application, orphans = [] }: Command): string | null {
+  const pruned = application?.prune && !cluster.catalog.state(service) ? orphans : [];
+  for (const holder of [service, ...pruned]) {
+    const source = hostOfImageData(holder, entry, cluster);
+    if (!source) continue;
+    const subject = `${holder} has the data of ${entry.target} on ${hostName(source, cluster)}`;
+    if (holder !== service || isHostPath(entry) || source !== entry.machine)
+      return `${subject}, which ${entry.id} would not get; first mount a named volume there in a deploy of its own`;
+    if (!cluster.table.machines.get(source)?.report.machine.offer?.features.includes(slotsFeature))
+      return `${subject}, whose release cannot copy it to ${entry.id}; finish the upgrade first`;
+  }
+  return null;
 }
 
 function conflict(message: string): ServiceError {

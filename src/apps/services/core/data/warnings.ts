@@ -3,7 +3,7 @@ import { dataMountsOf, failsOver, mayHoldData, writtenPathsOf } from "../../../s
 import { localName } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
 import { isHostPath, isSameName, nameOfMount, overlaps, type Volume, volumeId, waysOut } from "../../../spec/volumes.ts";
-import { type Cluster, hostName } from "../observe.ts";
+import { type Cluster, hostName, replicasOf } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import type { PathSearch } from "./first-hosts.ts";
@@ -81,8 +81,9 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
   if (!directory) return;
   if (cluster.table.conditionOf(directory.machine, cluster.now) === "gone")
     yield `it waits for ${directory.host}, which is down and has ${entry.id}; if that host will not return, turn it off and ${waysOut(directory)}`;
+  const others = records.instances(entry).flatMap((each) => (each === directory ? [] : `${volumeId(each)} on ${each.host}`));
   if (directory.hasData && directory.services.length === 0 && !directory.task)
-    yield `it uses ${entry.id}, which was found on ${directory.host} without a record; check it with agent volume list`;
+    yield `it uses ${entry.id}, which was found on ${directory.host} without a record${others.length > 0 ? `; other data of that name is in ${listText(others)}` : ""}; check agent volume list`;
   const isOfOthers = (volume: Volume): boolean =>
     volume.slot > Number(after.replicas) &&
     specs.some((spec) => Number(spec.replicas) >= volume.slot && placement.mountsOf(spec, volume.slot).some((each) => each.directory === volume));
@@ -97,6 +98,12 @@ function* aboutGainedPath(entry: Entry, after: ServiceSpec, command: Command): G
   for (const { spec } of writers)
     if (spec.replicas !== 0 && writesTo(spec, entry) && !specs.some(({ name }) => name === spec.name) && !areKeptApart([spec, after], cluster))
       yield `${spec.name} also writes to ${entry.name}; a database cannot share its directory`;
+  const left = replicasOf(after.name, cluster).flatMap(({ machine, version }) => {
+    const running = cluster.catalog.version(after.name, version)?.spec;
+    return machine && entry.machine && machine !== entry.machine && entry.sharing === "shared" && running && writesTo(running, entry) ? hostName(machine, cluster) : [];
+  });
+  if (left.length > 0)
+    yield `its replicas move to ${entry.id}; what they wrote to ${entry.name} on ${listText([...new Set(left)])} stays there, so copy what you need`;
   const filled = paths?.filled.get(entry.name);
   if (!paths || !filled || entry.directory?.hasData) return;
   const more = dataMountsOf(after).filter((each) => isHostPath(each) && each.name !== entry.name);
