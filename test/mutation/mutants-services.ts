@@ -122,14 +122,14 @@ export const serviceMutants: readonly Mutant[] = [
   {
     name: "volume-host-forgotten",
     what: "the replacement of a replica may start on any host",
-    file: `${core}/data/placement.ts`,
+    file: `${core}/slots/placement.ts`,
     find: "if (spec.volumes.length === 0) return undefined;",
     replace: "if (spec.volumes.length >= 0) return undefined;",
   },
   {
     name: "volume-wrong-instance",
     what: "scaling down keeps the last volumes instead of the first",
-    file: `${core}/data/placement.ts`,
+    file: `${core}/slots/placement.ts`,
     find: "? 1 : slot;",
     replace: "? 1 : Number(spec.replicas) === 1 ? (this.records.instances(mount).at(-1)?.slot ?? 1) : slot;",
   },

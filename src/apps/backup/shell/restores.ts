@@ -1,6 +1,6 @@
 /** Starts the tasks that restore volumes. A job ends when they are recorded, and clients follow them like any other task. */
 
-import { followsRecords } from "../../services/core/data/placement.ts";
+import { followsRecords } from "../../services/core/slots/placement.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import { groupOf, isLive } from "../../volumes/core/groups.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";

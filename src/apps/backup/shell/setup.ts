@@ -3,9 +3,9 @@ import { randomUUID } from "node:crypto";
 import { rm, stat, writeFile } from "node:fs/promises";
 import { utf8 } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { followsRecords } from "../../services/core/data/placement.ts";
 import { nextTick } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
+import { followsRecords } from "../../services/core/slots/placement.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { conflict, isLive } from "../../volumes/core/groups.ts";
 import {

@@ -7,7 +7,6 @@ import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isOwnerRecord, type OwnerRecord, type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
-import { withSlots } from "./data/migration.ts";
 import {
   goalOf,
   isState,
@@ -18,6 +17,7 @@ import {
   type Version,
   withReplicas,
 } from "./records.ts";
+import { withSlots } from "./slots/migration.ts";
 
 const statePrefix = recordKeys.state("");
 

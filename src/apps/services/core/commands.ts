@@ -5,8 +5,6 @@ import { ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
-import { compareData } from "./data/compare.ts";
-import { Placement } from "./data/placement.ts";
 import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
 import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
@@ -22,6 +20,8 @@ import {
   withTargetFailed,
 } from "./records.ts";
 import { assertRoutesFree } from "./routes.ts";
+import { compareData } from "./slots/compare.ts";
+import { Placement } from "./slots/placement.ts";
 import { trialUnit } from "./template.ts";
 import type { RebalanceResponse } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";

@@ -6,13 +6,13 @@
  * number when new replicas start first, and `Parallelism` fewer when old ones stop first.
  */
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
-import { launchOnData, positionOf } from "./data/controller.ts";
-import { awaitsHandover } from "./data/handover.ts";
-import { slotsUpTo } from "./data/placement.ts";
 import { moveFailing } from "./moves.ts";
 import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Target, Version } from "./records.ts";
+import { launchOnData, positionOf } from "./slots/controller.ts";
+import { awaitsHandover } from "./slots/handover.ts";
+import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
 import { forbidsOverlap, stopsFirst } from "./template.ts";
 import { lowestFree } from "./volume-records.ts";

@@ -5,11 +5,6 @@ import { ServiceError } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
 import { volumeId } from "../../spec/volumes.ts";
-import { bindMounts, type Files } from "./data/binding.ts";
-import { compareData } from "./data/compare.ts";
-import { type PathSearch, recordFirstHosts, withoutEmptyCopies } from "./data/first-hosts.ts";
-import { conflictsOf, contested, withSharers } from "./data/handover.ts";
-import { Placement } from "./data/placement.ts";
 import { outagesOf } from "./dependencies.ts";
 import {
   assertIdle,
@@ -36,6 +31,11 @@ import {
   withReplicas,
 } from "./records.ts";
 import { assertRoutesFree } from "./routes.ts";
+import { bindMounts, type Files } from "./slots/binding.ts";
+import { compareData } from "./slots/compare.ts";
+import { type PathSearch, recordFirstHosts, withoutEmptyCopies } from "./slots/first-hosts.ts";
+import { conflictsOf, contested, withSharers } from "./slots/handover.ts";
+import { Placement } from "./slots/placement.ts";
 import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";

@@ -12,12 +12,12 @@ import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
-import { heldHosts, launchOnData, positionOf } from "./data/controller.ts";
-import { awaitsHandover } from "./data/handover.ts";
 import { avoidHost, isCrashing } from "./moves.ts";
 import { hostName, oneOffWriter, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { isInProgress, type Version } from "./records.ts";
+import { heldHosts, launchOnData, positionOf } from "./slots/controller.ts";
+import { awaitsHandover } from "./slots/handover.ts";
 import type { JobRun } from "./views.ts";
 
 const retryBackoffMs = { first: 1000, max: 60_000 } as const;

@@ -9,8 +9,8 @@ import { offerObstacle } from "../../../units/core/reservations.ts";
 import { unitNameParts } from "../../../units/core/unit-name.ts";
 import { isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
-import { slotsOfUnits } from "./data/migration.ts";
 import { goalOf, unitVersionOf, type Version } from "./records.ts";
+import { slotsOfUnits } from "./slots/migration.ts";
 import { constraintsOf, needsOf, trialUnit } from "./template.ts";
 import type { ReplicaView } from "./views.ts";
 

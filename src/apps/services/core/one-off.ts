@@ -9,12 +9,12 @@ import { oneOffFeature } from "../../spec/replica-unit.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
-import { isOnHeldHost } from "./data/controller.ts";
-import { conflictsOf } from "./data/handover.ts";
 import { isBusy } from "./job.ts";
 import { obstaclesText, oneOffWriter, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { isInProgress, type Version, withReplicas } from "./records.ts";
+import { isOnHeldHost } from "./slots/controller.ts";
+import { conflictsOf } from "./slots/handover.ts";
 import { type Position, trialUnit } from "./template.ts";
 
 export interface OneOffRequest {

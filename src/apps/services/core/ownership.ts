@@ -7,9 +7,9 @@ import { keepsData } from "../../spec/mounts.ts";
 import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
-import { unrecordedHosts } from "./data/migration.ts";
 import type { Cluster } from "./observe.ts";
 import type { Provenance } from "./records.ts";
+import { unrecordedHosts } from "./slots/migration.ts";
 
 /** A service, or the volumes of a removed one, that a service of the deploy would take over. */
 interface Overlap {

@@ -2,9 +2,9 @@
 import { type Endpoints, listedIn } from "../../spec/endpoints.ts";
 import type { Membership } from "../../spec/membership.ts";
 import { replicaName } from "../../spec/replica-unit.ts";
-import { Placement } from "./data/placement.ts";
 import { type Cluster, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
+import { Placement } from "./slots/placement.ts";
 import { drainMsOf, isTiedOncePlaced, type Position, replicaText } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
 import { VolumeRecords } from "./volume-records.ts";

@@ -95,9 +95,9 @@ export interface ServiceState {
   readonly versions: readonly number[];
   readonly failed: readonly number[];
   readonly nextSerial: number;
-  /** For earlier releases: the hosts of the slots with data. Only data/migration.ts uses it. */
+  /** For earlier releases: the hosts of the slots with data. Only slots/migration.ts uses it. */
   readonly homes: readonly string[];
-  /** The slots of the units that an earlier release created. Absent until data/migration.ts has recorded them. */
+  /** The slots of the units that an earlier release created. Absent until slots/migration.ts has recorded them. */
   readonly slots?: Readonly<Record<string, number>> | undefined;
   /** The one-shot replicas that have done their work. They keep their slots, and are not launched again. */
   readonly completed?: readonly string[] | undefined;

@@ -1,14 +1,22 @@
 /** Changes to services as transactions. Each compares the engine's claim and the revision of every state that it was decided on. */
 import type { Compare, Init, RequestOp, TxnRequest } from "../../../store/kv.ts";
 import { registryKeys } from "../../../units/core/registry.ts";
-import { claimed, holds, put, remove, unchanged, unchangedBelow, writeUnit } from "../../../units/core/registry-writes.ts";
+import {
+  claimed,
+  holds,
+  put,
+  remove,
+  unchanged,
+  unchangedBelow,
+  writeUnit,
+} from "../../../units/core/registry-writes.ts";
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import type { Catalog } from "./catalog.ts";
-import { remainsOf, storedForm } from "./data/migration.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
 import { redactedEvent } from "./redact.ts";
+import { remainsOf, storedForm } from "./slots/migration.ts";
 import type { ServiceEvent } from "./views.ts";
 import type { VolumeRecords } from "./volume-records.ts";
 

@@ -3,9 +3,9 @@
 import { dataMountsOf } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isHostPath } from "../../spec/volumes.ts";
-import { type PathSearch, pathsToSearch } from "../core/data/first-hosts.ts";
-import { followsRecords } from "../core/data/placement.ts";
 import { type Cluster, hostName } from "../core/observe.ts";
+import { type PathSearch, pathsToSearch } from "../core/slots/first-hosts.ts";
+import { followsRecords } from "../core/slots/placement.ts";
 import { VolumeRecords } from "../core/volume-records.ts";
 
 export interface PathSearchPorts {

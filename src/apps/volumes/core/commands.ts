@@ -1,9 +1,9 @@
 /** Decides which volumes a command changes and where they go, or why it is refused. Each throws ServiceError. */
 
-import { latestSpec, Placement } from "../../services/core/data/placement.ts";
 import { assertIdle } from "../../services/core/guards.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
+import { latestSpec, Placement } from "../../services/core/slots/placement.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
 import { isHostPath, type KeptCopy, type Place, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";

@@ -2,9 +2,9 @@
 
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
-import { followsRecords, latestSpec } from "../../services/core/data/placement.ts";
 import { type Cluster, hostName, obstacleText, replicasOf } from "../../services/core/observe.ts";
 import type { ServiceState } from "../../services/core/records.ts";
+import { followsRecords, latestSpec } from "../../services/core/slots/placement.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { sharesVolume, sharingOf } from "../../spec/mounts.ts";

@@ -1,6 +1,7 @@
 /** Compares the directories that a host has with the records, so that no data stays on a disk without being listed. */
-import { adoptRemoved } from "../../services/core/data/migration.ts";
+
 import { hostName } from "../../services/core/observe.ts";
+import { adoptRemoved } from "../../services/core/slots/migration.ts";
 import { isRunning, type Volume, type VolumeName } from "../../spec/volumes.ts";
 import { type Change, volumeLimits } from "./tasks.ts";
 

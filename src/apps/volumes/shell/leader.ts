@@ -8,8 +8,8 @@ import type { Clock, Logger } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
-import { followsRecords } from "../../services/core/data/placement.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
+import { followsRecords } from "../../services/core/slots/placement.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import {

@@ -2,7 +2,7 @@
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
-import { followsRecords } from "../../services/core/data/placement.ts";
+import { followsRecords } from "../../services/core/slots/placement.ts";
 import { isLive } from "../core/groups.ts";
 import { type FoundDirectory, recordSurvey } from "../core/survey.ts";
 import type { VolumeLeader } from "./leader.ts";

@@ -5,12 +5,19 @@
  * While the format gate is closed, an earlier release may lead again, so the slots are derived at each read and stored as `homes` and
  * `rank`. Once it is open, they are recorded.
  */
+
+import type { MachineTable } from "../../../../units/core/machine-table.ts";
+import type { Unit } from "../../../../units/core/registry.ts";
 import { settingFeature } from "../../../../units/core/replica.ts";
 import { dataMountsOf, sharesVolume } from "../../../spec/mounts.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { isHostPath, isSameName, type OwnerRecord, type Volume, type VolumeName } from "../../../spec/volumes.ts";
-import type { MachineTable } from "../../../../units/core/machine-table.ts";
-import type { Unit } from "../../../../units/core/registry.ts";
+import {
+  isHostPath,
+  isSameName,
+  type OwnerRecord,
+  type Volume,
+  type VolumeName,
+} from "../../../spec/volumes.ts";
 import type { Remains, ServiceState, Version } from "../records.ts";
 import { lowestFree, type VolumeCatalog, VolumeRecords } from "../volume-records.ts";
 
@@ -43,7 +50,9 @@ type EarlierVolume = Omit<Volume, "slot"> & { readonly slot?: number; readonly r
 export const slotsFeature: string = settingFeature("volumes.sharing=shared");
 
 export function recordsSlots({ table }: Pick<Cluster, "table">): boolean {
-  return [...table.machines.values()].every(({ report }) => report.machine.offer?.features.includes(slotsFeature) !== false);
+  return [...table.machines.values()].every(
+    ({ report }) => report.machine.offer?.features.includes(slotsFeature) !== false,
+  );
 }
 
 const hasSlot = ({ slot }: EarlierVolume): boolean => slot !== undefined;
@@ -65,16 +74,27 @@ export function withSlots(record: OwnerRecord, catalog: Catalog): OwnerRecord {
 }
 
 /** The hosts of the replicas that mount a volume, or else of those that its owner has or had. */
-function hostOrder(directories: readonly Volume[], all: readonly Volume[], catalog: Catalog): readonly string[] {
+function hostOrder(
+  directories: readonly Volume[],
+  all: readonly Volume[],
+  catalog: Catalog,
+): readonly string[] {
   const [name] = directories as [Volume];
   if (isHostPath(name)) return [];
   const user = [name.owner, ...directories.flatMap(({ services }) => services)]
     .flatMap((service) => catalog.state(service) ?? [])
-    .find((state) => catalog.specsInUse(state).flatMap(dataMountsOf).some((mount) => isSameName(mount, name)));
+    .find((state) =>
+      catalog
+        .specsInUse(state)
+        .flatMap(dataMountsOf)
+        .some((mount) => isSameName(mount, name)),
+    );
   if (user?.homes.length) return user.homes;
   // Nothing has updated this list since the volume was last mounted.
   const { homes = [] } = catalog.state(name.owner) ?? catalog.remains(name.owner) ?? {};
-  const hasStayed = directories.every(({ machine, copies }) => homes.includes(machine) && copies.length === 0);
+  const hasStayed = directories.every(
+    ({ machine, copies }) => homes.includes(machine) && copies.length === 0,
+  );
   return hasStayed ? homes.filter((id) => all.some(({ machine }) => machine === id)) : [];
 }
 
@@ -112,7 +132,9 @@ export function slotsOfUnits(service: string, catalog: Catalog): Readonly<Record
     taken.get(replica!.version)!.push(slot);
     return false;
   });
-  for (const { name, requirements } of open.sort((a, b) => a.name.length - b.name.length || (a.name < b.name ? -1 : 1))) {
+  for (const { name, requirements } of open.sort(
+    (a, b) => a.name.length - b.name.length || (a.name < b.name ? -1 : 1),
+  )) {
     const { version, spareFor = "" } = requirements.replica!;
     slots[name] = slots[spareFor] ?? lowestFree(taken.get(version)!);
     taken.get(version)!.push(slots[name]);
@@ -129,11 +151,13 @@ export function migrate(plan: Plan, goal: ServiceSpec | undefined): void {
   const homes = [...new Set(directories.map(({ machine }) => machine))];
   if (goal && sharesVolume(goal)) homes.splice(1);
   if (goal && (homes.length !== state.homes.length || homes.some((id, index) => id !== state.homes[index])))
-    // Without a record, the list is all that is known of a volume of release 0.2.0.
-    if (homes.length > 0 || records.of(state.name).volumes.length > 0) plan.set({ homes });
+    if (homes.length > 0 || records.of(state.name).volumes.length > 0)
+      // Without a record, the list is all that is known of a volume of release 0.2.0.
+      plan.set({ homes });
   if (records.changed.size > 0 || !recordsSlots(cluster)) return;
   for (const owner of new Set([state.name, ...mounts.map((mount) => mount.owner)]))
-    if (cluster.catalog.storedVolumes(owner)?.volumes.every(hasSlot) === false) records.changed.set(owner, records.of(owner));
+    if (cluster.catalog.storedVolumes(owner)?.volumes.every(hasSlot) === false)
+      records.changed.set(owner, records.of(owner));
   const slots = slotsOfUnits(state.name, cluster.catalog);
   const isRecorded = state.slots && Object.keys(slots).every((unit) => unit in state.slots!);
   if (!isRecorded) plan.set({ slots });
@@ -148,14 +172,18 @@ function adoptRunning({ state, cluster, volumes: records }: Plan, goal: ServiceS
       catalog.version(state.name, version)?.spec.volumes.some(({ source }) => source === mount.name) === true;
     const running = catalog
       .replicasOf(state.name)
-      .filter(({ desired, requirements }) => desired === "launched" && mountsIt(requirements.replica!.version))
+      .filter(
+        ({ desired, requirements }) => desired === "launched" && mountsIt(requirements.replica!.version),
+      )
       .flatMap(({ target }) => target ?? []);
     const [first, ...later] = records.instances(mount);
     if (isHostPath(mount)) {
       const [machine, other] = running;
       if (!machine || other) continue;
       // When it scaled down, release 0.3.0 could record the path on the host of the replica that left.
-      const isBesideData = dataMountsOf(goal!).some((each) => !isHostPath(each) && records.inSlot(1, each)?.machine === machine);
+      const isBesideData = dataMountsOf(goal!).some(
+        (each) => !isHostPath(each) && records.inSlot(1, each)?.machine === machine,
+      );
       if (!first) adopt(mount, running, records, cluster);
       else if (isBesideData && first.machine !== machine && later.length === 0)
         records.put({ ...first, machine, host: cluster.table.nameOf(machine) || machine.slice(0, 8) });
@@ -174,10 +202,17 @@ export function adoptRemoved(name: VolumeName, records: VolumeRecords, cluster: 
 }
 
 export function unrecordedHosts(service: string, catalog: Catalog): readonly string[] {
-  return catalog.storedVolumes(service) ? [] : ((catalog.state(service) ?? catalog.remains(service))?.homes ?? []);
+  return catalog.storedVolumes(service)
+    ? []
+    : ((catalog.state(service) ?? catalog.remains(service))?.homes ?? []);
 }
 
-function adopt(name: VolumeName, hosts: readonly string[], records: VolumeRecords, { table, wallMs }: Cluster): void {
+function adopt(
+  name: VolumeName,
+  hosts: readonly string[],
+  records: VolumeRecords,
+  { table, wallMs }: Cluster,
+): void {
   // Only later releases run tasks, after which the records are complete.
   if (records.of(name.owner).lastGeneration > 0) return;
   for (const machine of hosts.filter((id) => !records.on(id, name))) {
@@ -188,7 +223,10 @@ function adopt(name: VolumeName, hosts: readonly string[], records: VolumeRecord
 }
 
 /** The list of a service with slots could be taken for volumes of release 0.2.0. */
-export function remainsOf({ name, nextSerial, stable, homes, slots, provenance }: ServiceState, catalog: Catalog): Remains {
+export function remainsOf(
+  { name, nextSerial, stable, homes, slots, provenance }: ServiceState,
+  catalog: Catalog,
+): Remains {
   const earlier = catalog.remains(name)?.homes ?? [];
   return { nextSerial, homes: stable && !slots ? homes : earlier, provenance };
 }

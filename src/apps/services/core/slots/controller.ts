@@ -13,7 +13,12 @@ import { slotsUpTo } from "./placement.ts";
 const roomCheckMs = 3000;
 
 /** Where a new unit of the slot goes. Null if it has to wait for a task, or for room on a suitable host. */
-export function positionOf(plan: Plan, version: Version, slot: number, machine: string | undefined): Position | null {
+export function positionOf(
+  plan: Plan,
+  version: Version,
+  slot: number,
+  machine: string | undefined,
+): Position | null {
   const { spec } = version;
   const avoid = avoidedHosts(plan.state);
   if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
@@ -57,10 +62,14 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
     }
   if (!goal || !keepsData(goal)) return;
   // Scaling down to one replica makes its host paths data, without a launch.
-  const [only] = goal.replicas === 1 && state.rollout.phase === "deployed" ? plan.replicas.filter(({ slot }) => slot === 1) : [];
+  const [only] =
+    goal.replicas === 1 && state.rollout.phase === "deployed"
+      ? plan.replicas.filter(({ slot }) => slot === 1)
+      : [];
   if (only?.machine && only.unit.desired === "launched") plan.placement.place(goal, 1, only.machine);
   for (const slot of slotsUpTo(Number(goal.replicas) || 1))
-    for (const { directory } of plan.placement.mountsOf(goal, slot)) if (directory) markUsed(plan, directory, false);
+    for (const { directory } of plan.placement.mountsOf(goal, slot))
+      if (directory) markUsed(plan, directory, false);
   for (const mount of goal.volumes) {
     const name = nameOfMount(state.name, mount);
     // A mount with from= says nothing about the volume itself.
@@ -93,7 +102,8 @@ function markUsed({ state: { name }, volumes: records }: Plan, volume: Volume, h
 
 /** The hosts on which a task needs the volumes of `spec` unused. */
 export function heldHosts(plan: Plan, spec: ServiceSpec | undefined): string[] {
-  const volumes = spec?.volumes.flatMap((mount) => plan.volumes.instances(nameOfMount(spec.name, mount))) ?? [];
+  const volumes =
+    spec?.volumes.flatMap((mount) => plan.volumes.instances(nameOfMount(spec.name, mount))) ?? [];
   return volumes.filter(isHeld).map(({ machine }) => machine);
 }
 

@@ -50,7 +50,9 @@ export class Placement {
     return all.flatMap((mount) => {
       const number = mount.sharing === "shared" ? 1 : slot;
       const directory = this.records.inSlot(number, mount);
-      return directory || own.some(({ name }) => name === mount.name) ? { ...mount, slot: number, directory } : [];
+      return directory || own.some(({ name }) => name === mount.name)
+        ? { ...mount, slot: number, directory }
+        : [];
     });
   }
 
@@ -68,7 +70,9 @@ export class Placement {
         mounts.push(...theirs);
       }
     const directories = mounts.flatMap(
-      (mount) => mount.directory ?? this.records.of(mount.owner).volumes.filter((each) => isSameDirectory(each, mount)),
+      (mount) =>
+        mount.directory ??
+        this.records.of(mount.owner).volumes.filter((each) => isSameDirectory(each, mount)),
     );
     return { specs, mounts, directories };
   }
@@ -82,7 +86,8 @@ export class Placement {
 
   /** The hosts that the service cannot do without. */
   hostsOf(spec: ServiceSpec): string[] {
-    if (spec.replicas !== "all") return slotsUpTo(spec.replicas || 1).flatMap((slot) => this.hostOf(spec, slot) ?? []);
+    if (spec.replicas !== "all")
+      return slotsUpTo(spec.replicas || 1).flatMap((slot) => this.hostOf(spec, slot) ?? []);
     return dataMountsOf(spec).flatMap((mount) => this.records.instances(mount).map(({ machine }) => machine));
   }
 
@@ -90,7 +95,9 @@ export class Placement {
   unsuitableHosts(spec: ServiceSpec, slot: number): string[] {
     const { specs, mounts } = this.groupOf(spec, slot);
     return [...this.cluster.table.machines.keys()].filter(
-      (id) => !specs.every((each) => fits(each, id, this.cluster)) || !mounts.every((each) => this.#canHold(id, each)),
+      (id) =>
+        !specs.every((each) => fits(each, id, this.cluster)) ||
+        !mounts.every((each) => this.#canHold(id, each)),
     );
   }
 
@@ -108,7 +115,8 @@ export class Placement {
       .filter(({ directory }) => !directory)
       .map((mount) => {
         // Once data has been left behind, the host may have a directory of this name that is not the new one.
-        const next = records.of(mount.owner).lastGeneration && records.newGeneration([mount.owner], cluster.wallMs);
+        const next =
+          records.of(mount.owner).lastGeneration && records.newGeneration([mount.owner], cluster.wallMs);
         const generation = followsRecords(machine, cluster) ? next : 0;
         const host = hostName(machine, cluster);
         return records.add(mount, { machine, host, generation, createdAt: cluster.wallMs }, mount.slot);
@@ -129,7 +137,10 @@ export class Placement {
   /** The latest specs of the other services that may mount the same volumes. */
   #neighboursOf({ name }: ServiceSpec, mounts: readonly VolumeName[]): ServiceSpec[] {
     const { catalog } = this.cluster;
-    const users = mounts.flatMap((mount) => [mount.owner, ...this.records.instances(mount).flatMap(({ services }) => services)]);
+    const users = mounts.flatMap((mount) => [
+      mount.owner,
+      ...this.records.instances(mount).flatMap(({ services }) => services),
+    ]);
     const stored = [...new Set([name, ...users].map(projectOf))]
       .flatMap((project) => catalog.inProject(project))
       .filter((other) => !this.#deployed.some((spec) => spec.name === other))
@@ -147,7 +158,9 @@ function isSameDirectory(one: VolumeName & { readonly slot: number }, other: Slo
 export function latestSpec(service: string, catalog: Catalog): ServiceSpec | undefined {
   const state = catalog.state(service);
   if (!state || state.removing) return undefined;
-  return state.rollout.phase === "rolling-back" ? catalog.goalVersion(state)?.spec : catalog.specsInUse(state).at(-1);
+  return state.rollout.phase === "rolling-back"
+    ? catalog.goalVersion(state)?.spec
+    : catalog.specsInUse(state).at(-1);
 }
 
 export function slotsUpTo(count: number): number[] {
@@ -170,7 +183,8 @@ export function isEligible(spec: ServiceSpec, machine: MachineDescription, { reg
 /** True if the placement constraints keep these services on different hosts. */
 export function areKeptApart(specs: readonly ServiceSpec[], cluster: Cluster): boolean {
   const hosts = [...cluster.table.machines.keys()];
-  const fitAll = (some: readonly ServiceSpec[]): boolean => hosts.some((id) => some.every((spec) => fits(spec, id, cluster)));
+  const fitAll = (some: readonly ServiceSpec[]): boolean =>
+    hosts.some((id) => some.every((spec) => fits(spec, id, cluster)));
   return !fitAll(specs) && specs.every((spec) => fitAll([spec]));
 }
 

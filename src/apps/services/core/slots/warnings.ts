@@ -2,7 +2,15 @@
 import { dataMountsOf, failsOver, mayHoldData, writtenPathsOf } from "../../../spec/mounts.ts";
 import { localName } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
-import { isHostPath, isSameName, nameOfMount, overlaps, type Volume, volumeId, waysOut } from "../../../spec/volumes.ts";
+import {
+  isHostPath,
+  isSameName,
+  nameOfMount,
+  overlaps,
+  type Volume,
+  volumeId,
+  waysOut,
+} from "../../../spec/volumes.ts";
 import { type Cluster, hostName, replicasOf } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
@@ -33,23 +41,31 @@ function* aboutUnused(entry: Entry, after: ServiceSpec, { specs, placement }: Co
   yield `it no longer mounts ${entry.id} at ${entry.target}; that data is kept, and agent service rollback ${after.name} returns to it`;
 }
 
-function* aboutNew(entry: Entry, { before, after, entries }: Comparison, command: Command): Generator<string> {
+function* aboutNew(
+  entry: Entry,
+  { before, after, entries }: Comparison,
+  command: Command,
+): Generator<string> {
   const { catalog } = command.placement.cluster;
   const stored = catalog.volumes(entry.owner)?.volumes.filter((each) => isSameName(each, entry)) ?? [];
   const left = stored.find(({ slot, machine }) => slot === entry.slot && machine !== entry.machine);
   if (left && !isHostPath(left))
     yield `${entry.id} starts empty; its earlier directory on ${left.host} is not used, because that host is not eligible and no replica was healthy there`;
   const sibling = stored.find(({ slot }) => slot !== entry.slot);
-  const slots = entries.filter((each) => each.outcome === "new" && isSameName(each, entry)).map(({ slot }) => slot);
+  const slots = entries
+    .filter((each) => each.outcome === "new" && isSameName(each, entry))
+    .map(({ slot }) => slot);
   if (sibling)
     yield `${slots.length > 1 ? `slots ${listText(slots)} each get` : `slot ${slots} gets`} an empty volume at ${entry.target}, without the data of ${volumeId(sibling)}; ${bothSettings}`;
   const found = stored.find(({ copies }) => copies.some(({ cause }) => cause === "found"));
-  if (found) yield `a host has data of ${entry.name} that the store did not know; see the copies in agent volume status ${volumeId(found)}`;
+  if (found)
+    yield `a host has data of ${entry.name} that the store did not know; see the copies in agent volume status ${volumeId(found)}`;
   // A service without replicas has no entries for its earlier mounts.
   const replaced = (before ? command.placement.mountsOf(before, 1) : []).find(
     ({ target, directory }) => target === entry.target && directory?.hasData,
   );
-  const related = !sibling && entry.slot === 1 && (replaced?.directory ?? relatedVolume(entry, after, command));
+  const related =
+    !sibling && entry.slot === 1 && (replaced?.directory ?? relatedVolume(entry, after, command));
   if (related)
     yield `${entry.id} starts empty; the data of ${volumeId(related)} stays on ${related.host}. To use it, undo this change, or copy it${isHostPath(entry) || isHostPath(related) ? "" : " with agent volume export and agent volume import"}`;
 }
@@ -60,19 +76,26 @@ function relatedVolume({ name }: Entry, after: ServiceSpec, command: Command): V
   const { catalog } = command.placement.cluster;
   const isFromFile = (service: string): boolean => {
     const { source, services = [] } = (catalog.state(service) ?? catalog.remains(service))?.provenance ?? {};
-    const hasSameServices = services.length > 0 && services.every((each) => application?.services.includes(each));
+    const hasSameServices =
+      services.length > 0 && services.every((each) => application?.services.includes(each));
     return application?.compose === true && (source === application.source || hasSameServices);
   };
   const isRelated = (volume: Volume): boolean => {
     const { services } = volume;
-    const mountsIt = (spec: ServiceSpec | undefined): boolean => Boolean(spec && command.placement.mountsOf(spec, 1).some((each) => isSameName(each, volume)));
-    if (volume.name !== name && !services.some((each) => each === after.name || orphans.includes(each))) return false;
-    const stays = (service: string): boolean => !orphans.includes(service) && !specs.some((spec) => spec.name === service);
+    const mountsIt = (spec: ServiceSpec | undefined): boolean =>
+      Boolean(spec && command.placement.mountsOf(spec, 1).some((each) => isSameName(each, volume)));
+    if (volume.name !== name && !services.some((each) => each === after.name || orphans.includes(each)))
+      return false;
+    const stays = (service: string): boolean =>
+      !orphans.includes(service) && !specs.some((spec) => spec.name === service);
     const users = services.filter((each) => stays(each) && mountsIt(latestSpec(each, catalog)));
     return !specs.some(mountsIt) && (users.length === 0 || users.some(isFromFile));
   };
   const related = catalog.allVolumes().filter((volume) => volume.hasData && isRelated(volume));
-  return related.find((volume) => volume.name === name && localName(volume.owner) === localName(after.name)) ?? related[0];
+  return (
+    related.find((volume) => volume.name === name && localName(volume.owner) === localName(after.name)) ??
+    related[0]
+  );
 }
 
 function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Command): Generator<string> {
@@ -81,14 +104,21 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
   if (!directory) return;
   if (cluster.table.conditionOf(directory.machine, cluster.now) === "gone")
     yield `it waits for ${directory.host}, which is down and has ${entry.id}; if that host will not return, turn it off and ${waysOut(directory)}`;
-  const others = records.instances(entry).flatMap((each) => (each === directory ? [] : `${volumeId(each)} on ${each.host}`));
+  const others = records
+    .instances(entry)
+    .flatMap((each) => (each === directory ? [] : `${volumeId(each)} on ${each.host}`));
   if (directory.hasData && directory.services.length === 0 && !directory.task)
     yield `it uses ${entry.id}, which was found on ${directory.host} without a record${others.length > 0 ? `; other data of that name is in ${listText(others)}` : ""}; check agent volume list`;
   const isOfOthers = (volume: Volume): boolean =>
     volume.slot > Number(after.replicas) &&
-    specs.some((spec) => Number(spec.replicas) >= volume.slot && placement.mountsOf(spec, volume.slot).some((each) => each.directory === volume));
+    specs.some(
+      (spec) =>
+        Number(spec.replicas) >= volume.slot &&
+        placement.mountsOf(spec, volume.slot).some((each) => each.directory === volume),
+    );
   const unseen = records.instances(entry).filter(isOfOthers);
-  if (unseen.length > 0) yield `it does not see the files in ${listText(unseen.map(volumeId))}; ${bothSettings}`;
+  if (unseen.length > 0)
+    yield `it does not see the files in ${listText(unseen.map(volumeId))}; ${bothSettings}`;
 }
 
 function* aboutGainedPath(entry: Entry, after: ServiceSpec, command: Command): Generator<string> {
@@ -96,11 +126,23 @@ function* aboutGainedPath(entry: Entry, after: ServiceSpec, command: Command): G
   const { cluster } = placement;
   const writers = writesTo(after, entry) ? otherWritersOf(after, cluster.catalog) : [];
   for (const { spec } of writers)
-    if (spec.replicas !== 0 && writesTo(spec, entry) && !specs.some(({ name }) => name === spec.name) && !areKeptApart([spec, after], cluster))
+    if (
+      spec.replicas !== 0 &&
+      writesTo(spec, entry) &&
+      !specs.some(({ name }) => name === spec.name) &&
+      !areKeptApart([spec, after], cluster)
+    )
       yield `${spec.name} also writes to ${entry.name}; a database cannot share its directory`;
   const left = replicasOf(after.name, cluster).flatMap(({ machine, version }) => {
     const running = cluster.catalog.version(after.name, version)?.spec;
-    return machine && entry.machine && machine !== entry.machine && entry.sharing === "shared" && running && writesTo(running, entry) ? hostName(machine, cluster) : [];
+    return machine &&
+      entry.machine &&
+      machine !== entry.machine &&
+      entry.sharing === "shared" &&
+      running &&
+      writesTo(running, entry)
+      ? hostName(machine, cluster)
+      : [];
   });
   if (left.length > 0)
     yield `its replicas move to ${entry.id}; what they wrote to ${entry.name} on ${listText([...new Set(left)])} stays there, so copy what you need`;
@@ -112,13 +154,19 @@ function* aboutGainedPath(entry: Entry, after: ServiceSpec, command: Command): G
   const unchecked = uncheckedHosts(after, paths, cluster);
   if (unchecked.length > 0)
     yield `it may start with ${filled.length > 0 ? "the wrong" : "an empty"} ${entry.name}, because some hosts could not be checked for its files (${listText(unchecked)}); if the files are there, wait until that host is up and run ${move("HOST")}`;
-  const others = filled.filter((id) => id !== entry.machine && fits(after, id, cluster)).map((id) => hostName(id, cluster)).sort();
+  const others = filled
+    .filter((id) => id !== entry.machine && fits(after, id, cluster))
+    .map((id) => hostName(id, cluster))
+    .sort();
   if (entry.machine && others.length > 0)
     yield `it uses ${entry.outcome === "new" ? "an empty" : "the files in"} ${entry.name} on ${hostName(entry.machine, cluster)}, and not those on ${listText(others)}; to use those, run ${move(others[0]!)}`;
 }
 
 /** Host paths that do not tie all replicas to the data. */
-function* aboutPaths({ before, after }: Comparison, { placement, specs, onlyScales }: Command): Generator<string> {
+function* aboutPaths(
+  { before, after }: Comparison,
+  { placement, specs, onlyScales }: Command,
+): Generator<string> {
   const optOut = (path: string): string => `if every host has the same ${path}, add it to SharedPaths=`;
   const [written] = onlyScales ? [] : writtenPathsOf(after);
   if (written && failsOver(after))
@@ -126,13 +174,19 @@ function* aboutPaths({ before, after }: Comparison, { placement, specs, onlyScal
   else if (written && after.rollout.order === "start-first")
     yield `it stops first, because it writes to ${written.source}; ${optOut(written.source)}`;
   if (onlyScales && Number(after.replicas) <= Number(before?.replicas)) return;
-  for (const mount of after.volumes.filter((each) => !isNamedVolume(each) && each.source !== "/" && mayHoldData(after, each))) {
+  for (const mount of after.volumes.filter(
+    (each) => !isNamedVolume(each) && each.source !== "/" && mayHoldData(after, each),
+  )) {
     const path = nameOfMount(after.name, mount);
     const own = dataMountsOf(after).find((each) => isSameName(each, path));
     const isApart = (spec: ServiceSpec): boolean =>
-      !own || placement.hostOf(spec, 1) === undefined || placement.hostOf(spec, 1) !== placement.hostOf(after, 1);
+      !own ||
+      placement.hostOf(spec, 1) === undefined ||
+      placement.hostOf(spec, 1) !== placement.hostOf(after, 1);
     const keeper = specs.find(
-      (spec) => placement.mountsOf(spec, 1).some((each) => overlaps(each, path) && each.owner !== own?.owner) && isApart(spec),
+      (spec) =>
+        placement.mountsOf(spec, 1).some((each) => overlaps(each, path) && each.owner !== own?.owner) &&
+        isApart(spec),
     );
     if (keeper?.name === after.name)
       yield `only slot 1 stays with the data in ${path.name}, and the others may get an empty directory on their hosts; add the mount option sharing=shared to keep all on one host, or sharing=per-replica; ${optOut(path.name)}`;
@@ -147,7 +201,8 @@ function uncheckedHosts(spec: ServiceSpec, { unchecked }: PathSearch, cluster: C
   const known = [...table.machines.keys()].filter((id) => fits(spec, id, cluster));
   if (!known.some((id) => table.conditionOf(id, now) === "live")) return [];
   const lost = new Map(table.lost(now).map(({ machine }) => [machine.id, machine]));
-  const isPinned = constraintsOf(spec).machineId !== null || spec.constraints?.some((each) => each.startsWith("host="));
+  const isPinned =
+    constraintsOf(spec).machineId !== null || spec.constraints?.some((each) => each.startsWith("host="));
   return [...new Set([...unchecked.keys(), ...lost.keys()])]
     .filter((id) => {
       const machine = table.machines.get(id)?.report.machine ?? lost.get(id);

@@ -24,11 +24,16 @@ export function compareData(version: Version, command: Command): DataReport {
   const before = state && cluster.catalog.goalVersion(state)?.spec;
   const [old, next] = [entriesOf(before, command), entriesOf(after, command)];
   const entries: Entry[] = [...next].map(([key, entry]) => ({ ...entry, isGained: !old.has(key) }));
-  for (const [key, entry] of old) if (entry.directory && !next.has(key)) entries.push({ ...entry, outcome: "unused" });
+  for (const [key, entry] of old)
+    if (entry.directory && !next.has(key)) entries.push({ ...entry, outcome: "unused" });
   const comparison = { before, after, entries: entries.filter(({ target }) => target !== podMountPoint) };
   assertSafe(version, comparison, command);
   const data = comparison.entries.map(({ id, target, slots, directory, machine, outcome }) => ({
-    volume: id, target, slots, host: directory?.host ?? (machine ? hostName(machine, cluster) : null), outcome,
+    volume: id,
+    target,
+    slots,
+    host: directory?.host ?? (machine ? hostName(machine, cluster) : null),
+    outcome,
   }));
   return { ...(data.length > 0 && { data }), warnings: [...new Set(warningsOf(comparison, command))] };
 }
@@ -39,7 +44,8 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
   if (!spec?.volumes.length) return entries;
   const before = new VolumeRecords(placement.cluster.catalog);
   const recorded = dataMountsOf(spec).flatMap((mount) => records.instances(mount).map(({ slot }) => slot));
-  const slots = spec.replicas === "all" ? new Set(recorded.length > 0 ? recorded : [1]) : slotsUpTo(spec.replicas);
+  const slots =
+    spec.replicas === "all" ? new Set(recorded.length > 0 ? recorded : [1]) : slotsUpTo(spec.replicas);
   for (const slot of slots)
     for (const mount of placement.mountsOf(spec, slot)) {
       const { directory } = mount;
@@ -47,11 +53,22 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
       if (entries.get(key)?.slots.push(slot)) continue;
       const id = volumeId(directory ?? { ...mount, instance: records.instanceFor(mount.slot, mount) });
       const machine = directory?.machine ?? placement.hostOf(spec, slot);
-      const hasFiles = paths?.filled.get(mount.name)?.some((host) => (machine ? host === machine : !placement.unsuitableHosts(spec, slot).includes(host)));
+      const hasFiles = paths?.filled
+        .get(mount.name)
+        ?.some((host) =>
+          machine ? host === machine : !placement.unsuitableHosts(spec, slot).includes(host),
+        );
       // The command may have recorded the directory itself, to keep it on the replica's host.
       const stored = directory && before.on(directory.machine, mount);
       const isKept = hasFiles || directory?.hasData || stored?.services.length;
-      entries.set(key, { ...mount, id, slots: [slot], machine, outcome: isKept ? "kept" : "new", isGained: false });
+      entries.set(key, {
+        ...mount,
+        id,
+        slots: [slot],
+        machine,
+        outcome: isKept ? "kept" : "new",
+        isGained: false,
+      });
     }
   return entries;
 }

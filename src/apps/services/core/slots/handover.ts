@@ -23,7 +23,11 @@ function ofUnits(version: Version, catalog: Catalog): Version {
   return catalog.version(version.spec.name, version.unitsOf) ?? version;
 }
 
-export function contested(one: Version | undefined, other: Version | undefined, catalog: Catalog): VolumeName | undefined {
+export function contested(
+  one: Version | undefined,
+  other: Version | undefined,
+  catalog: Catalog,
+): VolumeName | undefined {
   return one && other && contestedVolume(ofUnits(one, catalog), ofUnits(other, catalog));
 }
 
@@ -80,7 +84,10 @@ export function conflictsOf(version: Version, cluster: Cluster): Conflict[] {
 }
 
 /** Why the replicas of a version that the rollout is leaving must stop now; null if they need not. */
-export function handoverReason({ state, cluster: { catalog } }: Plan, version: Version | undefined): string | null {
+export function handoverReason(
+  { state, cluster: { catalog } }: Plan,
+  version: Version | undefined,
+): string | null {
   const { rollout, stable, target } = state;
   if (!version || version.spec.volumes.length === 0 || !isInProgress(rollout.phase)) return null;
   const destination = hasFailed(rollout.phase) ? stable : target;
@@ -102,12 +109,20 @@ export function awaitsHandover(plan: Plan, version: Version): boolean {
   const mayWrite = (service: string): boolean => {
     const state = catalog.state(service);
     if (!state) return catalog.hasStopping(service);
-    const units = catalog.unitsOf(service).filter(({ name, requirements }) => !requirements.replica!.pullOnly && !state.completed?.includes(name));
+    const units = catalog
+      .unitsOf(service)
+      .filter(
+        ({ name, requirements }) => !requirements.replica!.pullOnly && !state.completed?.includes(name),
+      );
     const numbers = units.map(({ requirements }) => requirements.replica!.version);
     const stopping = catalog.hasStopping(service) ? [state.stable?.version, state.target.version] : [];
-    return [...new Set([...numbers, ...stopping])].some((each) => contested(version, catalog.version(service, each), catalog));
+    return [...new Set([...numbers, ...stopping])].some((each) =>
+      contested(version, catalog.version(service, each), catalog),
+    );
   };
-  const waits = handoverReason(plan, version) !== null || [...new Set([...plan.state.rollout.peers, ...users])].some(mayWrite);
+  const waits =
+    handoverReason(plan, version) !== null ||
+    [...new Set([...plan.state.rollout.peers, ...users])].some(mayWrite);
   if (waits) plan.wakeIn(pollMs);
   return waits;
 }

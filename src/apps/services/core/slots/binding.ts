@@ -6,7 +6,14 @@ import type { Application } from "../../../spec/application.ts";
 import { failsOver, isData, mayHoldData, sharingOf } from "../../../spec/mounts.ts";
 import { defaultProject, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
-import { isHostPath, nameOfMount, overlaps, type Sharing, type Volume, volumeId } from "../../../spec/volumes.ts";
+import {
+  isHostPath,
+  nameOfMount,
+  overlaps,
+  type Sharing,
+  type Volume,
+  volumeId,
+} from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { invalid } from "../guards.ts";
 import type { Cluster } from "../observe.ts";
@@ -43,7 +50,12 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
   const isBorrowed = (use: Use): boolean => lenderOf(use)?.mount.owner !== use.mount.owner;
   const inherited = volumesOfProject(projectOf(specs[0]!.name), files, catalog);
   const bindings = [
-    ...bindNames(uses.filter((use) => isNamedVolume(use.mount) && !isBorrowed(use)), inherited, files, catalog),
+    ...bindNames(
+      uses.filter((use) => isNamedVolume(use.mount) && !isBorrowed(use)),
+      inherited,
+      files,
+      catalog,
+    ),
     ...bindPaths(uses.filter(mayBindPath), inherited, cluster),
   ];
   const bound = new Map<VolumeSpec | undefined, VolumeSpec>();
@@ -69,35 +81,64 @@ function volumesOfProject(project: string, { application, orphans = [] }: Files,
   const isOwn = (service: string): boolean => {
     if (orphans.includes(service) || !application?.compose) return orphans.includes(service);
     const { source, id } = (catalog.state(service) ?? catalog.remains(service))?.provenance ?? {};
-    const isSibling = (name: string): boolean => id !== undefined && catalog.state(name)?.provenance?.id === id;
-    return project !== defaultProject || source === application.source || application.services.some(isSibling);
+    const isSibling = (name: string): boolean =>
+      id !== undefined && catalog.state(name)?.provenance?.id === id;
+    return (
+      project !== defaultProject || source === application.source || application.services.some(isSibling)
+    );
   };
   return catalog
     .allVolumes()
     .filter(({ owner }) => owner !== externalOwner && projectOf(owner) === project)
-    .filter((volume) => isOwn(volume.owner) || (!isLent(volume.owner, volume.name, catalog) && volume.services.some(isOwn)));
+    .filter(
+      (volume) =>
+        isOwn(volume.owner) || (!isLent(volume.owner, volume.name, catalog) && volume.services.some(isOwn)),
+    );
 }
 
-function bindNames(uses: readonly Use[], inherited: readonly Volume[], files: Files, catalog: Catalog): Binding[] {
+function bindNames(
+  uses: readonly Use[],
+  inherited: readonly Volume[],
+  files: Files,
+  catalog: Catalog,
+): Binding[] {
   const { application } = files;
-  const ownersOf = (group: readonly Use[]): string[] => [...new Set(group.flatMap((use) => earlierOwner(use, catalog) ?? []))];
-  const groups = [...Map.groupBy(uses, ({ spec, mount }) => volumeId(nameOfMount(spec.name, mount))).values()].flatMap((group) => {
+  const ownersOf = (group: readonly Use[]): string[] => [
+    ...new Set(group.flatMap((use) => earlierOwner(use, catalog) ?? [])),
+  ];
+  const groups = [
+    ...Map.groupBy(uses, ({ spec, mount }) => volumeId(nameOfMount(spec.name, mount))).values(),
+  ].flatMap((group) => {
     const owners = ownersOf(group);
     // Release 0.2.0 gave each Quadlet file its own volume.
-    const wereSeparate = owners.length > 1 || owners.some((each) => catalog.state(each) && !catalog.state(each)!.provenance);
-    if (application && !application.compose && wereSeparate) return [...Map.groupBy(group, ({ spec }) => spec).values()];
+    const wereSeparate =
+      owners.length > 1 || owners.some((each) => catalog.state(each) && !catalog.state(each)!.provenance);
+    if (application && !application.compose && wereSeparate)
+      return [...Map.groupBy(group, ({ spec }) => spec).values()];
     if (owners.length <= 1) return [group];
     const ids = owners.map((owner) => volumeId({ owner, name: group[0]!.mount.source })).join(" and ");
-    throw invalid(group[0]!.spec, "volumes", `${ids} both exist and cannot become one volume; give the shared volume another name`);
+    throw invalid(
+      group[0]!.spec,
+      "volumes",
+      `${ids} both exist and cannot become one volume; give the shared volume another name`,
+    );
   });
-  const taken = new Set(groups.flatMap((group) => ownersOf(group).map((owner) => volumeId({ owner, name: group[0]!.mount.source }))));
+  const taken = new Set(
+    groups.flatMap((group) =>
+      ownersOf(group).map((owner) => volumeId({ owner, name: group[0]!.mount.source })),
+    ),
+  );
   return groups.map((group) => {
     const { spec, mount } = group[0]!;
     const isMember = (service: string | undefined): boolean => group.some((use) => use.spec.name === service);
     const isKeptByOwner = (owner: string): boolean =>
       !isMember(owner) && uses.some((use) => use.spec.name === owner && use.mount.source === mount.source);
-    const free = inherited.filter(({ owner, name }) => name === mount.source && !taken.has(volumeId({ owner, name })));
-    const claimants = groups.filter((each) => each[0]!.mount.source === mount.source && ownersOf(each).length === 0);
+    const free = inherited.filter(
+      ({ owner, name }) => name === mount.source && !taken.has(volumeId({ owner, name })),
+    );
+    const claimants = groups.filter(
+      (each) => each[0]!.mount.source === mount.source && ownersOf(each).length === 0,
+    );
     const owner =
       ownersOf(group).find((each) => !isKeptByOwner(each)) ??
       onlyOwnerOf(free, claimants.length, spec, catalog) ??
@@ -108,28 +149,48 @@ function bindNames(uses: readonly Use[], inherited: readonly Volume[], files: Fi
 }
 
 /** A volume in use comes before one that earlier releases left under the same name. */
-function onlyOwnerOf(volumes: readonly Volume[], claimants: number, spec: ServiceSpec, catalog: Catalog): string | undefined {
+function onlyOwnerOf(
+  volumes: readonly Volume[],
+  claimants: number,
+  spec: ServiceSpec,
+  catalog: Catalog,
+): string | undefined {
   const inUse = volumes.filter((volume) => usersOf(volume, catalog).length > 0);
-  const best = [inUse, volumes.filter(({ hasData }) => hasData), volumes.slice(0, 1)].find((each) => each.length > 0) ?? [];
+  const best =
+    [inUse, volumes.filter(({ hasData }) => hasData), volumes.slice(0, 1)].find((each) => each.length > 0) ??
+    [];
   const ids = new Set(best.map(({ owner, name }) => volumeId({ owner, name })));
   if (ids.size === 0 || (ids.size === 1 && claimants <= 1)) return best[0]?.owner;
-  throw invalid(spec, "volumes", `cannot tell whether ${spec.name} should get ${[...ids].join(" or ")}; rename one service per deploy, and remove the volumes that you no longer need`);
+  throw invalid(
+    spec,
+    "volumes",
+    `cannot tell whether ${spec.name} should get ${[...ids].join(" or ")}; rename one service per deploy, and remove the volumes that you no longer need`,
+  );
 }
 
 /** A volume keeps its ID when its service is renamed, so a new service under the old name cannot have one of that ID. */
-function assertNotTakenOver({ uses, owner }: Binding, { application, orphans = [] }: Files, catalog: Catalog): void {
+function assertNotTakenOver(
+  { uses, owner }: Binding,
+  { application, orphans = [] }: Files,
+  catalog: Catalog,
+): void {
   const { spec, mount } = uses[0]!;
   const volume = catalog.volumes(owner)?.volumes.find(({ name }) => name === mount.source);
   const users = volume ? usersOf(volume, catalog) : [];
   if (!volume || uses.some((use) => users.includes(use.spec.name))) return;
   const isOfFile = (service: string): boolean =>
-    orphans.includes(service) || (application?.compose === true && application.services.includes(localName(service)));
+    orphans.includes(service) ||
+    (application?.compose === true && application.services.includes(localName(service)));
   const hasTakenIt = (service: string): boolean =>
     presentMount(service, mount.source, catalog)?.sharing !== undefined ||
     (volume.sharing === "shared" && catalog.state(service)?.provenance?.id !== undefined);
   const other = users.find((service) => hasTakenIt(service) && !isOfFile(service));
   if (other)
-    throw invalid(spec, "volumes", `${volumeId(volume)} now belongs to ${other}, and ${spec.name} would be a second writer; give the volume of ${spec.name} another name`);
+    throw invalid(
+      spec,
+      "volumes",
+      `${volumeId(volume)} now belongs to ${other}, and ${spec.name} would be a second writer; give the volume of ${spec.name} another name`,
+    );
 }
 
 function usersOf({ owner, name, services }: Volume, catalog: Catalog): string[] {
@@ -148,21 +209,28 @@ function mayBindPath({ spec, mount }: Use): boolean {
 function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: Cluster): Binding[] {
   const { catalog } = cluster;
   const bindings: Binding[] = [];
-  const precedence = (use: Use): number => (earlierOwner(use, catalog) ? 2 : Number(isData(use.spec, use.mount)));
+  const precedence = (use: Use): number =>
+    earlierOwner(use, catalog) ? 2 : Number(isData(use.spec, use.mount));
   for (const use of uses.toSorted((a, b) => precedence(b) - precedence(a))) {
     const { spec, mount } = use;
     const path = nameOfMount(spec.name, mount);
-    const beside = bindings.filter((each) => each.uses.some((other) => overlaps(nameOfMount("", other.mount), path)));
+    const beside = bindings.filter((each) =>
+      each.uses.some((other) => overlaps(nameOfMount("", other.mount), path)),
+    );
     const mayJoin = (binding: Binding): boolean => {
       const specs = [spec, ...binding.uses.map((other) => other.spec)];
       return recordsSlots(cluster) && specs.every(fitsOnOneHost) && !areKeptApart(specs, cluster);
     };
     const isFree = (volume: Volume): boolean =>
-      isHostPath(volume) && overlaps(volume, path) && fits(spec, volume.machine, cluster) !== false && !beside.some(({ owner }) => owner === volume.owner);
+      isHostPath(volume) &&
+      overlaps(volume, path) &&
+      fits(spec, volume.machine, cluster) !== false &&
+      !beside.some(({ owner }) => owner === volume.owner);
     const owner =
       earlierOwner(use, catalog) ??
       beside.find(mayJoin)?.owner ??
-      (inherited.find((each) => isFree(each) && usersOf(each, catalog).length > 0) ?? inherited.find(isFree))?.owner ??
+      (inherited.find((each) => isFree(each) && usersOf(each, catalog).length > 0) ?? inherited.find(isFree))
+        ?.owner ??
       (isData(spec, mount) ? spec.name : undefined);
     const binding = beside.find((each) => each.owner === owner);
     if (binding) binding.uses.push(use);
@@ -186,7 +254,9 @@ function sharingFor({ uses, owner }: Binding, catalog: Catalog): Sharing | undef
   const hasSeveral = uses.some((use) => use.spec !== spec);
   if (known) return known;
   if (!isNamedVolume(mount))
-    return hasSeveral || spec.mode === "job" || uses.every((use) => use.mount.readOnly) ? "shared" : undefined;
+    return hasSeveral || spec.mode === "job" || uses.every((use) => use.mount.readOnly)
+      ? "shared"
+      : undefined;
   const present = [owner, ...uses.map((use) => use.spec.name)]
     .map((service) => ({ service, mount: presentMount(service, mount.source, catalog) }))
     .find((each) => each.mount && nameOfMount(each.service, each.mount).owner === owner)?.mount;
@@ -219,8 +289,12 @@ function earlierOwner({ spec: { name: service }, mount }: Use, catalog: Catalog)
   const present = presentMount(service, source, catalog);
   const isOfProject = (owner: string): boolean =>
     owner !== externalOwner && projectOf(owner) === projectOf(service) && !isLent(owner, source, catalog);
-  if (present?.sharing || (present && isNamedVolume(present) && !present.owner)) return present.owner ?? service;
+  if (present?.sharing || (present && isNamedVolume(present) && !present.owner))
+    return present.owner ?? service;
   if (present?.owner && isOfProject(present.owner)) return present.owner;
   if (catalog.volumes(service)?.volumes.some(({ name }) => name === source)) return service;
-  return catalog.allVolumes().find(({ owner, name, services }) => name === source && services.includes(service) && isOfProject(owner))?.owner;
+  return catalog
+    .allVolumes()
+    .find(({ owner, name, services }) => name === source && services.includes(service) && isOfProject(owner))
+    ?.owner;
 }

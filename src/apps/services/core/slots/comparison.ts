@@ -31,4 +31,3 @@ export interface Comparison {
   readonly after: ServiceSpec;
   readonly entries: readonly Entry[];
 }
-

@@ -19,7 +19,8 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
   if (sharing) throw invalid(after, "replicas", `${after.name}: ${sharing}`);
   if (!command.onlyScales) assertNoTask(after, command);
   const slots = after.replicas === "all" || after.volumes.length === 0 ? [] : slotsUpTo(after.replicas);
-  for (const slot of slots.slice(command.onlyScales ? Number(before?.replicas) : 0)) assertOneHost(after, slot, command);
+  for (const slot of slots.slice(command.onlyScales ? Number(before?.replicas) : 0))
+    assertOneHost(after, slot, command);
   if (after.replicas !== 0) assertOneWriter(version, comparison, command);
   if (command.isRollback) assertPathsKept(comparison);
   if (!command.application?.replace) assertNotHidden(comparison, command);
@@ -32,7 +33,9 @@ function assertNoTask(spec: ServiceSpec, { placement: { records } }: Command): v
       throw conflict(`${volumeId(mount)} has a record that this release cannot read; upgrade all servers`);
     const busy = records.instances(mount).find(({ task }) => isRunning(task));
     if (busy)
-      throw conflict(`the ${busy.task!.kind} of volume ${volumeId(busy)} is still running; see agent volume status ${volumeId(busy)}`);
+      throw conflict(
+        `the ${busy.task!.kind} of volume ${volumeId(busy)} is still running; see agent volume status ${volumeId(busy)}`,
+      );
   }
 }
 
@@ -42,24 +45,35 @@ function assertOneHost(spec: ServiceSpec, slot: number, { placement, orphans = [
   const refusal = (problem: string): ServiceError => invalid(spec, "volumes", `${spec.name} ${problem}`);
   const move = (volume: Volume, host: string): string =>
     `agent volume move ${volumeId(volume)} --to ${host}${isHostPath(volume) ? " --already-copied" : ""}`;
-  const isDraining = ({ machine }: Volume): boolean => cluster.table.machines.get(machine)?.report.machine.draining === true;
+  const isDraining = ({ machine }: Volume): boolean =>
+    cluster.table.machines.get(machine)?.report.machine.draining === true;
   // The advice should move a named volume, which the agent can copy, to a host that can take it.
   const takesAll = (host: Volume): boolean =>
-    !isDraining(host) && specs.every((each) => fits(each, host.machine, cluster)) &&
+    !isDraining(host) &&
+    specs.every((each) => fits(each, host.machine, cluster)) &&
     directories.every((each) => (records.on(host.machine, each) ?? each) === each);
   const first = directories.find(isHostPath) ?? directories.find(takesAll) ?? directories[0];
   if (!first) {
     const others = specs.slice(1).filter(({ name }) => !orphans.includes(name));
     if (others.length === 0 || !areKeptApart([spec, ...others], cluster)) return;
-    throw refusal(`shares a volume with ${others[0]!.name}, but no host meets the placement constraints of all its users; change them`);
+    throw refusal(
+      `shares a volume with ${others[0]!.name}, but no host meets the placement constraints of all its users; change them`,
+    );
   }
   const away = directories.find(({ machine }) => machine !== first.machine);
-  if (away) throw refusal(`needs volumes on both ${first.host} and ${away.host}; first run ${isDraining(first) ? `agent machine undrain ${first.host} and ` : ""}${move(away, first.host)}`);
+  if (away)
+    throw refusal(
+      `needs volumes on both ${first.host} and ${away.host}; first run ${isDraining(first) ? `agent machine undrain ${first.host} and ` : ""}${move(away, first.host)}`,
+    );
   const [twin] = mounts.flatMap((mount) => (mount.directory ? [] : (records.on(first.machine, mount) ?? [])));
   if (twin)
-    throw refusal(`needs a new ${twin.name} for slot ${slot} on ${first.host}, which has that of slot ${twin.slot}; first run ${move(twin, "HOST")}`);
+    throw refusal(
+      `needs a new ${twin.name} for slot ${slot} on ${first.host}, which has that of slot ${twin.slot}; first run ${move(twin, "HOST")}`,
+    );
   if (fits(spec, first.machine, cluster) === false)
-    throw refusal(`has its volume on ${first.host}, which the placement constraints exclude; allow both hosts, run ${move(first, "HOST")}, and deploy this again`);
+    throw refusal(
+      `has its volume on ${first.host}, which the placement constraints exclude; allow both hosts, run ${move(first, "HOST")}, and deploy this again`,
+    );
 }
 
 function assertOneWriter(version: Version, { after, entries }: Comparison, command: Command): void {
@@ -71,7 +85,11 @@ function assertOneWriter(version: Version, { after, entries }: Comparison, comma
       ? "pass --prune, which stops it first"
       : `deploy a file that says which of them mount it, or run agent service remove ${state.name}`;
     if (isOutside(state.name))
-      throw invalid(after, "volumes", `${state.name} still uses the volume ${volume.name}, and ${after.name} would be a second writer; ${advice}`);
+      throw invalid(
+        after,
+        "volumes",
+        `${state.name} still uses the volume ${volume.name}, and ${after.name} would be a second writer; ${advice}`,
+      );
   }
   for (const path of entries.filter((entry) => entry.isGained && isHostPath(entry) && writesTo(after, entry)))
     for (const { spec } of otherWritersOf(after, cluster.catalog)) {
@@ -79,9 +97,14 @@ function assertOneWriter(version: Version, { after, entries }: Comparison, comma
       const isCopy =
         (application?.compose && provenance?.source === application.source) ||
         (localName(spec.name) === localName(after.name) && spec.container?.image === after.container?.image);
-      const isRunningThere = !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
+      const isRunningThere =
+        !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
       if (isCopy && isRunningThere && projectOf(spec.name) !== projectOf(after.name))
-        throw invalid(after, "volumes", `${spec.name} of the project ${projectOf(spec.name)} writes to ${path.name}, and ${after.name} would be a second writer; run agent service remove ${exactName(spec.name)} first, use another path, or allow it with SharedPaths=`);
+        throw invalid(
+          after,
+          "volumes",
+          `${spec.name} of the project ${projectOf(spec.name)} writes to ${path.name}, and ${after.name} would be a second writer; run agent service remove ${exactName(spec.name)} first, use another path, or allow it with SharedPaths=`,
+        );
     }
 }
 
@@ -89,7 +112,9 @@ function assertPathsKept({ after, entries }: Comparison): void {
   for (const { name, id, slot, outcome, directory } of entries.filter(isHostPath)) {
     const isMounted = after.volumes.some((mount) => mount.source === name && mayHoldData(after, mount));
     if (outcome === "unused" && slot === 1 && directory!.hasData && isMounted)
-      throw conflict(`that version of ${after.name} would not run beside the data in ${id}; deploy its file instead`);
+      throw conflict(
+        `that version of ${after.name} would not run beside the data in ${id}; deploy its file instead`,
+      );
   }
 }
 
@@ -109,7 +134,11 @@ function assertNotHidden({ before, after }: Comparison, { application, placement
   );
   const hidden = before?.volumes.find((mount) => isNamedVolume(mount) && covered.includes(mount.target));
   if (hidden)
-    throw invalid(after, "files", `${after.name} has the volume ${volumeId(nameOfMount(after.name, hidden))} at ${hidden.target}, which this deploy would hide with local files or a device; to keep using it, mount it by its name, or else copy it with agent volume export and pass --replace`);
+    throw invalid(
+      after,
+      "files",
+      `${after.name} has the volume ${volumeId(nameOfMount(after.name, hidden))} at ${hidden.target}, which this deploy would hide with local files or a device; to keep using it, mount it by its name, or else copy it with agent volume export and pass --replace`,
+    );
 }
 
 /** A new volume must not stand in for data that is known to be elsewhere. */
@@ -117,19 +146,35 @@ function assertNotEmpty({ after, entries }: Comparison, command: Command): void 
   const { application } = command;
   for (const entry of entries.filter(({ outcome, slot }) => outcome === "new" && slot === 1)) {
     const refusal = (problem: string): ServiceError =>
-      invalid(after, `volumes.${after.volumes.findIndex(({ target }) => target === entry.target)}`, `${problem}, or pass --start-empty`);
+      invalid(
+        after,
+        `volumes.${after.volumes.findIndex(({ target }) => target === entry.target)}`,
+        `${problem}, or pass --start-empty`,
+      );
     const problem = imageDataProblem(after.name, entry, command);
     if (problem) throw refusal(problem);
-    const { path } = application?.expectedData.find(({ service, target }) => service === localName(after.name) && target === entry.target) ?? {};
+    const { path } =
+      application?.expectedData.find(
+        ({ service, target }) => service === localName(after.name) && target === entry.target,
+      ) ?? {};
     if (path === undefined) continue;
-    const cause = entry.owner === externalOwner ? `the external volume ${entry.name} does not exist` : `${path} holds data, and its volume would start empty`;
+    const cause =
+      entry.owner === externalOwner
+        ? `the external volume ${entry.name} does not exist`
+        : `${path} holds data, and its volume would start empty`;
     const quoted = /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
-    throw refusal(`${cause}; stop its writers and run agent volume import ${exactName(entry.owner)}/${entry.name} ${quoted}`);
+    throw refusal(
+      `${cause}; stop its writers and run agent volume import ${exactName(entry.owner)}/${entry.name} ${quoted}`,
+    );
   }
 }
 
 /** Only a named volume of the same service and host can start with the data in an image's VOLUME. */
-function imageDataProblem(service: string, entry: Entry, { placement: { cluster }, application, orphans = [] }: Command): string | null {
+function imageDataProblem(
+  service: string,
+  entry: Entry,
+  { placement: { cluster }, application, orphans = [] }: Command,
+): string | null {
   const pruned = application?.prune && !cluster.catalog.state(service) ? orphans : [];
   for (const holder of [service, ...pruned]) {
     const source = hostOfImageData(holder, entry, cluster);

@@ -37,11 +37,16 @@ export function withoutEmptyCopies(spec: ServiceSpec, { filled }: PathSearch): S
 
 /** Only a first deploy that failed has used it. */
 function isUnproven({ hasData, task, copies, services }: Volume, catalog: Catalog): boolean {
-  const hasRun = (service: string): boolean => Boolean(catalog.state(service)?.stable) || catalog.unitsOf(service).length > 0;
+  const hasRun = (service: string): boolean =>
+    Boolean(catalog.state(service)?.stable) || catalog.unitsOf(service).length > 0;
   return !hasData && !task && copies.length === 0 && !services.some(hasRun);
 }
 
-export function recordFirstHosts(specs: readonly ServiceSpec[], search: PathSearch, placement: Placement): void {
+export function recordFirstHosts(
+  specs: readonly ServiceSpec[],
+  search: PathSearch,
+  placement: Placement,
+): void {
   const { cluster, records } = placement;
   const slots = specs
     .filter(({ volumes }) => volumes.length > 0)
@@ -51,7 +56,9 @@ export function recordFirstHosts(specs: readonly ServiceSpec[], search: PathSear
   for (const { spec, slot } of slots) {
     const mounts = placement.mountsOf(spec, slot);
     if (mounts.length === 0 || placement.hostOf(spec, slot)) continue;
-    const [withImageData] = mounts.flatMap((mount) => (isHostPath(mount) ? [] : (hostOfImageData(spec.name, mount, cluster) ?? [])));
+    const [withImageData] = mounts.flatMap((mount) =>
+      isHostPath(mount) ? [] : (hostOfImageData(spec.name, mount, cluster) ?? []),
+    );
     const machine = withImageData ?? hostWithFiles(spec, slot, search, placement);
     if (machine) placement.place(spec, slot, machine);
   }
@@ -62,7 +69,8 @@ function releaseUnproven(spec: ServiceSpec, slot: number, placement: Placement):
   const { cluster, records } = placement;
   const { directories } = placement.groupOf(spec, slot);
   const mayLeave = (volume: Volume): boolean =>
-    isUnproven(volume, cluster.catalog) && (isHostPath(volume) || fits(spec, volume.machine, cluster) === false);
+    isUnproven(volume, cluster.catalog) &&
+    (isHostPath(volume) || fits(spec, volume.machine, cluster) === false);
   if (!directories.every(mayLeave)) return;
   for (const volume of directories) {
     records.delete(volume);
@@ -80,7 +88,12 @@ export function hostOfImageData(service: string, mount: SlotMount, cluster: Clus
 }
 
 /** A service that comes from Docker has its files on one host already. */
-function hostWithFiles(spec: ServiceSpec, slot: number, { filled }: PathSearch, placement: Placement): string | undefined {
+function hostWithFiles(
+  spec: ServiceSpec,
+  slot: number,
+  { filled }: PathSearch,
+  placement: Placement,
+): string | undefined {
   const { cluster } = placement;
   const { machines } = cluster.table;
   const paths = new Set(placement.groupOf(spec, slot).mounts.map(({ name }) => name));
