@@ -18,7 +18,7 @@ import { attempt, call, run, shareMounts } from "./secured-hosts.ts";
 tap.setTimeout(900_000);
 
 /** A process takes its project from the file, so a seed must not name a file that stays in the default project. */
-const seeds = process.env.EDITS_SEEDS?.split(",").map(Number) ?? [1];
+const seeds = process.env.EDITS_SEEDS?.split(",").map(Number) ?? [3, 53];
 
 /** It reports through a FIFO, which works on a read-only mount. A writable one would affect the placement and the volume gate. */
 const script = `mode=$1 service=$2; shift 2
@@ -26,15 +26,15 @@ const script = `mode=$1 service=$2; shift 2
 id=$(cut -c1-8 /proc/sys/kernel/random/uuid) mounts=$*
 log() { echo $(echo $1 | cut -d: -f2)/tokens; }
 append() { for mount in $mounts; do case $mount in *:ro) ;; *) echo $1 >>$(log $mount) ;; esac; done; }
-locked() { read _ </edits/lock; $1 >/edits/fifo; echo >/edits/lock; }
+locked() (trap '' TERM; read _ </edits/lock; $1 >/edits/fifo; echo >/edits/lock)
 start() {
   echo start $id $service $ARGOSY_SLOT $(for mount in $mounts; do echo $mount=$(cat $(log $mount) 2>/dev/null | tr '\\n' ,); done)
   append $id
 }
 stop() { append $id.end; echo stop $id; }
-trap 'locked stop; exit 0' TERM
+trap mode=stopping TERM
 locked start
-[ $mode = job ] || { sleep 3600 & wait; }
+while [ $mode = service ]; do sleep 1 & wait; done
 locked stop
 `;
 
