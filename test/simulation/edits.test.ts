@@ -3,7 +3,7 @@ import { test } from "tap";
 import { repetitions } from "../support/repetitions.ts";
 import { Model } from "./edits/model.ts";
 import { simulate } from "./edits/simulate.ts";
-import type { Command, Service } from "./edits/steps.ts";
+import type { Command, ComposeFile, Service } from "./edits/steps.ts";
 
 function service(name: string, volumes: string[], more: Partial<Service> = {}): Service {
   const mounts = volumes
@@ -14,6 +14,11 @@ function service(name: string, volumes: string[], more: Partial<Service> = {}): 
 
 function deploy(...services: Service[]): Command {
   return { type: "deploy", prune: true, file: { directory: "app", project: "shop", services, sharing: {} } };
+}
+
+/** Without --prune. */
+function deployAs(where: Partial<ComposeFile>, ...services: Service[]): Command {
+  return { type: "deploy", prune: false, file: { ...deploy(...services).file, ...where } };
 }
 
 const scale = (name: string, replicas: number): Command => ({
@@ -54,6 +59,25 @@ const regressions: Record<string, Command[]> = {
     deploy(web, cron),
     scale("cron", 0),
     deploy(web, service("cron", ["data:/a"])),
+  ],
+  "the advice first moves another slot out of the way": [
+    deploy(twoWebs),
+    deploy(web),
+    deploy(web, db),
+    deploy(service("web", ["uploads:/a", "/srv/db:/b:ro"]), db),
+  ],
+  "scaling up starts no second writer from another project": [
+    deploy(db),
+    scale("db", 0),
+    deployAs({ project: "store" }, { ...db, release: 2 }),
+    scale("db", 1),
+  ],
+  "a removed service returns to the volume of a stopped orphan": [
+    deployAs({ project: null }, web),
+    deployAs({ project: null }, cron),
+    deployAs({ project: null, directory: "new/app" }, cron),
+    { type: "remove", services: ["cron"] },
+    deployAs({ project: null, directory: "new/app" }, cron),
   ],
   "the first slot returns to a drained host": [deploy(db), drain, scale("db", 0), scale("db", 2)],
   "an advised move avoids a drained host": [

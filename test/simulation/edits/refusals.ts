@@ -21,7 +21,8 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   ],
   "host path in a move": [
     /is a host path/,
-    ({ command, model }) => command.type === "move" && sourcesOf([...model.services.values()]).some(isPath),
+    ({ command, model }) =>
+      command.type === "move" && sourcesOf(model.files.flatMap(({ services }) => services)).some(isPath),
   ],
   [needsMove]: [
     /agent volume move/,
@@ -35,7 +36,10 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
     /in progress|is down|not a running host|not responding|leader changed|try again|being removed/,
     ({ hasFault }) => hasFault,
   ],
-  "host has another slot": [/already has/, ({ command }) => command.type === "move"],
+  "host has another slot": [
+    /already has/,
+    ({ command, hasFault }) => command.type === "move" || (command.type === "restore" && hasFault),
+  ],
 };
 
 function changesIdentity({ command, model }: Case): boolean {
@@ -50,8 +54,9 @@ function changesIdentity({ command, model }: Case): boolean {
 function mixesKinds({ command, model, goals }: Case): boolean {
   const files = [...model.files, ...(command.type === "deploy" ? [command.file] : [])];
   return [...goals, ...model.services.values()].some(({ replicas, mounts }) => {
+    // A host path also becomes shared when only jobs, readers or stopped services mount it.
     const kinds = mounts.flatMap(({ source }) =>
-      files.map((file) => sourcesOf(file.services).includes(source) && kindIn(file, source)),
+      files.map((file) => sourcesOf(file.services).includes(source) && (kindIn(file, source) ?? "shared")),
     );
     return replicas > 1 && mounts.length > 1 && kinds.includes("shared") && kinds.includes("per-replica");
   });

@@ -48,7 +48,16 @@ export class Store {
 
   #holds({ key, value, mod_revision, create_revision, result, range_end }): boolean {
     if (create_revision === 0 && result === 1) return this.#pairs.has(utf8.decode(key));
-    assert(!range_end && (value ?? mod_revision) !== undefined, "unsupported comparison");
+    if (range_end && result === 2) {
+      const [from, to] = [utf8.decode(key), utf8.decode(range_end)];
+      return this.#pairs
+        .values()
+        .every((pair) => pair.key < from || pair.key >= to || pair.revision < mod_revision);
+    }
+    assert(
+      !range_end && (value ?? mod_revision) !== undefined,
+      `unsupported comparison of ${utf8.decode(key)}`,
+    );
     const pair = this.#pairs.get(utf8.decode(key));
     return value ? pair?.value === utf8.decode(value) : (pair?.revision ?? 0) === mod_revision;
   }

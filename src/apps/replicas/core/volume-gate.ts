@@ -74,7 +74,15 @@ export function gateVerdict(unit: Unit, running: readonly Unit[], cluster: Clust
     const isPredecessor = cluster.registry.units.get(other.name)?.target !== cluster.machine;
     const shared = mounts.find((mount) => usesToo(other, service, mount));
     if (!shared) continue;
-    const isReplaced = isPredecessor || (isExclusive && other.settings.service === service);
+    // Several replicas may share a plain host path, and a rollout replaces only one slot at a time.
+    const isOwn = (mount: VolumeSpec): boolean =>
+      needs?.slot === undefined ||
+      isNamedVolume(mount) ||
+      mount.sharing !== undefined ||
+      cluster.isSoleWriter(service, needs.version, mount.source);
+    const isSibling = isExclusive && other.settings.service === service;
+    const isReplaced =
+      isPredecessor || (isSibling && mounts.some((mount) => usesToo(other, service, mount) && isOwn(mount)));
     const [mine, theirs] = [versionOf(unit, cluster), versionOf(other, cluster)];
     const volume = isReplaced
       ? nameOfMount(service, shared)

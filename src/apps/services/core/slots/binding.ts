@@ -287,8 +287,13 @@ function isLent(owner: string, source: string, catalog: Catalog): boolean {
 function earlierOwner({ spec: { name: service }, mount }: Use, catalog: Catalog): string | undefined {
   const { source } = mount;
   const present = presentMount(service, source, catalog);
+  const { id } = (catalog.state(service) ?? catalog.remains(service))?.provenance ?? {};
+  const isOfSameFile = (owner: string): boolean =>
+    id !== undefined && catalog.state(owner)?.provenance?.id === id;
   const isOfProject = (owner: string): boolean =>
-    owner !== externalOwner && projectOf(owner) === projectOf(service) && !isLent(owner, source, catalog);
+    owner !== externalOwner &&
+    projectOf(owner) === projectOf(service) &&
+    (isOfSameFile(owner) || !isLent(owner, source, catalog));
   if (present?.sharing || (present && isNamedVolume(present) && !present.owner))
     return present.owner ?? service;
   if (present?.owner && isOfProject(present.owner)) return present.owner;

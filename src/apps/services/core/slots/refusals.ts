@@ -61,6 +61,13 @@ function assertOneHost(spec: ServiceSpec, slot: number, { placement, orphans = [
     );
   }
   const away = directories.find(({ machine }) => machine !== first.machine);
+  const [blocker] = directories.flatMap(
+    (each) => (each.machine !== first.machine && records.on(first.machine, each)) || [],
+  );
+  if (blocker)
+    throw refusal(
+      `needs its volumes on ${first.host}, which has the ${blocker.name} of slot ${blocker.slot}; first run ${move(blocker, "HOST")}`,
+    );
   if (away)
     throw refusal(
       `needs volumes on both ${first.host} and ${away.host}; first run ${isDraining(first) ? `agent machine undrain ${first.host} and ` : ""}${move(away, first.host)}`,
@@ -91,11 +98,13 @@ function assertOneWriter(version: Version, { after, entries }: Comparison, comma
         `${state.name} still uses the volume ${volume.name}, and ${after.name} would be a second writer; ${advice}`,
       );
   }
+  const own = cluster.catalog.state(after.name)?.provenance;
+  const source = application?.compose ? application.source : own?.id && own.source;
   for (const path of entries.filter((entry) => entry.isGained && isHostPath(entry) && writesTo(after, entry)))
     for (const { spec } of otherWritersOf(after, cluster.catalog)) {
       const { provenance, removing } = cluster.catalog.state(spec.name)!;
       const isCopy =
-        (application?.compose && provenance?.source === application.source) ||
+        (source !== undefined && provenance?.source === source) ||
         (localName(spec.name) === localName(after.name) && spec.container?.image === after.container?.image);
       const isRunningThere =
         !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
