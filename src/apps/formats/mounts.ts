@@ -64,10 +64,8 @@ export function addMount(
     ...relabeling(source, flags),
     ...(options.length > 0 && { options }),
   };
-  if (source.startsWith("/") && volume.sharing && namesSlot(source))
-    reject(
-      "a host path cannot have both .Task.Slot and sharing=; with sharing=per-replica alone, each slot has the path on its own host",
-    );
+  if (source.startsWith("/") && volume.sharing === "shared" && namesSlot(source))
+    reject("a host path cannot have both .Task.Slot and sharing=shared; remove one of them");
   if (/\/(docker|podman)\.sock$/.test(source))
     spec.warn(
       `${source} does not show or control the cluster's services, so discovery by labels, automatic updates and container dashboards will not work`,
@@ -77,7 +75,7 @@ export function addMount(
     spec.addOnce("volumes", {
       ...volume,
       source: source.includes("/..") ? resolve(source) : source,
-      // A slot that moves to another host must not start there with an empty directory.
+      // As in Swarm, the directory of a slot must exist.
       ...(create && !namesSlot(source) && { create }),
     });
   else if (source.startsWith("."))

@@ -21,18 +21,16 @@ export function completeTemplates(draft: Draft): void {
   complete<{ device: string }>(draft, "container.remoteVolumes", "device");
   complete<VolumeSpec>(draft, "volumes", "source");
   complete<VolumeSpec>(draft, "volumes", "target");
-  for (const [index, { source, readOnly }] of draft.list<VolumeSpec>("volumes").entries()) {
+  const volumes = draft.list<VolumeSpec>("volumes");
+  for (const [index, mount] of volumes.entries()) {
+    const { source, readOnly } = mount;
     if (!namesSlot(source)) continue;
     const spec = draft.at(draft.originOf(`volumes.${index}`)!);
     if (!readOnly && !draft.get("rollout.order") && draft.get("mode") !== "job")
       spec.set("rollout.order", "stop-first");
     if (draft.list<string>("sharedPaths").some((path) => source.startsWith(path.replace(/\/*$/, "/"))))
       continue;
-    spec.addOnce("sharedPaths", source);
-    if (!readOnly)
-      spec.warn(
-        `as in Swarm, ${source} does not keep a replica on its host; use a named volume, or list its parent in SharedPaths if all hosts share it`,
-      );
+    if (!readOnly) volumes[index] = { ...mount, sharing: "per-replica" };
   }
 }
 

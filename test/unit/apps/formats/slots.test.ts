@@ -31,7 +31,7 @@ test("bad, misplaced and conflicting values", async (t) => {
     ],
     [declared("x-argosy: {sharing: shared}"), /did you mean Sharing/],
     [declared("x-argosy: shared"), /line 4: .*expected a mapping/],
-    [declared("", "/srv/{{.Task.Slot}}:/v:sharing=per-replica"), /both .Task.Slot and sharing=/],
+    [declared("", "/srv/{{.Task.Slot}}:/v:sharing=shared"), /both .Task.Slot and sharing=/],
     [declared("", "v:/v:sharing="), /expected shared or per-replica/],
     [declared("x-argosy: {Sharing: shared}", "v:/v:sharing=per-replica"), /both shared and per-replica/],
     [declared("driver_opts: {type: tmpfs}, x-argosy: {Sharing: shared}"), /tmpfs volume v cannot be shared/],
@@ -51,7 +51,6 @@ test("the host expands .Task.Slot where Swarm does", async (t) => {
     environment: {ID: "{{.Service.Name}}-{{ .Task.Slot }}", OWN: "{{ .Service.Name }}"}`;
   const {
     specs: [spec],
-    said,
   } = await read(t, compose(keys, "volumes: {v: {name: 'v-{{.Task.Slot}}'}}"));
   const needs = Object.entries({ Service: "a", Slot: "2" }).map(([name, value]) => ({
     section: "X-Replica",
@@ -68,11 +67,10 @@ test("the host expands .Task.Slot where Swarm does", async (t) => {
     },
     volumes: [
       { source: "v", sharing: "per-replica" },
-      { source: "/srv/2", create: undefined },
+      { source: "/srv/2", create: undefined, sharing: "per-replica" },
     ],
     rollout: { order: "stop-first" },
   });
-  t.match(said, "does not keep a replica on its host");
   t.ok(newerSettingsOf(spec).includes("container.expandsSlot"), "an earlier release does not run it");
   const { expandsSlot: _, ...container } = spec.container;
   t.same(

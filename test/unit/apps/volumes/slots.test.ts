@@ -247,3 +247,18 @@ test("100 services find the files in their host paths", async (t) => {
   await apply(paths.map((path, index) => service(`s${index}`, path)));
   t.equal([...running.values()].filter(({ host }) => host === "h2").length, 100);
 });
+
+test("each slot goes to the host that has the files in its own path", async (t) => {
+  const { apply, disks } = await open(t);
+  disks.disk("h3", { name: "/srv/1" }).active = { rows: ["first"] };
+  disks.disk("h1", { name: "/srv/2" }).active = { rows: ["second"] };
+  const db = service("db", "/srv/{{.Task.Slot}}", { replicas: 2, options: { sharing: "per-replica" } });
+  t.match(await apply([db]), [
+    {
+      data: [
+        { host: "h3", outcome: "kept" },
+        { host: "h1", outcome: "kept" },
+      ],
+    },
+  ]);
+});

@@ -7,6 +7,7 @@ import type { Version } from "../records.ts";
 import type { DataChange } from "../views.ts";
 import { VolumeRecords } from "../volume-records.ts";
 import type { Command, Entry } from "./comparison.ts";
+import { pathOf } from "./first-hosts.ts";
 import { slotsUpTo } from "./placement.ts";
 import { assertSafe } from "./refusals.ts";
 import { warningsOf } from "./warnings.ts";
@@ -54,7 +55,7 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
       const id = volumeId(directory ?? { ...mount, instance: records.instanceFor(mount.slot, mount) });
       const machine = directory?.machine ?? placement.hostOf(spec, slot);
       const hasFiles = paths?.filled
-        .get(mount.name)
+        .get(pathOf(mount))
         ?.some((host) =>
           machine ? host === machine : !placement.unsuitableHosts(spec, slot).includes(host),
         );

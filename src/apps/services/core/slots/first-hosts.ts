@@ -1,4 +1,5 @@
 /** What a deploy records before its replicas are placed: the hosts on which data exists that is no volume yet. */
+import { slotTemplate } from "../../../spec/container.ts";
 import { dataMountsOf } from "../../../spec/mounts.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { asPrefix, isHostPath, type Volume } from "../../../spec/volumes.ts";
@@ -16,6 +17,10 @@ export interface PathSearch {
   readonly unchecked: ReadonlyMap<string, string>;
 }
 
+export function pathOf({ name, slot }: Pick<SlotMount, "name" | "slot">): string {
+  return name.replaceAll(slotTemplate, `${slot}`);
+}
+
 /** The host paths without known data, and the read-only ones that a host would create. */
 export function pathsToSearch(spec: ServiceSpec, catalog: Catalog): string[] {
   const records = new VolumeRecords(catalog);
@@ -23,7 +28,12 @@ export function pathsToSearch(spec: ServiceSpec, catalog: Catalog): string[] {
     (mount) => isHostPath(mount) && records.instances(mount).every((each) => isUnproven(each, catalog)),
   );
   const created = spec.volumes.filter(({ create, readOnly }) => create && readOnly);
-  return [...paths.map(({ name }) => name), ...created.map(({ source }) => source)];
+  return [
+    ...paths.flatMap(({ name }) =>
+      slotsUpTo(Number(spec.replicas) || 1).map((slot) => pathOf({ name, slot })),
+    ),
+    ...created.map(({ source }) => source),
+  ];
 }
 
 /** Where one host has such a path, an empty directory on another would be the wrong configuration, so the replica fails there instead. */
@@ -96,7 +106,7 @@ function hostWithFiles(
 ): string | undefined {
   const { cluster } = placement;
   const { machines } = cluster.table;
-  const paths = new Set(placement.groupOf(spec, slot).mounts.map(({ name }) => name));
+  const paths = new Set(placement.groupOf(spec, slot).mounts.map(pathOf));
   const hosts = [...paths].flatMap((path) => filled.get(path) ?? []);
   if (hosts.length === 0) return undefined;
   const unsuitable = placement.unsuitableHosts(spec, slot);
