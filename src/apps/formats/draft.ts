@@ -84,6 +84,8 @@ export class Draft {
   /** The rest is what relations.ts and local-files.ts turn into fields, once all services are read. */
   readonly localMounts: LocalMount[] = [];
   readonly anonymousVolumes: Omit<LocalMount, "path">[] = [];
+  /** Swarm gives each service its own, because their names contain that of the service. */
+  readonly perServiceVolumes: Set<string> = new Set();
   readonly volumesFrom: { name: string; readOnly: boolean; origin: Origin }[] = [];
   readonly storedFiles: { target: string; entries: readonly ArchiveEntry[]; origin: Origin }[] = [];
   readonly fixedAddresses: { address: string; origin: Origin }[] = [];

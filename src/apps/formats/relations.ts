@@ -95,6 +95,12 @@ function shareVolumes(drafts: readonly Draft[]): void {
   );
   for (const [name, users] of Map.groupBy(named, ({ mount }) => mount.source)) {
     if (new Set(users.map(({ draft }) => draft)).size < 2) continue;
+    const { draft: last, index: at } = users.at(-1)!;
+    if (last.perServiceVolumes.has(name))
+      last.problems.add(
+        last.originOf(`volumes.${at}`)!,
+        `several services would share ${name}, although its name has a template; declare one volume for each, or remove the name`,
+      );
     const stated = users.filter(({ mount }) => mount.sharing);
     const sharing = stated[0]?.mount.sharing;
     for (const { draft, mount, index } of stated)

@@ -4,7 +4,15 @@ import { posix } from "node:path";
 import { readTmpfs } from "../container-options.ts";
 import type { Draft } from "../draft.ts";
 import { readLocalFile } from "../local-files.ts";
-import { addMount, fileMode, type Mount, parseMount, secretUse, type VolumeDefinition } from "../mounts.ts";
+import {
+  addMount,
+  fileMode,
+  type Mount,
+  parseMount,
+  secretUse,
+  type VolumeDefinition,
+  volumeName,
+} from "../mounts.ts";
 import { reject } from "../problems.ts";
 import { namesSlot } from "../templates.ts";
 import { boolean, bytes, choice, sharingKind, wholeNumber } from "../values.ts";
@@ -40,7 +48,7 @@ export function readVolumes(volumes: ComposeValue, draft: Draft, project: Projec
       target,
       () =>
         addMount({ ...mount, source, target }, spec, item.node.source.directory, (key) =>
-          definitionOf(key, project),
+          definitionOf(key, draft, project),
         ),
     ];
   });
@@ -82,7 +90,7 @@ function octal(mode: ComposeValue): string {
   return mode.node.isPlain && /^[1-9]\d*$/.test(text) ? Number(text).toString(8) : text.replace(/^0o/, "");
 }
 
-function definitionOf(key: string, project: Project): VolumeDefinition {
+function definitionOf(key: string, draft: Draft, project: Project): VolumeDefinition {
   const fields = project
     .declared("volumes", key)
     .fields("name", "external", "driver", "driver_opts", "x-argosy");
@@ -99,6 +107,12 @@ function definitionOf(key: string, project: Project): VolumeDefinition {
   if (isPerSlot && sharing === "shared")
     reject(`the name of ${key} has .Task.Slot, which makes it per-replica; remove that, or Sharing`);
   if (isPerSlot) sharing = "per-replica";
+  const isPerService = /\{\{[^}]*\.Service\./.test(external || `${fields.name?.node.value}`);
+  if (isPerService && external)
+    reject(
+      `the name of the external volume ${key} would be the same for all services; write it out, or use ${volumeName(external)} if it exists already`,
+    );
+  if (isPerService) draft.perServiceVolumes.add(volumeName(key));
   if (external) return { name: external, isExternal: true, sharing };
   const driver = fields.driver?.text() || "local";
   if (driver !== "local") {

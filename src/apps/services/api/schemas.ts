@@ -136,7 +136,7 @@ export const changes = list(
           target: text("/data", "The mount point"),
           slots: list(integer(1)),
           host: nullable(text("h1", "Null until a host is chosen")),
-          outcome: choice("kept", "new", "unused"),
+          outcome: choice("kept", "new", "seeded", "unused"),
         }),
         "The directory behind each mount. An unused one is not deleted.",
       ),

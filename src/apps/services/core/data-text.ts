@@ -1,7 +1,12 @@
 /** What a command does to a service's data, in the words of the command line and the dashboard. */
 import type { ServiceChange } from "./views.ts";
 
-const labels = { kept: "kept", new: "new and empty", unused: "no longer used, not deleted" } as const;
+const labels = {
+  kept: "kept",
+  new: "new and empty",
+  seeded: "new, with the data of the image's VOLUME",
+  unused: "no longer used, not deleted",
+} as const;
 const listedMax = 6;
 
 /** One line for each outcome. A service that does not change has none. */

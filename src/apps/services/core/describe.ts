@@ -23,6 +23,7 @@ import {
 } from "./observe.ts";
 import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
+import { imageVolumeWarnings } from "./slots/warnings.ts";
 import { originalOf } from "./spares.ts";
 import { trialUnit } from "./template.ts";
 import type {
@@ -124,7 +125,7 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...(endpoints ? warningsOf(endpoints, cluster) : []),
       ...awaitedOutages(state, cluster).map(({ problem }) => `the rollout waits, because ${problem}`),
       ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
-      ...imageVolumeWarnings(replicas),
+      ...imageVolumeWarnings(cluster.catalog.specsInUse(state).at(-1), replicas),
       ...oneOffWarnings(state.name, cluster),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],
@@ -188,14 +189,6 @@ function skippedTickWarnings(spec: ServiceSpec, { runs: [run], lastTick }: Servi
   const advice =
     runLimitMsOf(spec) === null ? "; to stop a run that hangs, deploy the job with a Deadline=" : "";
   return [`later runs are skipped while ${run.unit} is active${advice}`];
-}
-
-function imageVolumeWarnings(replicas: readonly Replica[]): string[] {
-  const paths = replicas.findLast(({ report }) => report?.imageVolumes)?.report?.imageVolumes;
-  if (!paths) return [];
-  return [
-    `the data in ${paths} is not kept when a replica is replaced; to keep it, mount a named volume there`,
-  ];
 }
 
 function warningsOf(endpoints: Endpoints, { table }: Cluster): string[] {

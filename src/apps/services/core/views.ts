@@ -149,8 +149,8 @@ export interface DataChange {
   readonly slots: readonly number[];
   /** Null until a host is chosen. */
   readonly host: string | null;
-  /** `new` starts empty, or with the image's files. `unused` is no longer mounted by this service, and is not deleted. */
-  readonly outcome: "kept" | "new" | "unused";
+  /** `new` starts empty, or with the image's files, and `seeded` with the data in the image's VOLUME. `unused` is not deleted. */
+  readonly outcome: "kept" | "new" | "seeded" | "unused";
 }
 
 export interface ServiceChange {

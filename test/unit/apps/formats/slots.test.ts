@@ -31,6 +31,14 @@ test("bad, misplaced and conflicting values", async (t) => {
     ],
     [declared("x-argosy: {sharing: shared}"), /did you mean Sharing/],
     [declared("x-argosy: shared"), /line 4: .*expected a mapping/],
+    [declared("external: true, name: '{{.Service.Name}}'", "v:/v"), /would be the same for all services/],
+    [
+      {
+        "compose.yaml":
+          "services: {a: {image: a, volumes: [v:/v]}, b: {image: a, volumes: [v:/v]}}\nvolumes: {v: {name: '{{.Service.Name}}'}}",
+      },
+      /declare one volume for each/,
+    ],
     [declared("", "/srv/{{.Task.Slot}}:/v:sharing=shared"), /both .Task.Slot and sharing=/],
     [declared("", "v:/v:sharing="), /expected shared or per-replica/],
     [declared("x-argosy: {Sharing: shared}", "v:/v:sharing=per-replica"), /both shared and per-replica/],

@@ -3,7 +3,7 @@ import { test } from "tap";
 import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
-const features = ["overlay", "systemd", "volumes", ...settingFeatures];
+const features = ["overlay", "systemd", "podman", "volumes", ...settingFeatures];
 const heldFeatures = features.filter((feature) => !feature.includes("volumes.sharing"));
 const key = (name) => Buffer.from(`/_coreos.com/fleet/services/${name}`);
 const mount = (source, more) => ({ source, target: `/mnt/${source.replaceAll("/", "")}`, ...more });
@@ -149,7 +149,7 @@ test("a new volume is created where the image's VOLUME has its data, and a rollb
     apply([service("db", "data", { constraints: ["host=h1"] })]),
     /has the data of \/mnt\/data on h2/,
   );
-  await apply([service("db", "data", { command: "crash" })]);
+  t.match(await apply([service("db", "data", { command: "crash" })]), [{ data: [{ outcome: "seeded" }] }]);
   t.same([(await volume("status", "db/data")).host, hostsOf("db")], ["h2", "h2"]);
 });
 
@@ -261,4 +261,17 @@ test("each slot goes to the host that has the files in its own path", async (t) 
       ],
     },
   ]);
+});
+
+test("an anonymous volume stays when the file asks for a second replica", async (t) => {
+  const { apply, seenBy } = await open(t);
+  const db = (container, more) => ({
+    ...spec("db"),
+    unit: [],
+    container: { image: "db", ...container },
+    ...more,
+  });
+  await apply([db({}, { volumes: [{ source: "db.data", target: "/data" }] })]);
+  t.match(await apply([db({ scratchPaths: ["/data"] }, { replicas: 2 })]), [{ action: "scale" }]);
+  t.equal(await seenBy("db"), "db-1 db-2");
 });

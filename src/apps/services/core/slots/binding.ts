@@ -42,7 +42,9 @@ interface Binding {
 /** Throws ServiceError. */
 export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster: Cluster): ServiceSpec[] {
   const { catalog } = cluster;
-  const copies = specs.map((spec) => ({ ...spec, volumes: spec.volumes.map(withoutPathOwner) }));
+  const copies = specs
+    .map((spec) => withAnonymousVolumes(spec, catalog))
+    .map((spec) => ({ ...spec, volumes: spec.volumes.map(withoutPathOwner) }));
   const uses = copies.flatMap((spec) => spec.volumes.map((mount) => ({ spec, mount })));
   if (uses.length === 0) return copies;
   const lenderOf = ({ mount }: Use): Use | undefined =>
@@ -69,6 +71,20 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
     bound.set(use.mount, { ...use.mount, owner: theirs?.owner ?? owner });
   }
   return copies.map((spec) => ({ ...spec, volumes: spec.volumes.map((mount) => bound.get(mount) ?? mount) }));
+}
+
+/** The reader makes scratch space of an anonymous volume with several replicas. One that exists stays a volume. */
+function withAnonymousVolumes(spec: ServiceSpec, catalog: Catalog): ServiceSpec {
+  if (!spec.container?.scratchPaths) return spec;
+  const { scratchPaths, ...container } = spec.container;
+  const mountAt = (path: string): VolumeSpec | undefined =>
+    presentMount(spec.name, localName(spec.name) + path.replaceAll("/", "."), catalog);
+  const rest = scratchPaths.filter((path) => !mountAt(path));
+  return {
+    ...spec,
+    container: { ...container, ...(rest.length > 0 && { scratchPaths: rest }) },
+    volumes: [...spec.volumes, ...scratchPaths.flatMap((path) => mountAt(path) ?? [])],
+  };
 }
 
 function withoutPathOwner(mount: VolumeSpec): VolumeSpec {

@@ -1,13 +1,13 @@
 /** Compares the directory behind each mount before and after a command. Every warning and refusal about data starts here. */
 import { dataMountsOf, podMountPoint } from "../../../spec/mounts.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { volumeId } from "../../../spec/volumes.ts";
+import { isHostPath, volumeId } from "../../../spec/volumes.ts";
 import { hostName } from "../observe.ts";
 import type { Version } from "../records.ts";
 import type { DataChange } from "../views.ts";
 import { VolumeRecords } from "../volume-records.ts";
 import type { Command, Entry } from "./comparison.ts";
-import { pathOf } from "./first-hosts.ts";
+import { hostOfImageData, pathOf } from "./first-hosts.ts";
 import { slotsUpTo } from "./placement.ts";
 import { assertSafe } from "./refusals.ts";
 import { warningsOf } from "./warnings.ts";
@@ -29,13 +29,16 @@ export function compareData(version: Version, command: Command): DataReport {
     if (entry.directory && !next.has(key)) entries.push({ ...entry, outcome: "unused" });
   const comparison = { before, after, entries: entries.filter(({ target }) => target !== podMountPoint) };
   assertSafe(version, comparison, command);
-  const data = comparison.entries.map(({ id, target, slots, directory, machine, outcome }) => ({
-    volume: id,
-    target,
-    slots,
-    host: directory?.host ?? (machine ? hostName(machine, cluster) : null),
-    outcome,
-  }));
+  const data = comparison.entries.map((entry): DataChange => {
+    const { id, target, slots, directory, machine, outcome } = entry;
+    const isSeeded =
+      outcome === "new" &&
+      !isHostPath(entry) &&
+      machine &&
+      hostOfImageData(after.name, entry, cluster) === machine;
+    const host = directory?.host ?? (machine ? hostName(machine, cluster) : null);
+    return { volume: id, target, slots, host, outcome: isSeeded ? "seeded" : outcome };
+  });
   return { ...(data.length > 0 && { data }), warnings: [...new Set(warningsOf(comparison, command))] };
 }
 

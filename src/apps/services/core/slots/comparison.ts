@@ -12,6 +12,7 @@ export interface Command extends Files {
   readonly paths?: PathSearch;
   /** It deploys a stored version, with the volumes that were bound back then. */
   readonly isRollback?: boolean;
+  readonly dryRun?: boolean;
   /** It replaces no replica. */
   readonly onlyScales?: boolean;
 }

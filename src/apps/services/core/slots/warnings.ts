@@ -3,6 +3,7 @@ import { dataMountsOf, failsOver, mayHoldData, writtenPathsOf } from "../../../s
 import { localName } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
 import {
+  asPrefix,
   isHostPath,
   isSameName,
   nameOfMount,
@@ -11,7 +12,7 @@ import {
   volumeId,
   waysOut,
 } from "../../../spec/volumes.ts";
-import { type Cluster, hostName, replicasOf } from "../observe.ts";
+import { type Cluster, hostName, type Replica, replicasOf } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import type { PathSearch } from "./first-hosts.ts";
@@ -30,13 +31,30 @@ export function* warningsOf(comparison: Comparison, command: Command): Generator
     if (isHostPath(entry) && entry.isGained) yield* aboutGainedPath(entry, after, command);
   }
   if (after.replicas !== 0) yield* aboutPaths(comparison, command);
+  // A real deploy shows the same from the service's status.
+  if (command.dryRun && !command.onlyScales)
+    yield* imageVolumeWarnings(after, replicasOf(after.name, command.placement.cluster));
+}
+
+/** About the VOLUME paths of the running image that `spec` does not mount. */
+export function imageVolumeWarnings(spec: ServiceSpec | undefined, replicas: readonly Replica[]): string[] {
+  const reported =
+    replicas.findLast(({ report }) => report?.imageVolumes)?.report?.imageVolumes?.split(", ") ?? [];
+  const isMounted = (path: string): boolean =>
+    spec?.volumes.some(({ target, readOnly }) => !readOnly && asPrefix(path).startsWith(asPrefix(target))) ===
+    true;
+  const paths = reported.filter((path) => !isMounted(path));
+  if (paths.length === 0) return [];
+  return [
+    `the data in ${paths.join(", ")} is not kept when a replica is replaced; to keep it, mount a named volume there`,
+  ];
 }
 
 /** Scaling down needs no warning, and neither does a volume that another service of the deploy has. */
 function* aboutUnused(entry: Entry, after: ServiceSpec, { specs, placement }: Command): Generator<string> {
   const keepsIt = (spec: ServiceSpec): boolean =>
     placement.mountsOf(spec, entry.slot).some(({ directory }) => directory === entry.directory);
-  const isReplaced = after.volumes.some(({ target }) => target === entry.target);
+  const isReplaced = after.volumes.some(({ target }) => asPrefix(target) === asPrefix(entry.target));
   if (!entry.directory!.hasData || keepsIt(after) || (!isReplaced && specs.some(keepsIt))) return;
   yield `it no longer mounts ${entry.id} at ${entry.target}; that data is kept, and agent service rollback ${after.name} returns to it`;
 }
@@ -62,7 +80,7 @@ function* aboutNew(
     yield `a host has data of ${entry.name} that the store did not know; see the copies in agent volume status ${volumeId(found)}`;
   // A service without replicas has no entries for its earlier mounts.
   const replaced = (before ? command.placement.mountsOf(before, 1) : []).find(
-    ({ target, directory }) => target === entry.target && directory?.hasData,
+    ({ target, directory }) => asPrefix(target) === asPrefix(entry.target) && directory?.hasData,
   );
   const related =
     !sibling && entry.slot === 1 && (replaced?.directory ?? relatedVolume(entry, after, command));
@@ -109,6 +127,17 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
     .flatMap((each) => (each === directory ? [] : `${volumeId(each)} on ${each.host}`));
   if (directory.hasData && directory.services.length === 0 && !directory.task)
     yield `it uses ${entry.id}, which was found on ${directory.host} without a record${others.length > 0 ? `; other data of that name is in ${listText(others)}` : ""}; check agent volume list`;
+  const former = directory.services.findLast((name) =>
+    specs.some((spec) => spec.name === name && spec.replicas === 0),
+  );
+  if (
+    former &&
+    after.container &&
+    !after.container.hostName &&
+    !isHostPath(entry) &&
+    !directory.services.includes(after.name)
+  )
+    yield `its host name is no longer ${localName(former)}; if the program files its data under that name, as RabbitMQ does, set the old one with hostname`;
   const isOfOthers = (volume: Volume): boolean =>
     volume.slot > Number(after.replicas) &&
     specs.some(
