@@ -29,7 +29,7 @@ export interface Choice {
   readonly to: string;
 }
 
-export function chooseMove(id: string, request: MoveRequest, { cluster }: Change): Choice {
+export function chooseMove(id: string, request: MoveRequest, { cluster, records }: Change): Choice {
   const { catalog } = cluster;
   const volume = findVolume(id, catalog);
   const group = groupOf(volume, catalog);
@@ -58,9 +58,9 @@ export function chooseMove(id: string, request: MoveRequest, { cluster }: Change
     if (version && isBusy(state.runs[0], version))
       throw conflict(`the job ${state.name} is running; try again when it has ended`);
   }
-  const to = targetFor(volumes, request.to, cluster);
+  const to = targetFor(group, request.to, cluster);
   if (to === volume.machine) throw conflict(`${volumeId(volume)} is already on ${volume.host}`);
-  return { volumes, to };
+  return { volumes: [...group, ...unused.filter((each) => !records.on(to, each))], to };
 }
 
 /** On its own host only the named volume starts empty. A replica that leaves its host leaves all its volumes. */
