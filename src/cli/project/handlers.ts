@@ -84,7 +84,12 @@ export const handleRemove: Handler = async (given, terminal) => {
   const [ids, deletes] = [volumes.map(({ id }) => id), given.flag("volumes")];
   const secrets = deletes ? await secretsOf(name, client) : [];
   const command = `agent project remove ${name} --volumes${given.flag("forget") ? " --forget" : ""}`;
-  const lost = [...ids.map((id) => `the volume ${id}`), ...secrets.map((secret) => `the secret ${secret}`)];
+  const lost = [
+    ...volumes.map(({ id, type }) =>
+      type === "named" ? `the volume ${id}` : `the record of ${id} (its files stay)`,
+    ),
+    ...secrets.map((secret) => `the secret ${secret}`),
+  ];
   if (deletes && lost.length > 0)
     await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);
   const { code, removed } = await removeServices(

@@ -106,6 +106,10 @@ export async function followChanges(
       return result;
     }),
   );
+  // The next deploy is refused until the stopped services are back.
+  if (results.some(({ failure }) => failure))
+    for (const change of changes.filter((each) => !followed.includes(each)))
+      results.push(await follow(change, client, { ...reporter, status: () => {} }, changes.length));
   show(given, terminal, { changes, results }, () => board?.close() ?? "");
   for (const { name, failure } of results) {
     if (!failure) continue;

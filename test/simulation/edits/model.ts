@@ -221,6 +221,15 @@ export class Model {
       if (warnings.some((text) => text.includes(source)) || !(hasData(volume) || volume.replacesData))
         volume.announced = Math.max(volume.announced, service.replicas);
     }
+    // A host path that the others were told they may not get belongs to one service, so it is not shared.
+    for (const { source } of service.mounts) {
+      const { apart, kinds } = this.volume(name, source);
+      if (
+        apart.size > 0 &&
+        warnings.some((text) => text.includes(`only slot 1 stays with the data in ${source}`))
+      )
+        kinds.add("per-replica");
+    }
     if (service.replicas > 1) this.#replicated.add(name);
     if (result.outcome !== "done" && !isFinal) return;
     const { version } = change;

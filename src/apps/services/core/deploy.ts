@@ -4,7 +4,6 @@ import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/
 import { ServiceError } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
-import { volumeId } from "../../spec/volumes.ts";
 import { outagesOf } from "./dependencies.ts";
 import {
   assertIdle,
@@ -199,15 +198,12 @@ function stoppedOrphans(
 ): Draft[] {
   const stopped = new Map<string, Draft>();
   for (const { version: next, replicas } of orphans.length > 0 ? drafts : [])
-    for (const { state, volume } of replicas === 0 ? [] : conflictsOf(next, cluster)) {
+    for (const { state } of replicas === 0 ? [] : conflictsOf(next, cluster)) {
       const mayStop = application?.prune || state.provenance?.source === application?.source;
       if (!mayStop || !orphans.includes(state.name)) continue;
       const version = cluster.catalog.versionsInUse(state).at(-1)!;
       const diff = diffOf(version.spec, { ...version.spec, replicas: 0 });
-      const warnings = application?.prune
-        ? []
-        : [`it stops, because ${next.spec.name} takes over ${volumeId(volume)}`];
-      stopped.set(state.name, { before: state, version, action: "scale", diff, warnings, replicas: 0 });
+      stopped.set(state.name, { before: state, version, action: "scale", diff, warnings: [], replicas: 0 });
     }
   return [...stopped.values()];
 }

@@ -29,13 +29,10 @@ export function conflict(message: string): ServiceError {
 export function matchingVolume(text: string, catalog: Catalog): Volume | undefined {
   const all = catalog.allVolumes();
   const id = withoutDefaultProject(text).replace(/@1$/, "");
-  // After a rename, the service's new name stands for the owner too.
   const exact =
     all.find((volume) => volumeId(volume) === id) ??
-    all.find(
-      (volume) =>
-        !latestSpec(volume.owner, catalog)?.replicas &&
-        usersOf(volume, catalog).some(({ name }) => volumeId({ ...volume, owner: name }) === id),
+    all.find((volume) =>
+      successorsOf(volume, catalog).some((name) => volumeId({ ...volume, owner: name }) === id),
     );
   const matches = exact ? [exact] : candidates(text, all, catalog);
   if (matches.length <= 1) return matches[0];
@@ -44,6 +41,11 @@ export function matchingVolume(text: string, catalog: Catalog): Volume | undefin
     "services.invalid",
     `${JSON.stringify(text)} matches several volumes; name one of ${ids}`,
   );
+}
+
+/** After a rename, the service's new name stands for the owner too. */
+function successorsOf(volume: Volume, catalog: Catalog): string[] {
+  return latestSpec(volume.owner, catalog)?.replicas ? [] : usersOf(volume, catalog).map(({ name }) => name);
 }
 
 /** `db.default/data` means `db/data`, and never the volume of a project. */
@@ -57,9 +59,12 @@ function candidates(text: string, all: readonly Volume[], catalog: Catalog): Vol
   const [service = ""] = text.split(/[/:]/);
   if (named.length > 0 || catalog.names.has(service) || catalog.volumes(service)) return named;
   return all.filter((volume) =>
-    [volumeId({ ...volume, owner: localName(volume.owner) }), ...volume.services.map(localName)].includes(
-      text,
-    ),
+    [
+      ...[volume.owner, ...successorsOf(volume, catalog)].map((owner) =>
+        volumeId({ ...volume, owner: localName(owner) }),
+      ),
+      ...volume.services.map(localName),
+    ].includes(text),
   );
 }
 

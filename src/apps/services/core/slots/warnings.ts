@@ -15,7 +15,7 @@ import {
 import { type Cluster, hostName, type Replica, replicasOf } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
-import type { PathSearch } from "./first-hosts.ts";
+import { hostOfImageData, type PathSearch } from "./first-hosts.ts";
 import { otherWritersOf, writesTo } from "./handover.ts";
 import { areKeptApart, fits, isEligible, latestSpec } from "./placement.ts";
 
@@ -56,7 +56,11 @@ function* aboutUnused(entry: Entry, after: ServiceSpec, { specs, placement }: Co
     placement.mountsOf(spec, entry.slot).some(({ directory }) => directory === entry.directory);
   const isReplaced = after.volumes.some(({ target }) => asPrefix(target) === asPrefix(entry.target));
   if (!entry.directory!.hasData || keepsIt(after) || (!isReplaced && specs.some(keepsIt))) return;
-  yield `it no longer mounts ${entry.id} at ${entry.target}; that data is kept, and agent service rollback ${after.name} returns to it`;
+  const taker = specs.find(keepsIt);
+  const fate = taker
+    ? `${taker.name} has that data`
+    : `that data is kept, and agent service rollback ${after.name} returns to it`;
+  yield `it no longer mounts ${entry.id} at ${entry.target}${isReplaced ? "" : ", and starts without its files"}; ${fate}`;
 }
 
 function* aboutNew(
@@ -84,7 +88,7 @@ function* aboutNew(
   );
   const related =
     !sibling && entry.slot === 1 && (replaced?.directory ?? relatedVolume(entry, after, command));
-  if (related)
+  if (related && !hostOfImageData(after.name, entry, command.placement.cluster))
     yield `${entry.id} starts empty; the data of ${volumeId(related)} stays on ${related.host}. To use it, undo this change, or copy it${isHostPath(entry) || isHostPath(related) ? "" : " with agent volume export and agent volume import"}`;
 }
 
