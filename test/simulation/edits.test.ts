@@ -35,6 +35,15 @@ const cron = service("cron", ["uploads:/a"]);
 
 const regressions: Record<string, Command[]> = {
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
+  "a failed change to a shared volume rolls back": [
+    deploy({ ...web, replicas: 3 }, db),
+    deployAs({ sharing: { uploads: "shared" } }, { ...web, replicas: 3 }, { ...db, isBroken: true }),
+  ],
+  "several replicas of another project do not get a host path with data": [
+    deploy(db),
+    deployAs({ project: "store" }, { ...db, name: "postgres", replicas: 3 }),
+    scale("db", 3),
+  ],
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

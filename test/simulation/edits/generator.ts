@@ -188,7 +188,8 @@ function edited(file: ComposeFile, situation: Situation, random: SeededRandom): 
 /** Nothing connects a file to the earlier one if both its path and all its services are new. */
 function isAnotherApplication({ directory, services }: ComposeFile, situation: Situation): boolean {
   const { file } = situation;
-  if (!file || file.directory === directory) return false;
+  if (!file) return directory !== directories[0];
+  if (file.directory === directory) return false;
   const names = services.map(({ name }) => name);
   const kept = file.services.filter(({ name }) => names.includes(name));
   const isDeployed = ({ name }: Service): boolean =>

@@ -11,14 +11,16 @@ const { values } = parseArgs({
     verbose: { type: "boolean", default: false },
   },
 });
-const [first, count] = [Number(values.seed), Number(values.count)];
-if (![first, count].every((number) => Number.isSafeInteger(number) && number > 0))
-  throw new Error("--seed and --count must be positive whole numbers");
+const count = Number(values.count);
+const firsts = values.seed.split(",").map(Number);
+if (![...firsts, count].every((number) => Number.isSafeInteger(number) && number > 0))
+  throw new Error("--seed must be a list of positive whole numbers, and --count one");
+const all = firsts.flatMap((first) => Array.from({ length: count }, (_, index) => first + index));
 using root = mkdtempDisposableSync(`${existsSync("/dev/shm") ? "/dev/shm" : tmpdir()}/argosy-edits-`);
 const failures = new Map<string, number[]>();
 const outcomes = new Map<string, number>();
 
-for (let seed = first; seed < first + count; seed++) {
+for (const seed of all) {
   // Weak references, such as those of AbortSignal.any, are released only between event-loop iterations.
   await new Promise(setImmediate);
   const run = await simulate(seed, root.path);
@@ -45,8 +47,8 @@ if (count > 1)
       .join(", "),
   );
 for (const [signature, seeds] of failures)
-  console.log(`${seeds.length} failed with ${signature}; seeds ${seeds.slice(0, 8).join(" ")}`);
+  console.log(`${seeds.length} failed with ${signature}; seeds ${seeds.slice(0, 100).join(" ")}`);
 console.log(
-  `${count - failed} of ${count} sequences passed, in ${((user + system) / 1000 / count).toFixed(1)} ms of CPU time each`,
+  `${all.length - failed} of ${all.length} sequences passed, in ${((user + system) / 1000 / all.length).toFixed(1)} ms of CPU time each`,
 );
 process.exitCode = failed > 0 ? 1 : 0;

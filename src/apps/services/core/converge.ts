@@ -210,7 +210,8 @@ function removeOutgoing(step: Step, stopFirst: boolean): void {
   const { plan, version, outgoing } = step;
   const remove = (replica: Replica): boolean =>
     plan.remove(replica, outgoing.get(replica)!) && outgoing.delete(replica);
-  for (const replica of [...outgoing.keys()]) if (isNotServing(replica, plan)) remove(replica);
+  for (const replica of [...outgoing.keys()])
+    if (isNotServing(replica, plan) || blocksOtherSlot(step, replica)) remove(replica);
   const floor = Math.max(0, sizeOf(step) - (stopFirst ? version.spec.rollout.parallelism : 0));
   while (outgoing.size > 0) {
     const all = [...step.current, ...outgoing.keys()];
@@ -220,6 +221,18 @@ function removeOutgoing(step: Step, stopFirst: boolean): void {
     const stableOthers = all.filter((other) => other !== replica && isStable(other)).length;
     if (stableOthers < floor || !remove(replica)) return;
   }
+}
+
+/** When a shared volume becomes per-replica, or a slot changes hosts, a new replica cannot start until this one has left its host. */
+function blocksOtherSlot(
+  { plan, version, slots, current }: Step,
+  { slot, machine, version: number }: Replica,
+): boolean {
+  const old = plan.version(number)?.spec;
+  if (!old || !keepsData(old) || sharesVolume(version.spec)) return false;
+  return current.some(
+    (other) => other.slot !== slot && slots.get(other.slot) === machine && !isStable(other),
+  );
 }
 
 /** The outgoing replicas whose slot no longer needs them. With stop-first, the others follow. */

@@ -8,7 +8,7 @@
 import { offers } from "../../../../units/core/replica.ts";
 import type { MachineDescription } from "../../../../units/core/report.ts";
 import { machineFits } from "../../../../units/core/requirements.ts";
-import { type DataMount, dataMountsOf } from "../../../spec/mounts.ts";
+import { type DataMount, dataMountsOf, sharesVolume } from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { isRunning, overlaps, type Volume, type VolumeName, volumesFeature } from "../../../spec/volumes.ts";
@@ -94,8 +94,10 @@ export class Placement {
   /** The hosts that cannot take the directories of a slot that has none. */
   unsuitableHosts(spec: ServiceSpec, slot: number): string[] {
     const { specs, mounts } = this.groupOf(spec, slot);
+    const ofFirstSlot = slot > 1 && !sharesVolume(spec) ? specs.map((each) => this.hostOf(each, 1)) : [];
     return [...this.cluster.table.machines.keys()].filter(
       (id) =>
+        ofFirstSlot.includes(id) ||
         !specs.every((each) => fits(each, id, this.cluster)) ||
         !mounts.every((each) => this.#canHold(id, each)),
     );

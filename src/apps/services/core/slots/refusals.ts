@@ -1,9 +1,16 @@
 /** The results of compare.ts that would harm data, or that no placement can satisfy. Each check throws ServiceError. */
 import { ServiceError } from "../../../spec/errors.ts";
-import { dataMountsOf, mayHoldData, sharingProblem } from "../../../spec/mounts.ts";
+import { dataMountsOf, mayHoldData, sharingProblem, writtenVolumesOf } from "../../../spec/mounts.ts";
 import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
-import { isHostPath, isRunning, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
+import {
+  isHostPath,
+  isRunning,
+  nameOfMount,
+  overlaps,
+  type Volume,
+  volumeId,
+} from "../../../spec/volumes.ts";
 import { invalid } from "../guards.ts";
 import { hostName } from "../observe.ts";
 import type { Version } from "../records.ts";
@@ -83,7 +90,7 @@ function assertOneHost(spec: ServiceSpec, slot: number, { placement, orphans = [
     );
 }
 
-function assertOneWriter(version: Version, { after, entries }: Comparison, command: Command): void {
+function assertOneWriter(version: Version, { before, after, entries }: Comparison, command: Command): void {
   const { placement, specs, application, orphans = [] } = command;
   const { cluster } = placement;
   const isOutside = (service: string): boolean => !specs.some(({ name }) => name === service);
@@ -100,7 +107,7 @@ function assertOneWriter(version: Version, { after, entries }: Comparison, comma
   }
   const own = cluster.catalog.state(after.name)?.provenance;
   const source = application?.compose ? application.source : own?.id && own.source;
-  for (const path of entries.filter((entry) => entry.isGained && isHostPath(entry) && writesTo(after, entry)))
+  for (const path of writtenVolumesOf(after).filter(isHostPath))
     for (const { spec } of otherWritersOf(after, cluster.catalog)) {
       const { provenance, removing } = cluster.catalog.state(spec.name)!;
       const isCopy =
@@ -108,7 +115,11 @@ function assertOneWriter(version: Version, { after, entries }: Comparison, comma
         (localName(spec.name) === localName(after.name) && spec.container?.image === after.container?.image);
       const isRunningThere =
         !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
-      if (isCopy && isRunningThere && projectOf(spec.name) !== projectOf(after.name))
+      const wroteBefore = before !== undefined && before.replicas !== 0 && writesTo(before, path);
+      const reachesData =
+        entries.some((entry) => entry.isGained && overlaps(entry, path)) ||
+        (!wroteBefore && placement.mountsOf(spec, 1).some((mount) => overlaps(mount, path)));
+      if (isCopy && reachesData && isRunningThere && projectOf(spec.name) !== projectOf(after.name))
         throw invalid(
           after,
           "volumes",

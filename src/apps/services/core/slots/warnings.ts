@@ -206,7 +206,7 @@ function* aboutPaths(
     yield `with Lost=, it may start on a host that lacks its data in ${written.source}; ${optOut(written.source)}`;
   else if (written && after.rollout.order === "start-first")
     yield `it stops first, because it writes to ${written.source}; ${optOut(written.source)}`;
-  if (onlyScales && Number(after.replicas) <= Number(before?.replicas)) return;
+  if (specs.length === 1 && onlyScales && Number(after.replicas) <= Number(before?.replicas)) return;
   for (const mount of after.volumes.filter(
     (each) => !isNamedVolume(each) && each.source !== "/" && mayHoldData(after, each),
   )) {
