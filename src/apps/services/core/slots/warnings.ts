@@ -88,6 +88,11 @@ function* aboutNew(
   );
   const related =
     !sibling && entry.slot === 1 && (replaced?.directory ?? relatedVolume(entry, after, command));
+  const path = before?.volumes.find(
+    (mount) => !isNamedVolume(mount) && asPrefix(mount.target) === asPrefix(entry.target),
+  );
+  if (path && path.source !== entry.name && !related && !sibling && entry.slot === 1)
+    yield `${entry.id} starts empty, without the files in ${path.source}`;
   if (related && !hostOfImageData(after.name, entry, command.placement.cluster))
     yield `${entry.id} starts empty; the data of ${volumeId(related)} stays on ${related.host}. To use it, undo this change, or copy it${isHostPath(entry) || isHostPath(related) ? "" : " with agent volume export and agent volume import"}`;
 }
