@@ -39,7 +39,7 @@ ${trap}`,
 export const listedDifferences: Record<string, RegExp> = {
   "Hosts file": /^\+[\d.]+ (h\d+|host\.containers\.internal host\.docker\.internal)$/,
   Resolver: /^.(nameserver|search|options) /,
-  Environment: /^(\+container=podman|\+TERM=xterm|-HOME=\/|\+HOME=(\/new)?)$/,
+  Environment: /^(\+container=podman|\+ARGOSY_SLOT=1|\+TERM=xterm|-HOME=\/|\+HOME=(\/new)?)$/,
   Users: /^(.uid=(0\(root\)|1000|1000\(1000\)) gid=0\(root\)( groups=0\(root\))?|\+1000:.*)$/,
   Capabilities: /^(-Cap(Prm|Eff|Bnd): 0+a80425fb|\+Cap(Prm|Eff|Bnd): 0+800405fb)$/,
   Limits: /^.Max (core file size|open files|processes) /,
