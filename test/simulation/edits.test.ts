@@ -44,6 +44,12 @@ const regressions: Record<string, Command[]> = {
     deployAs({ project: "store" }, { ...db, name: "postgres", replicas: 3 }),
     scale("db", 3),
   ],
+  "a reader's first own volume has no directories yet": [
+    deploy(twoWebs),
+    deploy(twoWebs, cron),
+    deploy(twoWebs, service("cron", ["data:/a"])),
+    scale("cron", 2),
+  ],
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

@@ -5,7 +5,6 @@ import { isHostPath, volumeId } from "../../../spec/volumes.ts";
 import { hostName } from "../observe.ts";
 import type { Version } from "../records.ts";
 import type { DataChange } from "../views.ts";
-import { VolumeRecords } from "../volume-records.ts";
 import type { Command, Entry } from "./comparison.ts";
 import { hostOfImageData, pathOf } from "./first-hosts.ts";
 import { slotsUpTo } from "./placement.ts";
@@ -46,7 +45,6 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
   const { records } = placement;
   const entries = new Map<string, Entry>();
   if (!spec?.volumes.length) return entries;
-  const before = new VolumeRecords(placement.cluster.catalog);
   const recorded = dataMountsOf(spec).flatMap((mount) => records.instances(mount).map(({ slot }) => slot));
   const slots =
     spec.replicas === "all" ? new Set(recorded.length > 0 ? recorded : [1]) : slotsUpTo(spec.replicas);
@@ -62,9 +60,7 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
         ?.some((host) =>
           machine ? host === machine : !placement.unsuitableHosts(spec, slot).includes(host),
         );
-      // The command may have recorded the directory itself, to keep it on the replica's host.
-      const stored = directory && before.on(directory.machine, mount);
-      const isKept = hasFiles || directory?.hasData || stored?.services.length;
+      const isKept = hasFiles || directory?.hasData || directory?.services.length;
       entries.set(key, {
         ...mount,
         id,

@@ -189,7 +189,7 @@ function adoptRunning({ state, cluster, volumes: records }: Plan, goal: ServiceS
         records.put({ ...first, machine, host: cluster.table.nameOf(machine) || machine.slice(0, 8) });
       continue;
     }
-    const listed = catalog.storedVolumes(state.name) ? [] : state.homes;
+    const listed = unrecordedHosts(state.name, catalog);
     const hosts = [...new Set([...state.homes.filter((id) => running.includes(id)), ...running, ...listed])];
     adopt(mount, mount.sharing === "shared" ? hosts.slice(0, first ? 0 : 1) : hosts, records, cluster);
   }
@@ -201,10 +201,11 @@ export function adoptRemoved(name: VolumeName, records: VolumeRecords, cluster: 
     adopt(name, unrecordedHosts(name.owner, cluster.catalog), records, cluster);
 }
 
+/** The hosts with data of a service that only release 0.2.0 has deployed. */
 export function unrecordedHosts(service: string, catalog: Catalog): readonly string[] {
-  return catalog.storedVolumes(service)
-    ? []
-    : ((catalog.state(service) ?? catalog.remains(service))?.homes ?? []);
+  const state = catalog.state(service);
+  const { homes = [], provenance } = state ?? catalog.remains(service) ?? {};
+  return provenance || state?.slots || catalog.storedVolumes(service) ? [] : homes;
 }
 
 function adopt(
