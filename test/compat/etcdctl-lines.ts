@@ -122,6 +122,6 @@ export const mistaken: readonly string[] = [
   "auth enable -w json",
   "--user=root:pw auth disable -w json",
   "--cert=/nowhere get a",
-  "--endpoints=127.0.0.1:1 --command-timeout=300ms endpoint health",
+  "--endpoints=127.0.0.1:1 --command-timeout=3s endpoint health",
   "--user=a:b get a",
 ];
