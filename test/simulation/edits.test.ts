@@ -50,6 +50,11 @@ const regressions: Record<string, Command[]> = {
     deploy(twoWebs, service("cron", ["data:/a"])),
     scale("cron", 2),
   ],
+  "a file that returns to an earlier path is the same application": [
+    deployAs({ project: null }, db),
+    deployAs({ project: null, directory: "copy" }, db),
+    { ...deployAs({ project: null }, { ...db, name: "postgres" }), prune: true },
+  ],
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

@@ -285,6 +285,11 @@ export class Model {
     if (isDone) this.file = file;
     return () => {
       for (const [volume, kinds] of finalKinds) volume.kinds = kinds;
+      // A failed deploy that wrote nothing to a host path does not make it a volume.
+      for (const source of isDone ? [] : sourcesOf(file.services).filter(isPath)) {
+        const volume = this.volume(names[0]!, source);
+        if (volume.directories.size === 0) volume.kinds.clear();
+      }
     };
   }
 

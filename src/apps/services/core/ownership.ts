@@ -8,8 +8,10 @@ import { defaultProject, fullName, localName, projectOf } from "../../spec/names
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Cluster } from "./observe.ts";
-import type { Provenance } from "./records.ts";
+import { hasSource, type Provenance } from "./records.ts";
 import { unrecordedHosts } from "./slots/migration.ts";
+
+const earlierSourcesMax = 4;
 
 /** A service, or the volumes of a removed one, that a service of the deploy would take over. */
 interface Overlap {
@@ -195,7 +197,7 @@ function earlierIds({ services, replace, source }: Application, project: string,
   const ofFile = catalog
     .inProject(project)
     .flatMap((name) => catalog.state(name)?.provenance ?? [])
-    .filter((each) => source && each.source === source);
+    .filter((each) => hasSource(each, source));
   return [...earlier, ...ofFile].flatMap((provenance) =>
     replace && provenance.source !== source ? [] : (provenance.id ?? []),
   );
@@ -204,10 +206,18 @@ function earlierIds({ services, replace, source }: Application, project: string,
 export function provenanceOf(application: Application, project: string, catalog: Catalog): Provenance {
   const { project: name, source, directory, services, compose } = application;
   const earlier = earlierIds(application, project, catalog);
+  const sources = catalog
+    .inProject(project)
+    .flatMap((service) => catalog.state(service)?.provenance ?? [])
+    .flatMap((each) =>
+      compose && each.id && each.id === earlier[0] ? [each.source, ...(each.earlierSources ?? [])] : [],
+    );
+  const earlierSources = [...new Set(sources)].filter((each) => each !== source).slice(0, earlierSourcesMax);
   return {
     ...(compose && { id: earlier[0] ?? `${catalog.registry.revision}` }),
     ...(name && { name }),
     source,
+    ...(earlierSources.length > 0 && { earlierSources }),
     directory,
     services: compose ? services : [],
   };

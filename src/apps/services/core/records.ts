@@ -76,10 +76,16 @@ export interface Provenance {
   readonly id?: string;
   readonly name?: string;
   readonly source: string;
+  /** The paths from which the same application was deployed before, newest first. */
+  readonly earlierSources?: readonly string[];
   readonly directory: string;
   readonly services: readonly string[];
   /** The project has been deployed with -p. */
   readonly isolates?: boolean;
+}
+
+export function hasSource(provenance: Provenance | undefined, source: string | undefined): boolean {
+  return Boolean(source && (provenance?.source === source || provenance?.earlierSources?.includes(source)));
 }
 
 export interface ServiceState {

@@ -17,6 +17,7 @@ import {
 import type { Catalog } from "../catalog.ts";
 import { invalid } from "../guards.ts";
 import type { Cluster } from "../observe.ts";
+import { hasSource } from "../records.ts";
 import { hostPortsOf } from "../template.ts";
 import { recordsSlots } from "./migration.ts";
 import { areKeptApart, fits, latestSpec } from "./placement.ts";
@@ -96,11 +97,14 @@ function withoutPathOwner(mount: VolumeSpec): VolumeSpec {
 function volumesOfProject(project: string, { application, orphans = [] }: Files, catalog: Catalog): Volume[] {
   const isOwn = (service: string): boolean => {
     if (orphans.includes(service) || !application?.compose) return orphans.includes(service);
-    const { source, id } = (catalog.state(service) ?? catalog.remains(service))?.provenance ?? {};
+    const { provenance } = catalog.state(service) ?? catalog.remains(service) ?? {};
+    const id = provenance?.id;
     const isSibling = (name: string): boolean =>
       id !== undefined && catalog.state(name)?.provenance?.id === id;
     return (
-      project !== defaultProject || source === application.source || application.services.some(isSibling)
+      project !== defaultProject ||
+      hasSource(provenance, application.source) ||
+      application.services.some(isSibling)
     );
   };
   return catalog

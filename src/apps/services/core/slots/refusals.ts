@@ -13,7 +13,7 @@ import {
 } from "../../../spec/volumes.ts";
 import { invalid } from "../guards.ts";
 import { hostName } from "../observe.ts";
-import type { Version } from "../records.ts";
+import { hasSource, type Version } from "../records.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData } from "./first-hosts.ts";
 import { conflictsOf, otherWritersOf, writesTo } from "./handover.ts";
@@ -111,7 +111,7 @@ function assertOneWriter(version: Version, { before, after, entries }: Compariso
     for (const { spec } of otherWritersOf(after, cluster.catalog)) {
       const { provenance, removing } = cluster.catalog.state(spec.name)!;
       const isCopy =
-        (source !== undefined && provenance?.source === source) ||
+        hasSource(provenance, source) ||
         (localName(spec.name) === localName(after.name) && spec.container?.image === after.container?.image);
       const isRunningThere =
         !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
