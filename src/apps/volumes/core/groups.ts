@@ -102,11 +102,12 @@ export function activeUsersOf(volume: Volume, catalog: Catalog): ServiceState[] 
   });
 }
 
-/** The volumes that must stay on one host with this one, which comes first: a chain of services mounts them, or last did. */
+/** The volumes that must stay on one host with this one, which comes first: a chain of replicas mounts them, or last did. */
 export function groupOf(volume: Volume, catalog: Catalog): Volume[] {
   const linksOf = (each: Volume): readonly string[] => {
     const users = usersOf(each, catalog).map(({ name }) => name);
-    return users.length > 0 ? users : [each.owner, ...each.services].filter((name) => !catalog.state(name));
+    const removed = [each.owner, ...each.services].filter((name) => !catalog.state(name));
+    return users.length > 0 ? users : removed.map((name) => `${name} ${each.slot}`);
   };
   const others = new Set(
     catalog
