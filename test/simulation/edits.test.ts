@@ -55,6 +55,10 @@ const regressions: Record<string, Command[]> = {
     deployAs({ project: null, directory: "copy" }, db),
     { ...deployAs({ project: null }, { ...db, name: "postgres" }), prune: true },
   ],
+  "a copy of the file with a newer image gets no host path that is in use": [
+    deploy(db),
+    deployAs({ project: "store", directory: "copy" }, { ...db, release: 2 }),
+  ],
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

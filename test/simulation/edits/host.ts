@@ -38,6 +38,8 @@ export class Host {
   /** A job's unit never runs twice. Its result is on disk. */
   readonly #jobResults = new Map<string, object>();
   #isAwake = false;
+  /** After a boot, an agent has no registry until it reaches the store. */
+  #hasRegistry = true;
 
   constructor(number: number, world: World) {
     this.id = `${number}`.repeat(32);
@@ -63,6 +65,7 @@ export class Host {
 
   powerOff(): void {
     this.isOn = false;
+    this.#hasRegistry = false;
     for (const { process } of this.#replicas.values())
       if (process) this.#world.events.push({ type: "kill", id: process.id });
     this.#replicas.clear();
@@ -73,7 +76,8 @@ export class Host {
     this.#isAwake = true;
     this.#world.work(ms, () => {
       this.#isAwake = false;
-      if (this.isOn) this.#reconcile();
+      this.#hasRegistry ||= this.isReachable;
+      if (this.#hasRegistry) this.#reconcile();
     });
   }
 

@@ -243,6 +243,9 @@ export class Model {
     const fullName = ({ name }: Service): string => names.find((each) => each.split(".")[0] === name)!;
     const isDone = result.outcome === "done";
     const finalKinds = new Map<Volume, Set<Sharing>>();
+    const werePlain = new Set(
+      sourcesOf(file.services).filter((source) => this.volume(names[0]!, source).kinds.size === 0),
+    );
     this.files.push(file);
     for (const source of sourcesOf(file.services)) {
       const volume = this.volume(names[0]!, source);
@@ -285,10 +288,12 @@ export class Model {
     if (isDone) this.file = file;
     return () => {
       for (const [volume, kinds] of finalKinds) volume.kinds = kinds;
-      // A failed deploy that wrote nothing to a host path does not make it a volume.
+      // A failed deploy makes no volume of a host path that it has not written to, or that services had before.
       for (const source of isDone ? [] : sourcesOf(file.services).filter(isPath)) {
         const volume = this.volume(names[0]!, source);
-        if (volume.directories.size === 0) volume.kinds.clear();
+        if (volume.directories.size > 0 && !(werePlain.has(source) && volume.unbound.size > 0)) continue;
+        volume.kinds.clear();
+        volume.directories.clear();
       }
     };
   }

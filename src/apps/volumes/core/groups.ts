@@ -162,7 +162,7 @@ function obstacleOn(machine: string, volumes: readonly Volume[], cluster: Cluste
   const { catalog, table, engine } = cluster;
   const described = table.machines.get(machine)?.report.machine;
   if (!described || !isLive(machine, cluster)) return "down or not responding";
-  if (described.draining) return "draining";
+  if (described.draining) return `draining; run agent machine undrain ${described.name}`;
   if (!followsRecords(machine, cluster)) return "runs a release without volume commands; upgrade it";
   const isTaken = (other: Volume): boolean =>
     other.machine === machine || (isRunning(other.task) && other.task.to === machine);

@@ -41,7 +41,10 @@ export function compareData(version: Version, command: Command): DataReport {
   return { ...(data.length > 0 && { data }), warnings: [...new Set(warningsOf(comparison, command))] };
 }
 
-function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command): Map<string, Entry> {
+function entriesOf(
+  spec: ServiceSpec | undefined,
+  { placement, paths, onlyScales }: Command,
+): Map<string, Entry> {
   const { records } = placement;
   const entries = new Map<string, Entry>();
   if (!spec?.volumes.length) return entries;
@@ -60,7 +63,13 @@ function entriesOf(spec: ServiceSpec | undefined, { placement, paths }: Command)
         ?.some((host) =>
           machine ? host === machine : !placement.unsuitableHosts(spec, slot).includes(host),
         );
-      const isKept = hasFiles || directory?.hasData || directory?.services.length;
+      // Scaling down makes a volume of the host path that slot 1 already runs on.
+      const isInUse =
+        onlyScales &&
+        slot === 1 &&
+        isHostPath(mount) &&
+        placement.cluster.catalog.replicasOf(spec.name).length > 0;
+      const isKept = hasFiles || isInUse || directory?.hasData || directory?.services.length;
       entries.set(key, {
         ...mount,
         id,

@@ -22,8 +22,11 @@ import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
 
 export function assertSafe(version: Version, comparison: Comparison, command: Command): void {
   const { before, after } = comparison;
-  const sharing = sharingProblem(after, after.replicas);
-  if (sharing) throw invalid(after, "replicas", `${after.name}: ${sharing}`);
+  // No move would help with such a service, so this comes before the advice for any other.
+  for (const spec of command.specs) {
+    const sharing = sharingProblem(spec, spec.replicas);
+    if (sharing) throw invalid(spec, "replicas", `${spec.name}: ${sharing}`);
+  }
   if (!command.onlyScales) assertNoTask(after, command);
   const slots = after.replicas === "all" || after.volumes.length === 0 ? [] : slotsUpTo(after.replicas);
   for (const slot of slots.slice(command.onlyScales ? Number(before?.replicas) : 0))
@@ -112,7 +115,7 @@ function assertOneWriter(version: Version, { before, after, entries }: Compariso
       const { provenance, removing } = cluster.catalog.state(spec.name)!;
       const isCopy =
         hasSource(provenance, source) ||
-        (localName(spec.name) === localName(after.name) && spec.container?.image === after.container?.image);
+        (localName(spec.name) === localName(after.name) && repositoryOf(spec) === repositoryOf(after));
       const isRunningThere =
         !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
       const wroteBefore = before !== undefined && before.replicas !== 0 && writesTo(before, path);
@@ -206,6 +209,10 @@ function imageDataProblem(
       return `${subject}, whose release cannot copy it to ${entry.id}; finish the upgrade first`;
   }
   return null;
+}
+
+function repositoryOf({ container }: ServiceSpec): string | undefined {
+  return container?.image.replace(/(:[^/@]*)?(@.*)?$/, "");
 }
 
 function conflict(message: string): ServiceError {
