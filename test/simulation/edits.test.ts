@@ -59,6 +59,10 @@ const regressions: Record<string, Command[]> = {
     deploy(db),
     deployAs({ project: "store", directory: "copy" }, { ...db, release: 2 }),
   ],
+  "a new shared volume goes to the host path of slot 1": [
+    deploy(db),
+    deploy(service("db", ["/srv/db:/a", "uploads:/b"], { replicas: 2 }), { ...cron, dependsOn: ["db"] }),
+  ],
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

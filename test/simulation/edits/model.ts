@@ -94,7 +94,7 @@ export class Model {
   readonly services = new Map<string, Service>();
   readonly previous = new Map<string, Service>();
   drained: string | null = null;
-  /** By the mounts of a version. A rollback also undoes a change of Sharing. */
+  /** By the mounts of a version. A rollback undoes a change of Sharing, and an orphan does not get it. */
   readonly #kindsWhenDeployed = new Map<Service["mounts"], (readonly [Volume, Sharing])[]>();
   readonly #versions = new Map<string, number>();
   readonly #volumes = new Map<string, Volume>();
@@ -178,7 +178,7 @@ export class Model {
     if ("host" in command) this.drained = command.type === "drain" ? command.host : null;
     if ("volume" in command && result.outcome === "done")
       for (const id of result.volumes!) this.#replace(id, command);
-    if (command.type === "rollback")
+    if ("service" in command)
       for (const [volume, kind] of this.#kindsWhenDeployed.get(this.goalOf(command).mounts) ?? [])
         if (volume.kinds.size > 0) volume.kinds.add(kind);
     if ("service" in command)
@@ -221,11 +221,11 @@ export class Model {
       if (warnings.some((text) => text.includes(source)) || !(hasData(volume) || volume.replacesData))
         volume.announced = Math.max(volume.announced, service.replicas);
     }
-    // A host path that the others were told they may not get belongs to one service, so it is not shared.
+    // A host path is not shared if the others were told they may not get it, or if another volume spreads the replicas.
     for (const { source } of service.mounts) {
       const { apart, kinds } = this.volume(name, source);
       if (
-        apart.size > 0 &&
+        (apart.size > 0 || service.mounts.length > 1) &&
         warnings.some((text) => text.includes(`only slot 1 stays with the data in ${source}`))
       )
         kinds.add("per-replica");

@@ -31,6 +31,8 @@ export class Sequence {
   /** For each command, its type and how it ended. */
   readonly outcomes: string[] = [];
   readonly #model = new Model();
+  /** A restore has left a host path on a lost host. Only the user can copy it, so the sequence ends. */
+  #needsUser = false;
   readonly #driver: Driver;
   readonly #log: (() => string[])[] = [];
 
@@ -70,6 +72,7 @@ export class Sequence {
   }
 
   async #take(step: Step): Promise<void> {
+    if (this.#needsUser) return;
     const { command, fault } = step;
     this.steps.push(step);
     if (fault) {
@@ -109,6 +112,8 @@ export class Sequence {
     model.apply(command, result, await this.#events());
     if (reason === null) throw new Violation(`safe ${command.type} ${outcome}`, problem);
     this.outcomes.push(`${command.type}: ${reason}`);
+    this.#needsUser =
+      hasFault && command.type === "restore" && Boolean(result.volumes?.some((id) => id.includes(":")));
     if (!hasFault) model.checkRunning();
     return { reason, problem };
   }
@@ -117,7 +122,7 @@ export class Sequence {
     await this.#driver.faults?.awaitEnd();
     this.#log.push(() => ["# all hosts are up"]);
     this.#model.observe(await this.#events());
-    this.#model.checkRunning();
+    if (!this.#needsUser) this.#model.checkRunning();
     this.#model.checkNothingDeleted(await this.#driver.tokens());
   }
 

@@ -277,11 +277,13 @@ function createMissing(step: Step, stopFirst: boolean): void {
 }
 
 /** A replica starts only once its unit names its machine, so it cannot be moved away from data that it wrote. */
-function tieToVolumes({ plan, version, current }: Step): void {
+function tieToVolumes({ plan, version, current, slots }: Step): void {
   for (const replica of current) {
-    const { name, condition, unit, isCompleted } = replica;
+    const { name, slot, machine, condition, unit, isCompleted } = replica;
     if (unit.desired !== "loaded" || isCompleted || plan.isFull) continue;
     if (condition === "live" && launchOnData(plan, replica, version)) continue;
+    // A replacement would get the same host, and would restart the deadline of a rollout.
+    if (condition === "live" && slots.get(slot) === machine) continue;
     if (condition === "gone" || (condition === "live" && plan.hasLasted(name, "refused", refusalMs)))
       plan.remove(replica, "its host cannot hold the volume");
   }

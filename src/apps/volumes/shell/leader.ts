@@ -190,6 +190,9 @@ export class VolumeLeader {
     const { volumes } = own;
     const users = new Set(volumes.flatMap((volume) => activeUsersOf(volume, cluster.catalog)));
     const warnings = kind === "move" ? imageDataWarnings(volumes, cluster) : [];
+    for (const path of kind === "restore" ? volumes.filter(isHostPath) : [])
+      if (path.machine !== to)
+        warnings.push(`its replicas wait until you have copied ${path.name} to ${hostName(to, cluster)}`);
     if (!dryRun) void this.#run(own, procedure).finally(() => this.#tasks.delete(own));
     return {
       task: dryRun ? null : volumes[0]!.task!.id,

@@ -3,6 +3,7 @@
  * permission never run together: the one that the rollout is leaving stops, and the other waits for that.
  */
 import { contestedVolume, writtenVolumesOf } from "../../../spec/mounts.ts";
+import { localName } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { overlaps, type VolumeName, volumeId } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
@@ -16,6 +17,13 @@ const pollMs = 200;
 
 export function writesTo(spec: ServiceSpec, name: VolumeName): boolean {
   return writtenVolumesOf(spec).some((each) => overlaps(each, name));
+}
+
+/** The same name and image, apart from the project and the tag: probably a copy of the same file. */
+export function looksAlike(one: ServiceSpec, other: ServiceSpec | undefined): boolean {
+  const identity = ({ name, container }: ServiceSpec): string =>
+    `${localName(name)} ${container?.image.replace(/(:[^/@]*)?(@.*)?$/, "")}`;
+  return other !== undefined && identity(one) === identity(other);
 }
 
 /** Hosts know a replica by the version that its unit names. */

@@ -57,7 +57,7 @@ export class Placement {
   }
 
   groupOf(spec: ServiceSpec, slot: number): Group {
-    const [specs, mounts] = [[spec], this.mountsOf(spec, slot)];
+    const [specs, mounts] = [[spec], this.mountsOf(spec, sharesVolume(spec) ? 1 : slot)];
     const others = new Set(mounts.length > 0 ? this.#neighboursOf(spec, mounts) : []);
     for (const mount of mounts)
       for (const other of others) {

@@ -16,7 +16,7 @@ import { hostName } from "../observe.ts";
 import { hasSource, type Version } from "../records.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData } from "./first-hosts.ts";
-import { conflictsOf, otherWritersOf, writesTo } from "./handover.ts";
+import { conflictsOf, looksAlike, otherWritersOf, writesTo } from "./handover.ts";
 import { slotsFeature } from "./migration.ts";
 import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
 
@@ -113,9 +113,7 @@ function assertOneWriter(version: Version, { before, after, entries }: Compariso
   for (const path of writtenVolumesOf(after).filter(isHostPath))
     for (const { spec } of otherWritersOf(after, cluster.catalog)) {
       const { provenance, removing } = cluster.catalog.state(spec.name)!;
-      const isCopy =
-        hasSource(provenance, source) ||
-        (localName(spec.name) === localName(after.name) && repositoryOf(spec) === repositoryOf(after));
+      const isCopy = hasSource(provenance, source) || looksAlike(spec, after);
       const isRunningThere =
         !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
       const wroteBefore = before !== undefined && before.replicas !== 0 && writesTo(before, path);
@@ -209,10 +207,6 @@ function imageDataProblem(
       return `${subject}, whose release cannot copy it to ${entry.id}; finish the upgrade first`;
   }
   return null;
-}
-
-function repositoryOf({ container }: ServiceSpec): string | undefined {
-  return container?.image.replace(/(:[^/@]*)?(@.*)?$/, "");
 }
 
 function conflict(message: string): ServiceError {

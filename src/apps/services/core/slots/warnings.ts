@@ -1,5 +1,5 @@
 /** The results of compare.ts with which a replica may not find the data that the user expects. */
-import { dataMountsOf, failsOver, mayHoldData, writtenPathsOf } from "../../../spec/mounts.ts";
+import { dataMountsOf, failsOver, isData, mayHoldData, writtenPathsOf } from "../../../spec/mounts.ts";
 import { localName } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
 import {
@@ -16,7 +16,7 @@ import { type Cluster, hostName, type Replica, replicasOf } from "../observe.ts"
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData, type PathSearch } from "./first-hosts.ts";
-import { otherWritersOf, writesTo } from "./handover.ts";
+import { looksAlike, otherWritersOf, writesTo } from "./handover.ts";
 import { areKeptApart, fits, isEligible, latestSpec } from "./placement.ts";
 
 const bothSettings =
@@ -54,13 +54,14 @@ export function imageVolumeWarnings(spec: ServiceSpec | undefined, replicas: rea
 function* aboutUnused(entry: Entry, after: ServiceSpec, { specs, placement }: Command): Generator<string> {
   const keepsIt = (spec: ServiceSpec): boolean =>
     placement.mountsOf(spec, entry.slot).some(({ directory }) => directory === entry.directory);
-  const isReplaced = after.volumes.some(({ target }) => asPrefix(target) === asPrefix(entry.target));
-  if (!entry.directory!.hasData || keepsIt(after) || (!isReplaced && specs.some(keepsIt))) return;
+  const next = after.volumes.find(({ target }) => asPrefix(target) === asPrefix(entry.target));
+  if (!entry.directory!.hasData || keepsIt(after) || (!next && specs.some(keepsIt))) return;
   const taker = specs.find(keepsIt);
   const fate = taker
     ? `${taker.name} has that data`
     : `that data is kept, and agent service rollback ${after.name} returns to it`;
-  yield `it no longer mounts ${entry.id} at ${entry.target}${isReplaced ? "" : ", and starts without its files"}; ${fate}`;
+  const instead = next && (isData(after, next) ? "" : `, but ${next.source}, which can be empty on its host`);
+  yield `it no longer mounts ${entry.id} at ${entry.target}${instead ?? ", and starts without its files"}; ${fate}`;
 }
 
 function* aboutNew(
@@ -105,7 +106,10 @@ function relatedVolume({ name }: Entry, after: ServiceSpec, command: Command): V
     const { source, services = [] } = (catalog.state(service) ?? catalog.remains(service))?.provenance ?? {};
     const hasSameServices =
       services.length > 0 && services.every((each) => application?.services.includes(each));
-    return application?.compose === true && (source === application.source || hasSameServices);
+    return (
+      application?.compose === true &&
+      (source === application.source || hasSameServices || looksAlike(after, latestSpec(service, catalog)))
+    );
   };
   const isRelated = (volume: Volume): boolean => {
     const { services } = volume;
