@@ -113,7 +113,7 @@ function assertOneWriter(version: Version, { before, after, entries }: Compariso
   for (const path of writtenVolumesOf(after).filter(isHostPath))
     for (const { spec } of otherWritersOf(after, cluster.catalog)) {
       const { provenance, removing } = cluster.catalog.state(spec.name)!;
-      const isCopy = hasSource(provenance, source) || looksAlike(spec, after);
+      const isCopy = hasSource(provenance, source) || specs.some((each) => looksAlike(spec, each));
       const isRunningThere =
         !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
       const wroteBefore = before !== undefined && before.replicas !== 0 && writesTo(before, path);
