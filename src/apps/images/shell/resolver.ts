@@ -32,6 +32,8 @@ import type { RegistryClient } from "./registry-client.ts";
 
 const outagesMax = 256;
 const resolveMs = 12_000;
+/** The host runs podman to answer, and a late answer fails the deploy. */
+const probeMs = 10_000;
 /** From a lookup until its version is written. The tag may move meanwhile. */
 const deployMs = 30_000;
 
@@ -197,7 +199,7 @@ export class Resolver {
   async #hostsCan(image: string, error: unknown, hosts: readonly Peer[]): Promise<boolean> {
     const can = async (peer: Peer): Promise<boolean> => {
       if (!peer.features?.includes(imagesFeature)) return true;
-      const found = await this.#host.peers.call(peer, "probe", image).catch(() => null);
+      const found = await this.#host.peers.call(peer, "probe", image, probeMs).catch(() => null);
       const { hasImage, login } = (found ?? {}) as Record<string, unknown>;
       const isUntried = login === "podman" || (login === "file" && peer.id !== this.#host.machineId);
       return hasImage === true || (isUntried && hasCode(error, "images.unauthorized"));
