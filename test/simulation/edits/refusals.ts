@@ -19,6 +19,10 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
     /would not run beside the data/,
     ({ command, goals }) => command.type === "rollback" && sourcesOf(goals).some(isPath),
   ],
+  "other volume on a lost host": [
+    /has no copy of that time/,
+    ({ command, hasFault }) => command.type === "restore" && hasFault,
+  ],
   "host path in a move": [
     /is a host path/,
     ({ command, model }) =>
