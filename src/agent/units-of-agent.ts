@@ -6,7 +6,7 @@
 import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
 import { IngressUnit } from "../apps/ingress/host/ingress-unit.ts";
-import { asPrefix, type ClusterView } from "../apps/replicas/core/volume-gate.ts";
+import type { ClusterView } from "../apps/replicas/core/volume-gate.ts";
 import { LocalReplicas } from "../apps/replicas/host/local-replicas.ts";
 import { watchOffer } from "../apps/replicas/host/offer.ts";
 import {
@@ -25,6 +25,7 @@ import {
   type ServiceState,
   type Version,
 } from "../apps/services/core/records.ts";
+import { asPrefix } from "../apps/spec/volumes.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";

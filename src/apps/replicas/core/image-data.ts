@@ -7,8 +7,9 @@
  */
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
+import { asPrefix } from "../../spec/volumes.ts";
 import { type ImageVolume, mountPoints, type ReplicaUnit } from "./unit.ts";
-import { asPrefix, type ClusterView } from "./volume-gate.ts";
+import type { ClusterView } from "./volume-gate.ts";
 
 /** Describes the directories of one unit. */
 export interface ImageData {

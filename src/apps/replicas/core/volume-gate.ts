@@ -16,8 +16,6 @@ import {
 } from "../../spec/volumes.ts";
 import type { ReplicaUnit } from "./unit.ts";
 
-export { asPrefix };
-
 type Unit = Pick<ReplicaUnit, "name" | "options" | "settings">;
 
 /** This host's view of the cluster. */
