@@ -59,6 +59,10 @@ const regressions: Record<string, Command[]> = {
     deploy(db),
     deployAs({ project: "store", directory: "copy" }, { ...db, release: 2 }),
   ],
+  "a copy of the file that renames the writer gets no host path that is in use": [
+    deploy(db, web),
+    deployAs({ project: "store", directory: "copy" }, { ...db, name: "postgres" }, web),
+  ],
   "a new shared volume goes to the host path of slot 1": [
     deploy(db),
     deploy(service("db", ["/srv/db:/a", "uploads:/b"], { replicas: 2 }), { ...cron, dependsOn: ["db"] }),

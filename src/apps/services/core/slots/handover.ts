@@ -3,7 +3,7 @@
  * permission never run together: the one that the rollout is leaving stops, and the other waits for that.
  */
 import { contestedVolume, writtenVolumesOf } from "../../../spec/mounts.ts";
-import { localName } from "../../../spec/names.ts";
+import { localName, projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { overlaps, type VolumeName, volumeId } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
@@ -19,11 +19,28 @@ export function writesTo(spec: ServiceSpec, name: VolumeName): boolean {
   return writtenVolumesOf(spec).some((each) => overlaps(each, name));
 }
 
+function repositoryOf({ container }: ServiceSpec): string | undefined {
+  return container?.image.replace(/(:[^/@]*)?(@.*)?$/, "");
+}
+
 /** The same name and image, apart from the project and the tag: probably a copy of the same file. */
 export function looksAlike(one: ServiceSpec, other: ServiceSpec | undefined): boolean {
-  const identity = ({ name, container }: ServiceSpec): string =>
-    `${localName(name)} ${container?.image.replace(/(:[^/@]*)?(@.*)?$/, "")}`;
-  return other !== undefined && identity(one) === identity(other);
+  return (
+    other !== undefined &&
+    localName(one.name) === localName(other.name) &&
+    repositoryOf(one) === repositoryOf(other)
+  );
+}
+
+/** True if `file` looks like a copy of the project of `spec`, and runs its program under any name. */
+export function isCopiedIn(file: readonly ServiceSpec[], spec: ServiceSpec, catalog: Catalog): boolean {
+  const project = catalog
+    .states()
+    .flatMap((state) => (projectOf(state.name) === projectOf(spec.name) ? catalog.versionsInUse(state) : []));
+  return (
+    file.some((each) => repositoryOf(each) === repositoryOf(spec)) &&
+    file.some((each) => project.some((version) => looksAlike(each, version.spec)))
+  );
 }
 
 /** Hosts know a replica by the version that its unit names. */

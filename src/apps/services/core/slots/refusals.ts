@@ -16,7 +16,7 @@ import { hostName } from "../observe.ts";
 import { hasSource, type Version } from "../records.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData } from "./first-hosts.ts";
-import { conflictsOf, looksAlike, otherWritersOf, writesTo } from "./handover.ts";
+import { conflictsOf, isCopiedIn, otherWritersOf, writesTo } from "./handover.ts";
 import { slotsFeature } from "./migration.ts";
 import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
 
@@ -113,7 +113,7 @@ function assertOneWriter(version: Version, { before, after, entries }: Compariso
   for (const path of writtenVolumesOf(after).filter(isHostPath))
     for (const { spec } of otherWritersOf(after, cluster.catalog)) {
       const { provenance, removing } = cluster.catalog.state(spec.name)!;
-      const isCopy = hasSource(provenance, source) || specs.some((each) => looksAlike(spec, each));
+      const isCopy = hasSource(provenance, source) || isCopiedIn(specs, spec, cluster.catalog);
       const isRunningThere =
         !removing && spec.replicas !== 0 && writesTo(spec, path) && !areKeptApart([spec, after], cluster);
       const wroteBefore = before !== undefined && before.replicas !== 0 && writesTo(before, path);
