@@ -63,6 +63,11 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
     ],
     secondsPerSeedMax: 60,
   },
+  edits: {
+    about: "random edits of a Compose file, checked against the tokens in its directories",
+    command: (first, count) => ["test/simulation/edits/run.ts", "--bail", ...range(first, count)],
+    secondsPerSeedMax: 5,
+  },
 };
 
 function range(first: number, count: number): string[] {

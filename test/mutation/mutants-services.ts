@@ -121,6 +121,7 @@ export const serviceMutants: readonly Mutant[] = [
   },
   {
     name: "volume-host-forgotten",
+    judge: "edits" as const,
     what: "the replacement of a replica may start on any host",
     file: `${core}/slots/placement.ts`,
     find: "if (spec.volumes.length === 0) return undefined;",
@@ -128,6 +129,7 @@ export const serviceMutants: readonly Mutant[] = [
   },
   {
     name: "volume-wrong-instance",
+    judge: "edits" as const,
     what: "scaling down keeps the last volumes instead of the first",
     file: `${core}/slots/placement.ts`,
     find: "? 1 : slot;",

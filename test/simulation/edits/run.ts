@@ -8,6 +8,7 @@ const { values } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
     count: { type: "string", default: "1" },
+    bail: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
   },
 });
@@ -28,6 +29,11 @@ for (const seed of all) {
   if (values.verbose) console.log(`Seed ${seed}\n${run.sequence.transcript}\n`);
   if (seed % 10_000 === 0) console.error(`at seed ${seed}`);
   if (!run.violation) continue;
+  if (values.bail) {
+    console.error(`seed ${seed}: ${run.violation.message}`);
+    root.remove();
+    process.exit(1);
+  }
   const signature = signatureOf(run.violation);
   if (!failures.has(signature)) {
     failures.set(signature, []);
