@@ -1,6 +1,9 @@
 /** The short form of `npm run sim -- --edits`, and the minimized sequences that have found bugs. */
 import { test } from "tap";
+import { seededRandom } from "../support/random.ts";
 import { repetitions } from "../support/repetitions.ts";
+import { simulatedDriver } from "./edits/client.ts";
+import { nextFault } from "./edits/generator.ts";
 import { Model } from "./edits/model.ts";
 import { simulate } from "./edits/simulate.ts";
 import type { Command, ComposeFile, Service } from "./edits/steps.ts";
@@ -138,6 +141,29 @@ test("random sequences", async (t) => {
       undefined,
       `npm run sim -- --edits --seed ${seed}`,
     );
+});
+
+test("a completed one-shot stays completed through drains, lost hosts and new leaders", async (t) => {
+  const root = t.testdir();
+  for (let seed = 1; seed <= repetitions(60); seed++) {
+    const random = seededRandom(seed);
+    const { perform, events, faults, hosts } = await simulatedDriver(root);
+    const starts = async () => (await events()).filter(({ type }) => type === "start").length;
+    const replicas = random.pick([1, 2]);
+    const setup = service("setup", random.pick([[], ["data:/a"]]), { isOneShot: true, replicas });
+    await perform(deploy(setup));
+    const first = await starts();
+    for (let round = 0; round < 5; round++) {
+      const host = random.pick(hosts);
+      await faults.inject(nextFault({ hosts, volumes: [] }, random));
+      for (const command of [{ type: "drain", host }, deploy(setup), { type: "undrain", host }])
+        await perform(command);
+    }
+    await faults.awaitEnd();
+    const repeated = await starts();
+    await perform(deploy({ ...setup, release: 2 }));
+    t.same([first, repeated, await starts()], [replicas, 0, replicas], `seed ${seed}`);
+  }
 });
 
 test("the model detects each broken rule", async (t) => {

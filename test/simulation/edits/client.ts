@@ -18,7 +18,8 @@ const pollMs = 500;
 const convergeMsMax = 120_000;
 
 const program: Program = {
-  keys: ({ release, isBroken }) => `image: box:${isBroken ? "broken" : release}`,
+  keys: ({ release, isBroken, isOneShot }) =>
+    `image: box:${isBroken ? "broken" : release}${isOneShot ? "-once" : ""}`,
   settings: [],
   mounts: [],
 };

@@ -140,12 +140,13 @@ export class Host {
     });
     replica.process = { id, directories };
     this.#write(replica, id);
+    const exits = isJob || settings.container!.image.endsWith("once");
     set("running", { health: isJob ? "starting" : "healthy" });
     if (isJob) this.#jobResults.set(name, failed);
     this.#later(replica, stableMs, () => {
-      if (!isJob) return set("running", { health: "stable" });
+      if (!exits) return set("running", { health: "stable" });
       this.#exit(replica);
-      this.#jobResults.set(name, succeeded);
+      if (isJob) this.#jobResults.set(name, succeeded);
       set("ended", succeeded);
     });
   }

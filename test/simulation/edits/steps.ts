@@ -19,6 +19,8 @@ export interface Service {
   readonly release: number;
   /** The program exits with an error before it touches a directory. */
   readonly isBroken: boolean;
+  /** The program exits with status 0, although it is no job. */
+  readonly isOneShot?: boolean;
 }
 
 export interface ComposeFile {

@@ -1,6 +1,7 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "tap";
+import { newRecord, recordsAfterUse } from "../../../../src/apps/replicas/core/disks.ts";
 import { runFilesOf } from "../../../../src/apps/replicas/core/unit.ts";
 import { LocalReplicas } from "../../../../src/apps/replicas/host/local-replicas.ts";
 import { prepareMounts, rememberDisks } from "../../../../src/apps/replicas/host/mounts.ts";
@@ -118,4 +119,13 @@ test("the flag of release 0.3.0 counts as a record", options, async (t) => {
   run("mkdir v/.mounts; touch v/.mounts/$(printf %s $PWD/srv/db | sha256sum | cut -c-64)");
   run((await launch("/srv/db")).split("that host: ")[1]);
   t.equal(await launch("/srv/db"), null);
+});
+
+test("a disk whose identity cannot be read once stays the recorded one", async (t) => {
+  const records = [{ ...newRecord("/srv"), id: "7", companions: ["/srv"] }];
+  const mounted = new Map([["/srv", null]]);
+  t.same(
+    recordsAfterUse({ path: "/srv/db", realPath: "/srv/db", hasFiles: true, mounted, records }),
+    records,
+  );
 });
