@@ -26,12 +26,12 @@ import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../co
 import { assertPortsFree } from "../core/guards.ts";
 import type { ImageLookup } from "../core/image-choice.ts";
 import { runJobNow } from "../core/job.ts";
+import { withLabelRoutes } from "../core/label-routes.ts";
 import type { Cluster } from "../core/observe.ts";
 import { type OneOffRequest, startOneOff } from "../core/one-off.ts";
 import { Plan } from "../core/plan.ts";
 import { planProject } from "../core/projects.ts";
 import { versionsInUse } from "../core/records.ts";
-import { withLabelRoutes } from "../core/routes.ts";
 import { Timeline } from "../core/timeline.ts";
 import type {
   DeployResponse,
