@@ -396,7 +396,7 @@ export function newRollout({ catalog, wallMs }: Cluster, peers: readonly string[
   };
 }
 
-function keptVersions(state: ServiceState, added: Version, { catalog }: Cluster): number[] {
+export function keptVersions(state: ServiceState, added: Version, { catalog }: Cluster): number[] {
   const { name, versions, stable, previous, target } = state;
   const shared = [added.unitsOf, ...versions.map((each) => catalog.version(name, each)?.unitsOf)];
   const needed = [stable?.version, previous, target.version, ...shared];

@@ -44,6 +44,8 @@ export class Plan {
   /** Null if they stay as they are. */
   endpoints: Endpoints | null = null;
   membership: Membership | null = null;
+  /** Only the next plan can read it with `version`. */
+  newVersion: Version | null = null;
   /** Plan again after this time, even if nothing changes. */
   wakeInMs: number = Number.POSITIVE_INFINITY;
 

@@ -18,8 +18,16 @@ import { type Cluster, hostName, oneOffWriter, problemOf, type Replica, stopping
 import { removeEndedOneOffs } from "./one-off.ts";
 import { Plan } from "./plan.ts";
 import { recordProblems } from "./problem-events.ts";
+import { keepProtection } from "./protection.ts";
 import { pullImages, pullProgress } from "./pull.ts";
-import { goalOf, hasFailed, type ServiceState, type Version, withTargetFailed } from "./records.ts";
+import {
+  goalOf,
+  hasFailed,
+  type ServiceState,
+  unitVersionOf,
+  type Version,
+  withTargetFailed,
+} from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { isOnHeldHost, recordChangedSharing, recordUse } from "./slots/controller.ts";
 import { handoverReason } from "./slots/handover.ts";
@@ -37,8 +45,11 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
   planReplicas(plan);
   stopWithdrawn(plan);
   recordProblems(plan);
-  updateEndpoints(plan);
-  updateMembership(plan);
+  if (hasFailed(plan.state.rollout.phase) && state.rollout.phase !== "rolled-back") keepProtection(plan);
+  if (!plan.newVersion) {
+    updateEndpoints(plan);
+    updateMembership(plan);
+  }
   plan.state = redactedState(plan.state);
   return plan;
 }
@@ -57,6 +68,7 @@ function planReplicas(plan: Plan): void {
     migrate(plan, version?.spec);
     recordUse(plan, version?.spec);
   }
+  if (plan.isEmpty && state.rollout.phase === "rolling" && changesOnlyRoutes(plan)) succeed(plan);
   if (plan.isEmpty && version?.spec.mayComplete) recordRunning(plan);
   if (plan.isEmpty) stopForOthers(plan);
   if (plan.isEmpty && version) planSpares(plan, version);
@@ -71,6 +83,17 @@ function planReplicas(plan: Plan): void {
     if (state.rollout.phase === "rolling") checkRollout(plan, progress, version);
     if (state.rollout.phase === "rolling-back") checkRollback(plan, progress, version);
   }
+}
+
+/** The health of the replicas says nothing about such a rollout. */
+function changesOnlyRoutes(plan: Plan): boolean {
+  const { stable, target, removing } = plan.state;
+  const [before, after] = [plan.version(stable?.version), plan.version(target.version)];
+  if (!before || !after || before === after || removing || stable!.replicas !== target.replicas) return false;
+  return (
+    unitVersionOf(before) === unitVersionOf(after) &&
+    plan.replicas.every(({ version }) => version === after.version)
+  );
 }
 
 function recordRunning(plan: Plan): void {

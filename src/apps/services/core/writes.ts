@@ -43,9 +43,12 @@ export class Write {
 
   edit({ state, version, unitVersion, event }: Edit): this {
     this.#putState(state.name, state, event ? [event] : []);
-    for (const each of [version ?? [], unitVersion ?? []].flat())
-      this.#success.push(put(storeKey(recordKeys.version(state.name, each.version)), JSON.stringify(each)));
+    for (const each of [version ?? [], unitVersion ?? []].flat()) this.#putVersion(state.name, each);
     return this;
+  }
+
+  #putVersion(service: string, version: Version): void {
+    this.#success.push(put(storeKey(recordKeys.version(service, version.version)), JSON.stringify(version)));
   }
 
   plan(plan: Plan): this {
@@ -56,6 +59,7 @@ export class Write {
       const remains = remainsOf(state, this.#catalog);
       this.#success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
     }
+    if (plan.newVersion) this.#putVersion(state.name, plan.newVersion);
     this.#putEndpoints(plan);
     const membersKey = storeKey(recordKeys.membership(state.name));
     if (plan.membership) this.#success.push(put(membersKey, JSON.stringify(plan.membership)));

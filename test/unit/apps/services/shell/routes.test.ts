@@ -4,7 +4,7 @@ import { routesIn } from "../../../../../src/apps/spec/endpoints.ts";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
 const hosts = { h1: { offer }, h2: { offer } };
 const route = (more = {}) => ({ host: "shop.example.com", path: "/", port: 8080, ...more });
 const web = (command, ...routes) => spec("web", command, { routes });
@@ -35,6 +35,61 @@ test("a new value of a route's secret needs no restart", async (t) => {
   await world.call("rollSecret", "users");
   await world.pass();
   t.match(world.endpoints("web"), { routes: [{ usersVersion: 2 }], replicas: [{ unit: "web@1.service" }] });
+});
+
+test("a missing replica does not bring an old password back", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  world.secrets.set("users", 1);
+  await world.deploy({
+    ...web("good", route({ basicAuth: "users" })),
+    volumes: [{ source: "data", target: "/data" }],
+  });
+  await world.call("scale", "web", 3);
+  world.secrets.set("users", 2);
+  await world.call("rollSecret", "users");
+  await world.pass(10_000);
+  t.match(await world.status("web"), { version: 2, healthy: 2, rollout: { phase: "deployed" } });
+  t.match(world.endpoints("web").routes, [{ usersVersion: 2 }]);
+});
+
+test("a failed deploy keeps the protection that it added, and restores what it removed", async (t) => {
+  const office = { allow: ["192.0.2.0/24"] };
+  const login = { basicAuth: "users" };
+  const [admin, wide, dropped] = ["/admin", "/wide", "/dropped"].map((path) => route({ path, ...office }));
+  for (const [command, other] of [
+    ["good", "hang"],
+    ["good 2", "hang"],
+    ["hang", "good"],
+  ]) {
+    const world = await servicesWorld(t, hosts);
+    world.secrets.set("users", 1);
+    await world.deploy(web("good", route(login), wide, dropped), spec("worker"));
+    world.secrets.set("users", 2);
+    const added = [admin, route({ path: "/open" }), route({ host: "new.example.com", ...office })];
+    await world.deploy(
+      web(command, route({ ...login, ...office, sticky: true }), { ...wide, allow: ["0.0.0.0/0"] }, ...added),
+      spec("worker", other),
+    );
+    const pins = new Set();
+    for (let step = 0; step < 100; step++) {
+      await world.pass(100);
+      pins.add(world.endpoints("web").routes[0].usersVersion);
+    }
+    t.same([...pins], [2]);
+    t.match(await world.status("web"), { version: 3, healthy: 1, rollout: { phase: "rolled-back" } });
+    const kept = [route({ ...login, ...office, usersVersion: 2 }), wide, dropped, admin];
+    t.same(world.endpoints("web").routes, kept);
+    await world.call("restart", "web");
+    await world.pass(10_000);
+    t.same(world.endpoints("web").routes, kept, "after a restart");
+    await world.call("rollback", "web", 1);
+    await world.pass(10_000);
+    t.same(
+      world.endpoints("web").routes,
+      [route({ ...login, usersVersion: 1 }), wide, dropped],
+      "on request",
+    );
+  }
 });
 
 test("during a rollout, old replicas keep their port and their protection", async (t) => {
