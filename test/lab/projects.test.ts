@@ -243,6 +243,7 @@ networks: {shared: {external: true}, closed: {internal: true}}\n`,
       "a loopback port on the host's address": [false, open, h2.ip, 9000],
       "internal, to another host": [false, inner, h1.ip, 2379],
       "internal, to an open service": [false, inner, open.address, 8000],
+      "internal, to a published port 53": [false, inner, far.address.replace(/\d+$/, "0"), 53],
       "internal, to a published port": [false, inner, h2.ip, 9001],
     };
     await Promise.all(

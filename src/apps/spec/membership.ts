@@ -23,7 +23,12 @@ export interface Member {
 export interface Membership {
   readonly name: string;
   /** Empty if the service is not isolated. */
-  readonly networks: readonly { readonly name: string; readonly aliases?: readonly string[] }[];
+  readonly networks: readonly {
+    readonly name: string;
+    readonly aliases?: readonly string[];
+    /** The service that has declared it internal. */
+    readonly internalBy?: string | undefined;
+  }[];
   /** Names on all its networks. One with `slotTemplate` is a name for each slot. */
   readonly aliases: readonly string[];
   /** Replace the host's resolvers for its replicas. */

@@ -33,12 +33,15 @@ export function emptyTable({ network, gateway, subnets, tunnelPort }: FilterHost
     `meta mark set meta mark & ${~filteredMark >>> 0}`,
   ];
   // A host has the first two addresses of its subnet.
-  const hostBits = 2 ** (32 - prefixParts(subnets[0]!)!.length) - 2;
-  const isHost = `& ${addressText(Uint8Array.from([24, 16, 8, 0], (shift) => hostBits >>> shift))} == 0.0.0.0`;
+  const size = 2 ** (32 - prefixParts(subnets[0]!)!.length);
+  const masked = (bits: number): string =>
+    `& ${addressText(Uint8Array.from([24, 16, 8, 0], (shift) => bits >>> shift))}`;
+  const isHost = `${masked(size - 2)} == 0.0.0.0`;
   const isForged = "fib saddr . iif oif missing";
   const isPublished = `ct status dnat ct original ip daddr != ${virtualRange}`;
   const isDiscovery = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }";
-  const isDns = `ip daddr ${network} ip daddr ${isHost} meta l4proto { tcp, udp } th dport 53`;
+  // On any address but the gateway, port 53 may be a published port or another program of the host.
+  const isDns = `ip daddr ${network} ip daddr ${masked(size - 1)} == 0.0.0.1 meta l4proto { tcp, udp } th dport 53`;
   const slots = Array.from({ length: networksMax }, (_, slot) =>
     both(
       (ip) =>

@@ -7,8 +7,10 @@ import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isOwnerRecord, type OwnerRecord, type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
+import { NetworkIndex } from "./networks.ts";
 import {
   goalOf,
+  hasFailed,
   isState,
   isVersion,
   type Remains,
@@ -31,6 +33,7 @@ export class Catalog {
   readonly #projects = new MultiMap<string>();
   readonly #replicas = new MultiMap<string>();
   readonly #released = new MultiMap<string>();
+  readonly #networks = new NetworkIndex();
 
   constructor(registry: Registry) {
     this.registry = registry;
@@ -60,6 +63,10 @@ export class Catalog {
       if (this.registry.records.has(key)) this.#names.add(name);
       else this.#names.delete(name);
       this.#projects[this.#names.has(name) ? "add" : "delete"](projectOf(name), name);
+      const state = this.state(name);
+      const latest = state && hasFailed(state.rollout.phase) ? state.stable : state?.target;
+      for (const other of this.#networks.set(name, this.version(name, latest?.version)?.spec.networks))
+        touched.add(other);
     }
     for (const unit of units) {
       const service = serviceOfName(unit);
@@ -82,6 +89,20 @@ export class Catalog {
 
   membership(service: string): Membership | undefined {
     return this.#read<Membership>(recordKeys.membership(service), isMembership);
+  }
+
+  /** The service that makes the network internal for `service`. Removing it opens nothing: only a deploy of it does. */
+  internalBy(service: string, network: string): string | undefined {
+    const recorded = this.membership(service)?.networks.find(({ name }) => name === network)?.internalBy;
+    return (
+      this.#networks.declarerOf(network) ??
+      (recorded && !this.#networks.has(recorded, network) ? recorded : undefined)
+    );
+  }
+
+  /** True if all networks of the spec are internal. */
+  isInternal({ name, networks }: ServiceSpec): boolean {
+    return networks?.every((network) => network.internal || this.internalBy(name, network.name)) ?? false;
   }
 
   /** In name order. */

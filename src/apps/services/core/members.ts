@@ -26,7 +26,11 @@ export function updateMembership(plan: Plan): void {
   ];
   const after: Membership = {
     name,
-    networks: spec.networks?.map(({ internal: _internal, ...network }) => network) ?? [],
+    networks:
+      spec.networks?.map(({ internal: _internal, ...network }) => ({
+        ...network,
+        internalBy: catalog.internalBy(name, network.name),
+      })) ?? [],
     aliases: [...(spec.aliases ?? []), ...slotAliasesOf(spec.container)],
     dnsServers: spec.container?.dnsServers ?? [],
     // The subnet of a host that is gone may be leased to another.
@@ -46,13 +50,14 @@ function memberOf(
   const spec = plan.version(version)?.spec;
   const addresses = [report.address, report.address6].filter(isRoutable);
   if (!spec || machine === null || addresses.length === 0) return undefined;
+  const isInternal = plan.cluster.catalog.isInternal(spec);
   return {
     unit: name,
     machine,
     addresses,
     networks: spec.networks?.map((network) => network.name) ?? [],
-    isInternal: spec.networks?.every(({ internal }) => internal) ?? false,
-    ports: spec.networks ? openPortsOf(spec) : [],
+    isInternal,
+    ports: spec.networks ? openPortsOf(isInternal ? { ...spec, publish: [] } : spec) : [],
   };
 }
 

@@ -66,6 +66,14 @@ export function planProject(
         `${name} does not filter its containers' packets or DNS queries, which weakens the isolation; upgrade it, and install nftables`,
       );
   }
+  for (const spec of specs.filter((each) => catalog.isInternal(each)))
+    for (const { name, internal } of spec.networks!) {
+      const declarer = catalog.internalBy(spec.name, name);
+      if (!internal && !specs.some((each) => each.name === declarer))
+        context.notes.add(
+          `${spec.name} cannot connect to the outside or publish ports, because ${declarer} declared the network ${name} internal; add another network if it should`,
+        );
+    }
   const provenance = { ...provenanceOf(application, project, catalog), ...(isolates && { isolates }) };
   return {
     project,

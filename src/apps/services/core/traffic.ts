@@ -98,7 +98,7 @@ export function updateEndpoints(plan: Plan): void {
     (each) => each ?? [],
   );
   const published = new Map<string, Omit<PublishedPort, "port">>();
-  for (const { port: _, ...each } of versions.reverse().flatMap(portsOf))
+  for (const { port: _, ...each } of versions.reverse().flatMap((version) => portsOf(version, plan)))
     published.set(`${each.hostPort}/${each.protocol}`, each);
   const probe = goal?.spec.health?.probe;
   const ports = [...published.values()].sort(
@@ -193,7 +193,7 @@ function endpointOf({ name, machine, report, version: number }: Replica, plan: P
   const addresses = (version.network === "host" ? [hostAddress] : [report.address, report.address6]).filter(
     isRoutable,
   );
-  return addresses.length > 0 ? { unit: name, machine, addresses, ports: portsOf(version) } : undefined;
+  return addresses.length > 0 ? { unit: name, machine, addresses, ports: portsOf(version, plan) } : undefined;
 }
 
 export function isRoutable(address: string | undefined): address is string {
@@ -202,9 +202,9 @@ export function isRoutable(address: string | undefined): address is string {
   return isValid && !unroutable.includes(ipaddr.parse(address).range());
 }
 
-/** With Network=host, the replica itself listens on its ports. */
-function portsOf({ network, spec }: Version): readonly PublishedPort[] {
-  return network === "host" ? [] : spec.publish;
+/** With Network=host, the replica itself listens on its ports. As in Docker, one with only internal networks publishes none. */
+function portsOf({ network, spec }: Version, { cluster }: Plan): readonly PublishedPort[] {
+  return network === "host" || cluster.catalog.isInternal(spec) ? [] : spec.publish;
 }
 
 /** Derived from the name, so that a service which is removed and deployed again usually keeps its address. */

@@ -286,3 +286,31 @@ test("only a service that has never kept running may complete", async (t) => {
     [true, false, "completed"],
   );
 });
+
+test("a network is internal for all its services, whichever is deployed first", async (t) => {
+  const world = await open(t);
+  const publish = [{ hostPort: 81, port: 80, protocol: "tcp" }];
+  const deploy = (project, internal, more) =>
+    world.apply([web({ networks: [{ name: "back", internal }], ...more })], {
+      project,
+      explicit: true,
+      source: project,
+      sharedNetworks: ["back"],
+    });
+  const guest = () => {
+    const [{ unit, isInternal, ports }] = world.cluster().catalog.membership("web.guest").replicas;
+    return [unit, isInternal, ports.length, world.endpoints("web.guest").published.length];
+  };
+  await deploy("guest", false, { publish });
+  const [unit] = guest();
+  t.same(guest(), [unit, false, 1, 1]);
+  await deploy("owner", true);
+  t.same(guest(), [unit, true, 0, 0]);
+  await deploy("late", false);
+  t.ok(world.cluster().catalog.membership("web.late").replicas[0].isInternal);
+  await world.call("remove", "web.owner");
+  await world.pass(10_000);
+  t.same(guest(), [unit, true, 0, 0], "removing the declaring service opens nothing");
+  await deploy("owner", false);
+  t.same(guest(), [unit, false, 1, 1]);
+});
