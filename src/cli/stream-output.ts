@@ -1,4 +1,5 @@
 /** Writes data to standard output that is useless unless it is complete. */
+import { fchmodSync, fstatSync } from "node:fs";
 import { errnoOf } from "../base/errors.ts";
 import { failure } from "./errors.ts";
 import { OutputQueue } from "./output-queue.ts";
@@ -7,6 +8,7 @@ const queuedBytesMax = 2 ** 20;
 
 /** Not through the terminal, which exits with 0 when the reader goes away. */
 export async function streamOutput(noun: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  restrictRedirection();
   const errors: unknown[] = [];
   const output = new OutputQueue((_, error) => errors.push(error));
   let queuedBytes = 0;
@@ -22,4 +24,14 @@ export async function streamOutput(noun: string, chunks: AsyncIterable<Uint8Arra
     if (queuedBytes >= queuedBytesMax || errors.length > 0) await flush();
   }
   await flush();
+}
+
+/** The shell creates the file of `> FILE` readable by all. */
+function restrictRedirection(): void {
+  try {
+    const file = fstatSync(1);
+    if (file.isFile()) fchmodSync(1, file.mode & 0o700);
+  } catch {
+    // The file belongs to another user, or its file system has no modes.
+  }
 }

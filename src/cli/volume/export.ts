@@ -1,4 +1,5 @@
 /** `agent volume export`. */
+
 import { mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { pipeline, Readable } from "node:stream";
@@ -14,6 +15,7 @@ import { forSteps, show, wantsJson } from "../output.ts";
 import { streamOutput } from "../stream-output.ts";
 import type { Terminal } from "../terminal.ts";
 import { copyOf, ofVolume } from "./names.ts";
+import { openPrivate, pathOf, replaceRoot, saveRoot } from "./private-root.ts";
 import { isCompressed, unpack } from "./tar.ts";
 import { awaitServices, progressOf, reportProblems } from "./task.ts";
 
@@ -89,7 +91,13 @@ async function writerFor(path: string, terminal: Terminal): Promise<(archive: Ar
     terminal.complain(
       "warning: only root can keep the owners of the files; export to a .tar file to keep them",
     );
-  return (archive) => (entries === null ? createDirectory(archive, path) : fillDirectory(archive, path));
+  return async (archive) => {
+    const hasRoot = await (entries === null ? createDirectory : fillDirectory)(archive, path);
+    if (!hasRoot)
+      terminal.complain(
+        `warning: ${path} cannot record the owner and mode of the volume's top directory; export to a .tar file to keep them`,
+      );
+  };
 }
 
 function writeArchive(archive: Archive, path: string): Promise<void> {
@@ -98,20 +106,33 @@ function writeArchive(archive: Archive, path: string): Promise<void> {
   return replaceFile(path, (file) => writeFile(file, content()), { mode: 0o600, suffix: ".part" });
 }
 
-async function createDirectory(archive: Archive, path: string): Promise<void> {
+/** False if the owner and mode of the volume's root are lost. */
+async function unpackPrivately(archive: Archive, path: string, name: string): Promise<boolean> {
+  await using directory = await openPrivate(path, name);
+  let root: Buffer | undefined;
+  const entries = replaceRoot(archive, (header) => {
+    root = header;
+    return Buffer.alloc(0);
+  });
+  await unpack(entries, pathOf(directory), name);
+  return root !== undefined && (await saveRoot(directory, root));
+}
+
+async function createDirectory(archive: Archive, path: string): Promise<boolean> {
   const partial = await mkdtemp(`${resolve(path)}.part-`);
   try {
-    await unpack(archive, partial, path);
+    const hasRoot = await unpackPrivately(archive, partial, path);
     await rename(partial, resolve(path));
+    return hasRoot;
   } finally {
     await rm(partial, { recursive: true, force: true });
   }
 }
 
 /** In place, because the directory may be a mount point. */
-async function fillDirectory(archive: Archive, path: string): Promise<void> {
+async function fillDirectory(archive: Archive, path: string): Promise<boolean> {
   try {
-    await unpack(archive, path, path);
+    return await unpackPrivately(archive, path, path);
   } catch (error) {
     if (!(error instanceof CliError) || (await readdir(path)).length === 0) throw error;
     throw failure(`${error.message}; the files in ${path} are incomplete, so delete them`);

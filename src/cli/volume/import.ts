@@ -1,4 +1,5 @@
 /** `agent volume import`. */
+
 import { constants, createReadStream } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import { pipeline } from "node:stream";
@@ -11,6 +12,7 @@ import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { ofVolume } from "./names.ts";
+import { replaceRoot, savedRoot } from "./private-root.ts";
 import { isCompressed, pack } from "./tar.ts";
 import { awaitTask, followTask, type TaskContext } from "./task.ts";
 
@@ -37,7 +39,9 @@ async function openSource(source: string, terminal: Terminal): Promise<AsyncIter
   }
   try {
     await access(source, constants.R_OK);
-    return (await stat(source)).isDirectory() ? pack(source) : readArchive(source);
+    if (!(await stat(source)).isDirectory()) return readArchive(source);
+    const root = await savedRoot(source);
+    return root ? replaceRoot(pack(source), () => root) : pack(source);
   } catch (error) {
     throw new CliError(`cannot read ${source} (${errnoOf(error)}); pass a directory, a tar file or -`, {
       code: "cli.file",

@@ -1,10 +1,12 @@
 /** Packs and unpacks local directories with GNU tar. */
+
 import { spawn } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errnoOf } from "../../base/errors.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
 import { CliError, failure } from "../errors.ts";
+import { rootAttribute } from "./private-root.ts";
 
 /** Numeric owners, because a container's users are not this host's. */
 const exact = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
@@ -19,7 +21,7 @@ export const isCompressed = (path: string): boolean => /\.(tar\.gz|tgz)$/.test(p
 /** tar ends the archive properly even if it could not read a file, so the end is held back until tar has succeeded. Throws CliError. */
 export async function* pack(directory: string): AsyncGenerator<Uint8Array> {
   const tar = startTar(
-    ["--create", "--format=posix", "--sparse", "."],
+    ["--create", "--format=posix", "--sparse", `--xattrs-exclude=${rootAttribute}`, "."],
     directory,
     `cannot read ${directory}`,
   );
@@ -48,8 +50,9 @@ export async function unpack(
   name: string,
 ): Promise<void> {
   // With --ignore-zeros, tar reads its input to the end, and so cannot succeed before the download has.
+  // With --no-overwrite-dir, no entry changes the owner or mode of `directory`.
   const tar = startTar(
-    ["--extract", "--preserve-permissions", "--ignore-zeros"],
+    ["--extract", "--preserve-permissions", "--ignore-zeros", "--no-overwrite-dir"],
     directory,
     `cannot write ${name}`,
   );

@@ -2,7 +2,16 @@
 import { execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
 import { type Test, test } from "tap";
@@ -165,11 +174,24 @@ test("a directory survives import and export; a broken download leaves nothing",
   const out = (name: string): string => join(root, "out", name);
   t.ok(readFileSync(out("data")).equals(readFileSync(join(root, "in/data"))));
   t.match(statSync(out("data")), { mode: 0o100640, nlink: 2 });
-  t.match(statSync(out(".")), { mode: 0o40750 });
+  t.match(statSync(out(".")), { mode: 0o40700 });
   t.match(statSync(out("hole")), { size: 2 ** 30, blocks: 0 });
   t.equal(readlinkSync(out("link")), "/etc/passwd");
   t.match(await agent(`volume export db/data ${root}/out`), { code: 1, err: "is not empty" });
   t.match(await agent(`volume export db/data ${root}/no/a.tar`), { code: 1, err: "(ENOENT)" });
+
+  const rootOf = (): string =>
+    `${execFileSync("tar", ["-tv", "--ignore-zeros", "--no-recursion", "./"], { input: archive })}`;
+  const importOut = async (): Promise<void> => {
+    archive = Buffer.alloc(0);
+    t.match(await agent(`volume import db ${root}/out`), { code: 0 });
+    t.notOk(archive.includes("user.argosy"));
+  };
+  await importOut();
+  t.match(rootOf(), /^drwxr-x--- .*\n$/, "an import restores the mode of the root");
+  chmodSync(out("."), 0o711);
+  await importOut();
+  t.match(rootOf(), /^drwx--x--x /, "unless the user has changed it");
 
   const sent = archive;
   t.match(await agent(`volume export db/data ${root}/a.tgz --stop`), { code: 0, out: "replicas healthy" });
@@ -201,6 +223,28 @@ test("a directory survives import and export; a broken download leaves nothing",
       err: "the export of db/data broke off",
     });
   t.strictSame(readdirSync(root), ["a.tgz", "in", "out"]);
+});
+
+test("an export is closed to other users, whatever its target and the archive's root", async (t) => {
+  const root = t.testdir({ in: { tool: "" } });
+  const script = "chmod 4755 tool; chmod 777 .; tar -c --format=posix --owner=1000 --no-recursion . ./tool .";
+  const archive = execFileSync("sh", ["-c", script], { cwd: join(root, "in") });
+  const agent = await scripted(t, {
+    "/volumes/db/data": [(_, response) => response.end(JSON.stringify(view()))],
+    "/volumes/db/data/archive": [(_, response) => response.end(archive)],
+  });
+  mkdirSync(join(root, "existing"), 0o755);
+  closeSync(openSync(join(root, "existing.tar"), "w", 0o644));
+  const names = ["new", "existing", "new.tgz", "existing.tar"];
+  for (const name of names) t.match(await agent(`volume export db/data ${root}/${name}`), { code: 0 });
+  const words = [...program, "volume", "export", "db/data", "-", "--endpoint", agent.endpoint];
+  const shell = spawn("sh", ["-c", 'umask 022; "$@" >"$0"', join(root, "redirected"), ...words]);
+  t.strictSame(await once(shell, "exit"), [0, null]);
+  for (const name of [...names, "redirected"]) {
+    const { uid, mode } = statSync(join(root, name));
+    t.strictSame([uid, mode & 0o077], [process.geteuid!(), 0], name);
+  }
+  t.equal(statSync(join(root, "new/tool")).mode, 0o104755);
 });
 
 test("a failed import names its cause, and never completes its upload", async (t) => {
