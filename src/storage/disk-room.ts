@@ -3,10 +3,12 @@
  * given back when the disk is full, and `disk-low`, an empty file that says so to the next process. Place in the map: host/,
  * driven by agent/disk-space.
  */
+
 import { randomFill } from "node:crypto";
-import { open, rename, rm, stat, statfs } from "node:fs/promises";
+import { open, rename, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { type Space, spaceOf } from "../host/disk-reserve.ts";
 import { syncDirectory } from "../host/sync-directory.ts";
 
 const chunkBytes = 1024 * 1024;
@@ -23,9 +25,8 @@ export class DiskRoom {
   }
 
   /** Bytes that this process may still write, and of the whole file system. Throws what the file system says. */
-  async space(): Promise<{ readonly freeBytes: number; readonly totalBytes: number }> {
-    const { bavail, blocks, bsize } = await statfs(this.#directory);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  space(): Promise<Space> {
+    return spaceOf(this.#directory);
   }
 
   /** Whether the reserve is there, whole. Removes one of zeros, as earlier releases wrote it, so that it is made again. */
@@ -56,10 +57,12 @@ export class DiskRoom {
     await rename(temporary, this.#reserve);
   }
 
-  /** Gives the reserve back to the file system. */
-  async dropReserve(): Promise<void> {
-    await rm(this.#reserve, { force: true });
-    await rm(`${this.#reserve}.tmp`, { force: true });
+  /** Gives the reserve back to the file system. A rest has the temporary name, so that it does not count as a whole reserve. */
+  async dropReserve(part?: "half"): Promise<void> {
+    const rest = `${this.#reserve}.tmp`;
+    await rename(this.#reserve, rest).catch(() => rm(this.#reserve, { force: true }));
+    const found = part && (await stat(rest).catch(() => null));
+    await (found ? truncate(rest, Math.floor(found.size / 2)) : rm(rest, { force: true }));
     // Some file systems free the blocks with the next commit of their journal.
     await syncDirectory(this.#directory);
   }

@@ -54,6 +54,8 @@ export interface CallOptions {
   readonly raw?: Uint8Array;
   /** A client's share of the memory budget. A large response is reserved in it first, or the call fails with `kv.no-memory`. */
   readonly memory?: Claim | undefined;
+  /** Lets a txn of the agent itself pass a NOSPACE alarm, within the limits of server/kv/full-disk.ts. A remote store ignores it. */
+  readonly onFullDisk?: "command" | "automatic" | undefined;
 }
 
 /** An encoded message, in consecutive pieces. */

@@ -43,7 +43,7 @@ import { HostLink } from "./shell/host-link.ts";
 import { Hosts } from "./shell/hosts.ts";
 import { isRunning } from "./shell/is-running.ts";
 import { leaderCalls } from "./shell/leader-calls.ts";
-import { RecordStore } from "./shell/record-store.ts";
+import { areUpgraded, RecordStore } from "./shell/record-store.ts";
 import { Roster } from "./shell/roster.ts";
 
 export interface SecuredServerModules extends SecurityModules {
@@ -58,6 +58,7 @@ const housekeepingMs = { usual: 2000, idle: 30_000 };
 export async function secureServer(modules: SecuredServerModules): Promise<Security> {
   const { server, connections, files, settings, scope, clock, logger } = modules;
   const records = new RecordStore(server);
+  server.kv.areUpgraded = async () => areUpgraded(await records.list("hosts", "linearizable"));
   const encryptionKey = await openEncryptionKey(files, logger);
   const clusterKey = new ClusterKey(encryptionKey, { kv: server.kv, records, files });
   const authority = new Authority({ address: settings.address }, { server, records, clusterKey, clock });

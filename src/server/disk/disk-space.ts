@@ -6,7 +6,7 @@
  *
  *     free >= reserve                 ok
  *     free < reserve                  low: clients' writes refused (kv.no-space), alarm raised (disk-alarm.ts)
- *     ENOSPC in front of a new file   the reserve file goes; the log and level wait here
+ *     ENOSPC for a new log segment    the reserve file goes; then the log waits here, as level does
  *     free >= 1.5 reserve             ok again; the reserve file is made anew
  */
 import { messageOf } from "../../base/errors.ts";
@@ -19,7 +19,7 @@ export interface DiskPort {
   space(): Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
   hasReserve(): Promise<boolean>;
   makeReserve(bytes: number): Promise<void>;
-  dropReserve(): Promise<void>;
+  dropReserve(part?: "half"): Promise<void>;
   wasLow(): Promise<boolean>;
   setLow(low: boolean): Promise<void>;
 }
@@ -56,6 +56,8 @@ export class DiskSpace {
   #reserveBytes = reserveBytesMin;
   #reserveFileBytes = reserveFileBytesMin;
   #hasReserve = false;
+  /** The start has released only a part of the reserve. */
+  #hasRest = false;
   #reserveAt: Instant = Instant(0);
   #timer: Timer | null = null;
   /** The look that the timer began last. */
@@ -66,7 +68,7 @@ export class DiskSpace {
   /** Clients' writes are refused. */
   isLow = false;
 
-  /** Looks at the disk for the first time. A full one gives its reserve back at once, so that the member can be opened. */
+  /** Looks at the disk for the first time. A full one gives half of its reserve back at once, so that the member can be opened. */
   static async open(modules: { clock: Clock; port: DiskPort; logger: Logger }): Promise<DiskSpace> {
     const space = new DiskSpace(modules);
     await space.#begin();
@@ -110,22 +112,20 @@ export class DiskSpace {
    */
   async full(bytes: number): Promise<void> {
     this.#setLow();
-    if (this.#hasReserve) return this.#dropReserve();
+    if (this.#hasReserve || this.#hasRest) return this.#dropReserve();
     await this.#wait(bytes);
     if (this.#closed) throw new Error("the member is stopping");
   }
 
-  /** For level: resolves when there is room for a batch of `bytes`, or when the member stops. Never rejects. */
+  /**
+   * For level: resolves when there is room for a batch of `bytes`, or when the member stops. Never rejects. The reserve file stays for the
+   * log and for a restart: the program that filled the disk would take its space at once, and level does not survive a failed write.
+   */
   async room(bytes: number): Promise<void> {
     const wanted = 2 * bytes + levelSlackBytes;
     await this.#measure();
     if (this.freeBytes >= wanted || this.#closed) return;
     this.#setLow();
-    if (this.#hasReserve) {
-      await this.#dropReserve();
-      await this.#measure();
-      if (this.freeBytes >= wanted) return;
-    }
     await this.#wait(wanted);
   }
 
@@ -145,7 +145,8 @@ export class DiskSpace {
     this.#hasReserve = await this.#port.hasReserve();
     this.#reserveAt = Instant(this.#clock.now() + reserveAfterMs);
     await this.#measure();
-    if (this.freeBytes < levelSlackBytes && this.#hasReserve) await this.#dropReserve();
+    // The program that filled the disk takes what this start leaves, and the next start needs space too.
+    if (this.freeBytes < levelSlackBytes) await this.#dropReserve("half");
     await this.#look();
   }
 
@@ -203,11 +204,12 @@ export class DiskSpace {
     }
   }
 
-  async #dropReserve(): Promise<void> {
+  async #dropReserve(part?: "half"): Promise<void> {
     this.#hasReserve = false;
+    this.#hasRest = part !== undefined;
     try {
-      await this.#port.dropReserve();
-      this.#logger.warn({ bytes: this.#reserveFileBytes }, "disk full; released the disk reserve");
+      await this.#port.dropReserve(part);
+      this.#logger.warn({ bytes: this.#reserveFileBytes, part }, "disk full; released the disk reserve");
     } catch (error) {
       this.#logger.warn({ error: messageOf(error) }, "failed to release the disk reserve");
     }

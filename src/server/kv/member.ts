@@ -29,6 +29,7 @@ import { Proposals, type ProposalsModules } from "../replication/proposals.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
 import { ReadBarriers } from "../replication/read-barriers.ts";
 import { ClientReads } from "./client-reads.ts";
+import { FullDiskWrites } from "./full-disk.ts";
 import type { IndexLimit } from "./index-limit.ts";
 import type { Quota } from "./quota.ts";
 import { reserve } from "./response-memory.ts";
@@ -94,6 +95,9 @@ export class Member implements Required<KvClient> {
   readonly leaderAnswers: LeaderAnswers;
   readonly #reads: ClientReads;
   readonly #writes: Writes;
+  readonly #fullDisk: FullDiskWrites;
+  /** Whether all members are known to apply `txnOverQuota`, even those that are down. A secured cluster has records of that. */
+  areUpgraded: () => Promise<boolean> = async () => false;
   /**
    * For the metrics: ranges asked for, txns that only read and the operations in them, events handed to watchers.
    */
@@ -123,6 +127,11 @@ export class Member implements Required<KvClient> {
       ...modules,
       proposals: this.proposals,
       readTxn: (request, call) => this.#reads.txn(request, call),
+    });
+    this.#fullDisk = new FullDiskWrites({
+      txn: (request, call) => this.#writes.txn(request, call),
+      txnDespiteAlarm: async (request, call) => this.txnOverQuota(request, await this.areUpgraded(), call),
+      fitsQuota: (bytes) => modules.quota.fits(bytes),
     });
   }
 
@@ -164,7 +173,7 @@ export class Member implements Required<KvClient> {
   }
 
   txn(init: Init<wire.TxnRequest>, options?: CallOptions): Promise<wire.TxnResponse> {
-    return this.#writes.txn(init, options);
+    return options?.onFullDisk ? this.#fullDisk.txn(init, options) : this.#writes.txn(init, options);
   }
 
   startTxn(request: wire.TxnRequest, options: CallOptions, reply: KvReply<wire.TxnResponse>): void {
@@ -175,9 +184,17 @@ export class Member implements Required<KvClient> {
    * For the agent's own small writes that must succeed in a full store. Null if a member is older or has not confirmed support, unless
    * the caller knows that all are upgraded.
    */
-  async txnOverQuota(init: Init<wire.TxnRequest>, areUpgraded: boolean): Promise<wire.TxnResponse | null> {
+  async txnOverQuota(
+    init: Init<wire.TxnRequest>,
+    areUpgraded: boolean,
+    options?: CallOptions,
+  ): Promise<wire.TxnResponse | null> {
     if (!areUpgraded && !(await this.#modules.allSupport("txn-over-quota"))) return null;
-    return this.proposals.propose("txn-over-quota", wire.TxnRequest.decode(wire.TxnRequest.encode(init)));
+    return this.proposals.propose(
+      "txn-over-quota",
+      wire.TxnRequest.decode(wire.TxnRequest.encode(init)),
+      options,
+    );
   }
 
   async compact(

@@ -51,8 +51,11 @@ export class Quota {
   check(bytes: number): Promise<never> | undefined {
     if (bytes === 0) return undefined;
     if (this.#modules.isRefusing?.()) return Promise.reject(new KvError("kv.no-space"));
-    if (this.#modules.databaseBytes() + bytes < this.#options.bytesMax) return undefined;
-    return this.#refuse();
+    return this.fits(bytes) ? undefined : this.#refuse();
+  }
+
+  fits(bytes: number): boolean {
+    return this.#modules.databaseBytes() + bytes < this.#options.bytesMax;
   }
 
   async #refuse(): Promise<never> {

@@ -23,6 +23,11 @@ const attemptsMax = 20;
 
 type Kv = Pick<Member, "range" | "put" | "deleteRange" | "txn" | "txnOverQuota">;
 
+/** A server that is down cannot confirm that it supports `txnOverQuota`, but only a release that does reports an encryption key. */
+export function areUpgraded(hosts: TrustState["hosts"]): boolean {
+  return hosts.every(({ role, encryptionKey }) => role !== "server" || encryptionKey !== undefined);
+}
+
 export class RecordStore {
   readonly #kv: Kv;
   #queue: Promise<unknown> = Promise.resolve();
@@ -107,11 +112,7 @@ export class RecordStore {
       const isRevoking = changes.some(([kind, , record]) => record === null || kind === "ca");
       if (!(isRevoking && error instanceof KvError && error.code === "kv.no-space")) throw error;
     }
-    // A server that is down cannot confirm support, but only a release that has it reports an encryption key.
-    const areUpgraded = hosts.every(
-      ({ role, encryptionKey }) => role !== "server" || encryptionKey !== undefined,
-    );
-    const response = await this.#kv.txnOverQuota(request, areUpgraded);
+    const response = await this.#kv.txnOverQuota(request, areUpgraded(hosts));
     if (response) return response.succeeded;
     if (changes.some(([, , record]) => record !== null))
       throw new TrustError(

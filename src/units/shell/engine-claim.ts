@@ -102,7 +102,7 @@ export class EngineClaim {
   /** Resolves when the registry view shows the claim; false if the former one did not stand. */
   async #write(former?: number): Promise<boolean> {
     const { kv, view, signal } = this.#modules;
-    const answer = await kv.txn(claimEngine(this.#machineId, former), { signal });
+    const answer = await kv.txn(claimEngine(this.#machineId, former), { signal, onFullDisk: "automatic" });
     if (!answer.succeeded) return false;
     await view.reached(answer.header!.revision);
     this.#revision = answer.header!.revision;

@@ -83,7 +83,7 @@ export class EngineWrites {
     const { kv, view, clock, logger, signal, full } = this.#modules;
     while (!signal.aborted) {
       try {
-        const answer = await kv.txn(writeDecisions(decisions, claim), { signal });
+        const answer = await kv.txn(writeDecisions(decisions, claim), { signal, onFullDisk: "automatic" });
         if (!answer.succeeded) return "refused";
         await view.reached(answer.header!.revision);
         for (const decision of decisions) this.#written(decision);

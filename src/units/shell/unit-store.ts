@@ -79,7 +79,8 @@ export class UnitStore {
       const stored = await this.read(unit);
       const plan = planPut(unit, options, desired, stored);
       if ("done" in plan) return plan.done;
-      const answer = await this.#kv.txn(plan.request);
+      const isStopping = !plan.created && desired !== "launched";
+      const answer = await this.#kv.txn(plan.request, isStopping ? { onFullDisk: "command" } : {});
       if (answer.succeeded) {
         return { change: { type: "stored", created: plan.created }, revision: answer.header!.revision };
       }
@@ -91,7 +92,7 @@ export class UnitStore {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const stored = await this.read(unit);
       if (!stored) return { change: { type: "missing" }, revision: 0 };
-      const answer = await this.#kv.txn(removeUnit(unit, stored.seen));
+      const answer = await this.#kv.txn(removeUnit(unit, stored.seen), { onFullDisk: "command" });
       if (answer.succeeded)
         return { change: { type: "stored", created: false }, revision: answer.header!.revision };
     }

@@ -6,7 +6,7 @@ import { AgentError, messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import type { KvClient } from "../../../store/kv.ts";
+import type { CallOptions, KvClient } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
 import type { RegistryDelta } from "../../../units/core/registry.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
@@ -25,6 +25,11 @@ export interface ControllerModules {
   readonly clock: Clock;
   readonly logger: Logger;
 }
+
+export type WriteOptions = Pick<CallOptions, "onFullDisk">;
+
+/** For a command that an operator needs to free disk space. */
+export const freesSpace: WriteOptions = { onFullDisk: "command" };
 
 const sliceMs = 4;
 const writesMax = 16;
@@ -115,24 +120,27 @@ export class Controller implements EngineCompanion {
   }
 
   /** Writes what `decide` adds to the write. It decides again whenever something else wrote first. Errors: ServiceError, KvError. */
-  async change<Result>(decide: (cluster: Cluster, write: Write) => Result): Promise<Result> {
+  async change<Result>(
+    decide: (cluster: Cluster, write: Write) => Result,
+    options: WriteOptions = {},
+  ): Promise<Result> {
     for (let attempt = 0; attempt < attemptsMax && !this.isClosed; attempt++) {
       const { cluster } = this;
       const write = new Write(cluster.catalog, cluster.wallMs);
       const result = decide(cluster, write);
-      if (write.isEmpty || (await this.#commit(write))) return result;
+      if (write.isEmpty || (await this.#commit(write, options))) return result;
       await sleep(this.#modules.clock, retryMs.refused);
     }
     throw new NotWrittenError();
   }
 
   /** False if something that the write was decided on has changed. Resolves when the registry shows it. Errors: KvError. */
-  async #commit(write: Write): Promise<boolean> {
+  async #commit(write: Write, options: WriteOptions): Promise<boolean> {
     const { kv, logger } = this.#modules;
     const { view, claim } = this.#context;
     const slot = this.#eventSlot ?? nextEventSlot(view.registry);
     if (write.events.length > 0) this.#eventSlot = (slot + 1) % eventSlots;
-    const response = await kv.txn(write.request(claim(), slot), { signal: this.#abort.signal });
+    const response = await kv.txn(write.request(claim(), slot), { ...options, signal: this.#abort.signal });
     if (!response.succeeded) return false;
     for (const { service, message } of write.events)
       logger.info({ service, event: message }, "service event");
@@ -218,7 +226,7 @@ export class Controller implements EngineCompanion {
     this.#writing.add(service);
     let delayMs: number;
     try {
-      delayMs = (await this.#commit(write)) ? 0 : retryMs.refused;
+      delayMs = (await this.#commit(write, { onFullDisk: "automatic" })) ? 0 : retryMs.refused;
     } catch (error) {
       if (this.isClosed) return;
       if (!(error instanceof AgentError)) throw error;

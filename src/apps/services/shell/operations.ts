@@ -42,7 +42,7 @@ import type {
   ServiceSummary,
   VersionView,
 } from "../core/views.ts";
-import type { Controller } from "./controller.ts";
+import { type Controller, freesSpace, type WriteOptions } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
 
@@ -207,7 +207,10 @@ export class Operations {
   }
 
   async scale(name: string, replicas: unknown): Promise<DeployResponse> {
-    const { changes } = await this.#change((cluster) => decideScale(this.#resolve(name), replicas, cluster));
+    const { changes } = await this.#change(
+      (cluster) => decideScale(this.#resolve(name), replicas, cluster),
+      freesSpace,
+    );
     return { changes };
   }
 
@@ -216,6 +219,7 @@ export class Operations {
     if (wanted === undefined || wanted === null) {
       const { changes } = await this.#change(
         ({ catalog }) => decideCancel(name, catalog) ?? { edits: [], changes: [] },
+        freesSpace,
       );
       if (changes.length > 0) return { changes };
     }
@@ -229,7 +233,7 @@ export class Operations {
       const version = rollbackVersion(name, wanted, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
       return decideRollback(version, this.#ports.serverNames(), cluster);
-    });
+    }, freesSpace);
     return { changes };
   }
 
@@ -243,7 +247,7 @@ export class Operations {
         "services.conflict",
         `the rollout of version ${version} of ${name} has ended; nothing was changed`,
       );
-    });
+    }, freesSpace);
     return { changes };
   }
 
@@ -253,7 +257,7 @@ export class Operations {
     const name = this.#controller.cluster.catalog.remains(given) ? given : this.#resolve(given);
     await this.#inTurn(() =>
       this.#contents.pruning([name], () =>
-        this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] })),
+        this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] }), freesSpace),
       ),
     );
     for (let i = 0; i < attemptsMax && this.#controller.cluster.catalog.state(name)?.removing; i++)
@@ -262,16 +266,24 @@ export class Operations {
   }
 
   startOneOff(name: string, request: OneOffRequest): Promise<{ unit: string }> {
-    return this.#plan(this.#resolve(name), (plan) => ({
-      unit: startOneOff(plan, request, this.#ports.serverNames()),
-    }));
+    return this.#plan(
+      this.#resolve(name),
+      (plan) => ({
+        unit: startOneOff(plan, request, this.#ports.serverNames()),
+      }),
+      freesSpace,
+    );
   }
 
   stopOneOff(unit: string): Promise<null> {
-    return this.#plan(serviceOfName(unit) ?? "", (plan) => {
-      for (const each of plan.oneOffs) if (each.name === unit) plan.removeNow(each, "its session failed");
-      return null;
-    });
+    return this.#plan(
+      serviceOfName(unit) ?? "",
+      (plan) => {
+        for (const each of plan.oneOffs) if (each.name === unit) plan.removeNow(each, "its session failed");
+        return null;
+      },
+      freesSpace,
+    );
   }
 
   runJob(name: string): Promise<{ name: string; unit: string }> {
@@ -406,23 +418,24 @@ export class Operations {
     });
   }
 
-  #plan<Result>(name: string, decide: (plan: Plan) => Result): Promise<Result> {
+  #plan<Result>(name: string, decide: (plan: Plan) => Result, options?: WriteOptions): Promise<Result> {
     return this.#controller.change((cluster, write) => {
       const plan = new Plan(stateOf(name, cluster.catalog), cluster, new Timeline());
       const result = decide(plan);
       if (!plan.isEmpty) write.plan(plan);
       return result;
-    });
+    }, options);
   }
 
   #change<Result extends Pick<Outcome, "edits" | "volumes">>(
     decide: (cluster: Cluster) => Result,
+    options?: WriteOptions,
   ): Promise<Result> {
     return this.#controller.change((cluster, write) => {
       const result = decide(cluster);
       for (const edit of result.edits) write.edit(edit);
       if (result.volumes?.changed.size) write.volumesOfDeploy(result.volumes, cluster);
       return result;
-    });
+    }, options);
   }
 }

@@ -2,12 +2,14 @@
  * A member whose file system is small and gets full, for real (tmpfs): writes are refused everywhere, reads go on, and when
  * there is room again everything goes on by itself, with nothing lost that was acknowledged.
  */
+
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
+import { automaticBytesMax } from "../../../../src/server/kv/full-disk.ts";
 import type { KvClient } from "../../../../src/store/kv.ts";
 import { type TestAgent, testAgent } from "../../../support/agents.ts";
 import { freePorts } from "../../../support/ports.ts";
@@ -57,7 +59,7 @@ function freeBytes(directory: string): number {
 /** Somebody else's file that leaves so much free. Returns how to remove it. */
 async function fill(directory: string, leave: number): Promise<() => void> {
   const path = join(directory, "somebody-elses");
-  const file = await open(path, "w");
+  const file = await open(path, "a");
   const piece = Buffer.alloc(256 * 1024);
   try {
     while (freeBytes(directory) > leave) {
@@ -141,6 +143,35 @@ for (const [how, leave] of [
   });
 }
 
+test("the agent's own writes pass the alarm of a full disk, within a budget", { skip }, async (t) => {
+  const { agents, small, close } = await cluster(64 * mebi);
+  t.teardown(close);
+  const kvs = agents.map(({ agent }) => agent.kv);
+  const write = (name: string, onFullDisk?: "command" | "automatic", bytes = 1): Promise<string> =>
+    kvs[0]!
+      .txn({ success: [{ request_put: { key: key(name), value: Buffer.alloc(bytes) } }] }, { onFullDisk })
+      .then(
+        () => "ok",
+        (error: { code: string }) => error.code,
+      );
+  await until("the reserve is made", () => existsSync(join(agents[0]!.dataDir, "member/reserve")));
+  const remove = await fill(small, 0);
+  await until("the alarm is raised", async () => (await outcome(kvs[1]!, "probe")) === "kv.no-space");
+  t.equal(await write("client"), "kv.no-space");
+  t.equal(await write("first", "automatic", automaticBytesMax), "ok");
+  await kvs[0]!.txn(
+    { success: [{ request_delete_range: { key: key("probe") } }] },
+    { onFullDisk: "automatic" },
+  );
+  t.equal(await write("second", "automatic"), "kv.no-space", "the budget is spent");
+  t.equal(await write("command", "command"), "ok");
+  t.equal(await write("third", "automatic"), "ok", "a command renews it");
+  for (const kv of kvs)
+    t.strictSame(await missing(kv, ["client", "first", "second", "command", "third"]), ["client", "second"]);
+  remove();
+  await until("writes are taken", async () => (await write("client")) === "ok");
+});
+
 test("a log whose own disk gets full refuses writes, and goes on", { skip }, async (t) => {
   const root = mkdtempSync(join(tmpdir(), "argosy-full-"));
   const small = join(root, "log");
@@ -182,7 +213,10 @@ test("a member that starts on a full disk serves reads, and writes when there is
   );
   // The reserve file is made a little after the start.
   await until("the reserve is made", () => existsSync(join(m1.dataDir, "member/reserve")));
-  // A running member would notice the full disk and give up its reserve, which the file would then take too.
+  // Another program takes all that each start releases.
+  await m1.stop();
+  await fill(small, 0);
+  await m1.start();
   await m1.stop();
   const remove = await fill(small, 0);
   await m1.start();

@@ -58,6 +58,9 @@ test("the reserve file is made when there is room, not at the start, and given b
   await clock.advance(4000);
   t.equal(port.reserve, 16 * mebi);
   port.freeBytes = 0;
+  void disk.room(mebi);
+  await clock.advance(1);
+  t.equal(port.reserve, 16 * mebi, "level waits instead");
   await disk.full(mebi);
   t.equal(port.reserve, 0);
   t.equal(port.freeBytes, 16 * mebi);
