@@ -1,4 +1,5 @@
 /** Connects the volume operations to this host's replicas and to the other hosts. Their code is loaded at the first use. */
+import { existsSync } from "node:fs";
 import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
 import type { PinnedImages } from "../apps/replicas/host/replica-host.ts";
@@ -6,6 +7,7 @@ import { hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
 import type { HostCalls } from "../apps/volumes/shell/host-calls.ts";
 import type { VolumeHosts } from "../apps/volumes/shell/ports.ts";
 import type { RemoteVolumeHosts } from "../apps/volumes/shell/remote-hosts.ts";
+import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { Commands } from "../host/command/commands.ts";
@@ -40,6 +42,14 @@ interface Identity {
 }
 
 export function openVolumeHosts(config: Identity, modules: VolumeHostsModules): VolumeHostsOfAgent {
+  const { replicas } = modules.units;
+  if (existsSync(replicas.root))
+    replicas
+      .directories()
+      .then((directories) => directories.recover())
+      .catch((error: unknown) =>
+        modules.logger.warn({ problem: messageOf(error) }, "failed to delete an unfinished volume transfer"),
+      );
   let loaded: ReturnType<typeof load> | null = null;
   const open = (): ReturnType<typeof load> => (loaded ??= load(config, modules));
   return {

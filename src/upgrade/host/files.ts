@@ -1,16 +1,14 @@
 /** Where an upgrade keeps its files on a host (docs/internals/format-upgrade.md). */
 import { existsSync } from "node:fs";
-import { rm, statfs } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { capacityText } from "../../base/size-text.ts";
+import { DiskReserveError, guardSpace } from "../../host/disk-reserve.ts";
 import { heldFormatsPath } from "../../host/format-gate.ts";
 import { UpgradeError } from "../core/errors.ts";
 import { watchdogUnit } from "../core/watchdog.ts";
 import { run } from "./programs.ts";
 
 export const watchdogUnitPath: string = `/etc/systemd/system/${watchdogUnit}`;
-/** The store rejects writes when less than 256 MiB is free. */
-const spareBytes = 320 * 1024 * 1024;
 
 export type UpgradeFiles = Readonly<
   Record<
@@ -47,10 +45,20 @@ export async function removeUpgradeFiles(files: UpgradeFiles): Promise<void> {
     await rm(path, { recursive: true, force: true });
 }
 
-/** Throws UpgradeError. */
-export async function assertSpace(directory: string, bytes: number): Promise<void> {
-  const { bavail, bsize } = await statfs(directory);
-  if (bavail * bsize >= bytes + spareBytes) return;
-  const sizes = `${capacityText(bavail * bsize)} free, and the upgrade needs ${capacityText(bytes + spareBytes)}`;
-  throw new UpgradeError("upgrade.conflict", `${directory} has ${sizes}; free some space`);
+/** Has `save` write the chunks while `directory` has space for them. Throws UpgradeError, and what `save` throws. */
+export async function saveGuarded<Chunk>(
+  { directory, bytes }: { readonly directory: string; readonly bytes: number },
+  chunks: AsyncIterable<Chunk>,
+  save: (chunks: AsyncIterable<Chunk>) => Promise<void>,
+): Promise<void> {
+  async function* until(signal: AbortSignal): AsyncGenerator<Chunk> {
+    for await (const chunk of chunks) {
+      signal.throwIfAborted();
+      yield chunk;
+    }
+  }
+  await guardSpace({ directory, bytes }, (signal) => save(until(signal))).catch((error: unknown) => {
+    if (!(error instanceof DiskReserveError)) throw error;
+    throw new UpgradeError("upgrade.conflict", `cannot write to ${directory}: ${error.message}`);
+  });
 }

@@ -23,7 +23,7 @@ import {
 } from "../core/records.ts";
 import { supportedFormats } from "../formats.ts";
 import { ownExecutable, saveExecutable } from "./executable-file.ts";
-import { assertSpace, removeUpgradeFiles, type UpgradeFiles, upgradeFiles } from "./files.ts";
+import { removeUpgradeFiles, saveGuarded, type UpgradeFiles, upgradeFiles } from "./files.ts";
 import { isSameFile, ownerProblem, replacedProblem, tryExecutable } from "./installation.ts";
 import { acceptTrial, beginTrial, failTrial, isUndecided, readTrial, startWatchdog } from "./trial.ts";
 
@@ -146,8 +146,11 @@ export class HostUpgrade {
   }
 
   async #download({ sha256, bytes }: Executable): Promise<void> {
-    await assertSpace(dirname(process.execPath), bytes);
-    await saveExecutable(this.#files.staged, sha256, this.#modules.download(sha256));
+    await saveGuarded(
+      { directory: dirname(process.execPath), bytes },
+      this.#modules.download(sha256),
+      (chunks) => saveExecutable(this.#files.staged, sha256, chunks),
+    );
   }
 
   async #switch(mandate: Mandate): Promise<void> {

@@ -6,7 +6,7 @@ import { replaceFile } from "../../host/replace-file.ts";
 import { KvError } from "../../store/kv.ts";
 import { hostsToAsk, nextStep, progressOf, type Step, stop } from "../core/plan.ts";
 import { isUnfinished, needsLeader, type Upgrade } from "../core/records.ts";
-import { assertSpace, upgradeFiles } from "../host/files.ts";
+import { saveGuarded, upgradeFiles } from "../host/files.ts";
 import { type HostsModules, observe, order } from "./hosts.ts";
 import { readUpgrade, writeUpgrade } from "./store.ts";
 
@@ -70,13 +70,15 @@ async function takeSnapshot(
 ): Promise<Step> {
   const path = upgradeFiles(dataDir).snapshot;
   try {
-    await assertSpace(dataDir, server.store.bytesTotal);
-    await replaceFile(
-      path,
-      async (file) => {
-        for await (const { blob } of server.admin.snapshot({ signal })) await file.writeFile(blob);
-      },
-      { mode: 0o600, directoryMode: 0o700 },
+    const size = { directory: dataDir, bytes: server.store.bytesTotal };
+    await saveGuarded(size, server.admin.snapshot({ signal }), (chunks) =>
+      replaceFile(
+        path,
+        async (file) => {
+          for await (const { blob } of chunks) await file.writeFile(blob);
+        },
+        { mode: 0o600, directoryMode: 0o700 },
+      ),
     );
   } catch (error) {
     if (error instanceof KvError) throw error;

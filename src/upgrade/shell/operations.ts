@@ -10,7 +10,7 @@ import { UpgradeError } from "../core/errors.ts";
 import { executableBytesMax } from "../core/executable.ts";
 import { isUnfinished, type Upgrade } from "../core/records.ts";
 import { saveExecutable } from "../host/executable-file.ts";
-import { assertSpace, upgradeFiles } from "../host/files.ts";
+import { saveGuarded, upgradeFiles } from "../host/files.ts";
 import { observe } from "./hosts.ts";
 import type { LeaderModules } from "./leader.ts";
 import { readUpgrade, writeUpgrade } from "./store.ts";
@@ -90,8 +90,8 @@ export class UpgradeOperations {
     try {
       this.#recent = [...this.#recent.filter((each) => each !== sha256), sha256].slice(-uploadsMax);
       await this.#removeOldUploads();
-      await assertSpace(this.#directory, Math.min(bytes, executableBytesMax));
-      await saveExecutable(path, sha256, chunks());
+      const size = { directory: this.#directory, bytes: Math.min(bytes, executableBytesMax) };
+      await saveGuarded(size, chunks(), (guarded) => saveExecutable(path, sha256, guarded));
     } finally {
       clearTimeout(timer);
       this.#isReceiving = false;

@@ -1,5 +1,6 @@
 /** What a server can ask of any host. Each public method is an operation of POST /argosy/v1/host-images/:operation. */
 import { SharedRun } from "../../../base/shared-run.ts";
+import { spaceOf } from "../../../host/disk-reserve.ts";
 import { containerNameOf } from "../../replicas/core/unit.ts";
 import { imageText, isDigest, parseImage } from "../../spec/image.ts";
 import {
@@ -11,7 +12,6 @@ import {
   knowsAllImages,
 } from "../core/records.ts";
 import type { HostCleanup } from "../core/views.ts";
-import { spaceOf } from "../shell/content-store.ts";
 import type { HostRequests } from "../shell/peers.ts";
 import type { ImageHost } from "../shell/ports.ts";
 import type { LocalImages } from "./local-images.ts";

@@ -1,8 +1,10 @@
 /** This host's manifests and layers: one file per digest in DATA/images. A file gets its name only after it was verified and synced. */
+
 import { createHash, type Hash, randomBytes } from "node:crypto";
-import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../base/ports.ts";
+import { assertSpace, DiskReserveError } from "../../../host/disk-reserve.ts";
 import { GarbageMeter } from "../../../host/garbage-meter.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { type ImagePin, isDigest, shortDigest } from "../../spec/image.ts";
@@ -16,9 +18,7 @@ import {
   tooLarge,
 } from "../core/manifest.ts";
 
-/** Images must not take the space that the write-ahead log needs. */
-const reserveBytes = 256 * 2 ** 20;
-const spaceCheckBytes = 32 * 2 ** 20;
+const spaceCheckBytes = 4 * 2 ** 20;
 /** How long content is kept that no record refers to yet, such as the layers of a push. */
 const leaseMs = 3_600_000;
 /** For files that the first cleanup after a start finds unused. After a reset or a restore, they may be the last copy of an image. */
@@ -49,11 +49,6 @@ export async function readDocument(chunks: Chunks): Promise<Buffer> {
     parts.push(Buffer.from(chunk));
   }
   return Buffer.concat(parts);
-}
-
-export async function spaceOf(path: string): Promise<{ freeBytes: number; totalBytes: number }> {
-  const { bavail, blocks, bsize } = await statfs(path);
-  return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
 }
 
 /** Methods reject with ImageError. */
@@ -196,10 +191,9 @@ export class ContentStore {
   }
 
   async assertSpace(bytes: number): Promise<void> {
-    const { freeBytes, totalBytes } = await spaceOf(this.directory).catch((error) =>
-      Promise.reject(fromDisk(this.host, error)),
-    );
-    if (freeBytes - bytes < Math.min(reserveBytes, totalBytes / 10)) throw diskFull(this.host);
+    await assertSpace(this.directory, bytes).catch((error: unknown) => {
+      throw error instanceof DiskReserveError ? diskFull(this.host) : fromDisk(this.host, error);
+    });
   }
 
   /** A copy of a pushed index needs all its architectures, because no registry has them. A file that cannot be read counts as missing. */

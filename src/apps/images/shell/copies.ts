@@ -2,12 +2,12 @@
 import { link, mkdir, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { AgentError } from "../../../base/errors.ts";
+import { spaceOf } from "../../../host/disk-reserve.ts";
 import { familiarName } from "../../spec/image.ts";
 import { fromDisk, hasCode } from "../core/errors.ts";
 import { isCopiedToServers, isShort, type KnownImage, knownImages } from "../core/records.ts";
 import { toolVersion } from "../core/tools.ts";
 import { type ImageCache, originOf } from "./cache.ts";
-import { spaceOf } from "./content-store.ts";
 import type { ImageHost } from "./ports.ts";
 import type { Pushes } from "./pushes.ts";
 import { clusterArchitectures } from "./resolver.ts";

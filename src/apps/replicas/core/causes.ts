@@ -63,7 +63,7 @@ const results: Readonly<Record<Exclude<ServiceResult, "oom-kill">, Cause>> = {
 
 /** What the errors of podman, registries and the kernel say, and what it means. The first match counts. */
 const knownErrors: readonly (readonly [RegExp, string])[] = [
-  [/ENOSPC|EDQUOT|no space left|quota exceeded/i, "the disk is full"],
+  [/ENOSPC|EDQUOT|no space left|the disk is full|quota exceeded/i, "the disk is full"],
   [/EROFS|read-only file system/i, "the file system is read-only"],
   [/\bEIO\b|input\/output error/i, "the disk reports errors"],
   [/\bE[MN]FILE\b|too many open files/i, "too many open files"],

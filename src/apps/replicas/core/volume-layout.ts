@@ -5,6 +5,7 @@
  *     .NAME.generation    its generation; 0 if the file is missing
  *     .NAME.seed          the unit whose image's VOLUME it was seeded from, and the generation
  *     .NAME.staged-G      filled by a task, and active only once the record names this machine and G
+ *     .NAME.filling-G     an empty directory that exists while a transfer writes to the staged one
  *     .NAME.kept-G        a former active directory
  *     .NAME.partial-G     the image's files while they are copied
  *     .NAME.image-G       the same when complete, on their way into an empty active directory
@@ -13,7 +14,7 @@
  */
 import { isSameName, type Volume, type VolumeName } from "../../spec/volumes.ts";
 
-export type SideKind = "staged" | "kept" | "partial" | "image" | "sent" | "trash";
+export type SideKind = "staged" | "filling" | "kept" | "partial" | "image" | "sent" | "trash";
 
 export interface Side {
   readonly kind: SideKind;
@@ -52,7 +53,7 @@ export function sidePath(root: string, { owner, name }: VolumeName, { kind, gene
 
 export function parseSide(entry: string): (Side & { readonly name: string }) | null {
   const [, name, kind, generation] =
-    /^\.(.+)\.(staged|kept|partial|image|sent|trash)-(\d{1,15})$/.exec(entry) ?? [];
+    /^\.(.+)\.(staged|filling|kept|partial|image|sent|trash)-(\d{1,15})$/.exec(entry) ?? [];
   return name ? { name, kind: kind as SideKind, generation: Number(generation) } : null;
 }
 

@@ -1,8 +1,10 @@
 /** Gives an empty volume the files, owner and mode that the image has at its mount point, as Docker does. */
+
 import { chmod, chown, lstat, opendir, readFile, readlink, rename, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { errnoOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
+import { guardSpace } from "../../../host/disk-reserve.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { podman, runToEnd } from "./programs.ts";
 import { unlessMissing } from "./records.ts";
@@ -61,7 +63,7 @@ export async function fillFromImage(
     const source = await directoryInRoot(root, filling.target);
     if (source === null || !(await isEmpty(directory))) return;
     await directories.removeTree(partial);
-    await copyTree(source, partial, commands);
+    await copyTree(source, partial, { commands, directories });
     if (!(await isEmpty(partial))) await directories.sync(partial, new AbortController().signal);
     await rename(partial, complete);
     await syncDirectory(dirname(complete));
@@ -71,8 +73,18 @@ export async function fillFromImage(
   await syncDirectory(dirname(complete));
 }
 
-export async function copyTree(from: string, to: string, commands: Commands): Promise<void> {
-  await runToEnd(commands, ["cp", "--archive", "--no-target-directory", "--", from, to]);
+/** `to` must not exist, and is deleted after a failure. */
+export async function copyTree(from: string, to: string, { commands, directories }: Modules): Promise<void> {
+  const copy = (signal?: AbortSignal): Promise<void> =>
+    runToEnd(commands, ["cp", "--archive", "--no-target-directory", "--", from, to], signal);
+  // Most images have only an empty directory, which must not keep a replica from starting.
+  if (await isEmpty(from)) return copy();
+  try {
+    await guardSpace({ directory: dirname(to) }, copy);
+  } catch (error) {
+    await directories.removeTree(to);
+    throw error;
+  }
 }
 
 /** Gives `to` the owner and mode of `from`, and the entries that it lacks. */

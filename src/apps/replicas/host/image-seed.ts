@@ -61,7 +61,7 @@ async function assemble(
   if (relative(target, sources[0]!.target) !== "")
     await withImageRoot(image, commands, async (root) => {
       const files = await directoryInRoot(root, target);
-      if (files !== null) await copyTree(files, partial, commands);
+      if (files !== null) await copyTree(files, partial, { commands, directories });
     });
   for (const each of sources) {
     let path = partial;
@@ -70,7 +70,10 @@ async function assemble(
       path = join(path, name);
     }
     await directories.removeTree(path);
-    await copyTree(each.source, path, commands);
+    await copyTree(each.source, path, { commands, directories }).catch(async (error: unknown) => {
+      await directories.removeTree(partial);
+      throw error;
+    });
   }
   await directories.sync(partial, new AbortController().signal);
 }

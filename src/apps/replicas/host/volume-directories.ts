@@ -1,7 +1,9 @@
 /** Reads and changes the directories of core/volume-layout.ts. An agent has one instance, which serializes the changes per owner. */
+
 import { chmod, mkdir, opendir, readdir, readFile, realpath, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { Commands } from "../../../host/command/commands.ts";
+import { guardSpace } from "../../../host/disk-reserve.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -31,11 +33,19 @@ export interface SettleRequest {
   readonly users: () => readonly string[];
 }
 
+export interface FillOptions {
+  readonly isFresh: boolean;
+  /** The size of the transfer, if it is known. */
+  readonly bytes?: number | undefined;
+  readonly signal: AbortSignal;
+}
+
 export class VolumeDirectories {
   readonly root: string;
   readonly disks: Disks;
   readonly #commands = new Commands();
   readonly #queues = new Map<string, Promise<unknown>>();
+  #recovered: Promise<void> | null = null;
 
   constructor(root: string) {
     this.root = root;
@@ -80,6 +90,48 @@ export class VolumeDirectories {
     await this.disks.assertMounted(this.activePath(volume));
     if (isFresh) await this.remove(volume, side);
     return this.create(volume, this.sidePath(volume, side));
+  }
+
+  /**
+   * Runs a transfer into the staged directory, and syncs it. A task never commits after a failed transfer, so the directory is then deleted
+   * without asking the store. Throws DiskReserveError, and what `work` throws.
+   */
+  async fill(
+    volume: VolumeName,
+    generation: number,
+    { isFresh, bytes, signal }: FillOptions,
+    work: (path: string, signal: AbortSignal) => Promise<void>,
+  ): Promise<void> {
+    await this.recover().catch(() => {});
+    const path = await this.stage(volume, generation, { isFresh });
+    const marker = this.sidePath(volume, { kind: "filling", generation });
+    try {
+      await mkdir(marker, { recursive: true });
+      await guardSpace({ directory: path, bytes, signal }, (guarded) => work(path, guarded));
+      // Before the sync, so that the marker cannot return after a power failure.
+      await rmdir(marker);
+      await this.sync(path, signal);
+    } catch (error) {
+      // The leader repeats the deletion, and logs a failure.
+      await this.#abandon(volume, generation).catch(() => {});
+      throw error;
+    }
+  }
+
+  /** Deletes the transfers that the previous agent did not finish. It runs once, before the first transfer of this one. */
+  recover(): Promise<void> {
+    this.#recovered ??= this.#recover();
+    return this.#recovered;
+  }
+
+  async #recover(): Promise<void> {
+    for (const owner of ((await unlessMissing(readdir(this.root))) ?? []).filter(isDirectoryName))
+      for (const side of (await readdir(join(this.root, owner)).catch(() => [])).map(parseSide))
+        if (side?.kind === "filling") await this.#abandon({ owner, name: side.name }, side.generation);
+  }
+
+  async #abandon(volume: VolumeName, generation: number): Promise<void> {
+    for (const kind of ["staged", "filling"] as const) await this.remove(volume, { kind, generation });
   }
 
   /** Creates a directory of the volume if it is missing. Only root can enter its parents. */

@@ -1,6 +1,5 @@
 /** Performs the operations of requests.ts on this host. */
 import { readdir } from "node:fs/promises";
-import { text } from "node:stream/consumers";
 import { messageOf } from "../../../base/errors.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
@@ -24,6 +23,7 @@ import {
   removeListings,
   sendChanged,
   sendRemoved,
+  sizeOf,
   usersOf,
 } from "./sender.ts";
 
@@ -145,7 +145,7 @@ export class HostVolumes {
         if (await directories.disks.isAbsent(directories.activePath({ owner, name }))) continue;
         const generation = side?.generation ?? (await directories.read({ owner, name })).marker;
         const sizeBytes = measures
-          ? await this.#sizeOf(`${directories.root}/${owner}/${entry}`, signal)
+          ? await sizeOf(`${directories.root}/${owner}/${entry}`, signal, this.#modules)
           : null;
         found.push({ owner, name, generation, state, sizeBytes });
       }
@@ -153,25 +153,17 @@ export class HostVolumes {
     return found;
   }
 
-  /** The space on disk. du fails if a file vanishes, but still prints the total. */
-  async #sizeOf(path: string, signal: AbortSignal): Promise<number | null> {
-    const { stdout, ended } = await this.#modules.commands.start("du", ["-s", "-B1", "--", `${path}/`], {
-      signal,
-    });
-    const [output] = await Promise.all([text(stdout), ended]);
-    return /^\d{1,15}\s/.test(output) ? Number.parseInt(output, 10) : null;
-  }
-
   async #pull(
     { image, service = "", version = 0 }: RequestOf<"pull">,
     signal: AbortSignal,
   ): Promise<undefined> {
     const { commands, logger, cluster, images } = this.#modules;
-    const { pin, mayPull } = imageSourceOf(cluster, service, version);
+    const source = imageSourceOf(cluster, service, version);
+    const { pin } = source;
     const pull =
       pin && images
         ? (await images()).fetch({ image, service, version, pin, signal, progress: () => {} })
-        : imageProblem({ image, mayPull }, { commands, pulls: this.#pulls }, () => {});
+        : imageProblem({ ...source, image }, { commands, pulls: this.#pulls }, () => {});
     const failure = await unlessAborted(pull, signal);
     if (failure === null) return;
     if (failure.output) logger.warn({ problem: failure.output }, "volume operation failed");
@@ -195,6 +187,7 @@ export class HostVolumes {
   async #delete({ state, generation, ...volume }: RequestOf<"delete">): Promise<undefined> {
     const modules = this.#modules;
     const { directories } = modules;
+    await directories.recover().catch(() => {});
     // Once the record names it, a staged directory is the volume's data, even if it has not been renamed yet.
     if (state === "staged" && (await this.#isRecorded(volume, generation))) return;
     if (state === "any") {
@@ -204,7 +197,8 @@ export class HostVolumes {
         await directories.remove(volume, { kind, generation });
       if (!(await directories.read(volume)).hasActive) await removeListings(volume, modules);
     }
-    for (const kind of ["staged", "sent"] as const) await directories.remove(volume, { kind, generation });
+    for (const kind of ["staged", "filling", "sent"] as const)
+      await directories.remove(volume, { kind, generation });
     await directories.prune(volume);
   }
 

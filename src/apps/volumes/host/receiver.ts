@@ -27,13 +27,13 @@ export async function receiveChanged(
   call: Call,
   modules: DiskModules,
 ): Promise<undefined> {
-  const { directories } = modules;
-  const path = await directories.stage(request, request.generation, { isFresh: request.isFull });
-  // Otherwise tar creates some links last, which changes the times of their directories. The chroot makes this safe.
-  const unpacked = runScript(unpackScript, [path, "--absolute-names"], { ...call, isStrict: false }, modules);
-  await whileSyncing(unpacked, path, call.signal, modules);
-  // In every pass, so that little is left for the one during which the replica is down.
-  await directories.sync(path, call.signal);
+  const options = { isFresh: request.isFull, bytes: request.bytes, signal: call.signal };
+  await modules.directories.fill(request, request.generation, options, (path, signal) => {
+    // Otherwise tar creates some links last, which changes the times of their directories. The chroot makes this safe.
+    const args = [path, "--absolute-names"];
+    const unpacked = runScript(unpackScript, args, { ...call, signal, isStrict: false }, modules);
+    return whileSyncing(unpacked, path, signal, modules);
+  });
 }
 
 /** The kernel would write little before the end of the transfer, and the disk's time would add to the network's. */
@@ -63,17 +63,21 @@ export async function importArchive(
   { signal, input }: Call,
   modules: DiskModules,
 ): Promise<undefined> {
-  const { directories } = modules;
-  const path = await directories.stage(staged, staged.generation, { isFresh: true });
-  await chmod(path, unsetMode);
-  await runScript(
-    unpackScript,
-    [path],
-    { signal, ...(input && { input: decompressed(input) }), isStrict: false },
-    modules,
+  await modules.directories.fill(
+    staged,
+    staged.generation,
+    { isFresh: true, signal },
+    async (path, guarded) => {
+      await chmod(path, unsetMode);
+      await runScript(
+        unpackScript,
+        [path],
+        { signal: guarded, ...(input && { input: decompressed(input) }), isStrict: false },
+        modules,
+      );
+      if (((await stat(path)).mode & 0o7777) === unsetMode) await takeAfterEntries(path);
+    },
   );
-  if (((await stat(path)).mode & 0o7777) === unsetMode) await takeAfterEntries(path);
-  await directories.sync(path, signal);
 }
 
 async function* decompressed(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

@@ -31,6 +31,7 @@ const fields =
 
 const count = (value: unknown): value is number =>
   Number.isInteger(value) && (value as number) >= 0 && (value as number) < 1e15;
+const optionalCount = (value: unknown): value is number | undefined => value === undefined || count(value);
 const flag = oneOf(true, false);
 const nothing = (value: unknown): value is undefined => value === undefined || value === null;
 const pass = matching(/^[\da-f]{32}$/);
@@ -60,7 +61,7 @@ const operations = {
       image: matching(/^[A-Za-z0-9][\w.:/@-]{0,511}$/),
       // A leader of an earlier release sends only the name.
       service: (value: unknown): value is string | undefined => value === undefined || isDirectoryName(value),
-      version: (value: unknown): value is number | undefined => value === undefined || count(value),
+      version: optionalCount,
     }),
     nothing,
   ],
@@ -74,12 +75,12 @@ const operations = {
   /** Begins a pass. It has only the changes since the pass `base`, if the source still has that listing. */
   list: [
     fields({ ...source, base: orNull(pass), isFinal: flag }),
-    fields({ pass, isFull: flag, hasRemoved: flag }),
+    fields({ pass, isFull: flag, hasRemoved: flag, bytes: optionalCount }),
   ],
   "send-removed": [fields({ ...source, pass }), nothing],
   "send-changed": [fields({ ...source, pass }), nothing],
   "receive-removed": [fields(directory), nothing],
-  "receive-changed": [fields({ ...directory, isFull: flag }), nothing],
+  "receive-changed": [fields({ ...directory, isFull: flag, bytes: optionalCount }), nothing],
   /** Ends the copy, and deletes its listings. */
   "digest-source": [fields(source), matching(/^[\da-f]{64}$/)],
   "digest-staged": [fields(directory), matching(/^[\da-f]{64}$/)],

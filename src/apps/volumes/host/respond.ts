@@ -1,7 +1,9 @@
 /** The serving side of a long call between agents. The calling side is shell/host-calls.ts. */
+
 import type { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
 import { errnoOf } from "../../../base/errors.ts";
+import { DiskReserveError } from "../../../host/disk-reserve.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { defaultTiming, FrameWriter, readUpload, type Timing } from "./frames.ts";
 
@@ -68,6 +70,8 @@ export function respond(
 /** Errors are stored and shown to viewers, and only the text of a ServiceError is known not to quote a file. */
 export function asServiceError(error: unknown): ServiceError {
   if (error instanceof ServiceError) return error;
+  if (error instanceof DiskReserveError)
+    return new ServiceError("services.unavailable", `${diskFull} (${error.sizes})`);
   const code = errnoOf(error);
   const problem =
     code === "ENOSPC" || code === "EDQUOT"

@@ -1,7 +1,9 @@
 /** The source of a copy. It keeps the listing of the last pass on disk, in `.NAME.sent-G/PASS/`, and sends what differs from it. */
+
 import { randomBytes } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
 import { mkdir, rename, stat, writeFile } from "node:fs/promises";
+import { text } from "node:stream/consumers";
 import type { Clock } from "../../../base/ports.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { refuseIfUsed, type VolumeDirectories } from "../../replicas/host/volume-directories.ts";
@@ -44,7 +46,20 @@ export async function listChanges(
   await runScript(listScript, [path, work, recent, pass], { signal }, modules);
   // A write through mmap changes the ctime only if its page is clean. After this, each one shows in the next listing.
   if (!request.isFinal) await directories.sync(path, signal);
-  return { pass, isFull, hasRemoved: (await stat(`${work}/removed`)).size > 0 };
+  // The target can then reject a volume that does not fit. During the final pass, measuring would keep the replica down for longer.
+  const bytes = isFull && !request.isFinal ? await sizeOf(path, signal, modules) : null;
+  return { pass, isFull, hasRemoved: (await stat(`${work}/removed`)).size > 0, bytes: bytes ?? undefined };
+}
+
+/** The space on disk. du fails if a file vanishes, but still prints the total. */
+export async function sizeOf(
+  path: string,
+  signal: AbortSignal,
+  { commands }: DiskModules,
+): Promise<number | null> {
+  const { stdout, ended } = await commands.start("du", ["-s", "-B1", "--", `${path}/`], { signal });
+  const [output] = await Promise.all([text(stdout), ended]);
+  return /^\d{1,15}\s/.test(output) ? Number.parseInt(output, 10) : null;
 }
 
 export async function sendRemoved(

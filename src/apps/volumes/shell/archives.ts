@@ -80,7 +80,7 @@ export class Archives {
       await finished(await opened.promise).catch(() => {
         throw conflict("the archive was not read to its end");
       });
-      await leader.update((change) => advance(change, task.volumes, "done"));
+      await leader.step((change) => advance(change, task.volumes, "done"));
     });
     return opened.promise;
   }

@@ -11,7 +11,7 @@ import { within } from "../../../base/within.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
-import type { Controller } from "../../services/shell/controller.ts";
+import { type Controller, freesSpace, type WriteOptions } from "../../services/shell/controller.ts";
 import {
   isHostPath,
   isRunning,
@@ -86,6 +86,8 @@ const stopMsMax = 3_700_000;
 
 export class VolumeLeader {
   readonly modules: VolumeModules;
+  /** The machines that may still have files of a failed task, and are due for a survey. */
+  readonly untidy: Set<string> = new Set();
   readonly #controller: Controller;
   readonly #tasks = new Set<OwnTask>();
 
@@ -111,13 +113,18 @@ export class VolumeLeader {
   }
 
   /** Writes what `decide` changes, in one transaction. Errors: ServiceError, KvError. */
-  update<Result>(decide: (change: Change) => Result): Promise<Result> {
+  update<Result>(decide: (change: Change) => Result, options?: WriteOptions): Promise<Result> {
     return this.#controller.change((cluster, write) => {
       const records = new VolumeRecords(cluster.catalog);
       const result = decide({ cluster, records, write });
       write.volumes(records, cluster);
       return result;
-    });
+    }, options);
+  }
+
+  /** `update` for a step of a task, which works on a full disk too: the task may free space, and stopped replicas wait for its end. */
+  step<Result>(decide: (change: Change) => Result): Promise<Result> {
+    return this.update(decide, freesSpace);
   }
 
   /** Starts a task that gives the volumes other data. `fill` returns those whose staged directory it has filled; the rest start empty. */
@@ -134,14 +141,19 @@ export class VolumeLeader {
       });
       for (const volume of volumes) if (!isHostPath(volume)) await hosts.checkTarget(to, volume, signal);
       for (const image of to === from ? [] : images) await hosts.pullImage(to, image, signal);
-      const filled = new Set((await fill(task)).map(volumeId));
+      const staged = await fill(task).catch((error: unknown) => {
+        // No commit was proposed, so this need not wait until the store has recorded the failure.
+        this.#deleteStaged(volumes);
+        throw error;
+      });
+      const filled = new Set(staged.map(volumeId));
       await task.stopReplicas();
       const missing = new Set<string>();
       for (const volume of volumes)
         if (!(kind === "move" && filled.has(volumeId(volume))) && (await this.isMissing(volume, signal)))
           missing.add(volumeId(volume));
       signal.throwIfAborted();
-      await this.update((change) => commit(change, volumes, { filled, missing }));
+      await this.step((change) => commit(change, volumes, { filled, missing }));
       for (const machine of new Set([to, from])) await this.settle(machine, volumes);
     });
   }
@@ -182,7 +194,7 @@ export class VolumeLeader {
       throw conflict(`${volumeLimits.runningTasks} volume tasks are running; try again later`);
     // Before the write, so that `failOrphans` never sees the task without its entry.
     if (!dryRun) this.#tasks.add(own);
-    const to = await this.update(decide).catch((error: unknown) => {
+    const to = await this.step(decide).catch((error: unknown) => {
       this.#tasks.delete(own);
       throw error;
     });
@@ -289,7 +301,7 @@ export class VolumeLeader {
     const { clock, hosts } = this.modules;
     const { machine, host } = volumes[0]!;
     const end = clock.now() + stopMsMax;
-    const held = await this.update((change) => advance(change, volumes, "stopping"));
+    const held = await this.step((change) => advance(change, volumes, "stopping"));
     while (!areStopped(held, this.cluster)) {
       signal.throwIfAborted();
       if (clock.now() > end)
@@ -298,15 +310,15 @@ export class VolumeLeader {
     }
     if (isLive(machine, this.cluster) && followsRecords(machine, this.cluster))
       for (const volume of volumes) await hosts.awaitUnused(machine, volume, signal);
-    await this.update((change) => advance(change, volumes, "finishing"));
+    await this.step((change) => advance(change, volumes, "finishing"));
   }
 
   /** Repeats until it is recorded, because the replicas wait for that. */
   async #fail(volumes: readonly Volume[], problem: string): Promise<void> {
-    const { hosts, clock } = this.modules;
-    const { id, kind, to } = volumes[0]!.task!;
+    const { clock } = this.modules;
+    const { id, kind } = volumes[0]!.task!;
     for (;;) {
-      const isRecorded = await this.update((change) => fail(change, volumes, problem)).then(
+      const isRecorded = await this.step((change) => fail(change, volumes, problem)).then(
         () => true,
         (error: unknown) => {
           if (!(error instanceof AgentError || this.signal.aborted)) throw error;
@@ -321,18 +333,26 @@ export class VolumeLeader {
     const records = new VolumeRecords(this.cluster.catalog);
     const failed = volumes.filter((volume) => {
       const task = records.current(volume)?.task;
-      return replacesData(kind) && !isHostPath(volume) && task?.id === id && task.phase === "failed";
+      return replacesData(kind) && task?.id === id && task.phase === "failed";
     });
-    for (const { owner, name } of failed)
-      void this.#tidy(to, (limit) =>
-        hosts.delete({ owner, name, machine: to, generation: id }, "staged", limit),
+    this.#deleteStaged(failed);
+  }
+
+  #deleteStaged(volumes: readonly Volume[]): void {
+    for (const { owner, name, task } of volumes.filter((volume) => !isHostPath(volume))) {
+      const { id: generation, to: machine } = task!;
+      void this.#tidy(machine, (limit) =>
+        this.modules.hosts.delete({ owner, name, machine, generation }, "staged", limit),
       );
+    }
   }
 
   /** Work that the next launch or survey would otherwise do. */
   async #tidy(machine: string, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    if (!isLive(machine, this.cluster) || !followsRecords(machine, this.cluster)) return;
+    if (!isLive(machine, this.cluster)) return void this.untidy.add(machine);
+    if (!followsRecords(machine, this.cluster)) return;
     await work(this.signal).catch((error: unknown) => {
+      this.untidy.add(machine);
       if (!this.signal.aborted)
         this.modules.logger.warn(
           { host: hostName(machine, this.cluster), problem: messageOf(error) },

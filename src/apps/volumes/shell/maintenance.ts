@@ -20,7 +20,9 @@ export async function maintain(leader: VolumeLeader): Promise<void> {
   while (!leader.signal.aborted) {
     await leader.failOrphans();
     const { cluster } = leader;
-    for (const machine of due.keys()) if (!isLive(machine, cluster)) due.delete(machine);
+    for (const machine of due.keys())
+      if (leader.untidy.has(machine) || !isLive(machine, cluster)) due.delete(machine);
+    leader.untidy.clear();
     for (const machine of cluster.table.machines.keys())
       if (!due.has(machine) && isLive(machine, cluster) && followsRecords(machine, cluster))
         due.set(machine, clock.now() + surveyMs.first);
@@ -70,8 +72,10 @@ export async function survey(leader: VolumeLeader, machine: string, owner: strin
       await hosts.survey(machine, owner, signal),
       (each) => each.owner,
     )) {
-      const leftovers = await leader.update((change) =>
-        change.cluster.catalog.volumesRevision(name) > revision ? [] : recordSurvey(change, machine, found),
+      const leftovers = await leader.update(
+        (change) =>
+          change.cluster.catalog.volumesRevision(name) > revision ? [] : recordSurvey(change, machine, found),
+        { onFullDisk: "automatic" },
       );
       for (const directory of leftovers) await hosts.delete({ ...directory, machine }, "staged", signal);
     }

@@ -97,7 +97,7 @@ export class VolumeOperations {
       for (const place of directoriesToRemove(volume, request))
         if (!request.forget || isLive(place.machine, leader.cluster))
           await leader.modules.hosts.delete(directoryAt(volume, place), "any", task.signal);
-      await leader.update((change) => forget(change, volume, request.copy));
+      await leader.step((change) => forget(change, volume, request.copy));
     });
   }
 

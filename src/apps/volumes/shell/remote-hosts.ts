@@ -172,7 +172,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
   ): Promise<ResultOf<"list">> {
     const source = { ...bare(from), to: to.generation };
     const listed = await this.#call(from.machine, "list", { ...source, ...options }, { signal });
-    const { pass, isFull, hasRemoved } = listed;
+    const { pass, isFull, hasRemoved, bytes } = listed;
     if (hasRemoved)
       await relay(
         (call) => this.#call(from.machine, "send-removed", { ...source, pass }, call),
@@ -181,7 +181,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
       );
     await relay(
       (call) => this.#call(from.machine, "send-changed", { ...source, pass }, call),
-      (call) => this.#call(to.machine, "receive-changed", { ...bare(to), isFull }, call),
+      (call) => this.#call(to.machine, "receive-changed", { ...bare(to), isFull, bytes }, call),
       { signal, ...(progress && { progress }) },
     );
     return listed;

@@ -1,7 +1,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { PassThrough } from "node:stream";
 import { test } from "tap";
+import { VolumeDirectories } from "../../../../src/apps/replicas/host/volume-directories.ts";
 import { describeTree, realHosts, sh, skip } from "./real-hosts.ts";
 
 const { signal } = new AbortController();
@@ -129,7 +131,8 @@ test("a copy fails on a source that is in use or missing, and on a full disk", {
   await t.rejects(pass(true), { message: /^host a: volume db\/data is in use by db@1.service/ });
   sh("/", `mount -t tmpfs -o size=1m full ${b.directory}`);
   try {
-    await t.rejects(pass(false), { message: /^host b: the disk of the volumes is full/ });
+    await t.rejects(pass(false), { message: /^host b: the disk of the volumes is full.*MiB needed/ });
+    t.strictSame(readdirSync(b.directory), []);
   } finally {
     sh("/", `umount -l ${b.directory}`);
   }
@@ -139,4 +142,31 @@ test("a copy fails on a source that is in use or missing, and on a full disk", {
     message: /^host a: the directory of volume db\/data is missing/,
   });
   t.notOk(existsSync(source));
+});
+
+test("an import stops at the reserve, and the host deletes its files by itself", { skip }, async (t) => {
+  const { b, leader, source } = await setUp(t, "head -c 20M /dev/zero >file; tar -cf ../tar file");
+  sh("/", `mount -t tmpfs -o size=16m full ${b.directory}`);
+  try {
+    // The upload stays open after 15 MiB, so the disk itself never rejects a write.
+    const upload = new PassThrough();
+    upload.write(readFileSync(`${source}/../tar`).subarray(0, 15 * 2 ** 20));
+    await t.rejects(leader.hosts.import(to, upload, { signal, progress() {} }), {
+      message: /MiB must stay free/,
+    });
+    t.strictSame(readdirSync(b.directory), []);
+  } finally {
+    sh("/", `umount -l ${b.directory}`);
+  }
+});
+
+test("the next agent deletes an unfinished transfer, and keeps a finished one", { skip }, async (t) => {
+  const root = t.testdir();
+  const crashed = new VolumeDirectories(root);
+  await crashed.fill(to, 7, { isFresh: true, signal }, async () => {});
+  const restart = async (): Promise<void> => {
+    await new VolumeDirectories(root).recover();
+    t.strictSame(readdirSync(`${root}/db`), [".data.staged-7"]);
+  };
+  await t.rejects(crashed.fill(to, 8, { isFresh: true, signal }, restart), { code: "ENOENT" });
 });
