@@ -2,7 +2,7 @@
 import type { ArchiveEntry } from "../spec/application.ts";
 import type { PullPolicy } from "../spec/image.ts";
 import type { ServiceSpec, VolumeSpec } from "../spec/spec.ts";
-import { type Origin, type Position, type Problems, reject } from "./problems.ts";
+import { fileError, type Origin, type Position, type Problems, reject } from "./problems.ts";
 
 type Within<Key extends keyof ServiceSpec, Part = Required<NonNullable<ServiceSpec[Key]>>> = {
   [Name in keyof Part & string as `${Key}.${Name}`]: Part[Name];
@@ -75,6 +75,9 @@ export interface SpecWriter {
   setVariable(name: string, value: string): void;
 }
 
+/** No list of a spec is longer. Validation checks the limit of each. */
+const listMax = 1024;
+
 export class Draft {
   readonly name: string;
   readonly position: Position;
@@ -90,7 +93,7 @@ export class Draft {
   readonly storedFiles: { target: string; entries: readonly ArchiveEntry[]; origin: Origin }[] = [];
   readonly fixedAddresses: { address: string; origin: Origin }[] = [];
   networkOf: { name: string; origin: Origin } | undefined;
-  /** The file has `Route=`, which takes the place of Traefik and Caddy labels. */
+  /** The file has `Route=none`. */
   ignoresProxyLabels = false;
   /** TCP ports. */
   readonly exposedPorts: number[] = [];
@@ -137,6 +140,9 @@ export class Draft {
   at(origin: Origin): SpecWriter {
     const put = (field: string, value: unknown, index = this.list(field).length): void => {
       const items = this.list(field);
+      this.problems.spend(origin, "list entries");
+      if (index >= listMax)
+        throw fileError(origin, `${origin.key} gives the service more than ${listMax} entries; remove some`);
       items[index] = value;
       this.#values.set(field, items);
       this.#origins.set(`${field}.${index}`, origin);
@@ -150,8 +156,7 @@ export class Draft {
       origin,
       warn: (text) => this.problems.warn(origin, text),
       replace,
-      addOnce: (field, value) =>
-        replace(field, value, (item) => JSON.stringify(item) === JSON.stringify(value)),
+      addOnce: (field, value) => replace(field, value, (item) => isSame(item, value)),
       setSource: (source) => {
         this.source = { ...this.source, ...source };
       },
@@ -185,6 +190,7 @@ export class Draft {
 
   /** The key that set this field, or the value that contains it, or else its first part. */
   originOf(field: string): Origin | undefined {
+    if (this.#origins.has(field)) return this.#origins.get(field);
     const origins = [...this.#origins];
     const found =
       origins.find(([known]) => `${field}.`.startsWith(`${known}.`)) ??
@@ -201,4 +207,12 @@ export class Draft {
     }
     return json;
   }
+}
+
+/** Most items differ in a number, such as a port, which is much faster to compare than their JSON. */
+function isSame<Item>(one: Item, other: Item): boolean {
+  if (typeof one !== "object") return one === other;
+  for (const key in one)
+    if (typeof one[key] !== "object" && one[key] !== (other as typeof one)![key]) return false;
+  return JSON.stringify(one) === JSON.stringify(other);
 }

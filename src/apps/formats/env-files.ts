@@ -1,11 +1,15 @@
 /** Files of environment variables. Each reader returns null if there is no such file. Errors never quote a value, which may be secret. */
 import { interpolate, type Variables } from "./interpolate.ts";
 import { fileError, Problems } from "./problems.ts";
-import { readTextFile } from "./text-files.ts";
+import { readReferencedFile } from "./text-files.ts";
 
 /** podman's --env-file: everything after the equals sign is the value, quotes included. A name alone takes its value from `outer`. */
-export function readPodmanEnvFile(file: string, outer: Variables): Map<string, string> | null {
-  const text = readTextFile(file);
+export function readPodmanEnvFile(
+  file: string,
+  outer: Variables,
+  problems: Problems,
+): Map<string, string> | null {
+  const text = readReferencedFile(file, problems);
   if (text === null) return null;
   const found = new Map<string, string>();
   for (const [index, line] of text.split("\n").entries()) {
@@ -40,9 +44,13 @@ export function readComposeEnvFile(
   found: Map<string, string>,
   notes: Problems,
 ): Map<string, string> | null {
-  const text = readTextFile(file);
+  const text = readReferencedFile(file, notes);
   if (text === null) return null;
-  const variables: Variables = (name) => outer(name) ?? found.get(name);
+  const variables: Variables = (name) => {
+    const value = outer(name) ?? found.get(name);
+    notes.spend({ file, line: null }, "characters", value?.length ?? 0);
+    return value;
+  };
   const problems = new Problems();
   const next = new RegExp(entry, "y");
   for (let line = 1; next.lastIndex < text.length; ) {

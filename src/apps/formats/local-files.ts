@@ -7,10 +7,12 @@ import { type ArchiveEntry, fileLimits } from "../spec/application.ts";
 import type { VolumeSpec } from "../spec/spec.ts";
 import type { Draft, LocalMount } from "./draft.ts";
 import { volumeName } from "./mounts.ts";
-import { reject } from "./problems.ts";
+import { fileError, reject } from "./problems.ts";
 
 type Use = LocalMount & { readonly draft: Draft };
 
+/** Checked before any is read. Validation checks the lower limit of each kind. */
+const mountsMax = 256;
 const limitText = `${fileLimits.storedBytes / 2 ** 20} MiB compressed, ${fileLimits.bytes / 2 ** 20} MiB uncompressed or ${fileLimits.entries} files`;
 const placeholder = /^\.(gitkeep|keep|gitignore|DS_Store)$/;
 const dataFile = /(^|\/)(PG_VERSION|ibdata1|WiredTiger|acme\.json)$|\.(db|sqlite3?|rdb|aof|mdb|wal)$/;
@@ -24,6 +26,11 @@ const dataName =
 
 /** Turns each relative mount into stored files or a named volume. The drafts have one `volumeScope`. */
 export function resolveLocalMounts(drafts: readonly Draft[]): void {
+  for (const { name, position, problems, localMounts, anonymousVolumes, storedFiles } of drafts) {
+    if (localMounts.length + anonymousVolumes.length + storedFiles.length > mountsMax)
+      throw fileError(position, `${name} can have at most ${mountsMax} mounts; remove some`);
+    problems.spend(position, "references to files", localMounts.length);
+  }
   const uses = drafts.flatMap((draft) => draft.localMounts.map((mount) => ({ ...mount, draft })));
   const volumes = new Map<string, string>();
   for (const [path, group] of Map.groupBy(uses, (use) => use.path)) {
@@ -104,6 +111,7 @@ function storeFiles(entries: ArchiveEntry[], shown: string, uses: readonly Use[]
       draft.problems.note(
         `${shown} is stored with the version and mounted read-only; if the program writes there, use a named volume`,
       );
+    countEntries(entries, draft);
     draft.storedFiles.push({ target: volume.target, entries, origin });
   }
 }
@@ -142,11 +150,17 @@ function readEntries(root: string): ArchiveEntry[] | null {
 }
 
 /** For `configs` and `secrets`. */
-export function readLocalFile(path: string): ArchiveEntry[] {
-  return (
+export function readLocalFile(path: string, draft: Draft): ArchiveEntry[] {
+  const entries =
     reading(path, () => readEntries(path)) ??
-    reject(`${path} is not a regular file within the limit of ${limitText}`)
-  );
+    reject(`${path} is not a regular file within the limit of ${limitText}`);
+  countEntries(entries, draft);
+  return entries;
+}
+
+function countEntries(entries: readonly ArchiveEntry[], { problems, position }: Draft): void {
+  problems.spend(position, "values", entries.length);
+  for (const { data } of entries) problems.spend(position, "bytes of mounted files", 0.75 * data.length);
 }
 
 function packed(entries: readonly ArchiveEntry[]): Buffer {

@@ -47,13 +47,32 @@ export function fileError(position: Position, problem: string): ServiceFileError
   return new ServiceFileError([located(position, problem)]);
 }
 
+/** Ends the reading of all files. */
+class LimitError extends ServiceFileError {}
+
+/** For one deploy. Each use counts, because aliases, variables, ranges and references let a small file repeat a large value. */
+const budgets = {
+  characters: 16_000_000,
+  values: 1_000_000,
+  "list entries": 100_000,
+  "references to files": 5000,
+  "bytes of mounted files": 256_000_000,
+  "routes in labels": 2000,
+} as const;
+
 const problemsMax = 100;
+const passwordsMax = 1000;
+/** Shorter values also occur in ordinary words. */
+const passwordLengthMin = 6;
 
 export class Problems {
   readonly #found = new Map<string, Position>();
   readonly #notes = new Set<string>();
   readonly #ignored = new Set<string>();
   readonly #unset = new Set<string>();
+  readonly #spent = new Map<string, number>();
+  /** By the name of the variable. */
+  readonly #passwords = new Map<string, string>();
   /** The key that asks for an encrypted network. It is a problem unless the cluster's overlay is encrypted. */
   needsEncryption: Origin | undefined;
 
@@ -73,7 +92,9 @@ export class Problems {
   }
 
   warn(origin: Origin, text: string): void {
-    this.#notes.add(`warning: ${located(origin, `${origin.key.replace(/=$/, "")}: ${text}`)}`);
+    this.#notes.add(
+      `warning: ${located(origin, `${origin.key.replace(/=$/, "")}: ${this.concealed(text)}`)}`,
+    );
   }
 
   ignore(key: string): void {
@@ -84,9 +105,50 @@ export class Problems {
     this.#unset.add(variable);
   }
 
+  spend(position: Position, kind: keyof typeof budgets, amount = 1): void {
+    const total = (this.#spent.get(kind) ?? 0) + amount;
+    this.#spent.set(kind, total);
+    if (total > budgets[kind])
+      throw new LimitError([
+        located(
+          position,
+          `the files expand to more than ${budgets[kind]} ${kind}; repeat less, or deploy them in parts`,
+        ),
+      ]);
+  }
+
+  /** Keeps the value of a variable out of messages if it may be a password. */
+  noteVariable(name: string, value = ""): void {
+    const isSecret =
+      /pass|_pwd?$|secret|token|key|auth|cred|hash|users|dsn/i.test(name) &&
+      !/_(file|path|dir|port|host|domain)$/i.test(name);
+    if (
+      this.#passwords.size < passwordsMax &&
+      value.length >= passwordLengthMin &&
+      (isSecret || /^[\w+]{1,32}:\/\/[^/]{1,512}@/.test(value))
+    )
+      this.#passwords.set(name, value);
+  }
+
+  /** Also replaces the start of a password, because messages shorten what they quote. */
+  concealed(message: string): string {
+    let text = message;
+    for (const [name, value] of this.#passwords)
+      for (const form of [value, JSON.stringify(value).slice(1, -1)]) {
+        const start = text.lastIndexOf(form.slice(0, passwordLengthMin));
+        if (start < 0) continue;
+        const shortened = text.slice(start).replace(/"$/, "");
+        text = text.replaceAll(
+          shortened && form.startsWith(shortened) ? shortened : form,
+          () => `\${${name}}`,
+        );
+      }
+    return text;
+  }
+
   add(position: Position, problem: string): void {
     this.#found.set(located(position, problem), position);
-    if (this.#found.size >= problemsMax) this.throwIfAny();
+    if (this.#found.size >= problemsMax) throw new LimitError(this.#messages());
   }
 
   /** Records what `read` rejects, and the problems of other files that it reads. */
@@ -94,20 +156,25 @@ export class Problems {
     try {
       read();
     } catch (error) {
-      if (error instanceof BadValue) this.add(origin, `${origin.key.replace(/=$/, "")}: ${error.message}`);
-      else if (error instanceof ServiceFileError)
+      if (error instanceof BadValue)
+        this.add(origin, `${origin.key.replace(/=$/, "")}: ${this.concealed(error.message)}`);
+      else if (error instanceof ServiceFileError && !(error instanceof LimitError))
         for (const problem of error.detail.problems) this.#found.set(problem, origin);
       else throw error;
     }
   }
 
   throwIfAny(): void {
+    if (this.#found.size > 0) throw new ServiceFileError(this.#messages());
+  }
+
+  #messages(): string[] {
     const sorted = [...this.#found].sort(
       ([, a], [, b]) => a.file.localeCompare(b.file) || (a.line ?? 0) - (b.line ?? 0),
     );
     // An empty variable is often the cause.
     const hint = this.notes.slice(0, Math.min(1, this.#unset.size));
-    if (sorted.length > 0) throw new ServiceFileError([...sorted.map(([problem]) => problem), ...hint]);
+    return [...sorted.map(([problem]) => problem), ...hint];
   }
 }
 

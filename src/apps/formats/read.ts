@@ -57,6 +57,9 @@ export async function readServiceFiles(
   relate(drafts);
   const contents = packStoredFiles(drafts);
   problems.throwIfAny();
+  const locate: ServiceFiles["locate"] = (message, at) =>
+    withPosition(drafts, problems.concealed(message), at);
+  const specs = specsOf(drafts, problems, locate);
   const labelRoutes = drafts.some(hasProxyLabels)
     ? (await import("./labels/translate.ts")).labelRoutesOf(drafts)
     : [];
@@ -83,18 +86,18 @@ export async function readServiceFiles(
     contents,
     ...(labelRoutes.length > 0 && { labelRoutes }),
   };
-  const locate: ServiceFiles["locate"] = (message, at) => withPosition(drafts, message, at);
   const { notes, needsEncryption } = problems;
+  const sources = new Map(drafts.map(({ name, source }) => [name, source]));
+  return { specs, application, sources, notes, needsEncryption, locate };
+}
+
+function specsOf(
+  drafts: readonly Draft[],
+  { notes }: Problems,
+  locate: ServiceFiles["locate"],
+): ServiceSpec[] {
   try {
-    const sources = new Map(drafts.map(({ name, source }) => [name, source]));
-    return {
-      specs: checkedSpecs(drafts.map((draft) => draft.toJson())),
-      application,
-      sources,
-      notes,
-      needsEncryption,
-      locate,
-    };
+    return checkedSpecs(drafts.map((draft) => draft.toJson()));
   } catch (error) {
     if (error instanceof ServiceError)
       throw new ServiceFileError([

@@ -3,7 +3,7 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { decodeTextFile, textProblem, withLineFeeds } from "../../base/text-file.ts";
-import { fileError } from "./problems.ts";
+import { fileError, type Problems } from "./problems.ts";
 
 const fileBytesMax = 256 * 1024;
 
@@ -16,6 +16,15 @@ export function readTextFile(file: string): string | null {
     const problem = /^\s*[#;][^\0]*$/.test(line) ? null : textProblem(line);
     if (problem) throw fileError({ file, line: index + 1 }, `the line ${problem}`);
   }
+  return text;
+}
+
+/** As `readTextFile`, for a file that other files can name any number of times. */
+export function readReferencedFile(file: string, problems: Problems): string | null {
+  const [text, position] = [readTextFile(file), { file, line: null }];
+  problems.spend(position, "references to files");
+  problems.spend(position, "characters", text?.length ?? 0);
+  problems.spend(position, "values", text?.split("\n").length ?? 0);
   return text;
 }
 

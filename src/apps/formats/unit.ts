@@ -11,7 +11,7 @@ import { containerKeys, podKeys, readContainerSection, readPodSection } from "./
 import { type FileOption, type Neighbour, neighboursOf, withDropIns, withPods } from "./quadlet/files.ts";
 import { isSingle, startPod } from "./relations.ts";
 import { systemdDirectives } from "./systemd-directives.ts";
-import { pathFrom, readTextFile } from "./text-files.ts";
+import { pathFrom, readReferencedFile } from "./text-files.ts";
 import { expected } from "./values.ts";
 
 const keysBySection: Readonly<Record<string, readonly string[]>> = {
@@ -21,6 +21,9 @@ const keysBySection: Readonly<Record<string, readonly string[]>> = {
   Container: containerKeys,
   Pod: podKeys,
 };
+
+/** Of one unit with its drop-ins. */
+const optionsMax = 4096;
 
 const quoted = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 
@@ -91,6 +94,8 @@ function readUnitFile(file: string, files: readonly string[], orders: Order[], p
   const options = (own ? withDropIns(file) : [file])
     .flatMap((each) => optionsOf(each, problems))
     .filter((option) => isKnown(option, own, problems));
+  if (options.length > optionsMax)
+    throw fileError(draft.position, `the unit has more than ${optionsMax} settings; remove some`);
   const isOverridden = (option: FileOption): boolean =>
     option.section === "X-Deploy" &&
     !/^(Volume|Publish|Route|Secret)$/.test(option.name) &&
@@ -122,6 +127,7 @@ function readOption(option: FileOption, spec: SpecWriter, files: readonly string
   else {
     // No host has a unit named after a service, so a dependency on one becomes an order of rollouts.
     const others = value.split(/\s+/).filter((unit) => {
+      spec.draft.problems.spend(spec.origin, "references to files");
       const sibling = files.find(
         (each) =>
           each !== position.file &&
@@ -148,7 +154,7 @@ function readOption(option: FileOption, spec: SpecWriter, files: readonly string
 }
 
 function optionsOf(file: string, problems: Problems): FileOption[] {
-  const text = readTextFile(file);
+  const text = readReferencedFile(file, problems);
   if (text === null) throw fileError({ file, line: null }, "no such file");
   const unit = readUnitText(text);
   for (const [index, content] of text.split("\n").entries()) {

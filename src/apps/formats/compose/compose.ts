@@ -1,5 +1,6 @@
 /** A Compose file (compose-spec.io): its top level, and the rules that span services. */
 import { basename, join, resolve } from "node:path";
+import { serviceLimits } from "../../spec/spec.ts";
 import { readAlias } from "../container-options.ts";
 import { Draft, serviceNameOf } from "../draft.ts";
 import { fileError, type Problems, reject } from "../problems.ts";
@@ -58,6 +59,11 @@ function readModel(
     problems.add(
       top.services?.origin ?? root.origin,
       all.size > 0 ? "no service is in an active profile; pass --profile" : "services: no service is defined",
+    );
+  if (services.size > serviceLimits.servicesPerDeploy)
+    throw fileError(
+      top.services!.origin,
+      `a deploy can have 1 to ${serviceLimits.servicesPerDeploy} services; deploy them in parts`,
     );
   const project: Project = {
     name: options.project ?? name ?? basename(resolve(tree.source.directory)),

@@ -7,7 +7,7 @@ import { fileError, type Problems, reject } from "../problems.ts";
 import { readTextFile } from "../text-files.ts";
 import { merged } from "./merge.ts";
 import { ComposeValue } from "./value.ts";
-import { parseYaml, type Source, type YamlNode } from "./yaml.ts";
+import { checkExpansion, parseYaml, type Source, type YamlNode } from "./yaml.ts";
 
 export interface LoadOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -25,6 +25,9 @@ export interface ComposeModel {
 }
 
 const filesMax = 200;
+const totalLengthMax = 2 ** 20;
+/** With those of inactive profiles. */
+const servicesMax = 1000;
 
 export function loadCompose(
   files: readonly string[],
@@ -76,7 +79,9 @@ function withEnvFiles(
 class Loader {
   readonly #problems: Problems;
   readonly #included = new Set<string>();
+  readonly #parsed = new Map<string, YamlNode>();
   #count = 0;
+  #length = 0;
 
   constructor(problems: Problems) {
     this.#problems = problems;
@@ -84,17 +89,30 @@ class Loader {
 
   parse(source: Source): YamlNode {
     const position = { file: source.file, line: null };
+    const known = this.#parsed.get(source.file);
+    if (known?.source.variables === source.variables && known.source.directory === source.directory)
+      return known;
     if (++this.#count > filesMax)
       throw fileError(position, `more than ${filesMax} files are included or extended`);
     const text = readTextFile(source.file);
     if (text === null) throw fileError(position, "no such file");
-    const tree = parseYaml(source, text);
+    this.#length += text.length;
+    if (this.#length > totalLengthMax)
+      throw fileError(
+        position,
+        `the Compose files together exceed ${totalLengthMax / 2 ** 20} MiB; deploy them in parts`,
+      );
+    const tree = parseYaml(source, text, this.#problems);
     if (tree.value !== null && !(tree.value instanceof Map))
       throw fileError({ ...position, line: tree.line }, "a Compose file needs the top-level key services");
+    this.#parsed.set(source.file, tree);
     return tree;
   }
 
   combine(trees: readonly YamlNode[]): YamlNode {
+    for (const tree of trees.slice(1)) checkExpansion(tree, this.#problems);
+    if (trees.length > filesMax)
+      throw fileError({ file: trees[0]!.source.file, line: null }, `more than ${filesMax} files are merged`);
     return trees
       .map((tree) => this.#expand(tree))
       .reduce<YamlNode | undefined>((base, tree) => merged(base, tree, ""), undefined)!;
@@ -106,6 +124,8 @@ class Loader {
     own.delete("include");
     own.delete("services");
     top.get("services")?.attempt((services) => {
+      if (services.entries().size > servicesMax)
+        reject(`a file can define at most ${servicesMax} services; split it`);
       const expanded = new Map<string, YamlNode>();
       for (const [name, service] of services.entries())
         service.attempt(() => expanded.set(name, this.#extend(service, services, [])));
@@ -115,9 +135,11 @@ class Loader {
     top.get("include")?.attempt((list) =>
       list.eachItem((item) => {
         const included = this.#include(item);
-        const clash = serviceNamesOf(included).find((name) => serviceNamesOf(base).includes(name));
+        if (!included) return;
+        const known = new Set(serviceNamesOf(base));
+        const clash = serviceNamesOf(included).find((name) => known.has(name));
         if (clash) reject(`the service ${clash} is defined by two included files; rename one`);
-        if (included) base = merged(base, included, "");
+        base = merged(base, included, "");
       }),
     );
     return base ? merged(base, { ...tree, value: own }, "")! : { ...tree, value: own };
@@ -138,7 +160,7 @@ class Loader {
     if (this.#included.has(id)) return undefined;
     this.#included.add(id);
     const variables = withEnvFiles(
-      item.variables,
+      item.node.source.variables,
       directory,
       env_file?.oneOrMore().map((each) => each.path()),
       this.#problems,
@@ -157,11 +179,12 @@ class Loader {
     const tree =
       file === undefined
         ? undefined
-        : this.parse({ file, directory: dirname(file), variables: service.variables });
+        : this.parse({ file, directory: dirname(file), variables: service.node.source.variables });
     const others = tree ? new ComposeValue(tree, this.#problems).entries().get("services") : services;
     const base =
       others?.entries().get(name) ??
       reject(`it extends ${name}, which ${file ?? "the file"} does not define`);
+    checkExpansion(base.node, this.#problems);
     const own = new Map(
       [...service.entries()].flatMap(([key, { node }]) => (key === "extends" ? [] : [[key, node] as const])),
     );

@@ -18,11 +18,10 @@ export function merged(base: YamlNode | undefined, over: YamlNode, path: string)
     /^(environment|labels|annotations|deploy\/labels|build\/(args|labels))\//.test(key);
   if (!isReplaced && over.value === null) return base;
   const [old, next] = isReplaced ? [null, over.value] : [longForm(base, key), longForm(over, key)];
-  if (Array.isArray(old) && Array.isArray(next))
-    return {
-      ...over,
-      value: [...old.filter((item) => !next.some(({ value }) => value === item.value)), ...next],
-    };
+  if (Array.isArray(old) && Array.isArray(next)) {
+    const repeated = new Set(next.map(({ value }) => value));
+    return { ...over, value: [...old.filter(({ value }) => !repeated.has(value)), ...next] };
+  }
   if (!(next instanceof Map)) return over;
   const entries = new Map(old instanceof Map ? old : []);
   for (const [name, node] of next) {

@@ -94,7 +94,14 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
     ports: items(readPort),
     // Every port of a replica is reachable on its networks, so this only gives Traefik labels their default port.
     expose: items((port) =>
-      draft.exposedPorts.push(...(port.text().match(/\d+(?![\d-]*\/udp)/g) ?? []).map(Number)),
+      draft.exposedPorts.push(
+        ...(
+          port
+            .text()
+            .slice(0, 256)
+            .match(/\d+(?![\d-]*\/udp)/g) ?? []
+        ).map(Number),
+      ),
     ),
     volumes: (value) => readVolumes(value, draft, project),
     volumes_from: list((text, { origin }) =>
@@ -202,7 +209,7 @@ function readEnvFiles(
       const file = path?.path() ?? reject("path is missing");
       const variables =
         format && choice("raw")(format.text())
-          ? readPodmanEnvFile(file, item.variables)
+          ? readPodmanEnvFile(file, item.variables, item.problems)
           : readComposeEnvFile(
               file,
               (name) => item.variables(name) ?? own.get(name)?.value,
@@ -210,7 +217,7 @@ function readEnvFiles(
               item.problems,
             );
       if (!variables && boolean(required?.text() ?? "true")) reject(`${file} does not exist`);
-      for (const [name, value] of variables ?? []) found.set(name, value);
+      if (variables !== found) for (const [name, value] of variables ?? []) found.set(name, value);
     });
   return found;
 }
@@ -224,7 +231,8 @@ function readEnvironment(
   const own = new Map<string, { value: string | undefined; item: ComposeValue }>();
   environment?.attempt(() =>
     environment.eachPair((name, value, item) => {
-      if (/^\s|\s$|: /.test(name)) expected("NAME=VALUE without spaces in the name", name);
+      if (/^\s|\s$|: /.test(name))
+        expected("NAME=VALUE without spaces in the name", name.replace(/: .*/s, ": ..."));
       if (/\{\{\s*\.(Node|Task|Service)\./.test(value ?? "") && !namesSlot(value!))
         item.problems.warn(
           item.origin,

@@ -163,7 +163,7 @@ export function defineSecret(key: string, draft: Draft, project: Project): strin
   const name = fields.name?.text() ?? key;
   declared.attempt(() => {
     const value = file
-      ? Buffer.from(readLocalFile(file.path())[0]!.data, "base64")
+      ? Buffer.from(readLocalFile(file.path(), draft)[0]!.data, "base64")
       : Buffer.from(variableOf(environment ?? reject("it needs file, environment or external: true")));
     if (value.length === 0 || value.length > secretBytesMax)
       reject(`the value has ${value.length} bytes; a secret must have 1 to ${secretBytesMax}`);
@@ -203,7 +203,7 @@ export function readConfigs(configs: ComposeValue, draft: Draft, project: Projec
           variableOf(environment ?? reject(`${key} needs file, content, environment or external: true`)),
       ).toString("base64");
     const [root, ...below] = file
-      ? readLocalFile(file.path())
+      ? readLocalFile(file.path(), draft)
       : [{ path: "", type: "file", mode: 0o444, uid: 0, gid: 0, data: inline() } as const];
     const access = {
       uid: wholeNumber(uid ?? "0"),

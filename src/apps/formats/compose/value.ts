@@ -1,7 +1,7 @@
 /** A value of a Compose file. Reading it interpolates variables, and reports errors with its line and key. */
 import { isAbsolute, join } from "node:path";
 import { interpolate, type Variables } from "../interpolate.ts";
-import { type Origin, type Problems, reject, suggestion } from "../problems.ts";
+import { fileError, type Origin, type Problems, reject, suggestion } from "../problems.ts";
 import { keysWithoutEffect, refusedKeys } from "./keys.ts";
 import type { YamlNode } from "./yaml.ts";
 
@@ -23,12 +23,15 @@ export interface Project {
 /** The mappings whose keys are the user's names. */
 const named = /^(services|networks|volumes|secrets|configs|services\.\*\.(networks|depends_on))$/;
 
+const keyLengthMax = 2048;
+
 export class ComposeValue {
   readonly node: YamlNode;
   readonly origin: Origin;
   readonly problems: Problems;
   /** The key with `*` for each name. */
   readonly #pattern: string;
+  #entries: ReadonlyMap<string, ComposeValue> | undefined;
 
   /** `key` is the path from the top of the file, such as `services.web.ports`. */
   constructor(node: YamlNode, problems: Problems, key = "", pattern = "") {
@@ -36,10 +39,18 @@ export class ComposeValue {
     this.origin = { file: node.source.file, line: node.line, key };
     this.problems = problems;
     this.#pattern = pattern;
+    problems.spend(this.origin, "values");
+    if (key.length > keyLengthMax)
+      throw fileError(this.origin, `a key and its parents exceed ${keyLengthMax} characters; shorten them`);
   }
 
   get variables(): Variables {
-    return this.node.source.variables;
+    return (name) => {
+      const value = this.node.source.variables(name);
+      this.problems.noteVariable(name, value);
+      this.problems.spend(this.origin, "characters", value?.length ?? 0);
+      return value;
+    };
   }
 
   get kind(): "empty" | "text" | "list" | "mapping" {
@@ -77,11 +88,11 @@ export class ComposeValue {
     return this.kind === "text" ? [this] : this.items();
   }
 
-  entries(): Map<string, ComposeValue> {
+  entries(): ReadonlyMap<string, ComposeValue> {
     const entries = this.node.value ?? new Map<string, YamlNode>();
     if (!(entries instanceof Map)) this.#expected("a mapping");
     const below = (path: string, key: string): string => (path ? `${path}.${key}` : key);
-    return new Map(
+    this.#entries ??= new Map(
       [...entries].map(([written, node]) => {
         const key = node.isListItem ? this.#interpolate(written) : written;
         return [
@@ -95,10 +106,11 @@ export class ComposeValue {
         ];
       }),
     );
+    return this.#entries;
   }
 
   /** A mapping, or a list of its keys. */
-  namedEntries(): Map<string, ComposeValue> {
+  namedEntries(): ReadonlyMap<string, ComposeValue> {
     if (this.kind !== "list") return this.entries();
     return new Map(
       this.items().map((item) => [
@@ -183,6 +195,7 @@ export class ComposeValue {
   }
 
   #interpolate(text: string): string {
+    this.problems.spend(this.origin, "characters", text.length);
     return interpolate(text, this.variables, (name) => this.problems.unset(name));
   }
 

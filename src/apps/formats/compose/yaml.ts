@@ -1,7 +1,18 @@
 /** A YAML file as a tree with line numbers, aliases resolved and merge keys applied. Scalars stay text: `1.10` is not 1.1, nor `no` false. */
-import { isAlias, isMap, isScalar, isSeq, LineCounter, type ParsedNode, parseAllDocuments } from "yaml";
+import {
+  Composer,
+  type CST,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  Lexer,
+  LineCounter,
+  type ParsedNode,
+  Parser,
+} from "yaml";
 import type { Variables } from "../interpolate.ts";
-import { fileError } from "../problems.ts";
+import { fileError, type Problems } from "../problems.ts";
 
 /** A file, with the directory that its relative paths start at. */
 export interface Source {
@@ -26,8 +37,9 @@ export interface YamlNode {
 /** An alias counts as all the nodes that it stands for, which stops a small file from expanding without limit. */
 const nodesMax = 100_000;
 const depthMax = 64;
+const tooDeep = `the file is nested more than ${depthMax} levels deep`;
 
-export function parseYaml(source: Source, text: string): YamlNode {
+export function parseYaml(source: Source, text: string, problems: Problems): YamlNode {
   const { file } = source;
   const fail = (line: number | null, problem: string): never => {
     throw fileError({ file, line }, problem);
@@ -38,7 +50,7 @@ export function parseYaml(source: Source, text: string): YamlNode {
   const lineCounter = new LineCounter();
   const lineAt = (offset: number): number => lineCounter.linePos(offset).line;
   // The library's check for duplicate keys takes quadratic time.
-  const documents = parseAllDocuments(text, { lineCounter, prettyErrors: false, uniqueKeys: false });
+  const documents = [...new Composer({ uniqueKeys: false }).compose(tokensOf(file, text, lineCounter), true)];
   for (const { errors, warnings } of documents)
     for (const { pos, message, code } of [...errors, ...warnings])
       if (!/^!(reset|override)$/.test(text.slice(...pos)))
@@ -53,7 +65,7 @@ export function parseYaml(source: Source, text: string): YamlNode {
   let count = 0;
 
   const convert = (node: ParsedNode | null, line: number, depth: number): YamlNode => {
-    if (depth > depthMax) fail(line, `the file is nested more than ${depthMax} levels deep`);
+    if (depth > depthMax) fail(line, tooDeep);
     const before = count++;
     const value = contentOf(node, line, depth + 1);
     if (count > nodesMax)
@@ -98,7 +110,37 @@ export function parseYaml(source: Source, text: string): YamlNode {
     return new Map([...merged, ...own]);
   };
 
-  return convert(first?.contents ?? null, lineAt(first?.contents?.range[0] ?? 0), 0);
+  const tree = convert(first?.contents ?? null, lineAt(first?.contents?.range[0] ?? 0), 0);
+  checkExpansion(tree, problems);
+  return tree;
+}
+
+/** Counts a tree towards the deploy's limits, with its aliases expanded. */
+export function checkExpansion({ source, line, value }: YamlNode, problems: Problems, depth = 0): void {
+  const position = { file: source.file, line };
+  if (depth > depthMax) throw fileError(position, tooDeep);
+  problems.spend(position, "values");
+  if (typeof value === "string") problems.spend(position, "characters", value.length);
+  else
+    for (const [key, child] of value?.entries() ?? []) {
+      if (typeof key === "string") problems.spend(position, "characters", key.length);
+      checkExpansion(child, problems, depth + 1);
+    }
+}
+
+/** Stops at deep nesting before the library recurses into it, and after the first syntax error. */
+function* tokensOf(file: string, text: string, lines: LineCounter): Generator<CST.Token> {
+  const parser = new Parser(lines.addNewLine);
+  lines.addNewLine(0);
+  for (const lexeme of new Lexer().lex(text)) {
+    const tokens = [...parser.next(lexeme)];
+    yield* tokens;
+    if (tokens.some(({ type }) => type === "error")) break;
+    // The stack also has the document and the current scalar.
+    if (parser.stack.length > depthMax + 2)
+      throw fileError({ file, line: lines.linePos(parser.offset).line }, tooDeep);
+  }
+  yield* parser.end();
 }
 
 function isNull(node: ParsedNode): boolean {

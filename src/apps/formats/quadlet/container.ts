@@ -25,7 +25,7 @@ import {
   verbatim,
   words,
 } from "../values.ts";
-import { expanded, unitVariable } from "./expand.ts";
+import { expanded, expandedWords, unitVariable } from "./expand.ts";
 import { effective, type FileOption, readSection, unquoted } from "./files.ts";
 import { keysWithoutEffect, refusedKeys } from "./keys.ts";
 import { readImage, readMount, readNetwork, readSecret, readVolume } from "./resources.ts";
@@ -50,7 +50,7 @@ const readVariable: KeyReader = (word, spec) => {
   const equals = word.indexOf("=");
   if (equals > 0) spec.setVariable(word.slice(0, equals), word.slice(equals + 1));
   else if (unitVariable(word, spec) !== undefined) spec.setVariable(word, expanded(`\${${word}}`, spec));
-  else if (equals === 0) expected("NAME=VALUE", word);
+  else if (equals === 0) expected("NAME=VALUE", "=...");
   else
     spec.warn(
       "as in Quadlet, a word without = sets nothing; if a value has spaces, put the assignment in quotes",
@@ -58,8 +58,10 @@ const readVariable: KeyReader = (word, spec) => {
 };
 
 const readEnvironmentFile: KeyReader = (path, spec) => {
-  const variables = readPodmanEnvFile(pathFrom(spec.draft.position.file, path), (name) =>
-    unitVariable(name, spec),
+  const variables = readPodmanEnvFile(
+    pathFrom(spec.draft.position.file, path),
+    (name) => unitVariable(name, spec),
+    spec.draft.problems,
   );
   for (const [name, value] of variables ?? reject(`${path} does not exist; it is read by agent deploy`))
     spec.setVariable(name, value);
@@ -184,7 +186,8 @@ export const podKeys: readonly string[] = [
 
 export function readContainerSection(written: readonly FileOption[], draft: Draft): void {
   const pod = written.findLast(({ name }) => name === "Pod")?.value;
-  const inherited = (pod && readSection(pathFrom(draft.position.file, unquoted(pod)), "Pod")) || [];
+  const inherited =
+    (pod && readSection(pathFrom(draft.position.file, unquoted(pod)), "Pod", draft.problems)) || [];
   const options = effective(
     [...inherited.filter(({ name }) => inheritedKeys.includes(name)), ...written],
     (key) => listKeys.includes(key),
@@ -238,7 +241,12 @@ function readOption(
   else if (!read) draft.problems.ignore(`${name}=`);
   else
     draft.problems.attempt(spec.origin, () =>
-      read(expanded(name === "Exec" || wordKeys.includes(name) ? value : unquoted(value), spec), spec),
+      read(
+        name === "Exec" || wordKeys.includes(name)
+          ? expandedWords(value, spec)
+          : expanded(unquoted(value), spec),
+        spec,
+      ),
     );
 }
 

@@ -1,5 +1,6 @@
 /** Quadlet passes values through ExecStart=, where systemd expands specifiers and variables. Here the deploy does. */
 import { basename, extname } from "node:path";
+import { splitWords } from "../../../supervisor/core/directives/words.ts";
 import type { UnitOption } from "../../../units/core/unit-file.ts";
 import type { SpecWriter } from "../draft.ts";
 import { reject } from "../problems.ts";
@@ -23,12 +24,31 @@ const specifiers: Readonly<Record<string, string>> = {
 };
 
 /** The value that Environment= in [Service] gives to a variable, and so to podman. */
-export function unitVariable(name: string, { draft }: SpecWriter): string | undefined {
-  return draft
-    .list<UnitOption>("unit")
-    .flatMap((option) => (option.name === "Environment" ? words(option.value) : []))
-    .findLast((each) => each.startsWith(`${name}=`))
-    ?.slice(name.length + 1);
+export function unitVariable(name: string, { draft, origin }: SpecWriter): string | undefined {
+  for (const { section, name: key, value } of draft.list<UnitOption>("unit").toReversed()) {
+    draft.problems.spend(origin, "characters", value.length + 1);
+    if (section !== "Service" || key !== "Environment") continue;
+    if (value === "") break;
+    const found = words(value)
+      .findLast((each) => each.startsWith(`${name}=`))
+      ?.slice(name.length + 1);
+    draft.problems.noteVariable(name, found);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+/** As in systemd.service(5), the word `$NAME` becomes any number of words, and `${NAME}` stays within its word. Each is returned in quotes. */
+export function expandedWords(value: string, spec: SpecWriter): string {
+  const all = words(value).flatMap((word) => {
+    const text = expanded(word, spec);
+    const parts = /^\$[A-Za-z_]\w*$/.test(word)
+      ? (splitWords(text, "next") ?? reject(`a quote in ${word} is not closed`))
+      : [text];
+    spec.draft.problems.spend(spec.origin, "list entries", parts.length);
+    return parts;
+  });
+  return all.map((word) => `"${word.replace(/["\\]/g, "\\$&")}"`).join(" ");
 }
 
 export function expanded(value: string, spec: SpecWriter): string {
@@ -43,13 +63,16 @@ export function expanded(value: string, spec: SpecWriter): string {
     draft.problems.note(`${found} means ${text}, because replicas are system units`);
     return text;
   };
-  return value.replace(/%[%A-Za-z]|\$\$|\$\{([^}]*)\}/g, (found, variable) => {
-    if (variable === undefined) return found === "$$" ? "$" : specifier(found);
-    const text = unitVariable(variable, spec);
-    if (text === undefined)
-      reject(
-        `${found} is not set by Environment= in [Service]; set it there, or write $${found} for the literal text`,
-      );
-    return text.replace(/%[%A-Za-z]/g, specifier);
-  });
+  return value.replace(
+    /%[%A-Za-z]|\$\$|\$\{([^}]{0,1024})\}|^\$([A-Za-z_]\w*)$/g,
+    (found, braced, variable = braced) => {
+      if (variable === undefined) return found === "$$" ? "$" : specifier(found);
+      const text = unitVariable(variable, spec);
+      if (text === undefined)
+        reject(
+          `${found} is not set by Environment= in [Service]; set it there, or write $${found} for the literal text`,
+        );
+      return text.replace(/%[%A-Za-z]/g, specifier);
+    },
+  );
 }

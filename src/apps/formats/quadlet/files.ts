@@ -2,8 +2,8 @@
 import { readdirSync, statSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { type LocatedOption, readUnitText } from "../../../units/core/unit-text.ts";
-import { ServiceFileError } from "../problems.ts";
-import { readTextFile } from "../text-files.ts";
+import { Problems, ServiceFileError } from "../problems.ts";
+import { readReferencedFile, readTextFile } from "../text-files.ts";
 
 export interface FileOption extends LocatedOption {
   readonly file: string;
@@ -34,13 +34,10 @@ export function withDropIns(file: string): string[] {
 
 /** An empty value resets its key, and only the last value of a key that is not a list counts. */
 export function effective(options: readonly FileOption[], isList: (key: string) => boolean): FileOption[] {
-  return options.filter(
-    (option, index) =>
-      option.value !== "" &&
-      !options
-        .slice(index + 1)
-        .some(({ name, value }) => name === option.name && (value === "" || !isList(name))),
-  );
+  const lastReset = new Map<string, number>();
+  for (const [index, { name, value }] of options.entries())
+    if (value === "" || !isList(name)) lastReset.set(name, index);
+  return options.filter(({ name, value }, index) => value !== "" && index >= (lastReset.get(name) ?? 0));
 }
 
 /** Removes one enclosing pair of double quotes. In `"/bin/check" "a b"`, the first quote encloses only a word. */
@@ -49,11 +46,14 @@ export function unquoted(value: string): string {
 }
 
 /** One section of a file and its drop-ins. Null if there is no such file. */
-export function readSection(file: string, section: string): FileOption[] | null {
+export function readSection(file: string, section: string, problems: Problems): FileOption[] | null {
   if (readTextFile(file) === null) return null;
   const options = withDropIns(file).flatMap(
     (each) =>
-      readUnitText(readTextFile(each) ?? "")?.options.map((option) => ({ ...option, file: each })) ?? [],
+      readUnitText(readReferencedFile(each, problems) ?? "")?.options.map((option) => ({
+        ...option,
+        file: each,
+      })) ?? [],
   );
   return effective(
     options.filter((option) => option.section === section),
@@ -76,7 +76,9 @@ export function neighboursOf(directory: string): Neighbour[] {
       const [file, stem] = [join(directory, name), basename(name, ".container")];
       try {
         const options =
-          (statSync(file, { throwIfNoEntry: false })?.isFile() && readSection(file, "Container")) || [];
+          (statSync(file, { throwIfNoEntry: false })?.isFile() &&
+            readSection(file, "Container", new Problems())) ||
+          [];
         const values = (key: string): string[] =>
           options
             .filter((option) => option.name === key)

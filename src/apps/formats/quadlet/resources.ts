@@ -26,7 +26,7 @@ function readUnit<Key extends string>(
   known: readonly Key[],
   ignored: RegExp,
 ): Partial<Record<Key, string[]>> | null {
-  const options = readSection(pathFrom(draft.position.file, name), section);
+  const options = readSection(pathFrom(draft.position.file, name), section, draft.problems);
   const values: Partial<Record<Key, string[]>> = {};
   for (const option of options ?? []) {
     const key = known.find((each) => each === option.name);
@@ -102,7 +102,7 @@ function definitionOf(source: string, spec: SpecWriter): VolumeDefinition {
   if (!source.endsWith(".volume")) return { name: source };
   const { position, problems } = spec.draft;
   const name = basename(source, ".volume");
-  const section = readSection(pathFrom(position.file, source), "Volume") ?? [];
+  const section = readSection(pathFrom(position.file, source), "Volume", problems) ?? [];
   const [type = "", device = "", options = ""] = ["Type", "Device", "Options"].map((key) =>
     unquoted(section.findLast((option) => option.name === key)?.value ?? ""),
   );
@@ -133,8 +133,11 @@ function definitionOf(source: string, spec: SpecWriter): VolumeDefinition {
 
 function sharingOf(source: string, { draft }: SpecWriter): VolumeDefinition["sharing"] {
   let sharing: VolumeDefinition["sharing"];
-  for (const { file, line, name, value } of readSection(pathFrom(draft.position.file, source), "X-Deploy") ??
-    [])
+  for (const { file, line, name, value } of readSection(
+    pathFrom(draft.position.file, source),
+    "X-Deploy",
+    draft.problems,
+  ) ?? [])
     draft.problems.attempt({ file, line, key: name }, () => {
       if (name !== "Sharing") reject("a volume supports only Sharing= in [X-Deploy]");
       sharing = sharingKind(unquoted(value));
