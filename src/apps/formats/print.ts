@@ -306,7 +306,7 @@ function probeText(probe: HealthProbe): string {
     : `${probe.type} ${probe.port}${probe.type === "http" ? ` ${probe.path}` : ""}`;
 }
 
-function routeText({ host, path, port, headers = [], ...route }: Route): string {
+export function routeText({ host, path, port, headers = [], ...route }: Route): string {
   const options = {
     exact: route.exact,
     "strip-prefix": route.stripPrefix,

@@ -37,9 +37,9 @@ const settings: Readonly<Record<string, (value: string, earlier: Options) => Opt
 export function readRoute(text: string, spec: SpecWriter, secretOf = (name: string): string => name): void {
   const { draft } = spec;
   const isNone = text.trim().toLowerCase() === "none";
-  if (draft.ignoresProxyLabels && isNone === draft.list("routes").length > 0)
+  if (isNone ? draft.get("routes") : draft.ignoresProxyLabels)
     reject("none cannot be combined with a route; remove one of them");
-  draft.ignoresProxyLabels = true;
+  draft.ignoresProxyLabels = isNone;
   if (isNone) return;
   const [address = "", ...rest] = words(
     text.replace(/(?<=\ballow=[\da-f.:/, ]{1,999},) +(?=[\da-f]*[.:])/gi, ""),

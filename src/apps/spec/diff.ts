@@ -1,6 +1,7 @@
 /** Compares specs: whether two are the same, and their difference as lines for people. */
 import { shortDurationText } from "../../base/duration.ts";
 import { ServiceError } from "./errors.ts";
+import { isBlock, withoutLabelPasswords } from "./proxy-labels.ts";
 import { defaultDrainForMs, defaultSpec, readSpec, type ServiceSpec } from "./spec.ts";
 
 interface SpecWithSecrets {
@@ -14,14 +15,16 @@ export function identityOf({ spec, secretVersions }: SpecWithSecrets): string {
   return JSON.stringify([{ ...normalized(spec), replicas: spec.replicas === "all" }, secrets]);
 }
 
-/** True if two versions differ at most in their routes and in the secrets of these. */
+/** True if two versions differ at most in their routes, in the secrets of these, and in label passwords that `other` hides. */
 export function haveSameReplicas(one: SpecWithSecrets, other: SpecWithSecrets): boolean {
   const withoutRoutes = ({ spec: { routes: _routes, ...spec }, secretVersions }: SpecWithSecrets): string =>
     identityOf({
       spec,
       secretVersions: Object.fromEntries(spec.secrets.map(({ name }) => [name, secretVersions[name]!])),
     });
-  return withoutRoutes(one) === withoutRoutes(other);
+  return [one, { ...one, spec: withoutLabelPasswords(one.spec) }]
+    .map(withoutRoutes)
+    .includes(withoutRoutes(other));
 }
 
 /** Reading a spec again gives it this release's key order and defaults. */
@@ -125,7 +128,13 @@ function listsOf({
     volumes: volumes.map(({ source, target, readOnly, ...rest }) =>
       line(`volume: ${source}:${target}${readOnly ? ":ro" : ""}`, rest),
     ),
-    routes: routes.map(({ host, path, ...rest }) => line(`route: ${host}${path === "/" ? "" : path}`, rest)),
+    routes: routes.map((route) => {
+      const { host, path, ...rest } = route;
+      return line(
+        `route: ${host}${path === "/" ? "" : path}`,
+        isBlock(route) ? { exact: route.exact ?? false, blocked: true } : rest,
+      );
+    }),
     files: files.map(({ target }) => `file: ${target}`),
     networks: networks.map(({ name, ...rest }) => line(`network: ${name}`, rest)),
     secrets: secrets.map(({ name, target, ...rest }) =>

@@ -1,6 +1,7 @@
 /** Prints the URLs of the deployed services. A certificate that is late does not fail the deploy, because DNS may follow later. */
 import { setTimeout } from "node:timers/promises";
 import type { RouteList } from "../../apps/ingress/core/views.ts";
+import { isBlock } from "../../apps/spec/proxy-labels.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { CliError } from "../errors.ts";
@@ -23,7 +24,7 @@ export async function showRoutes(
     return null;
   });
   if (!list) return;
-  const { routes } = list;
+  const routes = list.routes.filter(({ route }) => !isBlock(route));
   for (const { service, url, certificate } of routes.slice(0, urlsMax))
     terminal.out(
       escaping`${service}: ${url}${certificate ? `, certificate ${certificateText(certificate)}` : ""}\n`,

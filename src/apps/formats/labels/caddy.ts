@@ -1,13 +1,14 @@
 /** The labels of caddy-docker-proxy. Each `caddy` or `caddy_N` label is a site block of a Caddyfile, and the keys below it are directives. */
+import { anyHost } from "../../spec/proxy-labels.ts";
 import type { Draft } from "../draft.ts";
 import { type Origin, reject, rejectionOf } from "../problems.ts";
 import { hostOf, pathOf, redirectOf } from "../routes.ts";
 import { bytes, words } from "../values.ts";
 import {
   allowOnly,
-  anyHost,
   below,
   type Candidate,
+  countLabels,
   type Label,
   type LabeledService,
   labelValue,
@@ -31,6 +32,9 @@ interface Site {
 
 const handlers = /^(reverse_proxy|handle|handle_path|redir)$/;
 
+/** Caddy orders directives by their kind. A refused one may precede any handler of its host. */
+const priorities: Readonly<Record<string, number>> = { handle_path: 1, handle: 1, redir: 2, refused: 3 };
+
 export function caddyCandidates(services: readonly LabeledService[]): Candidate[] {
   const sites = services.flatMap(sitesOf);
   // Caddy merges the blocks of one address, so the directives of one service also protect the others.
@@ -52,16 +56,21 @@ export function caddyCandidates(services: readonly LabeledService[]): Candidate[
 
 /** A block without an address has global options, and one in parentheses is a snippet. */
 function sitesOf({ draft, labels }: LabeledService): Site[] {
+  for (const { key } of draft.ignoresProxyLabels ? [] : labels) {
+    const [directive, block] = /^(caddy(?:_\d+)?)\.[^.]+/.exec(key) ?? [];
+    if (directive && !labelValue(labels, block!)) draft.problems.ignore(directive);
+  }
   return labels
     .filter(({ key, value }) => /^caddy(_\d+)?$/.test(key) && !value.startsWith("("))
     .flatMap(({ key, value, origin }) => {
       const directives = directivesOf(below(labels, key));
-      return (value.toLowerCase().match(/[^\s,]+/g) ?? []).map((address) => ({
-        draft,
+      const addresses = value.toLowerCase().match(/[^\s,]+/g) ?? [];
+      draft.problems.spend(
         origin,
-        address,
-        directives,
-      }));
+        "routes in labels",
+        addresses.length * Math.max(1, directives.filter(({ name }) => handlers.test(name)).length),
+      );
+      return addresses.map((address) => ({ draft, origin, address, directives }));
     });
 }
 
@@ -79,20 +88,37 @@ function candidateOf(
   handler: Directive | undefined,
   shared: readonly Directive[],
 ): Candidate {
-  const candidate: Candidate = { draft, origin, route: { host: anyHost, path: "/" }, priority: 0 };
+  const candidate: Candidate = {
+    draft,
+    origin,
+    route: { host: anyHost, path: "/" },
+    priority: priorities[handler?.name ?? ""] ?? 0,
+    differences: [],
+  };
+  for (const { name, value, body } of handler ? [handler, ...shared] : shared)
+    countLabels(candidate, [{ key: name, value }, ...body]);
   const problem = rejectionOf(() => {
-    const [, scheme, host = "", port] = /^(?:(https?):\/\/)?(.*?)(?::(80|443))?$/s.exec(address)!;
+    const [, scheme, host = "", port, path] = /^(?:(https?):\/\/)?(.*?)(?::(80|443))?(\/.*)?$/s.exec(
+      address,
+    )!;
     candidate.route.host = hostOf(host);
     if (scheme === "http" || port === "80") candidate.route.http = "only";
-    if (handler) applyHandler(candidate, handler);
-    for (const directive of shared) applyDirective(candidate, directive);
+    if (path) {
+      candidate.route.path = pathOf(path.replace(/\*$/, ""));
+      reject("its address has a path");
+    }
+    // All are applied, so that the advice for a refused site has their options.
+    const [first] = [
+      handler && rejectionOf(() => applyHandler(candidate, handler)),
+      ...shared.map((directive) => rejectionOf(() => applyDirective(candidate, directive))),
+    ].filter(Boolean);
+    if (first) reject(first);
     if (!handler) reject("it has no reverse_proxy or redir");
   });
   if (!problem) return candidate;
-  // Caddy orders directives by their kind, so a refused one may precede any handler of its host.
   return {
     ...candidate,
-    priority: 1,
+    priority: priorities.refused!,
     guards: "deploy",
     refusal: `the site ${address} is not translated, because ${problem}`,
   };
@@ -105,6 +131,9 @@ function applyHandler(candidate: Candidate, { name, value, body }: Directive, is
     reject(`the matcher ${matcher} is not supported`);
   if (matcher !== "*")
     Object.assign(route, { path: pathOf(matcher.replace(/\*$/, "")), exact: !matcher.endsWith("*") });
+  if (/[^/]\*$/.test(matcher)) candidate.matchesPartOfSegment = true;
+  if (/.\/$/.test(matcher))
+    candidate.differences.push(`does not match ${matcher}, because an exact path cannot end in a slash`);
   if (name.startsWith("handle")) {
     const [inner, ...others] = directivesOf(body);
     if (inner?.name !== "reverse_proxy" || others.length > 0 || rest)
@@ -124,20 +153,26 @@ function applyHandler(candidate: Candidate, { name, value, body }: Directive, is
       upstreams ?? reject("reverse_proxy is supported only with {{upstreams PORT}} over http or h2c");
     Object.assign(route, { port: Number(port), h2c: scheme === "h2c" });
     allowOnly(body, /^(flush_interval|health_\w+)$/, "reverse_proxy");
+    for (const { key } of body) candidate.draft.problems.ignore(`Caddy's ${key}`);
   }
 }
 
 function applyDirective(candidate: Candidate, { name, value, body }: Directive): void {
-  if (name === "encode" || name === "log") return;
-  if (name === "tls" && /^(internal|\S+@\S+|)$/.test(value)) {
+  const { problems } = candidate.draft;
+  if (name === "encode" || name === "log") problems.ignore(`Caddy's ${name}`);
+  else if (name === "tls" && /^(internal|\S+@\S+|)$/.test(value)) {
     allowOnly(body, /^(dns|resolvers)\b/, "tls");
+    for (const key of namesIn(body)) problems.ignore(`Caddy's tls.${key}`);
+    if (value.includes("@")) problems.ignore("Caddy's tls EMAIL");
     candidate.route.privateCertificate = value === "internal";
   } else if (/^basic_?auth$/.test(name) && /^(\*|\/\*|bcrypt|)$/.test(value)) {
+    // Caddy redirects before it asks for a password.
+    if (candidate.route.redirect) return;
     const users = body.map((user) => `${user.key}:${user.value}`);
     requireUsers(candidate, `${candidate.route.http} ${candidate.route.host}`, users);
   } else if (name === "request_body" && value === "") {
     allowOnly(body, /^max_size$/, name);
-    candidate.route.maxBodyBytes = bytes(labelValue(body, "max_size") ?? "");
+    candidate.route.maxBodyBytes = sizeOf(labelValue(body, "max_size") ?? "");
   } else if (name === "header")
     for (const line of [value, ...body.map((each) => `${each.key} ${each.value}`)].filter(Boolean)) {
       const [field = "", text, ...more] = words(line);
@@ -152,4 +187,10 @@ function applyDirective(candidate: Candidate, { name, value, body }: Directive):
       setHeader(candidate, field.replace(/^-/, ""), text ?? "");
     }
   else reject(`the directive ${name} is not supported in this form`);
+}
+
+/** In Caddy, MB is a power of 1000 and MiB one of 1024. */
+function sizeOf(text: string): number {
+  const [, count, unit] = /^(\d+(?:\.\d+)?) ?([kmgt])b?$/.exec(text.toLowerCase()) ?? [];
+  return unit ? Math.round(Number(count) * 1000 ** " kmgt".indexOf(unit)) : bytes(text);
 }

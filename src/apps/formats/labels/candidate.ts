@@ -1,6 +1,6 @@
 /** What the readers of Traefik's and Caddy's labels have in common. */
 import { hash } from "node:crypto";
-import type { Route } from "../../spec/route.ts";
+import { type Route, routeLimits } from "../../spec/route.ts";
 import type { Draft } from "../draft.ts";
 import { type Origin, reject } from "../problems.ts";
 
@@ -15,9 +15,6 @@ export interface LabeledService {
   readonly labels: readonly Label[];
 }
 
-/** The host of a rule that names none, or one that cannot be read. */
-export const anyHost = "";
-
 /** A route that labels ask for. A refused one stays in the list, because other routes must not serve its requests. */
 export interface Candidate {
   readonly draft: Draft;
@@ -29,7 +26,15 @@ export interface Candidate {
   /** It may restrict access to this service, or to any service of the deploy. */
   guards?: "service" | "deploy" | undefined;
   /** The labels' own proxy also matches `/apix` with the path `/api`. */
-  readonly matchesPartOfSegment?: boolean;
+  matchesPartOfSegment?: boolean;
+  /** Its rule matches only some of the requests of `route`. */
+  readonly isApproximate?: boolean;
+  /** It redirects HTTP to HTTPS, as the ingress does for any route. */
+  onlyUpgrades?: boolean;
+  /** Its replicas expect X-Forwarded-Proto: https in every request. */
+  claimsHttps?: boolean;
+  /** How the route differs from what its labels ask for. */
+  readonly differences: string[];
   /** The value of the secret `route.basicAuth`. */
   users?: string;
 }
@@ -54,6 +59,7 @@ export function requireUsers(candidate: Candidate, name: string, users: readonly
 
 export function setHeader({ route }: Candidate, name: string, value: string): void {
   const others = route.headers?.filter((each) => each.name.toLowerCase() !== name.toLowerCase()) ?? [];
+  if (others.length >= routeLimits.headers) reject(`it sets more than ${routeLimits.headers} headers`);
   route.headers = [...others, { name, value }];
 }
 
@@ -81,4 +87,13 @@ export function namesIn(labels: readonly Label[]): string[] {
 export function allowOnly(labels: readonly Label[], known: RegExp, owner: string): void {
   const other = labels.find(({ key }) => !known.test(key));
   if (other) reject(`${other.key} of ${owner} is not supported`);
+}
+
+/** Counts labels towards the deploy's limits, because any number of routes can share them. */
+export function countLabels(
+  { draft, origin }: Candidate,
+  labels: readonly Pick<Label, "key" | "value">[],
+): void {
+  draft.problems.spend(origin, "values", labels.length);
+  for (const { key, value } of labels) draft.problems.spend(origin, "characters", key.length + value.length);
 }

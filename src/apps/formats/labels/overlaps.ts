@@ -1,6 +1,8 @@
 /** Refuses candidates that would serve requests which the labels' own proxy gives to a more restricted one. */
+
+import { anyHost, hostsOverlap } from "../../spec/proxy-labels.ts";
 import { type Route, routeId } from "../../spec/route.ts";
-import { anyHost, type Candidate } from "./candidate.ts";
+import type { Candidate } from "./candidate.ts";
 
 /** Returns candidates of which no two accepted ones have the same id. */
 export function resolveOverlaps(given: readonly Candidate[]): Candidate[] {
@@ -16,12 +18,15 @@ export function resolveOverlaps(given: readonly Candidate[]): Candidate[] {
   // The ingress redirects plain HTTP anyway, whatever a refused router did with it.
   const secure = candidates.filter(({ route }) => route.http !== "only");
   return candidates.filter(
-    ({ refusal, route }) =>
+    ({ refusal, route, onlyUpgrades }) =>
       !(
         refusal &&
         route.http === "only" &&
         secure.some(
-          (other) => !other.route.http && hostsOverlap(route, other.route) && covers(other.route, route),
+          (other) =>
+            !other.route.http &&
+            hostsOverlap(route, other.route) &&
+            (onlyUpgrades ? covers(other.route, route) : other.route.path === route.path),
         )
       ),
   );
@@ -31,7 +36,7 @@ export function refuse(candidate: Candidate, reason: string): void {
   candidate.refusal = `the route ${placeText(candidate.route)} is not translated, because ${reason}`;
 }
 
-function placeText(route: Route): string {
+export function placeText(route: Route): string {
   return routeId({ ...route, host: route.host || "*" });
 }
 
@@ -66,12 +71,16 @@ function mergeSamePlace(group: readonly Candidate[]): Candidate[] {
 function bypasses(candidate: Candidate, guard: Candidate): boolean {
   const [own, guarded] = [candidate.route, guard.route];
   if (candidate === guard || own.redirect || !hostsOverlap(own, guarded)) return false;
-  if (guard.guards !== "deploy" && guard.draft !== candidate.draft) return false;
   if (guarded.http === "only" && !own.http) return false;
   const isWider = covers(own, guarded);
   const isNarrower =
     covers(guarded, own) || (guard.matchesPartOfSegment === true && own.path.startsWith(guarded.path));
   const isOutranked = guard.priority > candidate.priority;
+  if (guard.refusal && guard.guards !== "deploy" && guard.draft !== candidate.draft) {
+    // A block keeps the wider routes of other services away, but not these.
+    if (routeId(own) === routeId(guarded)) return guard.priority >= candidate.priority;
+    return isOutranked && isNarrower && !guard.isApproximate && !guarded.exact && guarded.host !== anyHost;
+  }
   if (guard.refusal) return isWider || (isNarrower && isOutranked);
   // The ingress prefers a host name to a wildcard, and then the longer path.
   const isPreferred = own.host === guarded.host ? !isWider : !own.host.startsWith("*");
@@ -83,10 +92,8 @@ export function restricts(route: Route, other: Route): boolean {
   return (["allow", "basicAuth"] as const).some((key) => route[key] && `${route[key]}` !== `${other[key]}`);
 }
 
-export function hostsOverlap({ host: a }: Route, { host: b }: Route): boolean {
-  const matches = (pattern: string, host: string): boolean =>
-    pattern === anyHost || (pattern.startsWith("*") && host.endsWith(pattern.slice(1)));
-  return a === b || matches(a, b) || matches(b, a);
+export function isProtected({ allow, basicAuth }: Route): boolean {
+  return Boolean(allow ?? basicAuth);
 }
 
 /** True if `outer` matches the path of `inner`. */

@@ -1,5 +1,5 @@
 /** Traefik's middlewares, as the options of a route. */
-import { entryOf, reject } from "../problems.ts";
+import { entryOf, reject, rejectionOf } from "../problems.ts";
 import { networksOf, pathOf, redirectOf } from "../routes.ts";
 import { boolean, wholeNumber } from "../values.ts";
 import {
@@ -7,6 +7,7 @@ import {
   below,
   type Candidate,
   commaList,
+  countLabels,
   type Label,
   labelValue,
   namesIn,
@@ -41,6 +42,8 @@ const middlewares: Readonly<Record<string, Middleware>> = {
     apply(candidate, options) {
       if (labelValue(options, "scheme") !== "https" || (labelValue(options, "port") ?? "443") !== "443")
         reject("redirectscheme is supported only with https on port 443");
+      if (!boolean(labelValue(options, "permanent") ?? "true"))
+        candidate.draft.problems.ignore("Traefik's redirectscheme.permanent");
       requireHttps(candidate);
     },
   },
@@ -64,8 +67,13 @@ const middlewares: Readonly<Record<string, Middleware>> = {
   },
   basicauth: {
     keys: /^(users|realm|removeheader)$/,
-    apply: (candidate, options, name) =>
-      requireUsers(candidate, name, commaList(labelValue(options, "users"))),
+    apply(candidate, options, name) {
+      requireUsers(candidate, name, commaList(labelValue(options, "users")));
+      if (/^(true|t|1)$/i.test(labelValue(options, "removeheader") ?? ""))
+        candidate.differences.push(
+          "passes the Authorization header to the replicas, because removeheader is not supported",
+        );
+    },
   },
   headers: { keys: /^/, apply: applyHeaders },
   redirectregex: { keys: /^(regex|replacement|permanent)$/, apply: applyRedirect },
@@ -77,35 +85,47 @@ export function applyMiddlewares(
   definitions: Definitions,
 ): void {
   const pending = [...names];
-  for (let count = 0; pending.length > 0; count++) {
+  let problem: string | undefined;
+  // No request reaches the middlewares after a redirect.
+  for (let count = 0; pending.length > 0 && !candidate.route.redirect; count++) {
     if (count === middlewaresMax)
       reject(`it has more than ${middlewaresMax} middlewares, or a chain contains itself`);
     const name = pending
       .shift()!
       .toLowerCase()
       .replace(/@(docker|swarm)$/, "");
-    const [labels, ...others] = definitions(name);
-    if (!labels) reject(`the middleware ${name} is not defined in these files`);
-    const textOf = (each: Label[]): string => `${each.map(({ key, value }) => `${key}=${value}`).sort()}`;
-    const [type = "", ...otherTypes] = namesIn(labels);
-    if (otherTypes.length > 0 || others.some((other) => textOf(other) !== textOf(labels)))
-      reject(`the middleware ${name} has several different definitions`);
-    const options = below(labels, type);
-    if (type === "chain") {
-      allowOnly(options, /^middlewares$/, `the middleware ${name}`);
-      pending.unshift(...commaList(labelValue(options, "middlewares")));
-      continue;
-    }
-    const middleware =
-      entryOf(middlewares, type) ?? reject(`the middleware ${name} (${type}) is not supported`);
-    allowOnly(options, middleware.keys, `the middleware ${name}`);
-    middleware.apply(candidate, options, name);
+    const found = rejectionOf(() => pending.unshift(...applyMiddleware(candidate, name, definitions(name))));
+    problem ??= found;
   }
+  if (problem) reject(problem);
 }
 
-function requireHttps({ route }: Candidate): void {
-  if (route.http === "only") reject("it only redirects to HTTPS, and no router serves that");
-  delete route.http;
+/** Returns the members of a chain. */
+function applyMiddleware(candidate: Candidate, name: string, definitions: readonly Label[][]): string[] {
+  const [labels, ...others] = definitions;
+  if (!labels) reject(`the middleware ${name} is not defined in these files`);
+  countLabels(candidate, definitions.flat());
+  const textOf = (each: Label[]): string => `${each.map(({ key, value }) => `${key}=${value}`).sort()}`;
+  const [type = "", ...otherTypes] = namesIn(labels);
+  const isAmbiguous = labels.some(({ key, value }) => labelValue(labels, key) !== value);
+  if (isAmbiguous || otherTypes.length > 0 || others.some((other) => textOf(other) !== textOf(labels)))
+    reject(`the middleware ${name} has several different definitions`);
+  const options = below(labels, type);
+  if (type === "chain") {
+    allowOnly(options, /^middlewares$/, `the middleware ${name}`);
+    return commaList(labelValue(options, "middlewares"));
+  }
+  const middleware =
+    entryOf(middlewares, type) ?? reject(`the middleware ${name} (${type}) is not supported`);
+  allowOnly(options, middleware.keys, `the middleware ${name}`);
+  middleware.apply(candidate, options, name);
+  return [];
+}
+
+function requireHttps(candidate: Candidate): void {
+  candidate.onlyUpgrades = candidate.route.http === "only";
+  if (candidate.onlyUpgrades) reject("it only redirects to HTTPS, and no router serves that");
+  delete candidate.route.http;
 }
 
 const headerSwitches: Readonly<Record<string, readonly [name: string, value: string]>> = {
@@ -122,6 +142,7 @@ const headerNames: Readonly<Record<string, string>> = {
 };
 
 function applyHeaders(candidate: Candidate, options: readonly Label[], middleware: string): void {
+  const outer = candidate.route.headers ?? [];
   const isOn = (key: string): boolean => boolean(labelValue(options, key) ?? "false");
   for (const [key, header] of Object.entries(headerSwitches)) if (isOn(key)) setHeader(candidate, ...header);
   for (const { key, value } of options) {
@@ -130,6 +151,8 @@ function applyHeaders(candidate: Candidate, options: readonly Label[], middlewar
       entryOf(headerSwitches, key) ||
       /^(sts(seconds|includesubdomains|preload)|forcestsheader|ssl(redirect|host))$/.test(key) ||
       `${key}=${value}` === "customrequestheaders.x-forwarded-proto=https";
+    if (key === "customrequestheaders.x-forwarded-proto") candidate.claimsHttps = true;
+    if (value === "" && entryOf(headerNames, key)) continue;
     if (name) setHeader(candidate, name, value);
     else if (!isHandled) reject(`${key} of the middleware ${middleware} is not supported`);
   }
@@ -137,7 +160,17 @@ function applyHeaders(candidate: Candidate, options: readonly Label[], middlewar
   const flags =
     (isOn("stsincludesubdomains") ? "; includeSubDomains" : "") + (isOn("stspreload") ? "; preload" : "");
   if (seconds > 0) setHeader(candidate, "Strict-Transport-Security", `max-age=${seconds}${flags}`);
+  // A custom header overrides the option for the same header.
+  for (const { key, value } of below(options, "customresponseheaders")) overrideHeader(candidate, key, value);
+  // A response passes the middlewares in reverse order, so the first one decides.
+  for (const { name, value } of outer) overrideHeader(candidate, name, value);
   if (isOn("sslredirect")) requireHttps(candidate);
+}
+
+function overrideHeader({ route }: Candidate, name: string, value: string): void {
+  route.headers = (route.headers ?? []).map((each) =>
+    each.name.toLowerCase() === name.toLowerCase() ? { ...each, value } : each,
+  );
 }
 
 /** A scheme, a literal host or its start, and a group for the rest. It treats all paths alike, so one sample URL shows its effect. */
@@ -154,9 +187,14 @@ function applyRedirect(candidate: Candidate, options: readonly Label[], name: st
     const url = `${scheme}://${place}${rest}`.replace(new RegExp(pattern), replacement);
     return url.endsWith(rest) && !url.includes("$") ? url.slice(0, -rest.length) : reject(unsupported);
   };
+  if (
+    route.http === "allow" &&
+    ![`https://${place}`, `http://${place}`, targetOf("https")].includes(targetOf("http"))
+  )
+    candidate.differences.push(`redirects HTTP to HTTPS, and not to the target of the middleware ${name}`);
   if (route.http === "allow" && targetOf("http") !== `http://${place}`) delete route.http;
   const scheme = route.http === "only" ? "http" : "https";
-  if (route.redirect || targetOf(scheme) === `${scheme}://${place}`) return;
+  if (targetOf(scheme) === `${scheme}://${place}`) return;
   if (targetOf(scheme) === `https://${place}`) requireHttps(candidate);
   route.redirect = redirectOf(targetOf(scheme));
   route.temporary = !boolean(labelValue(options, "permanent") ?? "false");

@@ -1,14 +1,15 @@
 /** The labels of Traefik's Docker and Swarm providers. Those of v1 are first rewritten as those of v2. */
+import { anyHost } from "../../spec/proxy-labels.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Draft } from "../draft.ts";
 import { entryOf, reject, rejectionOf } from "../problems.ts";
 import { boolean, wholeNumber } from "../values.ts";
 import {
   allowOnly,
-  anyHost,
   below,
   type Candidate,
   commaList,
+  countLabels,
   type Label,
   type LabeledService,
   labelValue,
@@ -22,11 +23,19 @@ const plainEntryPoint = /^(web|http|(web-?)?insecure)$/i;
 const secureEntryPoint = /^(https|(web[-_]?)?secured?)$/i;
 
 const topKeys =
-  /^(enable|tags|constraint[\w-]*|(docker|swarm|tcp|udp|tls|http\.(routers|services|middlewares))\..+)$/;
+  /^(enable|tags|constraint[\w-]*|(docker|swarm|tcp|udp|tls\.stores|http\.(routers|services|middlewares))\..+)$/;
 const routerKeys =
   /^(rule|rulesyntax|entrypoints|middlewares|service|priority|observability\..+|tls(\.(certresolver|options|domains.+))?)$/;
 const serviceKeys =
   /^loadbalancer\.(server\.(port|scheme)|passhostheader|(sticky|healthcheck|responseforwarding)(\..+)?)$/;
+
+/** Accepted labels that change nothing here. None of them restricts access. */
+const keysWithoutEffect = [
+  /^http\.routers\.[^.]+\.(observability|tls\.(?:certresolver|domains))/,
+  /^http\.services\.[^.]+\.(loadbalancer\.(?:healthcheck|responseforwarding|sticky\.cookie\..+))/,
+  /^http\.middlewares\.[^.]+\.(compress|basicauth\.realm|stripprefix\.forceslash|headers\.(?:sslhost|forcestsheader)|buffering\.(?!maxrequest).+)/,
+  /^(tags|constraint[\w-]*|(?:docker|swarm|tls)\.\w+)/,
+];
 
 export function traefikCandidates(services: readonly LabeledService[]): Candidate[] {
   const enabled = services
@@ -48,12 +57,21 @@ export function traefikCandidates(services: readonly LabeledService[]): Candidat
     const stream = labels.find(({ key }) => /^(tcp|udp)\.routers\./.test(key));
     const port = labels.find(({ key }) => key.startsWith("http.services."));
     if (draft.ignoresProxyLabels) return [];
+    for (const { key } of labels)
+      for (const name of keysWithoutEffect.flatMap((pattern) => pattern.exec(key)?.[1] ?? []))
+        draft.problems.ignore(`Traefik's ${name}`);
+    const unknown = labels.find(({ key }) => !topKeys.test(key));
+    if (unknown && routers.length === 0)
+      draft.problems.warn(
+        unknown.origin,
+        `the label traefik.${unknown.key} is not translated; to publish ${draft.name}, add a router with a Host rule`,
+      );
     if (stream)
       draft.problems.warn(
         stream.origin,
         "Traefik's TCP and UDP routers are not translated; publish a port instead",
       );
-    else if (port && routers.length === 0)
+    else if (port && routers.length === 0 && !draft.get("routes"))
       draft.problems.warn(
         port.origin,
         `the Traefik labels of ${draft.name} have no rule; to publish it, add one with Host`,
@@ -93,20 +111,30 @@ function routerCandidates(
   const restricts =
     middlewares.length > 0 || router.some(({ key }) => key === "tls.options" || !routerKeys.test(key));
   const matches = rule === undefined ? [{ refusal: "it has no rule" }] : matchesOf(rule);
+  draft.problems.spend(origin, "routes in labels", matches.length);
   return matches.map(
     ({ host = anyHost, path = "/", exact = false, matchesPartOfSegment = false, refusal }: Match) => {
       const candidate: Candidate = {
-        ...{ draft, origin, matchesPartOfSegment },
+        draft,
+        origin,
+        matchesPartOfSegment,
+        isApproximate: refusal !== undefined,
+        differences: [],
         route: { host, path, exact, ...(isPlain && !hasTls && { http: isSecure ? "allow" : "only" }) },
         priority: Number(labelValue(router, "priority")) || (rule ?? "").length,
         guards: isForeign ? "deploy" : restricts ? "service" : undefined,
       };
-      // The port comes first, so that a warning can show it.
+      countLabels(
+        candidate,
+        router.filter(({ key }) => key !== "rule"),
+      );
+      // The port and the middlewares come first, so that the advice for a refused router has them.
       const noPort = rejectionOf(() => {
         if (isForeign) reject(`its service ${service} is not defined by the labels of ${draft.name}`);
         if (!service && namesIn(services).length > 1) reject("it does not name one of the several services");
         applyService(candidate, below(services, service ?? namesIn(services)[0] ?? ""));
       });
+      const noMiddleware = rejectionOf(() => applyMiddlewares(candidate, middlewares, definitions));
       const problem = rejectionOf(() => {
         if (refusal) reject(refusal);
         if (host === anyHost) reject("its rule names no host");
@@ -121,7 +149,7 @@ function routerCandidates(
           reject("two of its labels differ only in case");
         if ((labelValue(router, "tls.options") ?? "default") !== "default")
           reject("its TLS options may require client certificates");
-        applyMiddlewares(candidate, middlewares, definitions);
+        if (noMiddleware) reject(noMiddleware);
         if (noPort && !candidate.route.redirect) reject(noPort);
       });
       candidate.refusal = problem && `the router ${name} is not translated, because ${problem}`;
@@ -132,15 +160,16 @@ function routerCandidates(
 
 function applyService({ draft, route }: Candidate, service: readonly Label[]): void {
   const port = labelValue(service, "loadbalancer.server.port");
+  const scheme = labelValue(service, "loadbalancer.server.scheme") ?? "http";
+  if (!/^(http|h2c)$/.test(scheme))
+    reject(`the scheme ${scheme} is not supported for replicas, which need a port for plain HTTP`);
+  route.h2c = scheme === "h2c";
   route.port = port === undefined ? onlyPort(draft) : wholeNumber(port);
   allowOnly(service, serviceKeys, "its service");
-  const scheme = labelValue(service, "loadbalancer.server.scheme") ?? "http";
-  if (!/^(http|h2c)$/.test(scheme)) reject(`the scheme ${scheme} is not supported for replicas`);
   if (!boolean(labelValue(service, "loadbalancer.passhostheader") ?? "true"))
     reject("passhostheader=false is not supported");
-  route.h2c = scheme === "h2c";
   route.sticky = below(service, "loadbalancer.sticky").some(
-    ({ key, value }) => key.includes(".") || value !== "false",
+    ({ key, value }) => key.includes(".") || !/^false$/i.test(value),
   );
 }
 
@@ -169,10 +198,14 @@ const v1Keys: Readonly<Record<string, string>> = {
 };
 
 /** A service that has the labels of both versions keeps those of v2. */
-function withoutV1(labels: readonly Label[], { name }: Draft): Label[] {
+function withoutV1(labels: readonly Label[], { name, problems }: Draft): Label[] {
   const rule = labels.find(({ key }) => key === "frontend.rule");
   const current = labels.filter(({ key }) => !entryOf(v1Keys, key) && !/^(frontend\.|backend\b)/.test(key));
-  if (current.some(({ key }) => key.startsWith("http.routers."))) return current;
+  if (current.some(({ key }) => key.startsWith("http.routers."))) {
+    for (const { key } of labels.filter((label) => !current.includes(label)))
+      problems.ignore(`Traefik's ${key}`);
+    return current;
+  }
   if (!rule) return [...labels];
   const parts = rule.value
     .split(";")
@@ -185,7 +218,10 @@ function withoutV1(labels: readonly Label[], { name }: Draft): Label[] {
     const key =
       entryOf(v1Keys, label.key) ??
       label.key.replace(/^frontend\.headers\./, "middlewares.*-headers.headers.");
-    if (/^backend(\.loadbalancer\.(swarm|method))?$/.test(key)) return [];
+    if (/^backend(\.loadbalancer\.(swarm|method))?$/.test(key)) {
+      problems.ignore(`Traefik's ${key}`);
+      return [];
+    }
     return key === label.key
       ? label
       : {

@@ -1,65 +1,133 @@
-/** Routes from the labels of Traefik and caddy-docker-proxy. Labels that cannot be translated give a warning, never an error. */
+/** Routes from the labels of Traefik and caddy-docker-proxy. Labels that cannot be translated give a warning, and block their path. */
 import type { Application } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { Input } from "../../spec/field.ts";
-import { ingressPorts, type Route, route as routeField, routeId, routeLimits } from "../../spec/route.ts";
+import { anyHost, blockOf, hostsOverlap, isProxyImage } from "../../spec/proxy-labels.ts";
+import {
+  ingressPorts,
+  type Route,
+  route as routeField,
+  routeId,
+  routeLimits,
+  routeProblem,
+} from "../../spec/route.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Draft } from "../draft.ts";
+import { fileError } from "../problems.ts";
 import { caddyCandidates } from "./caddy.ts";
 import type { Candidate, LabeledService } from "./candidate.ts";
-import { covers, hostsOverlap, refuse, resolveOverlaps, restricts } from "./overlaps.ts";
+import { covers, isProtected, refuse, resolveOverlaps } from "./overlaps.ts";
 import { traefikCandidates } from "./traefik.ts";
+import { type Outcome, warnOfLabels } from "./warnings.ts";
 
 /** Also adds the users of basic authentication to the drafts' secrets. */
 export function labelRoutesOf(drafts: readonly Draft[]): NonNullable<Application["labelRoutes"]> {
-  const proxy = drafts.find(isProxy);
+  const proxy = drafts.find(publishesIngressPort) ?? drafts.find(isProxy);
   if (proxy)
-    return noRoutes(proxy, "is a proxy or publishes port 80 or 443", "remove the service or those ports");
+    warnOfProxy(proxy, "is a proxy or publishes port 80 or 443", "remove the service or those ports");
+  if (proxy && publishesIngressPort(proxy)) return [];
   const services = drafts.map(labeled);
   const given = [...traefikCandidates(services), ...caddyCandidates(services)];
   const listener = given.find(
-    ({ draft, route }) => draft.get("network") === "host" && ingressPorts.includes(`${route.port}/tcp`),
+    ({ draft, route }) =>
+      draft.get("network") === "host" && !draft.get("routes") && ingressPorts.includes(`${route.port}/tcp`),
   );
-  if (listener)
-    return noRoutes(listener.draft, "uses port 80 or 443 on the host's network", "give it another port");
-  const explicit = new Set(drafts.flatMap((draft) => draft.list<Route>("routes").map(routeId)));
-  const counts = Map.groupBy(given, ({ draft }) => draft);
-  for (const candidate of given.filter(({ refusal }) => !refusal)) {
-    if (candidate.draft.get("mode") === "job") refuse(candidate, "a job cannot have routes");
-    else if (explicit.has(routeId(candidate.route))) refuse(candidate, "another service has it in Route=");
-    else if (counts.get(candidate.draft)!.length > routeLimits.perService)
-      refuse(candidate, `the service has more than ${routeLimits.perService} routes`);
-    else normalize(candidate);
+  if (listener) {
+    warnOfProxy(listener.draft, "uses port 80 or 443 on the host's network", "give it another port");
+    return [];
   }
-  const candidates = resolveOverlaps(given);
+  const explicit = drafts.flatMap((draft) => draft.list<Route>("routes").map((route) => ({ draft, route })));
+  const owners = new Map(explicit.map(({ draft, route }) => [routeId(route), draft]));
+  for (const candidate of given) {
+    const { draft, route, refusal } = candidate;
+    const problem = normalize(candidate);
+    if (refusal) continue;
+    if (proxy) refuse(candidate, `${proxy.name} is a proxy`);
+    else if (draft.get("mode") === "job") refuse(candidate, "a job cannot have routes");
+    else if ((owners.get(routeId(route)) ?? draft) !== draft)
+      refuse(candidate, "another service has it in Route=");
+    else if (problem) refuse(candidate, problem);
+  }
+  const candidates = resolveOverlaps(given.filter(({ draft }) => !draft.get("routes")));
+  const replaced = resolveOverlaps(given.filter(({ draft }) => draft.get("routes")));
   const accepted = candidates.filter(({ refusal }) => !refusal);
-  for (const candidate of candidates) warn(candidate, accepted);
-  for (const { draft, route, users } of accepted)
-    if (users) draft.secretValues.set(route.basicAuth!, Buffer.from(users).toString("base64"));
-  return [...Map.groupBy(accepted, ({ draft }) => draft.name)].map(([service, own]) => ({
-    service,
-    routes: own.map(({ route }) => route),
-  }));
+  const served = [...accepted, ...explicit];
+  const blocks = blocksOf(
+    [...candidates.filter(({ refusal }) => refusal), ...replaced.filter(losesProtection)],
+    served,
+  );
+  if (!proxy) warnOfLabels([...candidates, ...replaced], { served, blocks });
+  // Route= can name the secret of a label.
+  for (const { draft, route, users } of given)
+    if (users && served.some((each) => each.route.basicAuth === route.basicAuth))
+      draft.secretValues.set(route.basicAuth!, Buffer.from(users).toString("base64"));
+  const holderOf = (draft: Draft): Draft =>
+    [draft, ...drafts].find((each) => each.get("mode") !== "job") ?? draft;
+  return Array.from(
+    Map.groupBy([...accepted, ...blocks], ({ draft }) => holderOf(draft)),
+    ([draft, own]) => {
+      if (own.length + draft.list("routes").length > routeLimits.perService)
+        throw fileError(
+          draft.position,
+          `the labels give ${draft.name} more than ${routeLimits.perService} routes; remove some, or set Route=none`,
+        );
+      return { service: draft.name, routes: own.map(({ route }) => route) };
+    },
+  );
 }
 
-function noRoutes({ name, position, problems }: Draft, cause: string, advice: string): [] {
+/** True if the labels may restrict a path, and the Route= lines that replace them do not. */
+function losesProtection({ draft, route, refusal, guards }: Candidate): boolean {
+  const [nearest] = draft
+    .list<Route>("routes")
+    .filter((own) => hostsOverlap(own, route) && covers(own, route))
+    .sort((a, b) => b.path.length - a.path.length);
+  return (
+    (isProtected(route) || Boolean(refusal && (guards || !nearest))) && !(nearest && isProtected(nearest))
+  );
+}
+
+/** The ingress prefers a host name to a wildcard, so a path of several hosts is also blocked on each that the deploy serves. */
+function blocksOf(refused: readonly Candidate[], served: Outcome["served"]): Outcome["blocks"] {
+  const taken = new Set(served.map(({ route }) => routeId(route)));
+  const blocks: Outcome["blocks"][number][] = [];
+  for (const cause of refused.filter(({ onlyUpgrades }) => !onlyUpgrades)) {
+    const { draft, route, origin } = cause;
+    const isShared = route.path !== "/" && (route.host === anyHost || route.host.startsWith("*"));
+    const wider = isShared
+      ? served.filter((each) => hostsOverlap(each.route, route) && covers(each.route, route))
+      : [];
+    draft.problems.spend(origin, "list entries", wider.length);
+    for (const { host } of [route, ...wider.map((each) => each.route)]) {
+      let block = blockOf({ ...route, host });
+      // A path that no route can have, such as a very long one, is blocked with its parent.
+      while (block.path !== "/" && typeof checked(block, draft) === "string")
+        block = blockOf({ host, path: block.path.slice(0, block.path.lastIndexOf("/", 256)) || "/" });
+      if (host !== anyHost && !taken.has(routeId(block))) blocks.push({ draft, route: block, cause });
+      taken.add(routeId(block));
+    }
+  }
+  return blocks;
+}
+
+function warnOfProxy({ name, position, problems }: Draft, cause: string, advice: string): void {
   problems.warn(
     { ...position, key: name },
     `Traefik and Caddy labels are not translated, because this service ${cause}; to let Argosy route, ${advice}`,
   );
-  return [];
 }
 
 /** A proxy on other ports may be behind a tunnel or a VPN, which the ingress would bypass. */
 function isProxy(draft: Draft): boolean {
-  return (
-    /\/(traefik|caddy-docker-proxy)([:@]|$)/.test(`${draft.get("container.image")}`) ||
-    draft
-      .list<PublishedPort>("publish")
-      .some(
-        ({ hostPort, protocol, assigned }) => !assigned && ingressPorts.includes(`${hostPort}/${protocol}`),
-      )
-  );
+  return isProxyImage(`${draft.get("container.image")}`);
+}
+
+function publishesIngressPort(draft: Draft): boolean {
+  return draft
+    .list<PublishedPort>("publish")
+    .some(
+      ({ hostPort, protocol, assigned }) => !assigned && ingressPorts.includes(`${hostPort}/${protocol}`),
+    );
 }
 
 function labeled(draft: Draft): LabeledService {
@@ -70,40 +138,27 @@ function labeled(draft: Draft): LabeledService {
   return { draft, labels };
 }
 
-/** Checks the route as the leader will. */
-function normalize(candidate: Candidate): void {
-  const { route } = candidate;
+/** Returns the problem of the route, if any. It then loses the options that can be invalid, so that the advice has none. */
+function normalize(candidate: Candidate): string | undefined {
+  const { route, draft } = candidate;
   const replicaOptions = { port: undefined, h2c: undefined, sticky: undefined, stripPrefix: undefined };
-  const input = new Input(route.redirect ? { ...route, ...replicaOptions } : route, candidate.draft.name);
-  try {
-    candidate.route = routeField.definition.read(input, input);
-  } catch (error) {
-    if (!(error instanceof ServiceError)) throw error;
-    refuse(candidate, `it is not valid for ${error.message}`);
+  const result = checked(route.redirect ? { ...route, ...replicaOptions } : route, draft);
+  if (typeof result !== "string") {
+    candidate.route = result;
+    return undefined;
   }
+  for (const key of ["headers", "maxBodyBytes", "redirect", "temporary"] as const) delete route[key];
+  return result;
 }
 
-function warn(
-  { draft, origin, route, refusal, matchesPartOfSegment }: Candidate,
-  accepted: readonly Candidate[],
-): void {
-  const address = `${route.host || "HOST"}${route.path === "/" ? "" : route.path}`;
-  const line = `${address}:${route.port ?? "PORT"}`;
-  const setting =
-    draft.format === "compose" ? `"Route: ${line}" under x-argosy` : `Route=${line} in [X-Deploy]`;
-  const isOpen = (other: Candidate): boolean =>
-    other.draft === draft &&
-    hostsOverlap(other.route, route) &&
-    covers(other.route, route) &&
-    restricts(route, other.route);
-  if (refusal)
-    draft.problems.warn(
-      origin,
-      `${refusal}; to publish it, write ${setting}, with options such as allow= or basic-auth= if it needs protection`,
-    );
-  else if (matchesPartOfSegment && (route.allow || route.basicAuth) && accepted.some(isOpen))
-    draft.problems.warn(
-      origin,
-      `unlike in Traefik, the restrictions of ${address} do not apply to paths such as ${route.path}.php; add a router for each such path that the service has`,
-    );
+/** Checks a route as the leader will. A string is its problem. */
+function checked(given: unknown, { name }: Draft): Route | string {
+  const input = new Input(given, name);
+  try {
+    const route = routeField.definition.read(input, input);
+    return routeProblem(route) ?? route;
+  } catch (error) {
+    if (!(error instanceof ServiceError)) throw error;
+    return `it is not valid for ${error.message}`;
+  }
 }

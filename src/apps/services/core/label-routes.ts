@@ -2,63 +2,124 @@
 import type { Application } from "../../spec/application.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { fullName, localName } from "../../spec/names.ts";
-import { routeId, routeProblem } from "../../spec/route.ts";
+import {
+  blockOf,
+  hostsOverlap,
+  isBlock,
+  isProxyImage,
+  withoutLabelPasswords,
+} from "../../spec/proxy-labels.ts";
+import { type Route, routeId, routeProblem } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Cluster } from "./observe.ts";
 import { ingressPortOf, otherVersions, ownersOf, type Placed, routesFeature } from "./routes.ts";
 
-/** Files with proxy labels were accepted before there were routes, so where routes cannot work, the deploy goes on without them. */
+interface Routed {
+  readonly specs: readonly ServiceSpec[];
+  readonly notes: readonly string[];
+}
+
+/** Also removes the passwords from the labels, unless the cluster may have a proxy of its own that reads them. */
 export function withLabelRoutes(
   { specs, project, orphans }: { specs: readonly ServiceSpec[]; project: string; orphans: readonly string[] },
   { labelRoutes = [], prune }: Application,
   cluster: Cluster,
   lacksClusterKey: boolean,
-): { readonly specs: readonly ServiceSpec[]; readonly notes: readonly string[] } {
-  if (labelRoutes.length === 0 || ingressSettingsIn(cluster.catalog.registry.records)?.ignoreLabels)
-    return { specs, notes: [] };
+): Routed {
+  const exposed = specs.filter((spec) => withoutLabelPasswords(spec) !== spec);
+  if (labelRoutes.length + exposed.length === 0) return { specs, notes: [] };
   const { catalog } = cluster;
   const others = otherVersions([...specs.map(({ name }) => name), ...(prune ? orphans : [])], catalog);
   const all = [...specs.map((spec) => ({ spec, network: spec.network })), ...others];
+  const isIgnored = ingressSettingsIn(catalog.registry.records)?.ignoreLabels;
+  const labelled = new Map(
+    labelRoutes.map(({ service, routes }) => [fullName(localName(service), project), routes]),
+  );
+  const routed = isIgnored ? { specs, notes: [] } : addRoutes(specs, labelled, all, cluster, lacksClusterKey);
+  const hasOwnProxy =
+    isIgnored || lacksClusterKey || all.some((each) => isProxy(each) || ingressPortOf(each));
+  const kept = exposed.filter((spec) => hasOwnProxy || wouldRestart(spec, cluster)).map(({ name }) => name);
+  const reason = hasOwnProxy ? "another proxy may need them" : "they have not changed";
+  const note = `the passwords in the labels of ${kept.join(", ")} stay readable for viewers, because ${reason}; remove the labels that you do not need`;
+  return {
+    specs: routed.specs.map((spec) => (kept.includes(spec.name) ? spec : withoutLabelPasswords(spec))),
+    notes: kept.length > 0 ? [...routed.notes, note] : routed.notes,
+  };
+}
+
+/** Any new version runs a job again, and replaces replicas that were deployed before `runtime` existed. */
+function wouldRestart({ name, mode, container }: ServiceSpec, { catalog }: Cluster): boolean {
+  const running = catalog.version(name, catalog.state(name)?.stable?.version);
+  if (!running || (running.runtime && mode !== "job")) return false;
+  return container!.labels!.every((label) => running.spec.container?.labels?.includes(label));
+}
+
+function isProxy({ spec }: Placed): boolean {
+  return isProxyImage(spec.container?.image);
+}
+
+/** Files with proxy labels were accepted before there were routes, so where routes cannot work, the deploy goes on without them. */
+function addRoutes(
+  specs: readonly ServiceSpec[],
+  labelled: ReadonlyMap<string, readonly Route[]>,
+  all: readonly Placed[],
+  cluster: Cluster,
+  lacksClusterKey: boolean,
+): Routed {
   const publisher = all.find(ingressPortOf);
   const obstacle = lacksClusterKey
     ? "routes need a cluster created by agent init"
     : publisher && `${publisher.spec.name} publishes port 80 or 443; remove it to let Argosy route`;
-  const firstObstacle = obstacleToFirstRoute(all, cluster);
-  const owners = ownersOf(all);
-  const labelled = new Map(
-    labelRoutes.map(({ service, routes }) => [fullName(localName(service), project), routes]),
+  const proxy = all.find(isProxy);
+  const old = [...cluster.table.machines.values()].find(
+    ({ report }) => !report.machine.offer?.features.includes(routesFeature),
   );
+  const firstObstacle = proxy
+    ? `${proxy.spec.name} is a proxy; remove it to let Argosy route`
+    : old && `${old.report.machine.name} cannot serve routes; upgrade it`;
+  const owners = ownersOf(all);
+  // A service must not lose its routes at the next deploy.
+  const isRouted = (name: string): boolean =>
+    cluster.catalog.endpoints(name)?.routes?.some((route) => !isBlock(route)) === true;
+  const served = all
+    .filter((each) => !isProxy(each))
+    .flatMap(({ spec }) => spec.routes ?? (isRouted(spec.name) ? (labelled.get(spec.name) ?? []) : []))
+    .filter((route) => !isBlock(route));
   const unused: { name: string; reason: string }[] = [];
+  const notes: string[] = [];
   const routed = specs.map((spec) => {
     const { name } = spec;
-    const routes = labelled.get(name);
-    if (!routes || spec.routes || spec.mode !== "service") return spec;
-    const taken = routes.map(routeId).find((id) => owners.has(id));
+    const given = labelled.get(name)?.filter((route) => !spec.routes || isBlock(route));
+    if (!given || spec.mode !== "service") return spec;
+    const wanted = given.filter((route) => !isBlock(route));
+    const taken = wanted.map(routeId).find((id) => owners.has(id));
     const reason =
       obstacle ??
-      routes.map(routeProblem).find(Boolean) ??
+      given.map(routeProblem).find(Boolean) ??
       (taken && `the service ${owners.get(taken)} has the route ${taken}`) ??
-      // A service must not lose its routes at the next deploy.
-      (catalog.endpoints(name)?.routes ? undefined : firstObstacle);
-    if (reason) unused.push({ name, reason });
-    else for (const route of routes) owners.set(routeId(route), name);
-    return reason ? spec : { ...spec, routes };
+      (isRouted(name) ? undefined : firstObstacle);
+    if (reason && wanted.length > 0) unused.push({ name, reason });
+    if (obstacle) return spec;
+    const routes = [...(spec.routes ?? [])];
+    for (const route of reason ? given.map(blockOf) : given) {
+      const id = routeId(route);
+      // Beside another proxy or an old host, a block alone must not start the ingress.
+      if (firstObstacle && isBlock(route) && !served.some((other) => hostsOverlap(route, other))) continue;
+      if (!owners.has(id)) {
+        owners.set(id, name);
+        routes.push(route);
+        if (reason) notes.push(`${id} is blocked, so that no wider route serves it in place of ${name}`);
+      } else if (id !== taken)
+        notes.push(
+          `the labels of ${name} do not apply to ${id}, because the service ${owners.get(id)} has that route`,
+        );
+    }
+    return routes.length > 0 ? { ...spec, routes } : spec;
   });
-  const notes = Array.from(
+  const causes = Array.from(
     Map.groupBy(unused, ({ reason }) => reason),
     ([reason, group]) =>
       `the proxy labels of ${group.map(({ name }) => name).join(", ")} are not used: ${reason}`,
   );
-  return { specs: routed, notes };
-}
-
-function obstacleToFirstRoute(all: readonly Placed[], { table }: Cluster): string | undefined {
-  const proxy = all.find(({ spec }) =>
-    /(^|\/)(traefik|caddy-docker-proxy)([:@]|$)/.test(spec.container?.image ?? ""),
-  );
-  if (proxy) return `${proxy.spec.name} is a proxy; remove it to let Argosy route`;
-  const old = [...table.machines.values()].find(
-    ({ report }) => !report.machine.offer?.features.includes(routesFeature),
-  );
-  return old && `${old.report.machine.name} cannot serve routes; upgrade it`;
+  return { specs: routed, notes: [...causes, ...notes] };
 }

@@ -1,6 +1,7 @@
 /** Decides which routes a service serves, and whether a deploy may claim them. */
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Endpoint } from "../../spec/endpoints.ts";
+import { blockOf } from "../../spec/proxy-labels.ts";
 import { ingressPorts, routeId, routeLimits, type ServedRoute, upstreamOf } from "../../spec/route.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
@@ -30,6 +31,11 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
       });
     }
   }
+  // A dependency with a wider route would serve the protected paths of a version that waits for it.
+  if (rollout.phase === "waiting" && !state.removing)
+    for (const route of catalog.version(name, target.version)?.spec.routes ?? [])
+      if ((route.allow ?? route.basicAuth) && !routes.has(routeId(route)))
+        routes.set(routeId(route), blockOf(route));
   return [...routes.values()];
 }
 

@@ -1,5 +1,6 @@
 import { test } from "tap";
 import { readApplication } from "../../../../src/apps/spec/application.ts";
+import { isBlock } from "../../../../src/apps/spec/proxy-labels.ts";
 import { routeId, routeProblem } from "../../../../src/apps/spec/route.ts";
 import { compose, quadlet, read } from "./files.ts";
 
@@ -27,7 +28,14 @@ async function routesOf(t, files) {
   const routes = (readApplication(application).labelRoutes ?? []).flatMap((each) => each.routes);
   if (routes.some(routeProblem) || new Set(routes.map(routeId)).size < routes.length)
     t.fail("the leader would refuse these");
-  return { routes, said, application, specs };
+  return {
+    routes: routes.filter((route) => !isBlock(route)),
+    blocked: routes.filter(isBlock).map(routeId),
+    said: said.replace(/\n?note: these keys have no effect.*/, ""),
+    notes: said,
+    application,
+    specs,
+  };
 }
 
 test("labels that become routes", async (t) => {
@@ -62,13 +70,8 @@ test("labels that become routes", async (t) => {
     ],
     [[...admin, "M.m.stripprefix.prefixes=/other,/admin"], { path: "/admin", stripPrefix: true }],
     [
-      using(
-        "M.m.chain.middlewares=n,o,p",
-        "M.n.compress=true",
-        "M.o.ipwhitelist.sourcerange=10.0.0.0/8, ::1",
-        "M.p.buffering.maxRequestBodyBytes=5",
-      ),
-      { allow: ["10.0.0.0/8", "::1"], maxBodyBytes: 5 },
+      using("M.m.chain.middlewares=n,o", "M.n.compress=true", "M.o.ipwhitelist.sourcerange=10.0.0.0/8, ::1"),
+      { allow: ["10.0.0.0/8", "::1"] },
     ],
     [
       using("M.m.headers.STSSeconds=9", "M.m.headers.stsPreload=true"),
@@ -170,7 +173,7 @@ test("nothing is published without its protection", async (t) => {
     const { routes, said } = await routesOf(t, compose(labels(...lines)));
     t.strictSame(routes, [], lines.join(" ").slice(0, 200));
     t.ok(
-      said.includes(cause) && /^warning: .*c\.yaml, line 2: .*"Route: \S+" under x-argosy/.test(said),
+      said.includes(cause) && /^warning: .*c\.yaml, line 2: .*"Route: .+" under x-argosy/s.test(said),
       said,
     );
   }
@@ -192,15 +195,15 @@ test("Route=, a proxy in the files and a second claim turn labels off", async (t
   const own = labels(...site);
   const cases: [string[], RegExp][] = [
     [[`${own}, x-argosy: {Route: none}`], /^$/],
-    [[`${own}, x-argosy: {Route: "b.test:80"}`], /^$/],
+    [[`${own}, x-argosy: {Route: "b.test:80"}`], /a.test has no route of its own; add "Route: a.test:80"/],
     [[own, 'x-argosy: {Route: "a.test:80"}'], /another service has it/],
     [[own, own], /define it differently/],
     [[own, 'ports: ["443:443"]'], /^warning: .*line 3: b: .*remove the service or those ports$/],
     [[`${own}, ports: ["81:81"]`], /no single exposed port/],
   ];
   for (const [services, warning] of cases) {
-    const { application, said } = await routesOf(t, compose(services));
-    t.equal(application.labelRoutes, undefined);
+    const { routes, said } = await routesOf(t, compose(services));
+    t.strictSame(routes, []);
     t.match(said, warning);
   }
 });
@@ -219,7 +222,7 @@ test("deploy.labels and Quadlet's Label=", async (t) => {
 
 test("labels that would give a broken or unprotected route give none", async (t) => {
   const cases: [string, RegExp][] = [
-    [labels("traefik.http.routers=x"), /^$/],
+    [labels("traefik.http.routers=x"), /is not translated/],
     [`${labels(...site)}, network_mode: host`, /uses port 80 or 443 on the host's network/],
     [labels(...caddy, `caddy.basicauth.me=${bcrypt.replace("05", "14")}`), /cost above 12/],
     [
@@ -232,4 +235,92 @@ test("labels that would give a broken or unprotected route give none", async (t)
     t.strictSame(routes, []);
     t.match(said, warning);
   }
+});
+
+const login = `M.m.basicauth.users=me:${bcrypt}`;
+const guarded = (rule: string, ...more: string[]) =>
+  labels(`R.x.rule=${rule}`, "R.x.middlewares=sso@file", ...more);
+
+test("a refused route blocks its path", async (t) => {
+  const front = labels(...site);
+  const cases: [string[], served: string[], blocked: string[]][] = [
+    [[labels(...admin)], [], ["a.test/admin"]],
+    [[front, labels(...admin)], ["a.test"], ["a.test/admin"]],
+    [[front, labels(admin[0], "R.x.entrypoints=vpn")], ["a.test"], ["a.test/admin"]],
+    [[front, labels(admin[0], admin[2], "R.x.entrypoints=web")], ["a.test"], ["a.test/admin"]],
+    [[front, `${labels(...admin)}, x-argosy: {Mode: job}`], ["a.test"], ["a.test/admin"]],
+    [[front, guarded("PathPrefix(`/admin`)")], ["a.test"], ["a.test/admin"]],
+    [[front, guarded("Host(`a.test`) && PathPrefix(`/x//y`)")], ["a.test"], ["a.test/x"]],
+    [[front, guarded("Host(`a.test`) && PathRegexp(`admin`)")], [], ["a.test"]],
+    [[front, guarded("Host(`192.0.2.1`)")], ["a.test"], []],
+    [
+      [labels("R.r.rule=Host(`b.a.test`)"), guarded("HostRegexp(`{s:.+}.a.test`) && PathPrefix(`/x`)")],
+      ["b.a.test"],
+      ["*.a.test/x", "b.a.test/x"],
+    ],
+    [['x-argosy: {Route: "a.test:80"}', labels(...admin)], [], ["a.test/admin"]],
+    [[`${labels(...site, ...admin, login)}, x-argosy: {Route: "a.test:80"}`], [], ["a.test/admin"]],
+    [[`${labels(...site, ...admin)}, x-argosy: {Route: "a.test:80 allow=::1"}`], [], []],
+    [[front, `${labels(...admin)}, x-argosy: {Route: none}`], ["a.test"], []],
+    [[labels("caddy=a.test", "caddy.handle=/admin/*", "caddy.handle.respond=403")], [], ["a.test/admin"]],
+  ];
+  for (const [services, ...expected] of cases) {
+    const { routes, blocked } = await routesOf(t, compose(services));
+    t.strictSame([routes.map(routeId), blocked], expected, services.join());
+  }
+});
+
+test("the advice keeps the other routes and all options", async (t) => {
+  const lines = [
+    ...using(login),
+    "R.y.rule=HostRegexp(`{s:.+}.b.test`) && PathPrefix(`/api/`)",
+    "M.n.ipallowlist.sourcerange=10.0.0.0/8,::1",
+    "M.o.stripprefix.prefixes=/api",
+    "M.p.headers.contentsecuritypolicy=default-src 'self' $x 5%",
+  ];
+  const expected = await routesOf(t, compose(labels(...lines, "R.y.middlewares=n,o,p")));
+  const own = labels(...lines, "R.y.middlewares=limit@file,n,o,p");
+  const [, advice] = /write "(Route: .*)" under/.exec((await routesOf(t, compose(own))).said);
+  const applied = await routesOf(t, compose(`${own}, x-argosy: {${advice}}`));
+  t.strictSame(
+    [applied.specs[0].routes, applied.application.secrets, applied.blocked, applied.said],
+    [expected.routes, expected.application.secrets, [], ""],
+  );
+
+  const unit = JSON.parse(own.split("labels: ")[1])
+    .map((label) => `Label="${label}"\n`)
+    .join("")
+    .concat("PublishPort=8080:80");
+  const [, settings] = /write (Route=.*) in \[X-Deploy/.exec((await routesOf(t, quadlet(unit))).said);
+  const { specs } = await routesOf(t, quadlet(`${unit}\n[X-Deploy]\n${settings.replaceAll(" and ", "\n")}`));
+  t.strictSame(specs[0].routes, expected.routes);
+});
+
+test("an option keeps its meaning, or the deploy names it", async (t) => {
+  const header = (name: string) => `M.${name}.headers.customresponseheaders.x=${name}`;
+  const cases: [string[], RegExp, object?][] = [
+    [using("M.m.buffering.maxRequestBodyBytes=5"), /411/, { maxBodyBytes: 5 }],
+    [using("M.m.buffering.maxResponseBodyBytes=5"), /no effect.*maxresponsebodybytes/],
+    [using(login, "M.m.basicauth.removeheader=true", "M.m.basicauth.realm=x"), /removeheader.*realm/s],
+    [
+      [...site, "S.s.loadbalancer.sticky.cookie.name=c", "S.s.loadbalancer.healthcheck.path=/"],
+      /cookie.name.*healthcheck/,
+    ],
+    [[...site, "traefik.frontend.auth.basic=x"], /frontend.auth.basic/],
+    [
+      [host, "R.r.middlewares=m", "M.m.headers.customrequestheaders.X-Forwarded-Proto=https"],
+      /trusted proxy/,
+    ],
+    [[...site, "R.r.middlewares=m,n", header("m"), header("n")], /^$/, { headers: [{ value: "m" }] }],
+    [using("M.m.headers.referrerpolicy="), /^$/, { headers: undefined }],
+    [[...caddy, "caddy.request_body.max_size=2MB"], /411/, { maxBodyBytes: 2e6 }],
+    [[...caddy, "caddy.request_body.max_size=2MiB"], /411/, { maxBodyBytes: 2 ** 21 }],
+    [[...caddy, "caddy.encode=gzip", "caddy_1.email=a@a.test"], /caddy_1.email.*encode/],
+    [
+      ["caddy=a.test", "caddy.redir=https://b.test{uri}", "caddy.reverse_proxy=/x/* {{upstreams}}"],
+      /higher priority/,
+    ],
+  ];
+  for (const [lines, notes, route = {}] of cases)
+    t.match(await routesOf(t, compose(labels(...lines))), { notes, routes: [route] }, lines.join(" "));
 });
