@@ -3,22 +3,22 @@
 import { existsSync, statSync } from "node:fs";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles } from "../../apps/formats/read.ts";
-import type { DeployRequest, DeployResponse, ServiceChange } from "../../apps/services/core/views.ts";
+import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, needsProjects } from "../../apps/spec/application.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
-import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import { forSteps, show } from "../output.ts";
 import { removeServices } from "../service/change.ts";
-import { changeText, followChanges } from "../service/follow.ts";
+import { followChanges } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
+import { previewText } from "./preview.ts";
 import { showRoutes } from "./routes.ts";
 
 /** The leader looks up the images before it responds. */
@@ -81,13 +81,7 @@ export const handleDeploy: Handler = async (given, terminal) => {
         );
       return removed?.code ?? 0;
     }
-    return show(
-      given,
-      terminal,
-      response,
-      () =>
-        `${changes.map((change) => previewText(change, orphans)).join("")}Dry run: nothing was changed.\n`,
-    );
+    return show(given, terminal, response, () => previewText(changes, orphans, given.flag("show-values")));
   } catch (error) {
     if (!(error instanceof ServiceFileError)) throw error;
     terminal.complain(...error.detail.problems.map((problem) => `agent: ${problem}`));
@@ -176,16 +170,4 @@ function withOwnVolumes(spec: ServiceSpec, all: readonly ServiceSpec[]): Service
       : mount;
   });
   return { ...spec, volumes };
-}
-
-function previewText(change: ServiceChange, orphans: readonly string[]): string {
-  const counts = new Map<string, number>();
-  for (const { host, problem } of change.placement) {
-    const place = host === null ? `cannot be placed: ${problem}` : `on ${host}`;
-    counts.set(place, (counts.get(place) ?? 0) + 1);
-  }
-  const placement = [...counts].map(([place, count]) => `${count} replica${count === 1 ? "" : "s"} ${place}`);
-  return (
-    changeText(change, orphans) + [...change.diff, ...placement].map((line) => escaping`  ${line}\n`).join("")
-  );
 }

@@ -40,6 +40,11 @@ export const deploy: Action = {
       describe: "Create volumes whose data has not been imported",
     },
     "dry-run": { type: "boolean", describe: "Show the changes and the placement without deploying" },
+    "show-values": {
+      type: "boolean",
+      noVariable: true,
+      describe: "Show variables, arguments and labels in a dry run; they may contain passwords",
+    },
     build: {
       type: "boolean",
       describe: "Build the services that have build:, and push their images to the cluster",
