@@ -214,6 +214,16 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
     await served(servers, "https://xn--bcher-kva.internal");
   });
 
+  steps.add("a container does not pass allow= as its host", async (t) => {
+    routes.push(`office.internal:8080 http=only allow=${servers.map(({ ip }) => ip)}`);
+    t.match(await deploy("one"), { code: 0 });
+    for (const { ip, name } of servers) {
+      const get = `curl -s -m 20 -o /dev/null -w '%{http_code}' -H 'Host: office.internal' ${ip}`;
+      await until(`${name} admits a host`, async () => (await attempt(h1, get)).stdout === "200");
+      t.equal(await agent(`exec -n app.p -- ${get}`), "403", name);
+    }
+  });
+
   steps.add("a renewal under load", async (t) => {
     const before = await serialOn(h1, "app.example.com");
     await withoutFailures(t, async () => {

@@ -1,4 +1,5 @@
 /** The fixed part of the balancer's nftables table. ../DESIGN.md explains the rules, which must load with nft 0.9.8. */
+import { addressText, prefixParts } from "../../../network/core/address.ts";
 import { serviceTable } from "../../../network/core/firewall/service-table.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
 import type { BalancerHost } from "./frontends.ts";
@@ -23,6 +24,8 @@ ${each((p) => `map ${p}_targets { type inet_service . classid : ipv4_addr . inet
 ${each((p) => `set ${p}_served { type inet_service; }\nset ${p}_refused { type inet_service; }`)}
 ${each((p) => `set ${p}_bound { type inet_service; }\nset ${p}_bound_to { type ipv4_addr . inet_service; }`)}
 chain virtual_pick { }
+chain to_proxy { }
+chain past_proxy { }
 ${each((p) => `chain ${p}_pick { }`)}
 
 chain published {
@@ -34,6 +37,7 @@ chain published {
 chain nat_prerouting {
   type nat hook prerouting priority -90;
   ip daddr ${virtualRange} ip saddr ${subnet} fib saddr . iif oif exists goto virtual_pick
+  ip saddr ${subnet} tcp dport { 80, 443 } jump to_proxy
   ip daddr != 127.0.0.0/8 fib daddr type local goto published
 }
 chain nat_output {
@@ -51,6 +55,7 @@ chain nat_postrouting {
 # The client's address is kept whenever the reply is certain to be routed through this host.
 chain source {
   meta priority set none
+  ip saddr ${subnet} tcp dport { 80, 443 } jump past_proxy
   ct original ip saddr 127.0.0.0/8 masquerade fully-random
   ip saddr != ${subnet} ip daddr ${subnet} return
   ip saddr ${subnet} ip daddr != ${subnet} ip daddr ${network} return
@@ -92,5 +97,28 @@ chain output {
   ip saddr ${gateway} tcp sport 53 tcp flags rst tcp sequence 0 drop
 }
 }
+`;
+}
+
+export interface Peer {
+  readonly publicIp: string;
+  readonly subnet: string;
+}
+
+/**
+ * Sends containers to the proxies of these hosts through the overlay. Otherwise they would be masqueraded, and pass `allow=` as this host.
+ * The virtual IP of a service on the hosts' network would be a second way there.
+ */
+export function proxyRules(peers: readonly Peer[]): string {
+  const gateways = new Map(
+    peers.map(({ publicIp, subnet }) => {
+      const { address } = prefixParts(subnet)!;
+      return [publicIp, addressText(address.with(3, address[3]! + 1))];
+    }),
+  );
+  const flush = `flush chain ${table} to_proxy\nflush chain ${table} past_proxy\n`;
+  if (gateways.size === 0) return flush;
+  return `${flush}add rule ${table} to_proxy dnat to ip daddr map { ${Array.from(gateways, (pair) => pair.join(" : "))} }
+add rule ${table} past_proxy ip daddr { ${[...gateways.keys()]} } drop
 `;
 }

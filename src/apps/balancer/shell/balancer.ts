@@ -16,7 +16,7 @@ import type { Directory } from "../../services/shell/directory.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
 import { TableUpdates } from "../core/elements.ts";
 import { type BalancerHost, type FrontendChange, Frontends } from "../core/frontends.ts";
-import { emptyTable } from "../core/table.ts";
+import { emptyTable, type Peer, proxyRules } from "../core/table.ts";
 import { FlowCleaner } from "./flow-cleaner.ts";
 import { listeningPorts } from "./listeners.ts";
 
@@ -28,6 +28,8 @@ const servicesPerSlice = 100;
 
 export interface BalancerModules {
   readonly directory: Pick<Directory, "services" | "revision" | "onChange">;
+  /** The other hosts of the overlay. */
+  readonly peers: () => readonly Peer[];
   readonly libc: Libc;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -47,6 +49,7 @@ export class Balancer {
   #overlay: OverlayAddresses;
   /** What the kernel holds, or null if there is no table of this process. */
   #written: { frontends: Frontends; updates: TableUpdates } | null = null;
+  #proxyRules = "";
   #needsRewrite = true;
   #needsCheck = true;
   #routeProblem: string | null = null;
@@ -155,7 +158,7 @@ export class Balancer {
     if ((needsCheck && frontends.hasPorts) || frontends.hasNewPort)
       frontends.setListening(await listeningPorts(this.host.gateway, frontends.active));
     const changes = frontends.takeChanges();
-    const commands = updates.commands(changes);
+    const commands = updates.commands(changes) + this.#changedProxyRules();
     try {
       if (commands !== "") await this.table.update(commands);
     } catch (error) {
@@ -163,6 +166,16 @@ export class Balancer {
       await this.#rewrite();
     }
     this.#cleaner.clean(this.#written.frontends, changes);
+  }
+
+  #changedProxyRules(): string {
+    const { directory, peers } = this.#modules;
+    const before = this.#proxyRules;
+    const isNeeded = [...directory.services.values()].some(
+      ({ routes }) => Array.isArray(routes) && routes.some((route) => route?.allow?.length),
+    );
+    this.#proxyRules = proxyRules(isNeeded ? peers() : []);
+    return this.#proxyRules === before ? "" : this.#proxyRules;
   }
 
   /** Only the host's own connections need the route, so a failure must not hold up the rules. */
@@ -192,7 +205,8 @@ export class Balancer {
       await listeningPorts(frontends.host.gateway, this.#written?.frontends.active ?? new Set()),
     );
     const changes = this.#written ? removalOf(this.#written.frontends) : [];
-    let script = emptyTable(frontends.host);
+    this.#proxyRules = proxyRules([]);
+    let script = emptyTable(frontends.host) + this.#changedProxyRules();
     for (let from = 0; from < services.length; from += servicesPerSlice) {
       for (const [name, service] of services.slice(from, from + servicesPerSlice))
         frontends.setService(name, service);

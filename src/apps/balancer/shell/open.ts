@@ -11,7 +11,7 @@ import type { BalancerReport } from "../../../units/core/report.ts";
 import type { UnitsModule } from "../../../units/shell/units.ts";
 import type { Directory } from "../../services/shell/directory.ts";
 import type { ServiceExplanation } from "../core/explain.ts";
-import type { Balancer } from "./balancer.ts";
+import type { Balancer, BalancerModules } from "./balancer.ts";
 
 export interface BalancerOfAgentModules {
   readonly directory: Directory;
@@ -24,6 +24,7 @@ export class BalancerOfAgent {
   readonly #modules: BalancerOfAgentModules;
   readonly #starts = new SharedRun(() => this.#start());
   #attacher: OverlayAttacher | null = null;
+  #peers: BalancerModules["peers"] = () => [];
   #unwatch: (() => void) | undefined;
   #balancer: Balancer | null = null;
   #report: BalancerReport | undefined;
@@ -51,7 +52,8 @@ export class BalancerOfAgent {
   }
 
   /** Call it once, when the network has started. */
-  useOverlay(attacher: OverlayAttacher | null): void {
+  useOverlay(attacher: OverlayAttacher | null, peers: BalancerModules["peers"]): void {
+    this.#peers = peers;
     this.#attacher = attacher;
     this.#unwatch = attacher?.onChange(() => void this.#starts.run());
     void this.#starts.run();
@@ -88,7 +90,7 @@ export class BalancerOfAgent {
         return this.#publish({ revision: directory.revision, busyPorts: [] });
       const { Balancer } = await import("./balancer.ts");
       const report = (next: BalancerReport): void => this.#publish(next);
-      this.#balancer = new Balancer(overlay, { ...this.#modules, libc, report });
+      this.#balancer = new Balancer(overlay, { ...this.#modules, libc, report, peers: this.#peers });
     } catch (error) {
       const problem = messageOf(error);
       if (problem !== this.#report?.problem) logger.warn({ problem }, "failed to start the service balancer");
