@@ -13,15 +13,21 @@ const [rounds, seconds, changes] = [5, 2, 7];
 const name = "bench.internal";
 const caddy = process.env.CADDY ?? execFileSync("which", ["caddy"], { encoding: "utf8" }).trim();
 const ports = { Argosy: 443, HAProxy: 8443, Caddy: 9443 };
-const protocols = { "HTTP/1.1": "--h1 -c 64", "HTTP/2": "-c 8 -m 8" };
+const protocols = {
+  "HTTP/1.1": "--h1 -c 64",
+  "HTTP/2": "-c 8 -m 8",
+  "HTTP/1.1 POST": "--h1 -c 64 -d /root/body",
+  "HTTP/2 POST": "-c 8 -m 8 -d /root/body",
+};
 const timeouts = "defaults\nmode http\ntimeout connect 5s\ntimeout client 1m\ntimeout server 1m\n";
 
 await using lab = await Lab.up(4);
 const [h1, h2, h3, client] = lab.hosts;
+client.write("/root/body", "x".repeat(256));
 await run(h1, "agent init");
 h1.write(
   "/etc/replica.cfg",
-  `global\nnbthread 1\n${timeouts}frontend replica\nbind :8080\nhttp-request return content-type text/plain string ${"x".repeat(1024)}\n`,
+  `global\nnbthread 1\n${timeouts}frontend replica\nbind :8080\noption http-buffer-request\nhttp-request return content-type text/plain string ${"x".repeat(1024)}\n`,
 );
 const service = (serviceName: string, routes: object[], replicas = 2) => ({
   ...{ name: serviceName, replicas, routes, constraints: ["host=h1"], rollout: { healthyForMs: 0 } },

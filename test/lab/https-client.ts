@@ -1,7 +1,7 @@
 /**
  * `node https-client.ts LOG NAME KINDS ADDRESS...`: sends requests for NAME to the addresses in turn, and logs them as traffic-client.ts
- * does. KINDS lists `h1`, `h2` and `ws`. Connections are kept alive, and no request is repeated, except one that an HTTP/2 server has
- * declared unprocessed (RFC 9113, section 8.7). A WebSocket is never opened again.
+ * does. KINDS lists `h1`, `h2` and `ws`. Connections are kept alive, and no request is repeated, except one that crossed a GOAWAY
+ * frame (RFC 9113, section 8.7). A WebSocket is never opened again.
  */
 import { once } from "node:events";
 import { appendFileSync } from "node:fs";
@@ -34,14 +34,15 @@ const senders = {
         session = connect(`https://${host}`, { servername: name }).on("error", () => {});
       const headers = { ":method": method, ":path": path, ":authority": name };
       const signal = AbortSignal.timeout(timeoutMs);
-      const stream = session.request(headers, { signal });
+      const used = session;
+      const stream = used.request(headers, { signal });
       if (method === "POST") stream.end("data");
       try {
         // A stream that the server cancels closes without an error.
         const [response] = await once(stream, "response", { signal });
         return checked(response[":status"], await text(stream));
       } catch (error) {
-        if (/REFUSED_STREAM/.test(error.message)) return send(method, path);
+        if (/REFUSED_STREAM/.test(error.message) && used.closed) return send(method, path);
         throw error;
       }
     };

@@ -44,3 +44,11 @@ function hashProblem(hash: string): string | null {
     Number(/^\$.\$rounds=(\d+)/.exec(hash)?.[1]) > roundsMax;
   return isSlow ? `has a hash that is too slow to verify; ${advice}` : null;
 }
+
+/** A rough estimate of the CPU time that one check of an accepted hash takes. */
+export function hashingMs(hash: string, passwordBytes: number): number {
+  if (hash.startsWith("$y$")) return 50;
+  if (hash.startsWith("$2")) return 2 ** Number(hash.slice(4, 6)) / 16;
+  const rounds = hash.startsWith("$1$") ? 1000 : Number(/^\$.\$rounds=(\d+)/.exec(hash)?.[1] ?? 5000);
+  return (rounds / 2000) * (1 + passwordBytes / 48);
+}

@@ -2,7 +2,9 @@
 import { utf8 } from "../../../base/bytes.ts";
 import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
+import { authRules } from "./logins.ts";
 import { backendName, digest, protectionComment } from "./names.ts";
+import { ambiguousPathRules, parentSegmentRule } from "./paths.ts";
 
 export interface PlannedRoute {
   readonly route: Route;
@@ -24,8 +26,6 @@ export const rewriteBytes = 8192;
 export const responseHeaderBytesMax = 6144;
 /** A request that takes less of its buffer than this has arrived completely when `wait-for-body` ends. */
 const bufferedBytesMax = 20_480;
-/** Failed logins in ten seconds, after which no more passwords are hashed. */
-const failuresMax = { client: 5, route: 20 } as const;
 /** HAProxy reads at most 64 words per line. */
 const networksPerLine = 32;
 
@@ -52,18 +52,6 @@ export function networkAcl(name: string, sample: string, networks: readonly stri
 /** The route's key in the map of routes. A request's key is HOST + PATH + `/?`, and the longest prefix wins. */
 export function routeKey({ host, path, exact }: Pick<Route, "host" | "path" | "exact">): string {
   return exact ? `${host}${path}/?` : `${host}${path === "/" ? "" : path}/`;
-}
-
-/** As `routeKey`, after the steps of `ambiguousPathRules`. It is in hex, because a decoded path can contain any byte. */
-export function normalizedKey({ host, path, exact }: Route): string {
-  const normalized = path
-    .replace(/%(..)/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
-    .replace(/;[^/\\]*/g, "")
-    .replace(/[A-Z]/g, (letter) => letter.toLowerCase());
-  const key = `${host}${normalized}/${exact ? "?" : ""}`.replace(/[/\\]+/g, "/");
-  return Array.from(key, (char) => char.charCodeAt(0).toString(16).padStart(2, "0"))
-    .join("")
-    .toUpperCase();
 }
 
 export function headerBytes({ headers = [] }: Route): number {
@@ -95,6 +83,9 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
     ...(maxBodyBytes ? bodyRules(maxBodyBytes) : []),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),
+    // A gRPC response without a body must end with its headers. Only status 204 keeps that through HTTP/1.1, and the sender restores 200.
+    route.h2c &&
+      "http-response set-status 204 if { so_name passed } { status 200 } { res.hdr(grpc-status) -m found } { res.body_len eq 0 }",
     ...headers.map(({ name, value }) =>
       value === ""
         ? `http-after-response del-header ${name}`
@@ -116,46 +107,6 @@ function stickyLines(route: Route): string[] {
   return [
     `cookie argosy_${key.slice(0, 8)} insert indirect nocache dynamic httponly${secure} attr SameSite=Lax`,
     `dynamic-cookie-key ${key}`,
-  ];
-}
-
-/** A replica that resolves `..` would serve a path outside the route's prefix. Browsers resolve it before they send a request. */
-const parentSegmentRule = String.raw`http-request deny deny_status 400 if { path -m reg -i '(/|\x5c|%2f|%5c)(\.|%2e){2}($|[/\x5c;#]|%2f|%5c|%3b)' }`;
-
-/**
- * Replicas differ in how they normalize a path. The request is rejected if the most lenient reading belongs to another route, or if the
- * result depends on the order of the steps. The path itself is never changed.
- */
-function ambiguousPathRules(route: Route, map: string): string[] {
-  const steps = String.raw`url_dec,regsub(";[^/\x5c]*","",g),concat(/?),regsub("[/\x5c]+",/,g),lower`;
-  return [
-    String.raw`http-request deny deny_status 400 if { path -m reg -i '#|%00|(;|%3b)[^/]*(%2f|%5c|\x5c)' }`,
-    `http-request set-var(txn.normalized) 'path,${steps}'`,
-    String.raw`http-request deny deny_status 400 if { var(txn.normalized) -m reg '/\.\.?/' }`,
-    `http-request deny deny_status 400 unless { str(${route.host}),concat(,txn.normalized),hex,map_beg(${map}) -m str ${digest(normalizedKey(route))} }`,
-  ];
-}
-
-/** A hash is verified once for each distinct header, and wrong passwords are limited, because hashing blocks a thread. */
-function authRules(name: string, users: readonly User[], client: string): string[] {
-  const challenge = "http-request auth realm Restricted";
-  if (!users.some(({ isHashed }) => isHashed)) return [`${challenge} unless { http_auth(${name}) }`];
-  const key = (variable: string): string => `be_name,concat(/,${variable}),sha2(256)`;
-  return [
-    `${challenge} unless { req.fhdr(authorization) -m found }`,
-    "http-request set-var(req.login) req.fhdr(authorization,1)",
-    `http-request set-var(req.known) ${key("req.login")},table_gpt0(Logins)`,
-    "acl known var(req.known) -m int 1",
-    `http-request set-var(req.client) ${client} unless known`,
-    `http-request track-sc0 ${key("req.client")} table Failures unless known`,
-    "http-request track-sc1 be_name,sha2(256) table Failures unless known",
-    `http-request deny deny_status 429 if { sc0_gpc0_rate ge ${failuresMax.client} } || { sc1_gpc0_rate ge ${failuresMax.route} }`,
-    `http-request set-var(req.known) int(1) if !known { http_auth(${name}) }`,
-    "http-request sc-inc-gpc0(0) unless known",
-    "http-request sc-inc-gpc0(1) unless known",
-    `${challenge} unless known`,
-    `http-request track-sc2 ${key("req.login")} table Logins`,
-    "http-request sc-set-gpt0(2) 1",
   ];
 }
 

@@ -7,7 +7,6 @@ import {
   headerBytes,
   headSizeRules,
   networkAcl,
-  normalizedKey,
   type PlannedRoute,
   renderBackend,
   responseHeaderBytesMax,
@@ -16,6 +15,7 @@ import {
   section,
 } from "./backend.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
+import { normalizedKey } from "./paths.ts";
 import type { ProxyState } from "./state.ts";
 import { openFilesMax } from "./unit.ts";
 
@@ -23,6 +23,9 @@ export interface ConfigInput extends Pick<ProxyState, "thumbprint" | "settings" 
   readonly routes: readonly PlannedRoute[];
   readonly directory: string;
   readonly hasIpv6: boolean;
+  /** Of the host. */
+  readonly memoryBytes: number;
+  readonly openFiles: number;
 }
 
 export interface ProxyConfig {
@@ -36,6 +39,20 @@ type MapPaths = Readonly<Record<"routes" | "normalized" | "challenges" | "names"
 
 /** The trusted proxies that a request may have passed. */
 const hopsMax = 4;
+
+/** For a TLS session with its own buffers. */
+const connectionBytes = 65_536;
+
+/**
+ * Clients get an eighth of the memory for the connections of each listener, and a quarter for buffers. A request that passes through a Unix
+ * socket takes a second connection, and HAProxy counts two files for each.
+ */
+function capacityOf({ memoryBytes, openFiles }: ConfigInput): { connections: number; buffers: number } {
+  return {
+    connections: Math.floor(Math.min(memoryBytes / 8 / connectionBytes, openFiles / 5)),
+    buffers: Math.floor(Math.min(memoryBytes / 4, 2 ** 31) / bufferBytes),
+  };
+}
 
 /** `users` is the content of the route's `basicAuth` secret. */
 export function planRoute(route: Route, users: Users | null): PlannedRoute {
@@ -119,11 +136,14 @@ function answersChallenges(routes: readonly Route[]): boolean {
   return routes.some(({ http }) => http !== "only") && !routes.some((route) => route.privateCertificate);
 }
 
-function commonSections({ directory }: ConfigInput): string {
+function commonSections(input: ConfigInput): string {
+  const { directory } = input;
   const successor = (name: string, options: string): string[] =>
     ["Http", "Https"].map((frontend) =>
       section(`backend ${frontend}${name}`, [
         "http-reuse never",
+        "option http-server-close",
+        "http-response set-status 200 if { status 204 } { res.hdr(grpc-status) -m found }",
         `server successor unix@${directory}/${proxyFiles.sockets}/${frontend} send-proxy-v2${options}`,
       ]),
     );
@@ -134,6 +154,7 @@ function commonSections({ directory }: ConfigInput): string {
       "hard-stop-after 24h",
       "mworker-max-reloads 50",
       `tune.bufsize ${bufferBytes}`,
+      `tune.buffers.limit ${capacityOf(input).buffers}`,
       `tune.maxrewrite ${rewriteBytes}`,
       "tune.http.maxhdr 256",
       ...tlsLines,
@@ -157,6 +178,9 @@ function commonSections({ directory }: ConfigInput): string {
       "timeout tunnel 24h",
     ]),
     section("backend NotFound", ["http-request deny deny_status 404"]),
+    ...["Clients", "Streams"].map((name) =>
+      section(`backend ${name}`, ["stick-table type ipv6 size 128k expire 1s store conn_cur"]),
+    ),
     section("backend Logins", ["stick-table type binary len 32 size 10k expire 1h store gpt0"]),
     section("backend Failures", [
       "stick-table type binary len 32 size 10k expire 20s store gpc0,gpc0_rate(10s)",
@@ -193,10 +217,11 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
   const client = hasProxies ? "%[var(txn.client)]" : "%ci";
   const wildcard = `var(txn.host),regsub("^[^.]+",*)`;
   const lookUp = `concat(,txn.path,/?),map_beg(${maps.routes}`;
+  const { connections } = capacityOf(input);
   return section(`frontend ${name}`, [
-    `bind 0.0.0.0:${port}${tls}`,
-    input.hasIpv6 && `bind :::${port} v6only${tls}`,
-    `bind unix@${directory}/${proxyFiles.sockets}/${name} mode 600 accept-proxy`,
+    `bind 0.0.0.0:${port} maxconn ${connections}${tls}`,
+    input.hasIpv6 && `bind :::${port} v6only maxconn ${connections}${tls}`,
+    `bind unix@${directory}/${proxyFiles.sockets}/${name} name passed mode 600 accept-proxy`,
     ...(settings.noAccessLog
       ? []
       : [
@@ -205,11 +230,17 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
         ]),
     ...networkAcl("trusted", "src", settings.trustedProxies ?? []),
     hasProxies && settings.proxyProtocol && "tcp-request connection expect-proxy layer4 if trusted",
+    `tcp-request connection track-sc0 src,ipmask(32,64) table Clients${hasProxies ? " unless trusted" : ""}`,
+    `tcp-request connection reject if { sc0_conn_cur gt ${Math.ceil(connections / 2)} }`,
+    `http-request track-sc1 src,ipmask(32,64) table Streams if { fc_http_major 2 }${hasProxies ? " !trusted" : ""}`,
+    `http-request return status 429 if { sc1_conn_cur gt ${Math.ceil(connections / 4)} }`,
     // After a reload, the old worker passes new requests to the current one, which has the current routes and targets.
-    "http-request set-var(txn.old) bool(1) if { stopping }",
-    "acl old var(txn.old) -m found",
-    "http-request set-log-level silent if old",
-    "http-request allow if old",
+    // If a replica closes without a response, HAProxy invites the client to repeat any request but the first of an HTTP/1.1 connection
+    // (haproxy/haproxy#3414). A request that is not idempotent is therefore passed on too, over a new connection.
+    "http-request set-var(txn.passed) bool(1) if { stopping } || !{ method GET HEAD OPTIONS PUT DELETE TRACE } !{ http_first_req }",
+    "acl passed var(txn.passed) -m found",
+    "http-request set-log-level silent if passed",
+    "http-request allow if passed",
     ...(hasProxies ? clientRules(settings) : []),
     "http-request set-var(txn.path) path",
     // Other characters would let the host stand in for a part of the path.
@@ -230,8 +261,8 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     name === "Http" &&
       `http-request set-var(txn.plain) bool(1)${hasProxies ? " unless { req.hdr(x-forwarded-proto,1) -i https wss }" : ""}`,
     `http-request set-var(txn.route) var(txn.host),${lookUp})`,
-    `use_backend ${name}SuccessorH2 if old { fc_http_major 2 } !{ req.hdr(upgrade) -m found }`,
-    `use_backend ${name}Successor if old`,
+    `use_backend ${name}SuccessorH2 if passed { stopping } { fc_http_major 2 } !{ req.hdr(upgrade) -m found }`,
+    `use_backend ${name}Successor if passed`,
     "use_backend %[var(txn.route)] if { var(txn.route) -m found }",
     `use_backend '%[${wildcard},${lookUp})]'`,
     "default_backend NotFound",

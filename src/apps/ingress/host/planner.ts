@@ -1,4 +1,5 @@
 /** Turns a state and its secrets into a configuration and certificates that HAProxy accepts. It changes nothing that HAProxy uses. */
+import { totalmem } from "node:os";
 import { routeId, type ServedRoute } from "../../spec/route.ts";
 import { parseUsers, type Users } from "../../spec/users.ts";
 import type { PlannedRoute } from "../core/backend.ts";
@@ -7,7 +8,7 @@ import { type ProxyConfig, planRoute, renderConfig } from "../core/config.ts";
 import { secretKey } from "../core/names.ts";
 import type { ProxyState, SecretRef } from "../core/state.ts";
 import type { Checker } from "./checker.ts";
-import { hasIpv6 } from "./program.ts";
+import { hasIpv6, openFilesLimit } from "./program.ts";
 import type { SecretCache } from "./secret-cache.ts";
 
 export interface ConfigPlan {
@@ -49,8 +50,9 @@ export class Planner {
 
   /** `accepted` is a configuration that needs no check. */
   async config(state: ProxyState, accepted: string | null, checker: Checker): Promise<ConfigPlan> {
+    const host = { hasIpv6: hasIpv6(), memoryBytes: totalmem(), openFiles: await openFilesLimit() };
     const render = (routes: readonly PlannedRoute[]): ProxyConfig =>
-      renderConfig({ ...state, routes, directory: this.#directory, hasIpv6: hasIpv6() });
+      renderConfig({ ...state, ...host, routes, directory: this.#directory });
     const planned: PlannedRoute[] = [];
     for (const { route } of state.routes) planned.push(planRoute(route, await this.#users(route)));
     const known = this.#rejectedRoutes;

@@ -235,6 +235,7 @@ test("protected routes", async (t) => {
   t.same(logins, [200, 401, 401, 401, 401, 401, 429, 200]);
 
   const session = connectH2();
+  // The proxy may refuse the stream of a POST that it rejects during the upload, so these are PUT requests.
   for (const [path, bytes, sized, unsized] of [
     ["/small", 100, 200, 200],
     ["/small", 101, 413, 413],
@@ -242,16 +243,16 @@ test("protected routes", async (t) => {
     ["/large", 50_000, 200, 411],
     ["/", 3_000_000, 200, 200],
   ] as const) {
-    const post = { method: "POST", body: "x".repeat(bytes), agent: new Agent({ keepAlive: true }) };
+    const post = { method: "PUT", body: "x".repeat(bytes), agent: new Agent({ keepAlive: true }) };
     const statuses = [
       await status(`https://a.test${path}`, post),
       await status(`https://a.test${path}`, { ...post, headers: { "transfer-encoding": "chunked" } }),
-      (await requestH2(session, { ":path": path }, post.body)).status,
+      (await requestH2(session, { ":method": "PUT", ":path": path }, post.body)).status,
     ];
     post.agent.destroy();
     t.same(statuses, [sized, unsized, unsized], `${bytes} bytes to ${path}`);
   }
-  const padded = { ":path": "/large", "x-forwarded-padding": "x".repeat(15_000) };
+  const padded = { ":method": "PUT", ":path": "/large", "x-forwarded-padding": "x".repeat(15_000) };
   t.equal((await requestH2(session, padded, "x".repeat(200_000))).status, 411);
   const upgrade = { ":method": "CONNECT", ":protocol": "websocket", "sec-websocket-version": "13" };
   const stream = session.request({ ...upgrade, ":authority": "a.test", ":path": "/small" });
@@ -398,17 +399,16 @@ test("no request fails across reloads and target changes", async (t) => {
     for (; isLoading; sent++)
       await send().then(
         ({ status }) => status === 200 || failures.push(status),
-        // The request crossed a GOAWAY frame. Clients send it again (RFC 9113, section 8.7).
-        (error) => /REFUSED_STREAM/.test(error.message) || failures.push(error),
+        (error) => failures.push(error),
       );
   };
   const agent = new Agent({ keepAlive: true });
   let session = connectH2();
   const open = () => (session = session.closed || session.destroyed ? connectH2() : session);
   // A stream that crosses a GOAWAY was not processed, and clients send it again (RFC 9113, section 8.7).
-  const postH2 = (path: string): ReturnType<typeof request> =>
-    requestH2(open(), { ":path": path }, "x").catch((error) =>
-      /REFUSED_STREAM/.test(error.message) ? postH2(path) : Promise.reject(error),
+  const postH2 = (path: string, used = open()): ReturnType<typeof request> =>
+    requestH2(used, { ":path": path }, "x").catch((error) =>
+      /REFUSED_STREAM/.test(error.message) && used.closed ? postH2(path) : Promise.reject(error),
     );
   const clients = [1, 2].flatMap(() => [
     client(() => request("https://a.test/", { agent, method: "POST", body: "x" })),

@@ -191,8 +191,8 @@ export function request(url: string, options: https.RequestOptions & { body?: st
   });
 }
 
-export function connectH2(): http2.ClientHttp2Session {
-  return http2.connect("https://127.0.0.1", { servername: "a.test", rejectUnauthorized: false });
+export function connectH2(options = {}): http2.ClientHttp2Session {
+  return http2.connect("https://127.0.0.1", { servername: "a.test", rejectUnauthorized: false, ...options });
 }
 
 export async function requestH2(

@@ -1,4 +1,4 @@
-/** Runs proxy-scenarios.ts in its own network, mount and PID namespaces, so that no port or process outlives it. */
+/** Runs each file of scenarios in its own network, mount and PID namespaces, so that no port or process outlives it. */
 import { spawnSync } from "node:child_process";
 import tap from "tap";
 import { Commands } from "../../../../src/host/command/commands.ts";
@@ -9,14 +9,14 @@ const reason =
   (spawnSync("unshare", [...namespaces, "true"]).status !== 0 && "cannot create namespaces; run as root");
 // The shell stays as process 1, and reaps orphans.
 const script = `mount -t tmpfs -o mode=755 none /run && mount -t tmpfs -o ro none /sys/fs/cgroup && ip link set lo up && "$@"; exit $?`;
-const scenarios = new URL("proxy-scenarios.ts", import.meta.url).pathname;
 
 tap.setTimeout(600_000);
 if (reason) tap.test("the proxy with HAProxy", { skip: reason }, () => {});
 else
-  tap.spawn(
-    "unshare",
-    [...namespaces, "sh", "-c", script, "sh", process.execPath, scenarios],
-    { timeout: 600_000 },
-    "the proxy with HAProxy",
-  );
+  for (const file of ["proxy-scenarios.ts", "guard-scenarios.ts"])
+    tap.spawn(
+      "unshare",
+      [...namespaces, "sh", "-c", script, "sh", process.execPath, `${import.meta.dirname}/${file}`],
+      { timeout: 600_000 },
+      file,
+    );
