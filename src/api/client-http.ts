@@ -1,6 +1,7 @@
 /** The HTTP server behind a port for etcd's clients, with the limits that they know from etcd. */
 import { parse } from "node:querystring";
-import fastify, { type FastifyInstance, type FastifyServerOptions } from "fastify";
+import fastify, { errorCodes, type FastifyInstance, type FastifyServerOptions } from "fastify";
+import { jsonExcess } from "../base/json.ts";
 import { isWebSocketUpgrade } from "./gateway/web-socket.ts";
 
 /** Of the URL and the headers, as in Go's net/http. Clients of v2 send the whole former value of a compare-and-swap in the query. */
@@ -14,5 +15,15 @@ export function clientHttp(options: Pick<FastifyServerOptions, "routerOptions"> 
   // No plugin waits for anything, and a timeout would cost a timer for each route.
   const app = fastify({ routerOptions, logger: false, forceCloseConnections: true, http, pluginTimeout: 0 });
   app.server.keepAliveTimeout = 0; // they do not expect an idle connection to be closed
+  limitJsonBodies(app);
   return app;
+}
+
+function limitJsonBodies(app: FastifyInstance): void {
+  const parseBody = app.getDefaultJsonParser("error", "error");
+  app.addContentTypeParser("application/json", { parseAs: "string" }, (request, body: string, done) => {
+    const message = jsonExcess(body);
+    if (message) done(Object.assign(new errorCodes.FST_ERR_CTP_INVALID_JSON_BODY(), { message }));
+    else void parseBody(request, body, done);
+  });
 }

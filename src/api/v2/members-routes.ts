@@ -1,6 +1,8 @@
 /** /v2/members and /v2/machines (etcd.md 14.7): the same members that v3's Cluster service shows and changes. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { hex } from "../../base/ids.ts";
+import { parseLimitedJson } from "../../base/json.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { KvError } from "../../store/errors.ts";
 import type { Caller, KvClient, Member } from "../../store/kv.ts";
@@ -125,7 +127,7 @@ function peerUrlsOf(request: FastifyRequest): readonly string[] | HttpProblem {
     return { status: 415, message: `Bad Content-Type ${type}, accept application/json` };
   let urls: unknown;
   try {
-    urls = (JSON.parse(request.body as string) as { peerURLs?: unknown } | null)?.peerURLs ?? [];
+    urls = (parseLimitedJson(request.body as string) as { peerURLs?: unknown } | null)?.peerURLs ?? [];
   } catch {
     return { status: 400, message: "unexpected end of JSON input" };
   }

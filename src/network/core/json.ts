@@ -2,6 +2,7 @@
  * Reads JSON as Go's encoding/json does for flannel and the CNI plugins: keys match in any letter case, unknown keys are ignored, and null is the
  * same as absent.
  */
+import { parseLimitedJson } from "../../base/json.ts";
 
 export type JsonVerdict =
   | { readonly ok: true; readonly value: unknown }
@@ -10,7 +11,7 @@ export type JsonVerdict =
 /** The parsed text, or why it is none, in one line. */
 export function parseJson(text: string): JsonVerdict {
   try {
-    return { ok: true, value: JSON.parse(text) as unknown };
+    return { ok: true, value: parseLimitedJson(text) as unknown };
   } catch (error) {
     return { ok: false, problem: encodingProblem(text) ?? (error as SyntaxError).message };
   }

@@ -1,7 +1,9 @@
 /** Which requests the audit log records, and which of their fields. Whatever is not known to be a read is recorded. */
+
 import { type Access, isReading } from "../../api/core/access.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { hex } from "../../base/ids.ts";
+import { parseLimitedJson } from "../../base/json.ts";
 import type { Init, RequestOp } from "../../store/kv.ts";
 import { hostNameOf } from "./identity.ts";
 import { reservedPrefixes } from "./roles.ts";
@@ -85,7 +87,7 @@ function textOf(value: unknown): string {
 
 function parsed(body: unknown): unknown {
   try {
-    return typeof body === "string" ? JSON.parse(body) : body;
+    return typeof body === "string" ? parseLimitedJson(body) : body;
   } catch {
     return null;
   }

@@ -1,8 +1,9 @@
 /** Bodies of fleet's API (fleet.md 1.1), read as leniently as Go's decoder reads them. */
+import { parseLimitedJson } from "../../base/json.ts";
 
 /** The first JSON value of the text; what follows is ignored. Throws Error with a text for the 400. */
 export function firstJson(text: string): unknown {
-  return JSON.parse(firstValue(text));
+  return parseLimitedJson(firstValue(text));
 }
 
 /** The fields of an object by lower-cased name. Throws Error. */

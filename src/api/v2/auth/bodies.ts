@@ -1,4 +1,5 @@
 /** The JSON of users and roles as clients send it; what is absent, or null, is empty. */
+import { parseLimitedJson } from "../../../base/json.ts";
 import { ProblemError } from "../json-answer.ts";
 import type { Patterns } from "./patterns.ts";
 import type { RoleBody } from "./roles.ts";
@@ -30,7 +31,7 @@ function patternsOf(value: unknown): Patterns {
 
 function objectOf(text: string): Json {
   try {
-    return memberOf(JSON.parse(text));
+    return memberOf(parseLimitedJson(text));
   } catch {
     throw invalid();
   }

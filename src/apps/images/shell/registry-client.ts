@@ -1,5 +1,7 @@
 /** The pulling side of the OCI distribution specification, with Basic logins and Docker's token flow. */
+
 import type { IncomingMessage } from "node:http";
+import { parseLimitedJson } from "../../../base/json.ts";
 import { type ImageName, isDigest } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import { mediaTypes, parseDocument } from "../core/manifest.ts";
@@ -222,7 +224,7 @@ function basicOf(login: Login | null): string | undefined {
 
 function tokenIn(body: Buffer): string | null {
   try {
-    const { token, access_token } = JSON.parse(body.toString());
+    const { token, access_token } = parseLimitedJson(body.toString());
     return /^[!-~]{1,65536}$/.exec(token || access_token || "")?.[0] ?? null;
   } catch {
     return null;

@@ -1,4 +1,5 @@
 /** The log routes respond with one JSON record per line. An empty line is a heartbeat. */
+import { parseLimitedJson } from "../../../base/json.ts";
 import { ServiceError } from "../../spec/errors.ts";
 
 export const logLimits = {
@@ -78,7 +79,7 @@ export function parseHostRecord(line: string): HostRecord | null {
 /** Empty for anything but a JSON object. */
 export function jsonObjectOf(text: string): Readonly<Record<string, unknown>> {
   try {
-    return text.startsWith("{") ? JSON.parse(text) : {};
+    return text.startsWith("{") ? parseLimitedJson(text) : {};
   } catch {
     return {};
   }
