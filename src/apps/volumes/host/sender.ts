@@ -2,9 +2,10 @@
 
 import { randomBytes } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
-import { mkdir, rename, stat, writeFile } from "node:fs/promises";
+import { mkdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import type { Clock } from "../../../base/ports.ts";
+import { assertSpace, DiskReserveError, guardSpace } from "../../../host/disk-reserve.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { refuseIfUsed, type VolumeDirectories } from "../../replicas/host/volume-directories.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -33,17 +34,18 @@ export async function listChanges(
   const { directories, clock } = modules;
   const path = await sourcePath(request, modules);
   if (request.isFinal) refuseIfUsed(request, usersOf(request, modules));
-  const lists = listsOf(request, modules);
   const pass = randomBytes(16).toString("hex");
-  const base = `${lists}/${request.base}`;
+  const base = `${listsOf(request, modules)}/${request.base}`;
   const isFull = request.base === null || !existsSync(`${base}/new`);
   if (isFull) await removeListings(request, modules);
+  const lists = await createLists(request, modules);
   const work = `${lists}/${pass}`;
-  await mkdir(lists, { recursive: true, mode: 0o700 });
   await (isFull ? mkdir(work) : rename(base, work));
   await (isFull ? writeFile(`${work}/old`, "") : rename(`${work}/new`, `${work}/old`));
   const recent = ((clock.wallMs() - recentMs) / 1000).toFixed(3);
-  await runScript(listScript, [path, work, recent, pass], { signal }, modules);
+  await guardSpace({ directory: work, signal }, (guarded) =>
+    runScript(listScript, [path, work, recent, pass], { signal: guarded }, modules),
+  );
   // A write through mmap changes the ctime only if its page is clean. After this, each one shows in the next listing.
   if (!request.isFinal) await directories.sync(path, signal);
   // The target can then reject a volume that does not fit. During the final pass, measuring would keep the replica down for longer.
@@ -108,12 +110,11 @@ export async function digestOf(
   { signal }: Call,
   modules: DiskModules,
 ): Promise<string> {
-  const scratch = modules.directories.sidePath(volume, { kind: "sent", generation: volume.generation });
+  const scratch = await createLists({ ...volume, to: volume.generation }, modules);
   let output = "";
   const write = async (bytes: Buffer): Promise<void> => {
     output += bytes;
   };
-  await mkdir(scratch, { recursive: true, mode: 0o700 });
   try {
     await runScript(digestScript, [path, scratch], { signal, write }, modules);
   } finally {
@@ -126,6 +127,7 @@ export async function digestOf(
 export async function removeListings(volume: VolumeName, { directories }: DiskModules): Promise<void> {
   for (const side of (await directories.read(volume)).sides)
     if (side.kind === "sent") await directories.removeTree(directories.sidePath(volume, side));
+  await rm(listsInMemory(volume), { recursive: true, force: true });
 }
 
 export function usersOf(volume: VolumeName, { replicas }: DiskModules): string[] {
@@ -133,7 +135,27 @@ export function usersOf(volume: VolumeName, { replicas }: DiskModules): string[]
 }
 
 function listsOf(source: Source, { directories }: DiskModules): string {
-  return directories.sidePath(source, { kind: "sent", generation: source.to });
+  const inMemory = `${listsInMemory(source)}/${source.to}`;
+  return existsSync(inMemory)
+    ? inMemory
+    : directories.sidePath(source, { kind: "sent", generation: source.to });
+}
+
+function listsInMemory({ owner, name }: VolumeName): string {
+  return `/run/argosy-volume-lists/${owner}/${name}`;
+}
+
+/** In memory if the disk is full, because that is when a volume has to move. */
+async function createLists(source: Source, modules: DiskModules): Promise<string> {
+  let path = listsOf(source, modules);
+  try {
+    if (!existsSync(path)) await assertSpace(path);
+  } catch (error) {
+    if (!(error instanceof DiskReserveError)) throw error;
+    path = `${listsInMemory(source)}/${source.to}`;
+  }
+  await mkdir(path, { recursive: true, mode: 0o700 });
+  return path;
 }
 
 async function sourcePath(volume: RequestOf<"export">, { directories }: DiskModules): Promise<string> {
