@@ -123,7 +123,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A backup has failed or is overdue. See agent backup status.
+          summary: A backup is failed, overdue, missing or damaged. See agent backup status.
       - alert: ArgosyIngressCertificateFailing
         expr: max by (cluster) (argosy_ingress_certificates_failing) > 0
         for: 30m

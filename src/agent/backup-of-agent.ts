@@ -114,7 +114,8 @@ export async function openBackups(
   const dump = async (snapshot: string) => {
     const { openRepository, readDump } = await import("../apps/backup/shell/repository.ts");
     await hostBackups();
-    return readDump(await openRepository(view.registry, repositoryModules), snapshot, scope.signal);
+    const verify = (): void => void leader.call("verify", true).catch(() => {});
+    return readDump(await openRepository(view.registry, repositoryModules), snapshot, scope.signal, verify);
   };
   return {
     routes: [

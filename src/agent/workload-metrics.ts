@@ -99,7 +99,7 @@ export function backupMetrics(registry: MetricRegistry, status: () => Promise<Ba
       .slice(-volumesMax);
   registry.gauge(
     "argosy_backup_problems",
-    "Backups that have failed or are overdue, and a failed retention.",
+    "Failed, overdue or missing backups, and problems of their repository.",
     () => optional(current?.problems.length ?? null),
   );
   registry.gauge(

@@ -79,7 +79,7 @@ const routes = [
   ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|import|backup|restore))?)?$/],
   ["AO", "AO", "", /^\/argosy\/v1\/(volumes\/:id\/archive|volume-uploads\/:task|backup\/dumps\/:snapshot)$/],
-  ["AOV", "AO", "", /^\/argosy\/v1\/backup\/(list|run|restore|jobs\/:id)$/],
+  ["AOV", "AO", "", /^\/argosy\/v1\/backup\/(list|run|verify|restore|jobs\/:id)$/],
   ["AOV", "A", "", /^\/argosy\/v1\/backup(\/schedule)?$/],
   ["", "A", "server", /^\/argosy\/v1\/host-(backup|volumes\/:operation)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/(images(\/(:name|prune))?|registries(\/:registry)?)$/],

@@ -67,6 +67,7 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   const dump = backups.find(({ kind }) => kind === "dump");
   t.equal(await call(`GET /backup/dumps/${dump.snapshot}`), "PONG\n");
   await job("POST /backup/list", {});
+  await job("POST /backup/verify", {});
   await job("POST /backup/restore", {});
   await job(`POST ${volume}/backup`);
   await job(`POST ${volume}/restore`, {});

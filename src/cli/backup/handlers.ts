@@ -67,7 +67,7 @@ export const handleStatus: Handler = async (given, terminal) => {
       METHOD: ({ method }) => method ?? "",
       PAUSE: ({ pauseMs }) => (pauseMs ? shortDurationText(pauseMs) : ""),
     });
-    return `${settingsText(status)}\n${table}`;
+    return `${settingsText(status)}Last verified: ${timeText(status.verifiedAt ?? null) || "never"}\n\n${table}`;
   });
   return reportProblems(status.problems, terminal);
 };
@@ -93,6 +93,14 @@ export const handleList: Handler = async (given, terminal) => {
 export const handleRun: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   return reportBackups(await client.call("POST /argosy/v1/backup/run"), { client, given, terminal });
+};
+
+export const handleVerify: Handler = async (given, terminal) => {
+  const client = await connect(given, terminal);
+  const job = await client.call("POST /argosy/v1/backup/verify", { body: { all: given.flag("all") } });
+  const { problems } = await follow(job, { client, given, terminal });
+  show(given, terminal, { problems }, () => "");
+  return reportProblems(problems, terminal);
 };
 
 export const handleVolumeBackup: Handler = async (given, terminal) => {
@@ -121,7 +129,9 @@ export const handleDump: Handler = async (given, terminal) => {
     await streamOutput("dump", response);
   } catch (error) {
     if (error instanceof CliError || !response.errored) throw error;
-    throw failure(`the dump of ${id} broke off and is incomplete; check the repository, and try again`);
+    throw failure(
+      `the dump of ${id} broke off and is incomplete; run agent backup verify --all, and try again`,
+    );
   }
   return 0;
 };
@@ -188,8 +198,8 @@ async function listBackups(context: TaskContext): Promise<JobView["backups"]> {
 async function reportBackups(job: JobView, context: TaskContext): Promise<number> {
   const { backups, problems } = await follow(job, context);
   const lines = backups.map(
-    ({ volume, time, snapshot }) =>
-      escaping`${volume}: backed up as of ${timeText(time)} (snapshot ${snapshot.slice(0, 8)})\n`,
+    ({ volume, time, kind, snapshot }) =>
+      escaping`${volume}: backed up as of ${timeText(time)} (snapshot ${snapshot.slice(0, 8)})${kind === "dump" ? ", as a dump" : ""}\n`,
   );
   show(context.given, context.terminal, { backups, problems }, () => lines.join(""));
   return reportProblems(problems, context.terminal);

@@ -92,7 +92,8 @@ export const backup: Group = {
     },
     {
       name: "status",
-      summary: "Show the settings and the last backups; exits with 1 if one has failed or is overdue",
+      summary:
+        "Show the settings and the last backups; exits with 1 if one is failed, overdue, missing or damaged",
       positionals: "",
       options: common,
       examples: [["backup status", "Show times, pauses and problems"]],
@@ -108,11 +109,19 @@ export const backup: Group = {
     },
     {
       name: "run",
-      summary: "Back up all volumes and the store now, and remove expired backups",
+      summary: "Back up all volumes and the store now, verify the repository, and remove expired backups",
       positionals: "",
       options: common,
       examples: [["backup run", "Run a backup and wait for the result"]],
       load: async () => (await handlers()).handleRun,
+    },
+    {
+      name: "verify",
+      summary: "Check the repository and read the next part of its data; exits with 1 unless it is intact",
+      positionals: "",
+      options: { all: flag("Read all data"), ...common },
+      examples: [["backup verify --all", "Read every backup and wait for the result"]],
+      load: async () => (await handlers()).handleVerify,
     },
     {
       name: "dump",

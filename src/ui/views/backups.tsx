@@ -9,7 +9,13 @@ import { type Live, usePoll } from "../live.ts";
 import type { Tone } from "../model/states.ts";
 import { ago, duration, sentence, visible } from "../model/text.ts";
 
-const tones: Partial<Record<SubjectStatus["state"], Tone>> = { failed: "bad", overdue: "warn", off: "idle" };
+const tones: Partial<Record<SubjectStatus["state"], Tone>> = {
+  failed: "bad",
+  damaged: "bad",
+  missing: "bad",
+  overdue: "warn",
+  off: "idle",
+};
 
 export function useBackupStatus(isWanted = true): Live<BackupStatus> {
   return usePoll(isWanted ? "backup" : null, 5000, (signal) => call("GET /argosy/v1/backup", { signal }));
@@ -44,7 +50,7 @@ export function BackupSettings({ live }: { live: Live<BackupStatus> }): JSX.Elem
   return (
     <Card title="Backups">
       <Loaded live={live}>
-        {({ repository, schedule, nextRunAt, keep, problems }) =>
+        {({ repository, schedule, nextRunAt, verifiedAt, keep, problems }) =>
           repository === null ? (
             <NotSetUp />
           ) : (
@@ -57,6 +63,7 @@ export function BackupSettings({ live }: { live: Live<BackupStatus> }): JSX.Elem
                   ["Repository", <Name key="name" text={repository} />],
                   ["Schedule", visible(schedule ?? "disabled")],
                   ["Next run", nextRunAt && `in ${duration(nextRunAt - Date.now())}`],
+                  ["Last verified", verifiedAt ? ago(verifiedAt, Date.now()) : "never"],
                   [
                     "Kept",
                     keep &&

@@ -163,11 +163,10 @@ function backupFindings({ catalog, wallMs }: Cluster, lost: ReadonlyMap<string, 
     problems.length > 0 ? catalog.allVolumes().map((each) => [volumeId(each), each]) : [],
   );
   const failing = subjects.filter(({ problem }) => problem !== null);
-  // The problems of the subjects come first, in their order. The others concern the whole repository.
-  return problems.map((text, index) => {
+  return problems.map((text) => {
     // The rest may quote restic, with the names of files and the place of the repository.
     const message = text.split(": ")[0]!;
-    const subject = failing[index]?.id;
+    const subject = failing.find(({ id }) => message.startsWith(`the backup of ${nameOf(id)} `))?.id;
     const volume = subject === undefined ? undefined : volumes.get(subject);
     return {
       id: `backup:${subject ?? message}`,

@@ -82,6 +82,12 @@ export const backupRoutes = {
       ...starting,
       handle: (_request, { leader }) => leader.call("run"),
     }),
+    route("POST /argosy/v1/backup/verify", {
+      summary: "Start verifying the repository",
+      ...starting,
+      body: closed({ all: optional(flag(false, "Read all data instead of the next part")) }, {}),
+      handle: ({ body }, { leader }) => leader.call("verify", body.all ?? false),
+    }),
     route("POST /argosy/v1/backup/restore", {
       summary: "Start restoring every volume whose host is down or whose directory is missing",
       ...starting,

@@ -36,10 +36,11 @@ export const status = view<views.BackupStatus>("BackupStatus", {
   ),
   freezeLimitMs: nullable(integer(60_000)),
   nextRunAt: nullable(time),
+  verifiedAt: nullable(time),
   subjects: list(
     view<views.SubjectStatus>("BackupSubject", {
       id: subject,
-      state: choice("ok", "waiting", "failed", "overdue", "off"),
+      state: choice("ok", "waiting", "failed", "overdue", "off", "damaged", "missing"),
       lastBackupAt: nullable(time),
       method: nullable(choice("freeze", "reflink", "idle", "dump")),
       pauseMs: nullable(integer(800, "How long the last backup paused its replicas")),

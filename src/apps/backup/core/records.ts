@@ -61,6 +61,15 @@ export interface State {
   readonly storeProblem: string | null;
   readonly imagesProblem: string | null;
   readonly retentionProblem: string | null;
+  /** When a verification last came to a result, and why the attempt after it did not. */
+  readonly verifiedAt: number | null;
+  readonly verifyProblem: string | null;
+  /** The number of verifications so far. It selects the part of the data that the next one reads. */
+  readonly verifications: number;
+  /** What restic reported. Only a verification that reads all data clears it. */
+  readonly damage: string | null;
+  /** By volume ID or `store`, the time of a last backup that the repository does not have. */
+  readonly missing: Readonly<Record<string, number>>;
   /** Of each volume's last backup, by volume ID. */
   readonly pauses: Readonly<Record<string, Pause>>;
 }
@@ -73,6 +82,11 @@ export const initialState: State = {
   storeProblem: null,
   imagesProblem: null,
   retentionProblem: null,
+  verifiedAt: null,
+  verifyProblem: null,
+  verifications: 0,
+  damage: null,
+  missing: {},
   pauses: {},
 };
 

@@ -91,6 +91,11 @@ export function resticError(errors: string, { repository, credentials }: Access)
       "services.not-found",
       `there is no restic repository at ${repository}; check the location, and that a directory is mounted`,
     );
+  // restic also reports packs as missing when it could not list them.
+  const damage = accessFailure.test(text)
+    ? undefined
+    : lines.find((line) => damageSigns.some((sign) => sign.test(line)));
+  if (damage) return failed(`${damagePrefix}${damage.trim().slice(0, 200)}; see agent backup status`);
   if (
     /dial tcp|connection (refused|reset)|timed out|timeout|no route to host|unable to start the sftp/i.test(
       text,
@@ -100,6 +105,21 @@ export function resticError(errors: string, { repository, credentials }: Access)
       `the repository ${repository} is unreachable (${detail}); check its server and the credentials`,
     );
   return failed(`restic failed on the repository ${repository}: ${detail || "it printed no error"}`);
+}
+
+const damagePrefix = "restic found damage: ";
+const damageSigns = [
+  /^pack \w+:? (does not exist|unexpected file size|contains \d+ errors)|Pack ID does not match/,
+  /not found in (the )?(index|repository)|invalid data returned|ciphertext verification failed/,
+  /<data\/.*(no such file|(file|key) does not exist)/,
+];
+const accessFailure =
+  /dial tcp|connection (refused|reset|lost|timed out)|timeout|no route to host|(permission|access) denied|^List\(/im;
+
+/** What restic said, if it failed because of damage. Hosts relay only the text of such an error. */
+export function damageIn(error: unknown): string | null {
+  const rest = error instanceof ServiceError ? error.message.split(damagePrefix)[1] : undefined;
+  return rest?.split(";")[0]?.slice(0, 200) ?? null;
 }
 
 /** restic with --json, and the container runtime, print some errors as JSON lines. */

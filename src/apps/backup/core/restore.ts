@@ -25,9 +25,10 @@ export interface RestorePlan {
 export function planRestore(
   text: string,
   { at, to: host, only }: RestoreRequest,
-  all: readonly Backup[],
+  listed: readonly Backup[],
   cluster: Cluster,
 ): RestorePlan {
+  const all = listed.filter(({ isExtra }) => !isExtra);
   if (!matchingVolume(text, cluster.catalog) && all.some(({ volume }) => volume === text))
     throw conflict(`${text} has backups, but was removed; deploy its service, and then restore it`);
   const volume = findVolume(text, cluster.catalog);

@@ -15,13 +15,15 @@ export interface Snapshot {
   readonly tags?: readonly string[];
 }
 
-/** The backup of one volume, or of the store. One dump is the backup of all volumes of its replica. */
+/** The backup of one volume, or of the store. */
 export interface Backup {
   /** A volume ID, `store` or `images`. */
   readonly volume: string;
   /** The time of the data. It is the same for volumes that were backed up together. */
   readonly time: number;
   readonly kind: "files" | "dump" | "store" | "images";
+  /** A dump that was saved in addition to the volume's files, and does not stand for them. */
+  readonly isExtra: boolean;
   readonly snapshot: string;
   readonly host: string;
   readonly cluster: string;
@@ -35,6 +37,7 @@ export interface Backup {
 type Timed = Pick<Backup, "volume" | "time">;
 
 export const pendingTag = "argosy-pending";
+export const extraTag = "extra";
 const backupTag = "argosy";
 /** No volume has this ID, since each contains a slash. */
 export const storeId = "store";
@@ -78,6 +81,7 @@ export function backupsOf(snapshots: readonly Snapshot[]): Backup[] {
       volume,
       time,
       kind,
+      isExtra: tags.includes(extraTag),
       snapshot: id,
       host: hostname,
       cluster,
@@ -152,7 +156,7 @@ export function snapshotsToForget(snapshots: readonly Snapshot[], keep: Retentio
     [
       ...Map.groupBy(
         backups.filter(({ kind }) => kind !== "images"),
-        ({ volume }) => volume,
+        ({ volume, isExtra }) => `${volume} ${isExtra}`,
       ).values(),
     ].flatMap((own) => [
       ...newestOfEach(own, ({ generation }) => generation),

@@ -3,7 +3,7 @@ import type { Catalog } from "../../services/core/catalog.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isHostPath, isSameName, nameOfMount, type Volume, volumeId } from "../../spec/volumes.ts";
 import { mounts, usersOf } from "../../volumes/core/groups.ts";
-import { type Settings, settingsIn, stateIn } from "./records.ts";
+import { type Settings, type State, settingsIn, stateIn } from "./records.ts";
 import { nextRunAt, overdueSince } from "./schedule.ts";
 import { isoTime, storeId } from "./snapshots.ts";
 import type { BackupStatus, SubjectStatus } from "./views.ts";
@@ -15,9 +15,13 @@ export interface Dump {
 
 /**
  * A volume that no service mounts is still backed up. A backup command stands in for the files only while its service has a replica
- * there and is the only writer, since it knows nothing of what other services store.
+ * there and is the only writer, since it knows nothing of what other services store. If the service writes to several volumes, nothing
+ * says which of them the dump contains, so it is an extra to the files of each.
  */
-export function policyOf(volume: Volume, catalog: Catalog): "off" | "files" | Dump {
+export function policyOf(
+  volume: Volume,
+  catalog: Catalog,
+): "off" | "files" | (Dump & { readonly isExtra: boolean }) {
   if (isHostPath(volume)) return "off";
   const specs = usersOf(volume, catalog).flatMap(
     (state) => catalog.specsInUse(state).findLast((spec) => mounts(spec, volume)) ?? [],
@@ -29,7 +33,10 @@ export function policyOf(volume: Volume, catalog: Catalog): "off" | "files" | Du
   const [writer, other] = wanted.filter(writes);
   if (!writer?.backupCommand || other || writer.mode === "job") return "files";
   const hasReplica = catalog.replicasOf(writer.name).some(({ target }) => target === volume.machine);
-  return hasReplica ? { service: writer.name, command: writer.backupCommand } : "files";
+  const isExtra = writer.volumes.some(
+    (mount) => !mount.readOnly && !isSameName(nameOfMount(writer.name, mount), volume),
+  );
+  return hasReplica ? { service: writer.name, command: writer.backupCommand, isExtra } : "files";
 }
 
 export function statusOf(catalog: Catalog, now: number): BackupStatus {
@@ -37,18 +44,23 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
   if (settings === null)
     return {
       ...{ repository: null, schedule: null, keep: null, freezeLimitMs: null, nextRunAt: null },
-      ...{ subjects: [], problems: [] },
+      verifiedAt: null,
+      subjects: [],
+      problems: [],
     };
   const { repository, schedule, keep, freezeLimitMs } = settings;
-  const { run, pauses, storeBackupAt, storeProblem, imagesProblem, retentionProblem } = stateIn(
-    catalog.registry,
-  );
+  const state = stateIn(catalog.registry);
+  const { run, pauses, storeBackupAt, storeProblem, imagesProblem, retentionProblem, verifyProblem } = state;
   const volumes = catalog.allVolumes().map((volume): SubjectStatus => {
-    const { lastBackupAt, backupProblem, createdAt, hasData } = volume;
+    const { backupProblem, createdAt, hasData } = volume;
     const id = volumeId(volume);
-    const common = { id, lastBackupAt, method: null, pauseMs: null, ...pauses[id] };
-    if (policyOf(volume, catalog) === "off") return { ...common, state: "off", problem: null };
-    const since = hasData ? (lastBackupAt ?? createdAt) : now;
+    const policy = policyOf(volume, catalog);
+    const common = { id, lastBackupAt: volume.lastBackupAt, method: null, pauseMs: null, ...pauses[id] };
+    if (policy === "off") return { ...common, state: "off", problem: null };
+    // Earlier releases saved only the dump.
+    const lacksFiles = policy !== "files" && policy.isExtra && common.method === "dump";
+    const lastBackupAt = lacksFiles ? null : volume.lastBackupAt;
+    const since = hasData ? (volume.lastBackupAt ?? createdAt) : now;
     return { ...common, ...condition(settings, { lastBackupAt, since, failure: backupProblem }, now) };
   });
   const store = { lastBackupAt: storeBackupAt, since: storeBackupAt ?? 0, failure: storeProblem };
@@ -61,20 +73,51 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
       pauseMs: null,
       ...condition(settings, store, now),
     },
-  ];
-  const problems = [
-    ...subjects.flatMap(({ id, state, problem }) =>
-      problem === null
-        ? []
-        : `the backup of ${nameOf(id)} ${state === "failed" ? "failed" : "is overdue"}: ${problem}`,
-    ),
+  ].map((subject) => verified(subject, state));
+  const failures = [
+    ...problemsOf(subjects, ["failed", "overdue"]),
     ...(imagesProblem ? [`the backup of pushed images failed: ${imagesProblem}`] : []),
     ...(retentionProblem ? [`failed to remove old backups: ${retentionProblem}`] : []),
+    ...(verifyProblem ? [`failed to verify the backups: ${verifyProblem}`] : []),
   ];
   return {
-    ...{ repository, schedule, keep, freezeLimitMs, nextRunAt: nextRunAt(settings, run), subjects },
-    problems: schedule === null ? [] : problems,
+    repository,
+    schedule,
+    keep,
+    freezeLimitMs,
+    nextRunAt: nextRunAt(settings, run),
+    verifiedAt: state.verifiedAt,
+    subjects,
+    problems: [...lossesOf(subjects, state), ...(schedule === null ? [] : failures)],
   };
+}
+
+/** What is known not to restore. */
+export function lossesOf(subjects: readonly SubjectStatus[], { damage }: State): string[] {
+  return [...(damage === null ? [] : [damageText(damage)]), ...problemsOf(subjects, ["missing"])];
+}
+
+function problemsOf(subjects: readonly SubjectStatus[], states: readonly SubjectStatus["state"][]): string[] {
+  return subjects
+    .filter(({ state }) => states.includes(state))
+    .map(
+      ({ id, state, problem }) =>
+        `the backup of ${nameOf(id)} ${state === "failed" ? state : `is ${state}`}: ${problem}`,
+    );
+}
+
+function damageText(damage: string): string {
+  return `the backup repository is damaged, and even new backups may not restore: ${damage}; run agent backup setup with a new, empty location and then agent backup run, or see "Repair" in docs/reference/backups.md`;
+}
+
+/** Backups share their data, so damage puts all of them in doubt. */
+function verified(subject: SubjectStatus, { damage, missing }: State): SubjectStatus {
+  const { id, state, lastBackupAt } = subject;
+  if (lastBackupAt === null || state === "off" || state === "failed") return subject;
+  if (damage !== null) return { ...subject, state: "damaged", problem: damageText(damage) };
+  if (missing[id] !== lastBackupAt) return subject;
+  const problem = `the snapshot of ${isoTime(lastBackupAt)} was not found in the repository; run agent backup run`;
+  return { ...subject, state: "missing", problem };
 }
 
 export function nameOf(id: string): string {

@@ -7,7 +7,7 @@ import type { Backup } from "./snapshots.ts";
 /** Of a volume, or of the store. */
 export interface SubjectStatus {
   readonly id: string;
-  readonly state: "ok" | "waiting" | "failed" | "overdue" | "off";
+  readonly state: "ok" | "waiting" | "failed" | "overdue" | "off" | "damaged" | "missing";
   readonly lastBackupAt: number | null;
   readonly method: Method | null;
   /** How long the last backup paused its replicas. */
@@ -23,6 +23,8 @@ export interface BackupStatus {
   readonly keep: Retention | null;
   readonly freezeLimitMs: number | null;
   readonly nextRunAt: number | null;
+  /** When the repository was last verified, with or without damage. */
+  readonly verifiedAt: number | null;
   readonly subjects: readonly SubjectStatus[];
   /** Each says what is wrong and what to do. */
   readonly problems: readonly string[];

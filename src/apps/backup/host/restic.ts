@@ -78,6 +78,23 @@ export class Restic {
     await this.#text(["prune", "--quiet", "--cleanup-cache"], stallMs.transfer);
   }
 
+  /** Checks that all data of every snapshot exists, and reads the packs of `subset`, such as 2/8. It bypasses the cache. */
+  async check(subset?: string): Promise<void> {
+    await this.#text(
+      ["check", "--quiet", ...(subset ? [`--read-data-subset=${subset}`] : [])],
+      stallMs.transfer,
+    );
+  }
+
+  async packCount(): Promise<number> {
+    let count = 0;
+    const read: Invocation["read"] = async (output) => {
+      for await (const chunk of output.setEncoding("utf8")) count += chunk.split("\n").length - 1;
+    };
+    await this.#run({ args: ["list", "packs", "--no-lock", "--quiet"], stallMs: stallMs.transfer, read });
+    return count;
+  }
+
   /** Removes the locks that are over 30 minutes old, or whose process on this host has ended. A running restic renews its lock. */
   async removeStaleLocks(): Promise<void> {
     await this.#text(["unlock"]);

@@ -1,4 +1,4 @@
-/** One run of backups: volumes, the store with its pushed images, and retention. A failure of one part is recorded, and the others go on. */
+/** One run of backups: volumes, the store with its pushed images, verification and retention. A failed part does not stop the others. */
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { runningPushedImages } from "../../images/core/records.ts";
@@ -13,6 +13,7 @@ import {
   backupsOf,
   bytesTag,
   commitTags,
+  extraTag,
   fileNames,
   imagesId,
   imageTag,
@@ -22,11 +23,13 @@ import {
   storeId,
   volumeTags,
 } from "../core/snapshots.ts";
-import { policyOf } from "../core/status.ts";
+import { type Dump, lossesOf, policyOf, statusOf } from "../core/status.ts";
+import { isVerificationDue } from "../core/verification.ts";
 import type { HostRequest } from "../host/host-backups.ts";
 import type { Job } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
 import type { Repository } from "./repository.ts";
+import { findDamage, findMissing } from "./verify.ts";
 
 const lockWaitsMs = [0, 5000, 15_000];
 const watchMs = 250;
@@ -50,6 +53,16 @@ export class BackupRun {
 
   /** Leaves out what has been backed up since `since`. */
   async all(since: number): Promise<void> {
+    await this.#all(since);
+    this.#reportLosses();
+  }
+
+  async verify(readsAll: boolean): Promise<void> {
+    await this.#verify(readsAll);
+    this.#reportLosses();
+  }
+
+  async #all(since: number): Promise<void> {
     const { volumes, modules, registry } = this.#leader;
     const isFresh = (time: number | null, problem: string | null): boolean =>
       time !== null && time >= since && problem === null;
@@ -74,13 +87,36 @@ export class BackupRun {
       const storeProblem = await this.#attempt("the backup of the store failed", () => this.#store());
       if (storeProblem !== null) return this.#leader.updateState(() => ({ storeProblem }));
     }
+    const verifies = isVerificationDue(state, since);
+    if (verifies) await this.#verify(false);
+    // The older backups may be the only ones that still restore.
+    if (stateIn(registry).damage !== null) return;
     const retentionProblem = await this.#attempt("failed to remove old backups", () => this.#retain());
     await this.#leader.updateState(() => ({ retentionProblem }));
+    // A missing pack makes the prune fail.
+    if (retentionProblem !== null && !verifies) await this.#verify(false);
+  }
+
+  async #verify(readsAll: boolean): Promise<void> {
+    const leader = this.#leader;
+    const verifyProblem = await this.#attempt("failed to verify the backups", async () => {
+      const restic = (await leader.open()).restic(leader.volumes.signal);
+      this.#job.begin("verifying the repository");
+      await findMissing(async () => backupsOf(await restic.snapshots()), leader);
+      await this.#unlocking(() => findDamage(restic, readsAll, leader, this.#job));
+    });
+    await leader.updateState(() => ({ verifyProblem }));
+  }
+
+  #reportLosses(): void {
+    const { catalog, wallMs } = this.#leader.volumes.cluster;
+    this.#job.problems.push(...lossesOf(statusOf(catalog, wallMs).subjects, stateIn(catalog.registry)));
   }
 
   /** The volume, and the others of its replica. */
   async one(volume: Volume): Promise<void> {
     await this.#group(volume);
+    if (stateIn(this.#leader.registry).damage !== null) return this.#reportLosses();
     if (this.#job.backups.length === 0) return;
     const restic = (await this.#open()).repository.restic(this.#leader.volumes.signal);
     // Retention removes them otherwise.
@@ -93,37 +129,49 @@ export class BackupRun {
     const { catalog } = leader.cluster;
     if (policyOf(volume, catalog) === "off") return [volume];
     const group = groupOf(volume, catalog).filter((each) => policyOf(each, catalog) !== "off");
+    const save = (part: readonly Volume[], dump: Dump | null, isExtra = false): Promise<string | null> =>
+      this.#attempt(`the backup of ${idsOf(part)} failed`, () => this.#save(part, dump, isExtra));
+    const files: Volume[] = [];
+    const outcomes: [Volume[], string | null][] = [];
     for (const part of Map.groupBy(group, (each) => JSON.stringify(policyOf(each, catalog))).values()) {
-      const backupProblem = await this.#attempt(`the backup of ${idsOf(part)} failed`, () =>
-        this.#save(part),
-      );
-      if (backupProblem !== null) await this.#record(part, { backupProblem });
+      const policy = policyOf(part[0]!, catalog);
+      if (typeof policy === "object") outcomes.push([part, await save(part, policy, policy.isExtra)]);
+      if (typeof policy !== "object" || policy.isExtra) files.push(...part);
     }
+    if (files.length > 0) outcomes.push([files, await save(files, null)]);
+    // Last, so that saving the files does not clear the failure of their dump.
+    for (const [part, backupProblem] of outcomes)
+      if (backupProblem !== null) await this.#record(part, { backupProblem });
     return group;
   }
 
-  async #save(all: readonly Volume[]): Promise<void> {
+  async #save(all: readonly Volume[], dump: Dump | null, isExtra: boolean): Promise<void> {
     const { volumes: leader, modules } = this.#leader;
     const job = this.#job;
     const volumes = await this.#withDirectories(all);
     const [first] = volumes;
     if (!first) return;
     const { repository, backups } = await this.#open();
-    const policy = policyOf(first, leader.cluster.catalog);
-    const request: HostRequest =
-      typeof policy === "object"
-        ? { type: "dump", ...policy, volume: first, tags: [kindTag("dump"), ...volumes.flatMap(volumeTags)] }
-        : {
-            type: "files",
-            freezeLimitMs: repository.settings.freezeLimitMs,
-            volumes: volumes.map((each) => ({
-              ...{ owner: each.owner, name: each.name, generation: each.generation },
-              tags: [kindTag("files"), ...volumeTags(each)],
-              parent:
-                backups.find(({ volume, kind }) => volume === volumeId(each) && kind === "files")?.snapshot ??
-                null,
-            })),
-          };
+    // restic does not read the files that the parent has, although their data may be lost.
+    const parents = stateIn(this.#leader.registry).damage === null ? backups : [];
+    const request: HostRequest = dump
+      ? {
+          type: "dump",
+          ...dump,
+          volume: first,
+          tags: [kindTag("dump"), ...(isExtra ? [extraTag] : []), ...volumes.flatMap(volumeTags)],
+        }
+      : {
+          type: "files",
+          freezeLimitMs: repository.settings.freezeLimitMs,
+          volumes: volumes.map((each) => ({
+            ...{ owner: each.owner, name: each.name, generation: each.generation },
+            tags: [kindTag("files"), ...volumeTags(each)],
+            parent:
+              parents.find(({ volume, kind }) => volume === volumeId(each) && kind === "files")?.snapshot ??
+              null,
+          })),
+        };
     const changed = new AbortController();
     const watch = (): void => {
       const problem = this.#obstacle(volumes);
@@ -149,6 +197,7 @@ export class BackupRun {
       watch();
       signal.throwIfAborted();
       await this.#commit(captured);
+      if (isExtra) return;
       await this.#record(volumes, { lastBackupAt: captured.time, backupProblem: null });
       await this.#recordPause(volumes, captured);
     } catch (error) {

@@ -72,6 +72,11 @@ export class BackupOperations {
     );
   }
 
+  async verify(readsAll: boolean): Promise<JobView> {
+    const leader = this.#leader;
+    return this.#start((job) => leader.exclusively(job, () => new BackupRun(leader, job).verify(readsAll)));
+  }
+
   async backUp(text: string): Promise<JobView> {
     const leader = this.#leader;
     const { catalog } = leader.volumes.cluster;

@@ -9,7 +9,7 @@ import type { Secrets } from "../../secrets/shell/store.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";
 import { type Settings, settingsIn } from "../core/records.ts";
-import type { Access } from "../core/repository.ts";
+import { type Access, damageIn } from "../core/repository.ts";
 import { backupOfImage, backupsOf, fileNames } from "../core/snapshots.ts";
 import type { HostCall, HostRequest } from "../host/host-backups.ts";
 import { Restic } from "../host/restic.ts";
@@ -90,6 +90,7 @@ export async function readDump(
   repository: Repository,
   snapshot: string,
   signal: AbortSignal,
+  onDamage: () => void,
 ): Promise<Readable> {
   const stream = new PassThrough().on("error", () => {});
   const closed = new AbortController();
@@ -99,7 +100,10 @@ export async function readDump(
     .dump(snapshot, fileNames.dump, (output) => pipeline(output, stream, { end: false }))
     .then(
       () => stream.end(),
-      (error: Error) => stream.destroy(error),
+      (error: Error) => {
+        if (damageIn(error) !== null) onDamage();
+        stream.destroy(error);
+      },
     );
   await once(stream, "readable");
   return stream;

@@ -4,6 +4,7 @@ import { followsRecords } from "../../services/core/slots/placement.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import { groupOf, isLive } from "../../volumes/core/groups.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
+import { damageIn } from "../core/repository.ts";
 import { planRestore, type RestorePlan } from "../core/restore.ts";
 import { type Backup, backupsOf, isoTime } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
@@ -124,7 +125,14 @@ export class Restores {
         return snapshot ? { volume, snapshot } : [];
       });
       for (const { volume, snapshot } of volumes)
-        await repository.onHost(to, { type: "restore", staged: task.staged(volume), snapshot }, task);
+        await repository
+          .onHost(to, { type: "restore", staged: task.staged(volume), snapshot }, task)
+          .catch(async (error: unknown) => {
+            const damage = damageIn(error);
+            if (damage !== null)
+              await this.#leader.jobs.attempt(() => this.#leader.updateState(() => ({ damage })));
+            throw error;
+          });
       return volumes.map(({ volume }) => volume);
     });
     this.#queues.set(

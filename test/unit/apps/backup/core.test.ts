@@ -10,6 +10,7 @@ import {
   pendingTag,
   snapshotsToForget,
 } from "../../../../src/apps/backup/core/snapshots.ts";
+import { partToRead } from "../../../../src/apps/backup/core/verification.ts";
 import { atOf } from "../../../../src/cli/backup/flags.ts";
 import { Arguments } from "../../../../src/cli/command.ts";
 
@@ -124,6 +125,13 @@ test("the schedule", async (t) => {
   );
 });
 
+test("32 verifications read every pack, while the repository changes its size", async (t) => {
+  const reads = Array.from({ length: 32 }, (_, index) => partToRead(7 + index, [300, 700, 1e6][index % 3]));
+  const firstBytes = Array.from({ length: 256 }, (_, byte) => byte);
+  t.ok(firstBytes.every((byte) => reads.some(({ part, parts }) => byte % parts === part - 1)));
+  t.same(partToRead(7, 0), { part: 1, parts: 1 });
+});
+
 test("locations", async (t) => {
   t.same(locationOf("sftp://u@nas:2222//srv/r"), { type: "sftp", destination: "u@nas", port: "2222" });
   t.same(locationOf("sftp:nas:r"), { type: "sftp", destination: "nas", port: null });
@@ -171,6 +179,13 @@ test("restic's errors", async (t) => {
       /^the disk is full \(.*\/r\/data/,
     ],
     ["Fatal: dial tcp 10.0.0.9:80: connect: connection refused", /unreachable.*connection refused/],
+    ["pack 4ee5: does not exist\nFatal: timed out after 180 s without progress", /found damage: pack 4ee5/],
+    ["pack 4ee5 contains 2 errors: [blob 321b]\nFatal: repository contains errors", /found damage/],
+    [
+      "dial tcp: connection refused\npack 4ee5: does not exist\nFatal: repository contains errors",
+      /unreachable/,
+    ],
+    ["download error: 503 Slow Down\nFatal: repository contains errors", /^restic failed/],
     ["Fatal: bad key AKIA12345678 or correct horse", /bad key \*\*\* or \*\*\*$/],
   ];
   for (const [text, expected] of cases) t.match(resticError(text, access).message, expected);

@@ -37,6 +37,12 @@ async function clusterOf(t, real = realRestic(t)) {
       hooks.restored.push(`${saved} on ${machine}`);
       return world.volumeHosts.import(call.staged, Readable.from(["row"]), { signal, progress });
     }
+    if (call.type === "dump") {
+      await hooks.beforeDump?.();
+      const saving = { tags: call.tags, time: Date.now(), host: machine, progress };
+      const snapshots = [await real.restic.saveStream([Buffer.from("dump")], "dump", saving)];
+      return { time: saving.time, snapshots, method: "dump", pauseMs: 0 };
+    }
     if (call.type !== "files") return null;
     for (const volume of call.volumes)
       if (world.disks.disk(machine, volume).staged.has(volume.generation))
@@ -165,4 +171,64 @@ test("an imported volume is backed up although its host has not renamed it yet",
   await done(backups.setUp(setup));
   const job = await done(backups.backUp("db/a"));
   t.strictSame([job.problems, job.backups.map(({ volume }) => volume)], [[], ["db/a"]]);
+});
+
+const statesOf = async (backups) => (await backups.status()).subjects.map(({ state }) => state).join();
+
+test("what does not restore is not ok, until it is repaired", options, async (t) => {
+  const { world, lead, done, setup, sh } = await clusterOf(t, await initializedRestic(t));
+  await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
+  const backups = lead();
+  await done(backups.setUp(setup));
+  await done(backups.backUp("db/a"));
+  t.equal((await backups.status()).verifiedAt, null);
+  // The smaller of the two packs has the data, and the other the tree.
+  const pack = sh("ls -Sr repository/data/*/* | head -1").trim();
+  await done(backups.run());
+  t.type((await backups.status()).verifiedAt, "number");
+  await backups.disable();
+  sh("cp -a repository intact");
+  const corrupt = `echo wrong | dd of=${pack} bs=1 seek=17 conv=notrunc status=none`;
+  for (const [fault, states] of [
+    ["rm repository/snapshots/*", "missing,missing"],
+    ["true", "ok,ok"],
+    ["rm -r repository/*", "missing,missing"],
+    [`rm ${pack}`, "damaged,damaged"],
+    ["true", "ok,ok"],
+    [corrupt, "damaged,damaged"],
+  ]) {
+    sh(`cp -a intact/. repository; ${fault}`);
+    const { problems } = await done(backups.verify(false));
+    t.equal(await statesOf(backups), states, fault);
+    for (const { length } of [problems, (await backups.status()).problems])
+      t.equal(length === 0, fault === "true");
+  }
+  t.match((await done(backups.run())).problems, [/repository is damaged/], "a new backup shares the data");
+  sh(`rm ${pack}; restic rebuild-index 2>&1`);
+  t.same((await done(backups.run())).problems, []);
+  t.equal(await statesOf(backups), "ok,ok");
+  t.equal(sh("restic dump --quiet --tag volume=db/a latest /rows"), "a");
+});
+
+test("a dump stands only for a service's single volume", options, async (t) => {
+  const { world, lead, done, setup, hooks } = await clusterOf(t, await initializedRestic(t));
+  await world.deploy(spec("app", "good", { volumes: [mount("a"), mount("b")], backupCommand: ["dump"] }));
+  await world.deploy(spec("db", "good", { volumes: [mount("c")], backupCommand: ["dump"] }));
+  const backups = lead();
+  const kinds = async (job) =>
+    (await done(job)).backups
+      .map(({ volume, kind }) => `${volume} ${kind}`)
+      .sort()
+      .join();
+  await done(backups.setUp({ ...setup, keep: { last: 1 } }));
+  await done(backups.run());
+  t.equal(
+    await kinds(backups.list(null)),
+    "app/a dump,app/a files,app/b dump,app/b files,db/c dump,store store",
+  );
+  hooks.beforeDump = () => Promise.reject(new Error("no dump"));
+  t.equal(await kinds(backups.backUp("app/a")), "app/a files,app/b files");
+  t.equal(await statesOf(backups), "failed,failed,ok,ok");
+  t.equal(await kinds(backups.restore("app/b", {})), "app/a files,app/b files");
+  await until("both are restored", () => world.pass(50).then(() => hooks.restored.length === 2));
 });
