@@ -147,7 +147,11 @@ export class HostBackups {
     const directories = await this.#host.replicas.directories();
     const { name, generation } = staged;
     const path = await directories.stage(staged, generation, { isFresh: true });
-    await restic.restore(snapshot, path, transfer.progress);
+    await restic.restore(snapshot, path, transfer.progress).catch(async (error: unknown) => {
+      // The leader's cleanup needs a write to the store, which a full disk prevents.
+      await directories.remove(staged, { kind: "staged", generation });
+      throw error;
+    });
     const [entry, other] = await readdir(path, { withFileTypes: true });
     if (entry?.name !== name || !entry.isDirectory() || other)
       throw unavailable(

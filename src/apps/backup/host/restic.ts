@@ -1,7 +1,8 @@
 /** The restic commands that backups need, for releases from 0.14 on. Methods reject with ServiceError. */
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import type { Access } from "../core/repository.ts";
+import { DiskReserveError, guardSpace } from "../../../host/disk-reserve.ts";
+import { type Access, locationOf } from "../core/repository.ts";
 import { pendingTag, type Snapshot } from "../core/snapshots.ts";
 import { type Invocation, type ResticHost, runRestic, unavailable } from "./restic-process.ts";
 
@@ -104,7 +105,7 @@ export class Restic {
   async restore(snapshot: string, target: string, progress: (bytes: number) => void): Promise<void> {
     const hasSparse = (await this.#text(["restore", "--help"])).includes("--sparse");
     let reported = 0;
-    await this.#run({
+    await this.#writing(target, {
       args: ["restore", "--no-lock", "--quiet", "--target=.", ...(hasSparse ? ["--sparse"] : []), snapshot],
       directory: { path: target, mode: "rw" },
       stallMs: stallMs.transfer,
@@ -148,7 +149,11 @@ export class Restic {
         [id, bytes, position] = [snapshot_id ?? id, done, `${files_done} ${total_files} ${done}`];
       }
     };
-    await this.#run({ ...invocation, args: ["backup", "--json", ...labels, ...source], read }, signal);
+    const backup = { ...invocation, args: ["backup", "--json", ...labels, ...source], read };
+    const location = locationOf(this.#access.repository);
+    await (location.type === "directory"
+      ? this.#writing(location.path, backup, signal)
+      : this.#run(backup, signal));
     if (/^[0-9a-f]{8,64}$/.test(id)) return id;
     throw unavailable("restic did not report the ID of its snapshot; use restic 0.14 or later");
   }
@@ -166,6 +171,19 @@ export class Restic {
     };
     await this.#run({ args, stallMs: limitMs, read });
     return text;
+  }
+
+  /** Stops restic before it fills the disk of `directory`, which may be the store's too. */
+  #writing(
+    directory: string,
+    invocation: Omit<Invocation, "signal">,
+    signal: AbortSignal = this.#signal,
+  ): Promise<void> {
+    return guardSpace({ directory, signal }, (guarded) => this.#run(invocation, guarded)).catch(
+      (error: unknown) => {
+        throw error instanceof DiskReserveError ? unavailable(error.message) : error;
+      },
+    );
   }
 
   #run(invocation: Omit<Invocation, "signal">, signal: AbortSignal = this.#signal): Promise<void> {

@@ -85,7 +85,15 @@ export class BackupRun {
     }
     if (hasSaved || !isFresh(state.storeBackupAt, state.storeProblem ?? state.imagesProblem)) {
       const storeProblem = await this.#attempt("the backup of the store failed", () => this.#store());
-      if (storeProblem !== null) return this.#leader.updateState(() => ({ storeProblem }));
+      if (storeProblem !== null) {
+        await this.#leader.updateState(() => ({ storeProblem }));
+        // A repository that opens may be damaged, which verification tells, or full, which retention helps.
+        const isOpen = await this.#open().then(
+          () => this.#lock === null,
+          () => false,
+        );
+        if (!isOpen || state.storeId !== modules.storeId) return;
+      }
     }
     const verifies = isVerificationDue(state, since);
     if (verifies) await this.#verify(false);

@@ -2,6 +2,7 @@
 
 import { messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
+import { guardSpace } from "../../../host/disk-reserve.ts";
 import { explained } from "../../replicas/core/causes.ts";
 import { podman, podmanEnvironment } from "../../replicas/host/programs.ts";
 import type { Failure } from "../../replicas/host/replica-host.ts";
@@ -18,6 +19,7 @@ export function localName(name: ImageName, digest: string): string {
 
 export class LocalImages {
   readonly #commands: Commands;
+  #storageDirectory: string | null = null;
 
   constructor(commands: Commands) {
     this.#commands = commands;
@@ -37,6 +39,18 @@ export class LocalImages {
   }
 
   async pull(
+    args: readonly string[],
+    variables: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<Failure | null> {
+    const directory = await this.storageDirectory();
+    if (!directory) return this.#pull(args, variables, signal);
+    return guardSpace({ directory, signal }, (guarded) => this.#pull(args, variables, guarded)).catch(
+      (error: unknown) => ({ problem: messageOf(error) }),
+    );
+  }
+
+  async #pull(
     args: readonly string[],
     variables: Readonly<Record<string, string>>,
     signal: AbortSignal,
@@ -91,7 +105,9 @@ export class LocalImages {
   }
 
   async storageDirectory(): Promise<string | null> {
-    return (await this.#output(["info", "--format={{.Store.GraphRoot}}"]))?.trim() ?? null;
+    this.#storageDirectory ??=
+      (await this.#output(["info", "--format={{.Store.GraphRoot}}"]))?.trim() ?? null;
+    return this.#storageDirectory;
   }
 
   /** Null if it fails, or podman is not installed. */

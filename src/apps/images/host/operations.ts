@@ -20,7 +20,6 @@ export class HostOperations implements HostRequests {
   readonly #host: ImageHost;
   readonly #images: LocalImages;
   readonly #cleanup = new SharedRun(() => this.#clean());
-  #storageDirectory: string | null = null;
 
   constructor(host: ImageHost, images: LocalImages) {
     this.#host = host;
@@ -75,7 +74,6 @@ export class HostOperations implements HostRequests {
     const unpacked = await this.#images.list();
     await records.sync();
     if (!knowsAllImages(records.catalog)) return { images: 0, bytes: 0 };
-    if (unpacked.size > 0) this.#storageDirectory ??= await this.#images.storageDirectory();
     const isShortOf = async (path: string | null): Promise<boolean> =>
       path !== null && spaceOf(path).then(isShort, () => false);
     const kept = (
@@ -85,7 +83,7 @@ export class HostOperations implements HostRequests {
       [...knownImages(records.catalog)].flatMap(([digest, image]) =>
         rule(image, isDiskShort) ? digest : [],
       );
-    const isStorageShort = await isShortOf(this.#storageDirectory);
+    const isStorageShort = unpacked.size > 0 && (await isShortOf(await this.#images.storageDirectory()));
     let images = 0;
     for (const [name, digest] of unpacked)
       if (!kept(isKeptUnpacked, isStorageShort).includes(digest) && (await this.#images.remove(name)))
