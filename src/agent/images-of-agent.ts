@@ -6,9 +6,12 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import type { ImageServer, Images, ServerModules } from "../apps/images/shell/images.ts";
-import type { Peer } from "../apps/images/shell/peers.ts";
+import type { Peer, Peers } from "../apps/images/shell/peers.ts";
+import type { LocalBuilds } from "../apps/replicas/host/builds.ts";
 import { hostArchitecture } from "../apps/replicas/host/offer.ts";
+import type { ImageLookup } from "../apps/services/core/image-choice.ts";
 import { ServiceError } from "../apps/spec/errors.ts";
+import type { HostBuild, LocalBuild } from "../apps/spec/image.ts";
 import { AgentError } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
@@ -79,11 +82,24 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
     // No replica is assigned to an empty ID.
     return (await security.machineOf(request)) ?? "";
   };
+  let localBuilds: LocalBuilds | undefined;
+  const findBuild = async (image: string): Promise<LocalBuild | null> => {
+    const { LocalBuilds } = await import("../apps/replicas/host/builds.ts");
+    localBuilds ??= new LocalBuilds(new Commands());
+    return localBuilds.find(image);
+  };
+  let peers: Peers | undefined;
+  const buildsOf = async (image: string): Promise<HostBuild[]> => {
+    const { buildsOnHosts } = await import("../apps/images/shell/host-builds.ts");
+    const { Peers } = await import("../apps/images/shell/peers.ts");
+    peers ??= new Peers(modules.pass);
+    return buildsOnHosts(image, await listHosts(modules), peers);
+  };
   const routes = [
     serveRoutes(imageRoutes, { server }),
     ...(modules.server ? [serveRoutes(distributionRoutes, { server })] : []),
     ...[hostImageRoutes, hostImageUploadRoutes].map((group) =>
-      serveRoutes(group, { images, server, workerOf }),
+      serveRoutes(group, { images, server, workerOf, findBuild }),
     ),
   ];
   return {
@@ -91,9 +107,12 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
     routes,
     problems: async () => (await loaded)?.server?.copies.problems() ?? [],
     async lookUp(image, pull, isDryRun) {
-      // A name that only a host's own podman has needs none of the code.
-      if (!loaded && image.startsWith("localhost/")) return { type: "hosts", problem: null };
-      return (await server()).resolver.lookUp(image, pull, isDryRun);
+      // A name that only a host's own podman has needs no registry client.
+      const lookup: ImageLookup =
+        !loaded && image.startsWith("localhost/")
+          ? { type: "hosts", problem: null }
+          : await (await server()).resolver.lookUp(image, pull, isDryRun);
+      return lookup.type === "hosts" ? { ...lookup, builds: await buildsOf(image) } : lookup;
     },
     backUp: async (wanted, save) =>
       wanted.length > 0 ? (await server()).copies.backUp(wanted, save) : undefined,

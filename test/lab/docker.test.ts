@@ -18,7 +18,7 @@ tap.setTimeout(1_500_000);
 /** `checked` is in OCI format on Debian 13, as BuildKit writes it, and in Docker's format elsewhere. */
 const images = (host: Host) => `
 mkdir -p /tmp/full/bin /tmp/full/etc /tmp/full/tmp /tmp/oci/blobs/sha256; cd /tmp/full
-cp /bin/busybox bin; chroot . /bin/busybox --install -s /bin
+cp /opt/busybox bin; chroot . /bin/busybox --install -s /bin
 echo root:x:0:0:root:/root:/bin/sh >etc/passwd; echo root:x:0: >etc/group
 tar -cf /tmp/oci/layer .; cd /tmp/oci
 podman import -q -c 'ENV PATH=/bin' -c 'STOPSIGNAL 10' layer localhost/full

@@ -25,13 +25,15 @@ const cniSettings = '[network]\nnetwork_backend = "cni"\ndefault_network = "argo
 /** An image of busybox alone. */
 const image = `set -e
 mkdir -p /tmp/image/bin
-cp /bin/busybox /tmp/image/bin
+cp /opt/busybox /tmp/image/bin
 for name in sh nc sleep cat httpd mkdir test; do ln -s busybox /tmp/image/bin/$name; done
 tar -C /tmp/image -c . | podman import - box`;
 
 /** Configures podman for a lab host, and imports the image as `localhost/box`. */
 export async function installImage(host: Host, moreSettings = ""): Promise<void> {
   configurePodman(host, { driver: "vfs", root: "/var/store" }, moreSettings);
+  // Debian 13 has another busybox, and replicas run only where the image has the same content.
+  host.put("/bin/busybox", "/opt/busybox");
   await host.must(image);
 }
 

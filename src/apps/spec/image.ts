@@ -14,6 +14,28 @@ export interface ImagePin {
   readonly onlyOn?: string;
 }
 
+/** What a version runs on one architecture, if only the hosts' own podman has its image. */
+export interface Build {
+  readonly architecture: string;
+  /** Of the content, so separate imports of the same files have the same one. See replicas/host/builds.ts. */
+  readonly digest: string;
+  /** By machine, podman's image ID at the deploy. It finds the image after its tag has moved. */
+  readonly ids: Readonly<Record<string, string>>;
+}
+
+/** What one host has under a name. */
+export interface LocalBuild {
+  readonly id: string;
+  readonly digest: string;
+  readonly createdAt: number;
+}
+
+export interface HostBuild extends LocalBuild {
+  readonly machine: string;
+  readonly host: string;
+  readonly architecture: string;
+}
+
 /** Whether a deploy takes the image that a tag has moved to (`always`), or does not contact a registry at all (`never`). */
 export type PullPolicy = "always" | "never";
 
@@ -37,6 +59,25 @@ export function architectureIn(features: readonly string[]): string | undefined 
 
 export function isDigest(text: unknown): text is string {
   return typeof text === "string" && /^sha256:[0-9a-f]{64}$/.test(text);
+}
+
+/** Equal for versions that run the same builds. */
+export function buildsKey(builds: readonly Build[] | undefined): string | undefined {
+  return builds
+    ?.map(({ digest }) => digest)
+    .sort()
+    .join();
+}
+
+export function isImageId(text: unknown): text is string {
+  return typeof text === "string" && /^[0-9a-f]{64}$/.test(text);
+}
+
+/** The names that an image may have in podman, best first. podman itself would match a short name in any registry. */
+export function localNamesOf(image: string): string[] {
+  const qualified = qualifiedImage(image);
+  const isId = /^(sha256:)?[0-9a-f]{12,64}$/.test(image);
+  return isId || qualified === image ? [image] : [`localhost/${image}`, qualified];
 }
 
 export function shortDigest(digest: string): string {

@@ -10,7 +10,7 @@ import { Catalog } from "../../../src/apps/services/core/catalog.ts";
 import type { ImageLookup } from "../../../src/apps/services/core/image-choice.ts";
 import type { ServiceState, Version } from "../../../src/apps/services/core/records.ts";
 import { replicaText } from "../../../src/apps/services/core/template.ts";
-import { type ImagePin, imagesFeature } from "../../../src/apps/spec/image.ts";
+import { type HostBuild, type ImagePin, imagesFeature } from "../../../src/apps/spec/image.ts";
 import type { ContainerSpec } from "../../../src/apps/spec/spec.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import { silent } from "../../../src/base/ports.ts";
@@ -52,8 +52,13 @@ export class ImageChecker {
 
   readonly lookUp = async (): Promise<ImageLookup> =>
     this.#modules.random.chance(0.6)
-      ? { type: "hosts", problem: "the registry is down" }
+      ? { type: "hosts", problem: "the registry is down", builds: this.#hostBuilds() }
       : { type: "found", pin: pinOf(digestOf(this.#build)) };
+
+  #hostBuilds(): HostBuild[] {
+    const build = { architecture: "amd64", id: "0".repeat(64), digest: localDigest, createdAt: 0 };
+    return this.#modules.hosts.map(({ name }) => ({ ...build, machine: name, host: name }));
+  }
 
   /** Runs the leader's periodic work in this process. */
   follow({ process, services }: Life): void {
@@ -81,7 +86,8 @@ export class ImageChecker {
     const number = Number(/^Version=(\d+)/m.exec(text)![1]);
     const version = new Catalog(registry).version("web", number);
     if (!version) return false;
-    const digest = version.image?.digest ?? localDigest;
+    const digest = version.image?.digest ?? version.builds?.[0]?.digest;
+    if (!digest) this.#modules.violate(`version ${number} of web has neither a pin nor a build`);
     const first = this.#started.get(number) ?? digest;
     this.#started.set(number, first);
     if (digest !== first) this.#modules.violate(`version ${number} of web runs both ${first} and ${digest}`);

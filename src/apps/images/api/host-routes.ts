@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import { admins, hosts, unlessFromHost } from "../../../api/core/access.ts";
 import { empty, undescribed } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
-import { isDigest } from "../../spec/image.ts";
+import { isDigest, type LocalBuild } from "../../spec/image.ts";
 import { ImageError } from "../core/errors.ts";
 import { tools } from "../core/tools.ts";
 import type { Content } from "../shell/cache.ts";
@@ -13,6 +13,7 @@ import { imageErrors, type ServerRouteModules } from "./routes.ts";
 
 interface Modules extends ServerRouteModules {
   readonly images: () => Promise<Images>;
+  readonly findBuild: (image: string) => Promise<LocalBuild | null>;
   /** The machine ID of the calling host if it is a worker of a secured cluster. */
   readonly workerOf: (request: FastifyRequest) => Promise<string | null>;
 }
@@ -53,15 +54,17 @@ export const hostImageRoutes = {
       ...fromServer,
       parsedByHandler: true,
       response: undescribed<{ result: unknown }>(),
-      async handle({ params: { operation }, body }, { images }) {
+      async handle({ params: { operation }, body }, { images, findBuild }) {
+        const argument = (body as { argument?: unknown } | null)?.argument ?? {};
+        // A host that runs only its own images needs none of the other code.
+        if (operation === "build")
+          return { result: typeof argument === "string" ? await findBuild(argument) : null };
         const { operations } = await images();
         const method =
           operation !== "constructor" &&
           Object.getOwnPropertyDescriptor(Object.getPrototypeOf(operations), operation)?.value;
         if (!method) throw new ImageError("images.invalid", "unknown operation; upgrade this host");
-        return {
-          result: await method.call(operations, (body as { argument?: unknown } | null)?.argument ?? {}),
-        };
+        return { result: await method.call(operations, argument) };
       },
     }),
     route("GET /argosy/v1/host-images/content/:digest", {

@@ -6,7 +6,8 @@ import { guardSpace } from "../../../host/disk-reserve.ts";
 import { explained } from "../../replicas/core/causes.ts";
 import { podman, podmanEnvironment } from "../../replicas/host/programs.ts";
 import type { Failure } from "../../replicas/host/replica-host.ts";
-import { type ImageName, isDigest, pushedRepository } from "../../spec/image.ts";
+import { type ImageName, isDigest, localNamesOf, pushedRepository } from "../../spec/image.ts";
+import { qualifiedImage } from "../../spec/spec.ts";
 import { ImageError } from "../core/errors.ts";
 import { loopbackRegistry } from "./loopback.ts";
 
@@ -36,6 +37,12 @@ export class LocalImages {
 
   async has(image: string): Promise<boolean> {
     return (await this.#output(["image", "exists", "--", image])) !== null;
+  }
+
+  /** The full name under which podman has the image. */
+  async find(image: string): Promise<string | null> {
+    for (const name of localNamesOf(image)) if (await this.has(name)) return name;
+    return null;
   }
 
   async pull(
@@ -74,14 +81,15 @@ export class LocalImages {
 
   /** Pulls a missing image with this host's own settings, and returns its name. Rejects with AgentError. */
   async require(image: string, signal: AbortSignal): Promise<string> {
-    if (await this.has(image)) return image;
+    const found = await this.find(image);
+    if (found !== null) return found;
     const failure = await this.pull(
-      ["--", image],
+      ["--", qualifiedImage(image)],
       {},
       AbortSignal.any([signal, AbortSignal.timeout(pullMs)]),
     );
     if (failure) throw new ImageError("images.missing", `failed to pull ${image}: ${failure.problem}`);
-    return image;
+    return qualifiedImage(image);
   }
 
   /** False if there is no such image. */

@@ -42,7 +42,7 @@ export class HostOperations implements HostRequests {
   async probe(image: string): Promise<{ hasImage: boolean; login: "file" | "podman" | null }> {
     const name = parseImage(`${image}`);
     const login = name && (await this.#host.settings.login({ ...name, isInsecure: false }))?.login;
-    const hasImage = name !== null && (await this.#images.has(image));
+    const hasImage = name !== null && (await this.#images.find(image)) !== null;
     return { hasImage, login: login === "podman" ? login : login ? "file" : null };
   }
 

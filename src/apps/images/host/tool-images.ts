@@ -1,7 +1,7 @@
 /** Gets the image of HAProxy or restic into this host's podman. It keeps its own name there, so later starts need no server. */
 import { AgentError } from "../../../base/errors.ts";
 import type { PinnedImages } from "../../replicas/host/replica-host.ts";
-import { imageText, isDigest, parseImage } from "../../spec/image.ts";
+import { imageText, isDigest, localNamesOf, parseImage } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import { type Tool, toolImage, toolVersion } from "../core/tools.ts";
 import type { ImageHost } from "../shell/ports.ts";
@@ -31,7 +31,7 @@ export class ToolImages {
     if (!name) return images.require(image, signal);
     // podman cannot give an image a name with a digest.
     const local = isDigest(name.reference) ? localName(name, name.reference) : imageText(name);
-    for (const each of new Set([image, local])) if (await images.has(each)) return each;
+    for (const each of new Set([...localNamesOf(image), local])) if (await images.has(each)) return each;
     const obstacle = await this.#askLeader(tool, image, signal).then(
       () => new ImageError("images.missing", `${image} is no longer the cluster's image of ${tool}`),
       (error: unknown) => (error instanceof AgentError ? error : Promise.reject(error)),

@@ -3,12 +3,13 @@ import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Commands } from "../../../host/command/commands.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
+import { isImageId, localNamesOf } from "../../spec/image.ts";
 import { imageCheckOf } from "../core/image-check.ts";
 import { type LaunchFacts, mountPoints, type ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
-import { imageProblem, imageSourceOf } from "./images.ts";
+import { imageSourceOf, localImage } from "./images.ts";
 import { podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
@@ -45,29 +46,32 @@ export async function fetchImage(
   const { image } = settings.container;
   const { service } = settings;
   const version = replicaNeedsOf(unit.options)?.version ?? 0;
-  const { pin, mayPull } = imageSourceOf(host.cluster, service, version);
+  const { pin, mayPull, build } = imageSourceOf(host.cluster, service, version);
   const images = pin && (await host.images?.());
-  const exact = pin && images ? images.nameOf(image, pin) : previous;
-  const key = `${service} ${version} ${exact ?? image}`;
-  let found = await inspect(key, exact ?? image, host);
+  const names = localNamesOf(image);
+  const keyOf = (exact: string): string => `${service} ${version} ${exact}`;
+  let exact = pin && images ? images.nameOf(image, pin) : (previous ?? build?.id ?? names[0]!);
+  // A name may mean another build by now.
+  let found = !images && build && !isImageId(exact) ? null : await inspect(keyOf(exact), exact, host);
   if (found === null) {
     if (images) pulling(0);
-    else if (exact) throw new Error("the store has no record of this version's image");
-    const failure = await (pin && images
+    else if (!build && !names.includes(exact))
+      throw new Error("the store has no record of this version's image");
+    const fetched = await (pin && images
       ? images.fetch({ service, version, image, pin, signal, progress: pulling })
-      : imageProblem({ image, mayPull }, host, () => pulling(0)));
-    if (failure) return failure;
+      : localImage({ image, mayPull, build }, host, () => pulling(0)));
+    if (typeof fetched === "string") exact = fetched;
+    else if (fetched) return fetched;
     // An inspection that is under way may have begun before the image arrived.
-    host.inspections.delete(key);
-    found = await inspect(key, exact ?? image, host);
+    host.inspections.delete(keyOf(exact));
+    found = await inspect(keyOf(exact), exact, host);
   }
-  if (found === null)
-    return { problem: `failed to inspect image ${exact ?? image}; remove it with podman rmi` };
+  if (found === null) return { problem: `failed to inspect image ${exact}; remove it with podman rmi` };
   const declared = Object.keys(found.Config?.Volumes ?? {});
   const paths = [...declared, ...(await missingWorkingDirectory(unit, found, host.commands))];
   const stored = await storedConfig(found).catch(() => null);
   return {
-    image: exact,
+    image: exact === image ? null : exact,
     imageVolumes: [
       ...new Set([
         ...uncoveredPaths(paths, mountPoints(settings)),

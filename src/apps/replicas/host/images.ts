@@ -2,39 +2,84 @@
 
 import { messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
-import { type ImagePin, isDigest } from "../../spec/image.ts";
+import {
+  type Build,
+  type ImagePin,
+  isDigest,
+  isImageId,
+  localNamesOf,
+  shortDigest,
+} from "../../spec/image.ts";
 import { qualifiedImage } from "../../spec/spec.ts";
 import { explained } from "../core/causes.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
+import { LocalBuilds } from "./builds.ts";
+import { hostArchitecture } from "./offer.ts";
 import { podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
 const pullTimeoutMs = 30 * 60_000;
 const lookupTimeoutMs = 60_000;
 
+interface LocalSource {
+  readonly mayPull: boolean;
+  /** The version's build for this host, and its image ID if this host had it at the deploy. */
+  readonly build?: { readonly digest: string; readonly id: string | null } | undefined;
+}
+
 /** The pin is not in the unit's text, because a version that is already running may get one. */
 export function imageSourceOf(
-  { registry }: ClusterView,
+  { registry, machine }: ClusterView,
   service: string,
   version: number,
-): { pin: ImagePin | null; mayPull: boolean } {
+): LocalSource & { readonly pin: ImagePin | null } {
   try {
-    const { image, pull } = JSON.parse(registry.records.get(`versions/${service}/${version}`)?.value ?? "{}");
-    return { pin: isDigest(image?.digest) ? image : null, mayPull: pull !== "never" };
+    const { image, pull, builds } = JSON.parse(
+      registry.records.get(`versions/${service}/${version}`)?.value ?? "{}",
+    );
+    const own = (builds as Build[] | undefined)?.find(
+      ({ architecture }) => architecture === hostArchitecture,
+    );
+    const build = own && { digest: own.digest, id: isImageId(own.ids[machine]) ? own.ids[machine] : null };
+    return { pin: isDigest(image?.digest) ? image : null, mayPull: pull !== "never", build };
   } catch {
     return { pin: null, mayPull: true };
   }
 }
 
-/** For a version without a pin. Null once the image is on this host. Calls `pulling` if it has to be pulled. */
-export async function imageProblem(
-  { image, mayPull }: { image: string; mayPull: boolean },
+/** For a version without a pin. Null once the image is on this host. */
+export async function imageProblem(...request: Parameters<typeof localImage>): Promise<Failure | null> {
+  const found = await localImage(...request);
+  return typeof found === "string" ? null : found;
+}
+
+/** podman's ID or full name of the image of a version without a pin. Calls `pulling` if it has to be pulled. */
+export async function localImage(
+  source: LocalSource & { readonly image: string },
+  host: Pick<ReplicaHost, "commands" | "pulls">,
+  pulling: () => void,
+): Promise<string | Failure> {
+  const { image, build } = source;
+  const name = await findOrPull(source, host, pulling);
+  if (typeof name !== "string" || !build || name === build.id) return name;
+  const found = await new LocalBuilds(host.commands).find(name);
+  if (found?.digest === build.digest) return found.id;
+  return {
+    problem: `image ${image} on this host differs from this version's build (${shortDigest(build.digest)}); load that build here, or run agent image push and agent deploy --pull`,
+  };
+}
+
+async function findOrPull(
+  { image, mayPull, build }: LocalSource & { readonly image: string },
   { commands, pulls }: Pick<ReplicaHost, "commands" | "pulls">,
   pulling: () => void,
-): Promise<Failure | null> {
-  const { status, errors } = await podman(commands, ["image", "exists", "--", image], lookupTimeoutMs);
-  if (status === 0) return null;
-  if (status !== 1) return { problem: explained(`failed to look up image ${image}`, errors), output: errors };
+): Promise<string | Failure> {
+  for (const name of [...(build?.id ? [build.id] : []), ...localNamesOf(image)]) {
+    const { status, errors } = await podman(commands, ["image", "exists", "--", name], lookupTimeoutMs);
+    if (status === 0) return name;
+    if (status !== 1)
+      return { problem: explained(`failed to look up image ${image}`, errors), output: errors };
+  }
   if (!mayPull || image.startsWith("localhost/"))
     return {
       problem: `image ${image} not found on this host; build or load it with podman, or run agent image push`,
@@ -42,7 +87,7 @@ export async function imageProblem(
   pulling();
   const pull = pulls.get(image) ?? pullImage(image, commands).finally(() => pulls.delete(image));
   pulls.set(image, pull);
-  return pull;
+  return (await pull) ?? qualifiedImage(image);
 }
 
 async function pullImage(image: string, commands: Commands): Promise<Failure | null> {

@@ -4,6 +4,7 @@ import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/
 import { ServiceError } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
+import { chooseBuilds, machinesFor } from "./build-choice.ts";
 import { outagesOf } from "./dependencies.ts";
 import {
   assertIdle,
@@ -208,7 +209,8 @@ function stoppedOrphans(
   return [...stopped.values()];
 }
 
-function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cluster): Draft {
+function changeOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draft {
+  const { catalog, wallMs } = cluster;
   const { name, replicas } = spec;
   const before = catalog.state(name);
   if (!before && catalog.revisionOf(name) > 0)
@@ -276,11 +278,15 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, { catalog, wallMs }: Cl
   const isChanged = isForced || identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
   const keepsReplicas = !isForced && haveSameReplicas({ ...running, spec: stored! }, unpinned);
   const request = { lookup: facts.images?.get(name), pull: facts.pull?.get(name), isChanged: !keepsReplicas };
-  const { pin, hasMoved, warnings } = chooseImage(spec, running, request);
+  const { pin, ...choice } = chooseImage(spec, running, request);
+  const local = pin ? null : chooseBuilds(spec, running, request, () => machinesFor(unpinned, cluster));
+  const hasMoved = choice.hasMoved || local?.hasMoved;
+  const warnings = [...choice.warnings, ...(local?.warnings ?? [])];
   const staysUnpinned = !pin && (request.lookup ? request.pull : running?.pull) === "never";
   const version: Version = {
     ...unpinned,
     ...(pin && { image: pin }),
+    ...(local?.builds && { builds: local.builds }),
     ...(staysUnpinned && { pull: "never" }),
   };
   const change = { before, diff, warnings, replicas };

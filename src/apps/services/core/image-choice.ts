@@ -1,5 +1,5 @@
 /** Decides which exact image a deployed version runs. */
-import { type ImagePin, type PullPolicy, shortDigest } from "../../spec/image.ts";
+import { buildsKey, type HostBuild, type ImagePin, type PullPolicy, shortDigest } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { qualifiedImage, type ServiceSpec } from "../../spec/spec.ts";
 import { invalid } from "./guards.ts";
@@ -9,7 +9,7 @@ import type { Version } from "./records.ts";
 export type ImageLookup =
   | { readonly type: "found"; readonly pin: ImagePin }
   /** Each host looks the name up in its own podman. `problem` says why the cluster could not. */
-  | { readonly type: "hosts"; readonly problem: string | null }
+  | { readonly type: "hosts"; readonly problem: string | null; readonly builds?: readonly HostBuild[] }
   | { readonly type: "failed"; readonly problem: string }
   /** The registry is down or rate-limited, and `pin` is what a kept version runs under this name. */
   | { readonly type: "known"; readonly problem: string; readonly pin: ImagePin };
@@ -71,10 +71,13 @@ export function chooseImage(
 
 /** Lines for the diff of two versions. */
 export function imageChanges(before: Version | null | undefined, after: Version): string[] {
-  if (!before || before.image?.digest === after.image?.digest) return [];
-  const line = (sign: string, pin: ImagePin | undefined): string[] =>
+  const line = (sign: string, { image: pin, builds = [] }: Version): string[] =>
     pin
       ? [`${sign} image digest: ${shortDigest(pin.digest)}${pin.source === "pushed" ? " (pushed)" : ""}`]
-      : [];
-  return [...line("-", before.image), ...line("+", after.image)];
+      : builds.map(
+          ({ digest, architecture }) => `${sign} image build: ${shortDigest(digest)} (${architecture})`,
+        );
+  const digestsOf = ({ image, builds }: Version): string | undefined => image?.digest ?? buildsKey(builds);
+  if (!before || digestsOf(before) === digestsOf(after)) return [];
+  return [...line("-", before), ...line("+", after)];
 }

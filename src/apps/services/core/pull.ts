@@ -3,7 +3,7 @@
  * rollout with nothing stopped, and a slow pull is no downtime. Each host gets a short-lived unit that only pulls.
  */
 import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
-import { architectureIn, imagesFeature } from "../../spec/image.ts";
+import { architectureIn, buildsKey, imagesFeature } from "../../spec/image.ts";
 import { hostName, problemOf, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Version } from "./records.ts";
@@ -67,7 +67,7 @@ export function pullProgress(units: readonly Replica[], { image }: Version): num
 /** The hosts with a healthy replica of another image, if they can take a unit and run podman. */
 function hostsWithout(wanted: Version, plan: Plan): string[] {
   const imageOf = (version: Version | undefined): string | undefined =>
-    version?.image?.digest ?? version?.spec.container?.image;
+    version?.image?.digest ?? `${version?.spec.container?.image} ${buildsKey(version?.builds)}`;
   const serving = plan.replicas.filter(
     ({ health, draining }) => (health === "stable" || health === "healthy") && !draining,
   );

@@ -1,6 +1,6 @@
 /** What the store holds of a service. See docs/internals/format-services.md. */
 import { recordsPrefix } from "../../../units/core/registry.ts";
-import type { ImagePin } from "../../spec/image.ts";
+import type { Build, ImagePin } from "../../spec/image.ts";
 import { membershipPrefix } from "../../spec/membership.ts";
 import type { Writer } from "../../spec/mounts.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
@@ -45,8 +45,9 @@ export interface Version extends Writer {
    * stay as they are until a deploy, which can roll back.
    */
   readonly runtime?: 2;
-  /** Without it, each host's podman looks up the name. */
   readonly image?: ImagePin | undefined;
+  /** Used without `image`. A host whose architecture has none runs what its podman has under the name. */
+  readonly builds?: readonly Build[];
   /** The operator wants the hosts' own images, so the version never gets `image`. */
   readonly pull?: "never";
   /** An earlier version that differs only in its routes. Both use its units, so a change of routes restarts nothing. */

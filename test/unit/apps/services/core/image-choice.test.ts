@@ -1,5 +1,6 @@
 /** Which image a deploy takes. The rules are those of docs/reference/images.md. */
 import { test } from "tap";
+import { chooseBuilds } from "../../../../../src/apps/services/core/build-choice.ts";
 import { chooseImage } from "../../../../../src/apps/services/core/image-choice.ts";
 import { defaultSpec } from "../../../../../src/apps/spec/spec.ts";
 import { container } from "../../replicas/sample.ts";
@@ -82,5 +83,58 @@ test("the pin, whether it alone makes a version, and the warning", async (t) => 
       result = `error ${error.message}`;
     }
     t[typeof expected === "string" ? "equal" : "match"](result, expected, name);
+  }
+});
+
+test("the build of an image that only the hosts have", async (t) => {
+  // The running build, those of the hosts from the oldest to the newest (capitals on arm64), and circumstances.
+  const cases: Record<string, RegExp> = {
+    "- aa changed two": /^a:h0,h1$/,
+    "- aB changed two": /^B:h1 a:h0$/,
+    "- ab changed two": /^error web: app on h0 differs from the newest build .b on h1/,
+    "- ab changed": /^b:h1 app on h0 differs/,
+    "- ab changed constrained": /^a:h0$/,
+    "- ab always two": /^$/,
+    "a  changed": /^a:$/,
+    "a aa always": /^a:$/,
+    "a ab two": /^a: app on h1 differs from the running build; deploy with --pull/,
+    "a bb always": /^b:h0,h1 new$/,
+    "a B changed": /^B:h0 a:$/,
+  };
+  for (const [name, expected] of Object.entries(cases)) {
+    const [digest, letters, ...words] = name.split(" ");
+    const spec = { ...specOf("app"), replicas: words.includes("two") ? 2 : 1 };
+    const running = {
+      spec,
+      builds: digest === "-" ? undefined : [{ architecture: "amd64", digest, ids: {} }],
+    };
+    const found = [...letters].map((digest, at) => ({
+      machine: `h${at}`,
+      host: `h${at}`,
+      architecture: digest < "a" ? "arm64" : "amd64",
+      digest,
+      createdAt: at,
+    }));
+    const request = {
+      lookup: { ...lookups.local, builds: found },
+      pull: words.find((word) => word === "always"),
+      isChanged: words.includes("changed"),
+    };
+    let result: string;
+    try {
+      const {
+        builds = [],
+        hasMoved,
+        warnings,
+      } = chooseBuilds(spec, running, request, () => (words.includes("constrained") ? ["h0"] : ["h0", "h1"]));
+      result = [
+        ...builds.map(({ digest, ids }) => `${digest}:${Object.keys(ids)}`),
+        ...(hasMoved ? ["new"] : []),
+        ...warnings,
+      ].join(" ");
+    } catch (error) {
+      result = `error ${error.message}`;
+    }
+    t.match(result, expected, name);
   }
 });

@@ -1,0 +1,89 @@
+/** Decides which build a version runs if only the hosts' own podman has its image. */
+import { type Build, type HostBuild, shortDigest } from "../../spec/image.ts";
+import { keepsData } from "../../spec/mounts.ts";
+import { qualifiedImage, type ServiceSpec } from "../../spec/spec.ts";
+import { invalid } from "./guards.ts";
+import type { ImageRequest } from "./image-choice.ts";
+import { type Cluster, eligibleHosts } from "./observe.ts";
+import type { Version } from "./records.ts";
+
+export interface BuildChoice {
+  readonly builds: readonly Build[] | undefined;
+  /** The builds alone are a reason for a new version. */
+  readonly hasMoved: boolean;
+  readonly warnings: readonly string[];
+}
+
+/** Further hosts find the image by its name. */
+const idsMax = 64;
+const namedHostsMax = 5;
+
+/** The machines whose builds count. Replicas with data stay where they are. */
+export function machinesFor(version: Version, cluster: Cluster): string[] {
+  const { spec } = version;
+  const present = cluster.catalog.replicasOf(spec.name).flatMap(({ target }) => target ?? []);
+  return keepsData(spec) && present.length > 0 && present.length === spec.replicas
+    ? present
+    : eligibleHosts(version, cluster);
+}
+
+/** Takes the newest build of each architecture. Throws `services.invalid` if the replicas need hosts that have another. */
+export function chooseBuilds(
+  spec: ServiceSpec,
+  running: Version | null | undefined,
+  { lookup, pull, isChanged }: ImageRequest,
+  machines: () => readonly string[],
+): BuildChoice {
+  const image = spec.container?.image ?? "";
+  const isSameName = qualifiedImage(running?.spec.container?.image ?? "") === qualifiedImage(image);
+  const current = isSameName ? running?.builds : undefined;
+  const keep = (...warnings: string[]): BuildChoice => ({ builds: current, hasMoved: false, warnings });
+  const found = (lookup?.type === "hosts" && lookup.builds) || [];
+  if (found.length === 0) return keep();
+  const eligible = new Set(machines());
+  const newest = newestOf(found, eligible);
+  const moved = newest.find((each) => current?.some((build) => differs(build, each)));
+  if (!isChanged && !moved) return keep();
+  if (!isChanged && pull !== "always") {
+    const advice = pull === "never" ? "give it a new tag" : "deploy with --pull";
+    return keep(`${image} on ${moved!.host} differs from the running build; ${advice} to roll it out`);
+  }
+  const usable = found.filter(({ machine }) => eligible.has(machine));
+  const others = usable.filter((each) => newest.some((build) => differs(build, each)));
+  const warnings = newest.flatMap((build) => differenceText(image, build, others));
+  if (warnings[0] && (spec.replicas === "all" || spec.replicas > usable.length - others.length))
+    throw invalid(spec, "container.image", `${spec.name}: ${warnings[0]}`);
+  const absent = current?.filter(
+    (build) => !newest.some(({ architecture }) => architecture === build.architecture),
+  );
+  return {
+    builds: [...newest.map((each) => buildOf(each, found)), ...(absent ?? [])],
+    hasMoved: moved !== undefined,
+    warnings,
+  };
+}
+
+function newestOf(found: readonly HostBuild[], eligible: ReadonlySet<string>): HostBuild[] {
+  const rank = ({ machine }: HostBuild): number => Number(eligible.has(machine));
+  const sorted = found.toSorted(
+    (a, b) => rank(b) - rank(a) || b.createdAt - a.createdAt || a.machine.localeCompare(b.machine),
+  );
+  return [...Map.groupBy(sorted, ({ architecture }) => architecture).values()].map(([first]) => first!);
+}
+
+function differs(one: Build | HostBuild, other: HostBuild): boolean {
+  return one.architecture === other.architecture && one.digest !== other.digest;
+}
+
+function buildOf({ architecture, digest }: HostBuild, found: readonly HostBuild[]): Build {
+  const holders = found.filter((each) => each.digest === digest).slice(0, idsMax);
+  return { architecture, digest, ids: Object.fromEntries(holders.map(({ machine, id }) => [machine, id])) };
+}
+
+function differenceText(image: string, build: HostBuild, others: readonly HostBuild[]): string[] {
+  const hosts = others.filter((each) => differs(build, each)).map(({ host }) => host);
+  if (hosts.length === 0) return [];
+  return [
+    `${image} on ${hosts.slice(0, namedHostsMax).join(", ")} differs from the newest build (${shortDigest(build.digest)} on ${build.host}), so no replica can run there; run agent image push ${image} on the host with the right build, and deploy again`,
+  ];
+}
