@@ -236,7 +236,7 @@ const service = object(
     backup: choice("off").optional().describe("Leaves the service's volumes out of backups"),
     backupCommand: words
       .optional()
-      .describe("Runs in a replica without a shell. Its output is backed up instead of the volumes."),
+      .describe("Runs in a replica without a shell. Its output is backed up instead of a single volume."),
     imageHealth: imageHealth
       .optional()
       .describe("Disables or adjusts the image's HEALTHCHECK, which is used if `health` is null"),

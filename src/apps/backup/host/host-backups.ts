@@ -146,24 +146,21 @@ export class HostBackups {
   ): Promise<void> {
     const directories = await this.#host.replicas.directories();
     const { name, generation } = staged;
-    const path = await directories.stage(staged, generation, { isFresh: true });
-    await restic.restore(snapshot, path, transfer.progress).catch(async (error: unknown) => {
-      // The leader's cleanup needs a write to the store, which a full disk prevents.
-      await directories.remove(staged, { kind: "staged", generation });
-      throw error;
+    // restic stops by itself when the disk fills.
+    await directories.fill(staged, generation, { isFresh: true, signal: transfer.signal }, async (path) => {
+      await restic.restore(snapshot, path, transfer.progress);
+      const [entry, other] = await readdir(path, { withFileTypes: true });
+      if (entry?.name !== name || !entry.isDirectory() || other)
+        throw unavailable(
+          `snapshot ${snapshot.slice(0, 8)} does not contain ${volumeId(staged)}; choose another with --at`,
+        );
+      // restic has created NAME inside the staged directory, and NAME takes its place.
+      const aside = directories.sidePath(staged, { kind: "trash", generation });
+      await directories.exclusively(staged, async () => {
+        await rename(`${path}/${name}`, aside);
+        await rename(aside, path);
+      });
     });
-    const [entry, other] = await readdir(path, { withFileTypes: true });
-    if (entry?.name !== name || !entry.isDirectory() || other)
-      throw unavailable(
-        `snapshot ${snapshot.slice(0, 8)} does not contain ${volumeId(staged)}; choose another with --at`,
-      );
-    // restic has created NAME inside the staged directory, and NAME takes its place.
-    const aside = directories.sidePath(staged, { kind: "trash", generation });
-    await directories.exclusively(staged, async () => {
-      await rename(`${path}/${name}`, aside);
-      await rename(aside, path);
-    });
-    await directories.sync(path, transfer.signal);
   }
 }
 
