@@ -309,6 +309,7 @@ function probeText(probe: HealthProbe): string {
 export function routeText({ host, path, port, headers = [], ...route }: Route): string {
   const options = {
     exact: route.exact,
+    partial: route.partial,
     "strip-prefix": route.stripPrefix,
     h2c: route.h2c,
     sticky: route.sticky,
@@ -317,8 +318,10 @@ export function routeText({ host, path, port, headers = [], ...route }: Route): 
     timeout: time(route.timeoutMs),
     "idle-timeout": time(route.idleTimeoutMs),
     "max-body": size(route.maxBodyBytes),
+    "stream-body": route.streamBody,
     allow: route.allow?.join(),
     "basic-auth": route.basicAuth,
+    "strip-auth": route.stripAuth,
     redirect: route.redirect,
     temporary: route.temporary,
   };

@@ -13,6 +13,9 @@ type Options = Partial<Route>;
 const switches: Readonly<Record<string, Options>> = {
   "strip-prefix": { stripPrefix: true },
   exact: { exact: true },
+  partial: { partial: true },
+  "strip-auth": { stripAuth: true },
+  "stream-body": { streamBody: true },
   h2c: { h2c: true },
   grpc: { h2c: true },
   sticky: { sticky: true },

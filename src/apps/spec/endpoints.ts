@@ -96,8 +96,14 @@ export function portsIn({ published, bound = [] }: Endpoints): Endpoints["publis
 export function routesIn({ routes }: Endpoints): ServedRoute[] {
   return (Array.isArray(routes) ? routes : []).flatMap((each: unknown): ServedRoute | [] => {
     if (isServedRoute(each)) return each;
-    const { host, path, exact } = (each ?? {}) as ServedRoute;
-    const place = { host, path, ...(exact === true && { exact }), port: 1 };
+    const { host, path, exact, partial } = (each ?? {}) as ServedRoute;
+    const place = {
+      host,
+      path,
+      ...(exact === true && { exact }),
+      ...(partial === true && { partial }),
+      port: 1,
+    };
     return isServedRoute(place) ? { ...place, allow: [] } : [];
   });
 }

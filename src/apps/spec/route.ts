@@ -47,6 +47,7 @@ export const route = object(
       .default("/")
       .describe("Matches whole segments: /api matches /api and /api/x, but not /apix"),
     exact: flag.optional().describe("Matches only `path` itself"),
+    partial: flag.optional().describe("`path` may end within a segment: /api also matches /apix"),
     port: integer(1, 65_535).example(8080).optional().describe("The replicas' port. A redirect has none."),
     h2c: flag.optional().describe("The replicas speak HTTP/2 without TLS, as gRPC servers do"),
     stripPrefix: flag.optional().describe("Removes `path` from the request"),
@@ -61,9 +62,15 @@ export const route = object(
       .optional()
       .describe("The longest silence on a WebSocket"),
     maxBodyBytes: integer(1, 2 ** 44, "from 1 byte to 16T").optional(),
+    streamBody: flag
+      .optional()
+      .describe(
+        "A large body without a length is counted while it is forwarded, instead of getting status 411",
+      ),
     sticky: flag.optional().describe("A cookie keeps a client on one replica"),
     allow: list(ipNetwork, routeLimits.networks).optional().describe("Other clients get status 403"),
     basicAuth: secretName.optional().describe("A secret with one USER:PASSWORD or USER:HASH per line"),
+    stripAuth: flag.optional().describe("Removes the Authorization header from the request"),
     redirect: text(/^https?:\/\/[!-~]{1,1024}$/, "an http or https URL", "https://example.com")
       .optional()
       .describe("The rest of the request's path after `path`, and its query, are appended"),
@@ -96,6 +103,9 @@ export function routeProblem(given: Route): string | undefined {
     return problem("cannot limit the body of a gRPC or h2c stream; remove max-body");
   if (redirect?.replace(/\/$/, "") === routeUrl(given).replace(/\/$/, ""))
     return problem("redirects to itself");
+  if (given.partial && (given.exact || path === "/"))
+    return problem("is exact or has no path; remove partial");
+  if (given.streamBody && !given.maxBodyBytes) return problem("has stream-body, but no max-body");
   if (stripPrefix && path === "/") return problem("has no path to strip");
   return undefined;
 }

@@ -6,6 +6,7 @@ import { readServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, needsProjects } from "../../apps/spec/application.ts";
 import { exactName } from "../../apps/spec/names.ts";
+import { fallbackNotes, withoutNewerOptions } from "../../apps/spec/proxy-labels.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
 import type { ApiClient } from "../client.ts";
@@ -139,6 +140,15 @@ async function submit(
         "agent: note: Traefik and Caddy labels make no routes until all servers are upgraded",
       );
       return submit({ ...body, application: withoutLabelRoutes(application) }, client, terminal, simplify);
+    }
+    const notes = fallbackNotes(application?.labelRoutes?.flatMap(({ routes }) => routes) ?? []);
+    if (notes.length > 0 && error.detail.at?.field.startsWith("application.labelRoutes.")) {
+      terminal.complain(...notes.map((note) => `agent: note: ${note}`));
+      const labelRoutes = application!.labelRoutes!.map(({ service, routes }) => ({
+        service,
+        routes: routes.map(withoutNewerOptions),
+      }));
+      return submit({ ...body, application: { ...application!, labelRoutes } }, client, terminal, simplify);
     }
     if (application && lacksProjects) {
       if (needsProjects(application))

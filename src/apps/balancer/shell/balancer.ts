@@ -1,4 +1,5 @@
 /** Keeps this host's kernel in step with the Directory. One update runs at a time, and includes all changes so far. */
+
 import { setImmediate } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../../../base/errors.ts";
@@ -14,6 +15,7 @@ import type { OverlayAddresses } from "../../../network/shell/cni/attacher.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
 import type { Directory } from "../../services/shell/directory.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
+import { isBlock } from "../../spec/proxy-labels.ts";
 import { TableUpdates } from "../core/elements.ts";
 import { type BalancerHost, type FrontendChange, Frontends } from "../core/frontends.ts";
 import { emptyTable, type Peer, proxyRules } from "../core/table.ts";
@@ -172,7 +174,8 @@ export class Balancer {
     const { directory, peers } = this.#modules;
     const before = this.#proxyRules;
     const isNeeded = [...directory.services.values()].some(
-      ({ routes }) => Array.isArray(routes) && routes.some((route) => route?.allow?.length),
+      ({ routes }) =>
+        Array.isArray(routes) && routes.some((route) => route?.allow?.length && !isBlock(route)),
     );
     this.#proxyRules = proxyRules(isNeeded ? peers() : []);
     return this.#proxyRules === before ? "" : this.#proxyRules;

@@ -98,6 +98,7 @@ export function isProtected({ allow, basicAuth }: Route): boolean {
 
 /** True if `outer` matches the path of `inner`. */
 export function covers(outer: Route, inner: Route): boolean {
+  if (outer.partial) return inner.path.startsWith(outer.path);
   return (
     outer.path === inner.path || (!outer.exact && inner.path.startsWith(outer.path.replace(/\/?$/, "/")))
   );

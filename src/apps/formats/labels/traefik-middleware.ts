@@ -69,10 +69,7 @@ const middlewares: Readonly<Record<string, Middleware>> = {
     keys: /^(users|realm|removeheader)$/,
     apply(candidate, options, name) {
       requireUsers(candidate, name, commaList(labelValue(options, "users")));
-      if (/^(true|t|1)$/i.test(labelValue(options, "removeheader") ?? ""))
-        candidate.differences.push(
-          "passes the Authorization header to the replicas, because removeheader is not supported",
-        );
+      if (/^(true|t|1)$/i.test(labelValue(options, "removeheader") ?? "")) candidate.route.stripAuth = true;
     },
   },
   headers: { keys: /^/, apply: applyHeaders },

@@ -50,6 +50,14 @@ export function labelRoutesOf(drafts: readonly Draft[]): NonNullable<Application
   }
   const candidates = resolveOverlaps(given.filter(({ draft }) => !draft.get("routes")));
   const replaced = resolveOverlaps(given.filter(({ draft }) => draft.get("routes")));
+  // Only restrictions extend to `/admin.php`. An open route would take requests from a protected one.
+  const partial = new Set(
+    given.flatMap(({ route, matchesPartOfSegment }) =>
+      matchesPartOfSegment && !route.exact && route.path !== "/" ? routeId(route) : [],
+    ),
+  );
+  for (const { route, refusal } of given)
+    if ((refusal || isProtected(route)) && partial.has(routeId(route))) route.partial = true;
   const accepted = candidates.filter(({ refusal }) => !refusal);
   const served = [...accepted, ...explicit];
   const blocks = blocksOf(
@@ -141,13 +149,15 @@ function labeled(draft: Draft): LabeledService {
 /** Returns the problem of the route, if any. It then loses the options that can be invalid, so that the advice has none. */
 function normalize(candidate: Candidate): string | undefined {
   const { route, draft } = candidate;
+  if (route.maxBodyBytes) route.streamBody = true;
   const replicaOptions = { port: undefined, h2c: undefined, sticky: undefined, stripPrefix: undefined };
   const result = checked(route.redirect ? { ...route, ...replicaOptions } : route, draft);
   if (typeof result !== "string") {
     candidate.route = result;
     return undefined;
   }
-  for (const key of ["headers", "maxBodyBytes", "redirect", "temporary"] as const) delete route[key];
+  for (const key of ["headers", "maxBodyBytes", "streamBody", "redirect", "temporary"] as const)
+    delete route[key];
   return result;
 }
 

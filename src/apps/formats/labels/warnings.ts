@@ -103,10 +103,6 @@ function replacementWarnings(candidate: Candidate, outcome: Outcome): string[] {
 function differencesOf(candidate: Candidate, outcome: Outcome): string[] {
   const { draft, route, priority, claimsHttps } = candidate;
   const differences = [...candidate.differences];
-  if (route.maxBodyBytes)
-    differences.push(
-      "has a body limit, and so responds with status 411 to uploads of more than about 20 kB without Content-Length; if clients send chunked uploads, remove the limit",
-    );
   if (claimsHttps && route.http)
     differences.push(
       "sends X-Forwarded-Proto: http for plain HTTP; if a proxy in front ends TLS, make it a trusted proxy with agent ingress set",
@@ -125,15 +121,13 @@ function differencesOf(candidate: Candidate, outcome: Outcome): string[] {
   return differences.map((text) => `the route ${routeId(route)} ${text}`);
 }
 
-function prefixWarnings(
-  { route, refusal, guards, matchesPartOfSegment }: Candidate,
-  outcome: Outcome,
-): string[] {
+function prefixWarnings({ route, refusal, guards }: Candidate, outcome: Outcome): string[] {
   const isOpen = ({ route: other }: OwnedRoute): boolean =>
     other.path !== route.path && (refusal && guards ? !isProtected(other) : restricts(route, other));
-  return matchesPartOfSegment && widerThan(route, outcome).some(isOpen)
+  const owner = ownerOf(route, outcome);
+  return route.partial && owner && !owner.route.partial && widerThan(route, outcome).some(isOpen)
     ? [
-        `a route matches whole segments, so the restrictions of ${placeText(route)} do not apply to paths such as ${route.path}.php; add a route for each such path that the service has`,
+        `a route matches whole segments, so the restrictions of ${placeText(route)} do not apply to paths such as ${route.path}.php; give it a Route with the option partial`,
       ]
     : [];
 }

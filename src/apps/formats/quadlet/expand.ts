@@ -41,7 +41,7 @@ export function unitVariable(name: string, { draft, origin }: SpecWriter): strin
 /** As in systemd.service(5), the word `$NAME` becomes any number of words, and `${NAME}` stays within its word. Each is returned in quotes. */
 export function expandedWords(value: string, spec: SpecWriter): string {
   const all = words(value).flatMap((word) => {
-    const text = expanded(word, spec);
+    const text = expanded(word, spec, true);
     const parts = /^\$[A-Za-z_]\w*$/.test(word)
       ? (splitWords(text, "next") ?? reject(`a quote in ${word} is not closed`))
       : [text];
@@ -51,7 +51,7 @@ export function expandedWords(value: string, spec: SpecWriter): string {
   return all.map((word) => `"${word.replace(/["\\]/g, "\\$&")}"`).join(" ");
 }
 
-export function expanded(value: string, spec: SpecWriter): string {
+export function expanded(value: string, spec: SpecWriter, isWord = false): string {
   const { draft } = spec;
   const name = basename(draft.position.file, extname(draft.position.file));
   const specifier = (found: string): string => {
@@ -68,11 +68,13 @@ export function expanded(value: string, spec: SpecWriter): string {
     (found, braced, variable = braced) => {
       if (variable === undefined) return found === "$$" ? "$" : specifier(found);
       const text = unitVariable(variable, spec);
-      if (text === undefined)
-        reject(
-          `${found} is not set by Environment= in [Service]; set it there, or write $${found} for the literal text`,
-        );
-      return text.replace(/%[%A-Za-z]/g, specifier);
+      if (text !== undefined) return text.replace(/%[%A-Za-z]/g, specifier);
+      const problem = `${found} is not set by Environment= in [Service]`;
+      const advice = `set it there, or write $${found} for the literal text`;
+      if (braced !== undefined) reject(`${problem}; ${advice}`);
+      // A key's only value stays, because an empty one such as User= would select the default.
+      spec.warn(`${problem}, and ${isWord ? "is left out, as in systemd" : "is not expanded"}; ${advice}`);
+      return isWord ? "" : found;
     },
   );
 }

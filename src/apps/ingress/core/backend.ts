@@ -2,6 +2,7 @@
 import { utf8 } from "../../../base/bytes.ts";
 import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
+import { bodyRules } from "./body.ts";
 import { authRules } from "./logins.ts";
 import { backendName, digest, protectionComment } from "./names.ts";
 import { ambiguousPathRules, parentSegmentRule } from "./paths.ts";
@@ -24,8 +25,6 @@ export const bufferBytes = 32_768;
 /** The part of a buffer that is kept free for added headers. */
 export const rewriteBytes = 8192;
 export const responseHeaderBytesMax = 6144;
-/** A request that takes less of its buffer than this has arrived completely when `wait-for-body` ends. */
-const bufferedBytesMax = 20_480;
 /** HAProxy reads at most 64 words per line. */
 const networksPerLine = 32;
 
@@ -38,10 +37,6 @@ export function section(title: string, lines: readonly (string | false | null | 
   return `${title}\n${lines.flatMap((line) => (line ? `  ${line}\n` : [])).join("")}`;
 }
 
-export function respond(status: number, text: string): string {
-  return `http-request return status ${status} content-type text/plain string "${text}\\n"`;
-}
-
 export function networkAcl(name: string, sample: string, networks: readonly string[]): string[] {
   return Array.from({ length: Math.ceil(networks.length / networksPerLine) }, (_, line) => {
     const some = networks.slice(line * networksPerLine, (line + 1) * networksPerLine);
@@ -50,7 +45,8 @@ export function networkAcl(name: string, sample: string, networks: readonly stri
 }
 
 /** The route's key in the map of routes. A request's key is HOST + PATH + `/?`, and the longest prefix wins. */
-export function routeKey({ host, path, exact }: Pick<Route, "host" | "path" | "exact">): string {
+export function routeKey({ host, path, exact, partial }: Route): string {
+  if (partial) return host + path;
   return exact ? `${host}${path}/?` : `${host}${path === "/" ? "" : path}/`;
 }
 
@@ -62,7 +58,7 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
   const name = backendName(route);
   if (problem || (route.basicAuth && !users))
     return section(`backend ${name}`, ["http-request deny deny_status 503"]);
-  const { http, allow, timeoutMs, idleTimeoutMs, maxBodyBytes, redirect, headers = [] } = route;
+  const { http, allow, timeoutMs, idleTimeoutMs, redirect, headers = [] } = route;
   const userLines = users?.map(
     (user) =>
       `user ${quoted(user.name)} ${user.isHashed ? "" : "insecure-"}password ${quoted(user.password)}`,
@@ -80,7 +76,12 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
     ...networkAcl("allowed", context.client, allow ?? []),
     allow && `http-request deny${allow.length > 0 ? " unless allowed" : ""}`,
     ...(users ? authRules(name, users, context.client) : []),
-    ...(maxBodyBytes ? bodyRules(maxBodyBytes) : []),
+    route.stripAuth && "http-request del-header authorization",
+    // Otherwise `/appadmin` would become `/admin` past the route `/app/admin`, or extend the host of a redirect.
+    route.partial &&
+      (route.stripPrefix || redirect) &&
+      `http-request deny deny_status 404 if { path -m reg ^.{${route.path.length}}[^/] }`,
+    ...bodyRules(route),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),
     // A gRPC response without a body must end with its headers. Only status 204 keeps that through HTTP/1.1, and the sender restores 200.
@@ -107,23 +108,6 @@ function stickyLines(route: Route): string[] {
   return [
     `cookie argosy_${key.slice(0, 8)} insert indirect nocache dynamic httponly${secure} attr SameSite=Lax`,
     `dynamic-cookie-key ${key}`,
-  ];
-}
-
-/** For the frontend, before it removes headers: how much of the buffer the request takes without its body. */
-export const headSizeRules: readonly string[] = [
-  "req.hdrs,length",
-  "url,length,add(txn.head)",
-  "method,length,add(txn.head)",
-].map((size) => `http-request set-var(txn.head) ${size}`);
-
-/** HAProxy cannot count a body while it forwards it, so a body without a length must fit in the buffer. */
-function bodyRules(bytes: number): string[] {
-  return [
-    "acl sized req.hdr(content-length) -m found",
-    "http-request wait-for-body time 60s unless sized",
-    `http-request deny deny_status 413 if { req.hdr_val(content-length) gt ${bytes} } || !sized { req.body_size gt ${bytes} }`,
-    `${respond(411, "This route needs a Content-Length header for large requests.")} if !sized { req.body_len,add(txn.head) ge ${bufferedBytesMax} }`,
   ];
 }
 

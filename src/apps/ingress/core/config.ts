@@ -5,7 +5,6 @@ import type { Users } from "../../spec/users.ts";
 import {
   bufferBytes,
   headerBytes,
-  headSizeRules,
   networkAcl,
   type PlannedRoute,
   renderBackend,
@@ -14,6 +13,7 @@ import {
   routeKey,
   section,
 } from "./backend.ts";
+import { bodyFilter, filterLines, headSizeRules } from "./body.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
 import { normalizedKey } from "./paths.ts";
 import type { ProxyState } from "./state.ts";
@@ -72,12 +72,13 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
   const isGuarded = new Set(routes.flatMap(({ host, allow, basicAuth }) => (allow || basicAuth ? host : [])));
   const needsGuard = ({ host }: Route): boolean => isGuarded.has(host) && hosts.get(host)!.length > 1;
   const maps = new Map<string, string>();
-  const addMap = (kind: string, entries: Iterable<readonly [string, string]>): string => {
-    const text = Array.from(new Map(entries), ([key, value]) => `${key} ${value}\n`).join("");
+  const addFile = (kind: string, text: string): string => {
     const name = `${kind}-${digest(text)}`;
     maps.set(name, text);
     return `${input.directory}/${proxyFiles.maps}/${name}`;
   };
+  const addMap = (kind: string, entries: Iterable<readonly [string, string]>): string =>
+    addFile(kind, Array.from(new Map(entries), ([key, value]) => `${key} ${value}\n`).join(""));
   const paths: MapPaths = {
     // A host's own entry keeps its other paths from reaching a wildcard route.
     routes: addMap("routes", [
@@ -102,7 +103,7 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
   };
   const client = input.settings.trustedProxies?.length ? "var(txn.client)" : "src";
   const text = [
-    commonSections(input),
+    commonSections(input, routes.some(({ streamBody }) => streamBody) ? addFile("filter", bodyFilter) : null),
     frontend("Http", input, paths),
     frontend("Https", input, paths),
     routeDefaults(input.source),
@@ -136,7 +137,7 @@ function answersChallenges(routes: readonly Route[]): boolean {
   return routes.some(({ http }) => http !== "only") && !routes.some((route) => route.privateCertificate);
 }
 
-function commonSections(input: ConfigInput): string {
+function commonSections(input: ConfigInput, script: string | null): string {
   const { directory } = input;
   const successor = (name: string, options: string): string[] =>
     ["Http", "Https"].map((frontend) =>
@@ -159,6 +160,7 @@ function commonSections(input: ConfigInput): string {
       "tune.http.maxhdr 256",
       ...tlsLines,
       `ssl-default-bind-ciphers ${ciphers}`,
+      ...(script ? filterLines(script) : []),
     ]),
     section("defaults", [
       "mode http",

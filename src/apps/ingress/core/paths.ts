@@ -11,13 +11,13 @@ const blanks = String.raw`[\x01-\x20\x85\xa0]`;
 const lenientSteps = String.raw`regsub("${blanks}+|;[^/\x5c]*","",g),concat(/?),regsub("[/\x5c]+",/,g),lower`;
 
 /** As `routeKey`, after `lenientSteps`. It is in hex, because a decoded path can contain any byte. */
-export function normalizedKey({ host, path, exact }: Route): string {
+export function normalizedKey({ host, path, exact, partial }: Route): string {
   const normalized = path
     .replace(/%(..)/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
     .replace(new RegExp(blanks, "g"), "")
     .replace(/;[^/\\]*/g, "")
     .replace(/[A-Z]/g, (letter) => letter.toLowerCase());
-  const key = `${host}${normalized}/${exact ? "?" : ""}`.replace(/[/\\]+/g, "/");
+  const key = `${host}${normalized}${exact ? "/?" : partial ? "" : "/"}`.replace(/[/\\]+/g, "/");
   return Array.from(key, (char) => char.charCodeAt(0).toString(16).padStart(2, "0"))
     .join("")
     .toUpperCase();

@@ -2,6 +2,7 @@
 import { ipv4Of } from "../../balancer/core/frontends.ts";
 import { type Endpoints, listedIn, routesIn } from "../../spec/endpoints.ts";
 import type { IngressSettings } from "../../spec/ingress.ts";
+import { isBlock } from "../../spec/proxy-labels.ts";
 import { routeId, upstreamOf } from "../../spec/route.ts";
 import type { ProxyRoute, SecretRef, Target } from "./state.ts";
 
@@ -50,6 +51,8 @@ export class RouteTable {
       for (const [id, each] of this.#services.get(name)!)
         if (!byId.get(id)?.targets.length) byId.set(id, each);
     this.#routes = [...byId.keys()].sort().map((id) => byId.get(id)!);
+    // Blocks alone have no wider route to keep away, and must not start the proxy.
+    if (this.#routes.every(({ route }) => isBlock(route))) this.#routes = [];
     return this.#routes;
   }
 

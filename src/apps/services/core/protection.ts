@@ -55,11 +55,13 @@ function protectedRoutes(
     failed.filter((route) => route.allow ?? route.basicAuth).map((route) => [routeId(route), route]),
   );
   const kept = stable.map((route) => {
-    const { allow, basicAuth } = guards.get(routeId(route)) ?? {};
+    const { allow, basicAuth, partial, stripAuth } = guards.get(routeId(route)) ?? {};
     return {
       ...route,
       ...(allow && !admitsAll(allow, route.allow) && { allow }),
       ...(basicAuth && { basicAuth }),
+      ...(partial && { partial }),
+      ...(stripAuth && basicAuth !== route.basicAuth && { stripAuth }),
     };
   });
   const hosts = new Set<string>();

@@ -1,7 +1,7 @@
 /** Decides which routes a service serves, and whether a deploy may claim them. */
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Endpoint } from "../../spec/endpoints.ts";
-import { blockOf } from "../../spec/proxy-labels.ts";
+import { blockOf, isBlock } from "../../spec/proxy-labels.ts";
 import { ingressPorts, routeId, routeLimits, type ServedRoute, upstreamOf } from "../../spec/route.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
@@ -22,10 +22,11 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
     const version = catalog.version(name, each?.version);
     for (const route of version?.spec.routes ?? []) {
       // The old replicas keep their protection for as long as they may serve.
-      const { allow, basicAuth, usersVersion } = routes.get(routeId(route)) ?? {};
+      const { allow, basicAuth, usersVersion, partial } = routes.get(routeId(route)) ?? {};
       routes.set(routeId(route), {
         ...(allow && { allow }),
         ...(basicAuth && { basicAuth, usersVersion: usersVersion! }),
+        ...(partial && (allow ?? basicAuth) && { partial }),
         ...route,
         ...(route.basicAuth && { usersVersion: version!.secretVersions[route.basicAuth] ?? 0 }),
       });
@@ -77,20 +78,24 @@ export function assertRoutesFree(
   const owners = ownersOf(others);
   const publisher = [...versions, ...others].find(ingressPortOf);
   for (const { spec } of versions)
-    for (const [index, id] of (spec.routes ?? []).map(routeId).entries()) {
+    for (const [index, route] of (spec.routes ?? []).entries()) {
+      const id = routeId(route);
       const refuse = (cause: string): Error =>
         invalid(spec, `routes.${index}`, `${spec.name} cannot have the route ${id}: ${cause}`);
       if (owners.has(id))
         throw refuse(`the service ${owners.get(id)} has it; choose another name or path, or remove it there`);
       if (owners.size >= routeLimits.perCluster)
         throw refuse(`the cluster has reached its limit of ${routeLimits.perCluster} routes`);
-      if (publisher)
+      if (publisher && !isBlock(route))
         throw refuse(
           `routes need ports 80 and 443, and ${publisher.spec.name} uses port ${ingressPortOf(publisher)}; give it a route or another port instead`,
         );
       owners.set(id, spec.name);
     }
-  const [id, owner] = owners.entries().next().value ?? [];
+  const [id, owner] =
+    others.flatMap(({ spec }) =>
+      (spec.routes ?? []).filter((route) => !isBlock(route)).map((route) => [routeId(route), spec.name]),
+    )[0] ?? [];
   if (publisher && owner && versions.includes(publisher))
     throw invalid(
       publisher.spec,

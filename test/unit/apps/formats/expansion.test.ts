@@ -87,13 +87,18 @@ test("Quadlet variables are expanded as by systemd", async (t) => {
         ],
       },
     ],
+    ["Exec=x $UNSET y\nPodmanArgs=$UNSET", { command: ["x", "y"] }],
+    ["Exec=$UNSET", {}],
     ["User=$U\nPodmanArgs=$F", { user: "me", init: true, tty: true }],
   ];
   for (const [lines, expected] of cases) {
     const [{ container }] = (await read(t, quadlet(lines + service))).specs;
     t.strictSame(container, { ...container, ...expected }, lines);
   }
-  t.match((await read(t, quadlet(`Exec=x $A${service}\nEnvironment=`))).said, /\$A is not set.*write \$\$A/);
+  t.match(
+    (await read(t, quadlet(`Exec=x $A${service}\nEnvironment=`))).said,
+    /^warning: .*\$A is not set.*write \$\$A/,
+  );
 });
 
 test("errors do not quote passwords", async (t) => {

@@ -188,7 +188,7 @@ test("basic authentication that another service defines becomes a secret", async
   const { routes, application, specs, said } = await routesOf(t, files);
   t.strictSame(application.secrets, [{ name: routes[1].basicAuth, value: btoa(`me:${bcrypt}\n`) }]);
   t.strictSame([routes[0].basicAuth, specs[0].routes], [undefined, undefined]);
-  t.match(said, "do not apply to paths such as /admin.php");
+  t.strictSame([routes[1].partial, said], [true, ""]);
 });
 
 test("Route=, a proxy in the files and a second claim turn labels off", async (t) => {
@@ -270,6 +270,35 @@ test("a refused route blocks its path", async (t) => {
   }
 });
 
+test("a restriction of a prefix also covers the rest of its segment", async (t) => {
+  for (const [lines, partial] of [
+    [admin, true],
+    [
+      [
+        ...admin,
+        login,
+        "R.y.rule=Host(`a.test`) && PathPrefix(`/admin/`)",
+        "R.y.tls=true",
+        "R.y.middlewares=m",
+      ],
+      true,
+    ],
+    [[admin[0].replace("/admin", "/admin/"), admin[2], login], undefined],
+    [["caddy=a.test", "caddy.handle=/admin*", "caddy.handle.respond=403"], true],
+    [["caddy=a.test", "caddy.handle=/admin/*", "caddy.handle.respond=403"], undefined],
+  ]) {
+    const { application } = await routesOf(t, compose(labels(...lines)));
+    t.strictSame(
+      application.labelRoutes[0].routes.map((route) => route.partial),
+      [partial],
+      lines.join(" "),
+    );
+  }
+  const own = `${labels(...site, ...admin)}, x-argosy: {Route: ["a.test:80", "a.test/admin:80 allow=::1"]}`;
+  t.match((await routesOf(t, compose(own))).said, /admin.php.*partial/);
+  t.equal((await routesOf(t, compose(own.replace("::1", "::1 partial")))).said, "");
+});
+
 test("the advice keeps the other routes and all options", async (t) => {
   const lines = [
     ...using(login),
@@ -299,9 +328,9 @@ test("the advice keeps the other routes and all options", async (t) => {
 test("an option keeps its meaning, or the deploy names it", async (t) => {
   const header = (name: string) => `M.${name}.headers.customresponseheaders.x=${name}`;
   const cases: [string[], RegExp, object?][] = [
-    [using("M.m.buffering.maxRequestBodyBytes=5"), /411/, { maxBodyBytes: 5 }],
+    [using("M.m.buffering.maxRequestBodyBytes=5"), /^$/, { streamBody: true, maxBodyBytes: 5 }],
     [using("M.m.buffering.maxResponseBodyBytes=5"), /no effect.*maxresponsebodybytes/],
-    [using(login, "M.m.basicauth.removeheader=true", "M.m.basicauth.realm=x"), /removeheader.*realm/s],
+    [using(login, "M.m.basicauth.removeheader=true", "M.m.basicauth.realm=x"), /realm/, { stripAuth: true }],
     [
       [...site, "S.s.loadbalancer.sticky.cookie.name=c", "S.s.loadbalancer.healthcheck.path=/"],
       /cookie.name.*healthcheck/,
@@ -313,8 +342,8 @@ test("an option keeps its meaning, or the deploy names it", async (t) => {
     ],
     [[...site, "R.r.middlewares=m,n", header("m"), header("n")], /^$/, { headers: [{ value: "m" }] }],
     [using("M.m.headers.referrerpolicy="), /^$/, { headers: undefined }],
-    [[...caddy, "caddy.request_body.max_size=2MB"], /411/, { maxBodyBytes: 2e6 }],
-    [[...caddy, "caddy.request_body.max_size=2MiB"], /411/, { maxBodyBytes: 2 ** 21 }],
+    [[...caddy, "caddy.request_body.max_size=2MB"], /^$/, { streamBody: true, maxBodyBytes: 2e6 }],
+    [[...caddy, "caddy.request_body.max_size=2MiB"], /^$/, { streamBody: true, maxBodyBytes: 2 ** 21 }],
     [[...caddy, "caddy.encode=gzip", "caddy_1.email=a@a.test"], /caddy_1.email.*encode/],
     [
       ["caddy=a.test", "caddy.redir=https://b.test{uri}", "caddy.reverse_proxy=/x/* {{upstreams}}"],

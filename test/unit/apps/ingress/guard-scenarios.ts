@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createH2Server } from "node:http2";
-import { Agent } from "node:https";
+import { Agent, request as httpsRequest } from "node:https";
 import { syncBuiltinESMExports } from "node:module";
 import { connect } from "node:net";
 import os from "node:os";
@@ -75,6 +75,69 @@ test("no spelling of a path passes its protection", {
   }
   for (const path of "//static/a.css /a//admin /100%25 /a%3Fb /a%20b /%2525 /app//a/b /voil%C3%A0".split(" "))
     t.equal(await status(`http://node${path}`), 200, path);
+});
+
+test("partial protects the rest of a segment, and strip-auth hides the password", async (t) => {
+  world.secrets.set("plain@1", "bob:pw");
+  await world.serve(
+    [
+      {},
+      { path: "/admin", partial: true, basicAuth: "plain", usersVersion: 1, stripAuth: true },
+      { path: "/admin-help" },
+      { path: "/app", partial: true, stripPrefix: true },
+    ].map((more) => to([one], more)),
+  );
+  for (const [expected, paths] of [
+    [401, "/admin /admin/x /admin.php /administrator /admin-helper"],
+    [400, "/%61dmin.php //x/admin.php /Admin.php /admin-help/../admin.php"],
+    [200, "/admi /admin-help /app /app/x"],
+    [404, "/appadmin /app../x"],
+  ])
+    for (const path of paths.split(" ")) t.equal(await status(`https://a.test${path}`), expected, path);
+  const { seen } = await request("https://a.test/admin.php", { auth: "bob:pw" });
+  t.same([seen.url, seen.headers.authorization], ["/admin.php", undefined]);
+});
+
+test("stream-body passes a body without a length, and never completes one above the limit", async (t) => {
+  const [limit, completed] = [1e6, []];
+  const server = createServer((incoming, response) =>
+    incoming.toArray().then(
+      (chunks) => {
+        completed.push(Buffer.concat(chunks).length);
+        response.end();
+      },
+      () => {},
+    ),
+  );
+  await world.serve([to([await targetOf(server)], { maxBodyBytes: limit, streamBody: true })]);
+  const session = connectH2();
+  t.teardown(() => session.destroy());
+  for (const method of ["POST", "PUT"])
+    for (const bytes of [100, 100_000, limit + 1, 5 * limit, limit]) {
+      const body = "x".repeat(bytes);
+      const upload = httpsRequest("https://127.0.0.1", {
+        method,
+        servername: "a.test",
+        rejectUnauthorized: false,
+        headers: { host: "a.test" },
+      });
+      for (let at = 0; at < bytes; at += 9000) upload.write(body.slice(at, at + 9000));
+      if (method === "PUT") upload.addTrailers({ checksum: "1" });
+      const statuses = [
+        (await once(upload.end(), "response"))[0].resume().statusCode,
+        (await requestH2(session, { ":method": method }, body)).status,
+      ];
+      t.same(
+        [statuses, completed.splice(0)],
+        bytes > limit
+          ? [[413, 413], []]
+          : [
+              [200, 200],
+              [bytes, bytes],
+            ],
+        `${method} of ${bytes} bytes`,
+      );
+    }
 });
 
 test("a POST that a replica leaves unanswered runs once, and counts as an error", async (t) => {

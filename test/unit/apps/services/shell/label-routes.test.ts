@@ -1,5 +1,6 @@
 /** What the leader does with blocked paths, and with the passwords in proxy labels. */
 import { test } from "tap";
+import { RouteTable } from "../../../../../src/apps/ingress/core/table.ts";
 import { blockOf } from "../../../../../src/apps/spec/proxy-labels.ts";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
@@ -41,6 +42,35 @@ test("a wider route does not get the paths of labels that are not used", async (
     const world = await servicesWorld(t, hosts);
     await deploy(world, specs, routes);
     t.same(world.endpoints("web").routes, expected, name);
+  }
+});
+
+test("blocks alone start no proxy, and leave port 80 free", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  await deploy(world, [spec("web")], [block]);
+  const table = new RouteTable();
+  table.set("web", world.endpoints("web"));
+  t.same(table.routes, []);
+  table.set("front", { replicas: [], routes: [route("/")] });
+  t.same(
+    table.routes.map((each) => each.route),
+    [route("/"), block],
+  );
+  await t.resolves(world.deploy(spec("own", "good", { publish: [{ hostPort: 80, port: 8080 }] })));
+});
+
+test("a host of release 0.3.0 gets only routes that it can read", async (t) => {
+  const features = hosts.h1.offer.features.filter((each) => !/partial|stripAuth|streamBody/.test(each));
+  const known = { ...route("/admin"), maxBodyBytes: 9 };
+  const newer = { ...known, partial: true, stripAuth: true, streamBody: true };
+  for (const [machines, given, expected, note] of [
+    [hosts, newer, [newer], /^$/],
+    [{ ...hosts, h2: { offer: { features } } }, newer, [known], /admin.php.*Authorization.*411.*upgrade/],
+    [{ h1: { offer: { features } } }, block, undefined, /is not blocked/],
+  ]) {
+    const world = await servicesWorld(t, machines);
+    t.match(`${(await deploy(world, [spec("web")], [given])).notes ?? ""}`, note);
+    t.same(world.endpoints("web").routes, expected);
   }
 });
 
