@@ -9,7 +9,10 @@ export const features = [
   "systemd",
   "volumes",
   ...settingFeatures.filter(
-    (name) => !/:(container\.(?!dockerResolver)|routes|health|publish|secrets|files)/.test(name),
+    (name) =>
+      !/:(container\.(?!dockerResolver)|routes\.(?!host|path|port|allow)|health|publish|secrets|files)/.test(
+        name,
+      ),
   ),
 ];
 
