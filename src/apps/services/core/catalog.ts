@@ -11,6 +11,7 @@ import { NetworkIndex } from "./networks.ts";
 import {
   goalOf,
   hasFailed,
+  hasSource,
   isState,
   isVersion,
   type Remains,
@@ -91,13 +92,16 @@ export class Catalog {
     return this.#read<Membership>(recordKeys.membership(service), isMembership);
   }
 
-  /** The service that makes the network internal for `service`. Removing it opens nothing: only a deploy of it does. */
+  /** The service that makes the network internal for `service`. A removed one counts unless its file has other services on the network. */
   internalBy(service: string, network: string): string | undefined {
+    const declarer = this.#networks.declarerOf(network);
     const recorded = this.membership(service)?.networks.find(({ name }) => name === network)?.internalBy;
-    return (
-      this.#networks.declarerOf(network) ??
-      (recorded && !this.#networks.has(recorded, network) ? recorded : undefined)
-    );
+    if (declarer || !recorded || this.state(recorded)) return declarer;
+    const file = this.remains(recorded)?.provenance?.source;
+    const isRedeclared = this.#networks
+      .membersOf(network)
+      .some((name) => hasSource(this.state(name)?.provenance, file));
+    return isRedeclared ? undefined : recorded;
   }
 
   /** True if all networks of the spec are internal. */

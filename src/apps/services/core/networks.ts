@@ -26,11 +26,11 @@ export class NetworkIndex {
     }
     if (networks.length > 0) this.#networks.set(service, networks);
     else this.#networks.delete(service);
-    return changed.flatMap(({ name }) => [...this.#members.get(name)]);
+    return changed.flatMap(({ name }) => this.membersOf(name));
   }
 
-  has(service: string, network: string): boolean {
-    return this.#members.get(network).has(service);
+  membersOf(network: string): string[] {
+    return [...this.#members.get(network)];
   }
 
   /** The first by name of the services that declare the network internal. */

@@ -1,5 +1,6 @@
 /** A failed rollout takes back its replicas, but not the passwords and address lists that it has put on routes. */
 import { hostPrefix, isWithin } from "../../../network/core/address.ts";
+import { isBlock } from "../../spec/proxy-labels.ts";
 import { type Route, routeId } from "../../spec/route.ts";
 import { secretNamesOf } from "../../spec/spec.ts";
 import { keptVersions } from "./deploy.ts";
@@ -45,34 +46,52 @@ export function keepProtection(plan: Plan): void {
   plan.events.push(`version ${version.version} created: ${version.cause}`);
 }
 
-/** A new protected route stays if another route of its host would otherwise serve its path. */
+/** A new protected route stays if a less protected one would otherwise serve its path. */
 function protectedRoutes(
   stable: readonly Route[],
   failed: readonly Route[],
   others: readonly Route[],
 ): Route[] {
-  const guards = new Map(
-    failed.filter((route) => route.allow ?? route.basicAuth).map((route) => [routeId(route), route]),
-  );
-  const kept = stable.map((route) => {
-    const { allow, basicAuth, partial, stripAuth } = guards.get(routeId(route)) ?? {};
-    return {
-      ...route,
-      ...(allow && !admitsAll(allow, route.allow) && { allow }),
-      ...(basicAuth && { basicAuth }),
-      ...(partial && { partial }),
-      ...(stripAuth && basicAuth !== route.basicAuth && { stripAuth }),
-    };
+  const guards = new Map(failed.filter(isProtected).map((route) => [routeId(route), route]));
+  const kept = stable.map((route) => strengthened(route, guards.get(routeId(route))));
+  const served = [...kept, ...others].sort((a, b) => b.path.length - a.path.length);
+  for (const route of served) guards.delete(routeId(route));
+  const added = [...guards.values()].flatMap((guard): Route | [] => {
+    const parent = served.find((each) => contains(each, guard));
+    if (!parent || isBlock(parent)) return [];
+    if (!isProtected(parent) || isBlock(guard)) return guard;
+    const { allow, basicAuth } = strengthened(parent, guard);
+    if (!kept.includes(parent) || (allow === parent.allow && basicAuth === parent.basicAuth)) return [];
+    return { ...guard, ...(allow && { allow }), ...(basicAuth && { basicAuth }) };
   });
-  const hosts = new Set<string>();
-  for (const route of [...stable, ...others]) {
-    guards.delete(routeId(route));
-    hosts.add(route.host);
-  }
-  return [
-    ...kept,
-    ...[...guards.values()].filter(({ host }) => hosts.has(host) || hosts.has(host.replace(/^[^.]+/, "*"))),
-  ];
+  return [...kept, ...added];
+}
+
+function isProtected({ allow, basicAuth }: Route): boolean {
+  return Boolean(allow ?? basicAuth);
+}
+
+/** A route for one path of a host would take all its other paths from a wildcard. */
+function contains(outer: Route, { host, path, exact }: Route): boolean {
+  const hasHost =
+    outer.host === host || (path === "/" && !exact && outer.host === host.replace(/^[^.]+/, "*"));
+  return (
+    hasHost &&
+    !outer.exact &&
+    `${path}/`.startsWith(outer.partial ? outer.path : outer.path.replace(/\/?$/, "/"))
+  );
+}
+
+function strengthened(route: Route, guard: Route | undefined): Route {
+  if (!guard || isBlock(route) || isBlock(guard)) return route;
+  const { allow, basicAuth, partial, stripAuth } = guard;
+  return {
+    ...route,
+    ...(allow && !admitsAll(allow, route.allow) && { allow }),
+    ...(basicAuth && { basicAuth }),
+    ...(partial && { partial }),
+    ...(stripAuth && basicAuth !== route.basicAuth && { stripAuth }),
+  };
 }
 
 function admitsAll(list: readonly string[], earlier: readonly string[] | undefined): boolean {

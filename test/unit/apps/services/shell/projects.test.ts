@@ -311,6 +311,9 @@ test("a network is internal for all its services, whichever is deployed first", 
   await world.call("remove", "web.owner");
   await world.pass(10_000);
   t.same(guest(), [unit, true, 0, 0], "removing the declaring service opens nothing");
-  await deploy("owner", false);
+  await deploy("owner", false, { name: "renamed" });
   t.same(guest(), [unit, false, 1, 1]);
+  await deploy("broken", true, { ...spec("web", "hang"), container: undefined });
+  await world.pass(30_000);
+  t.same(guest(), [unit, false, 1, 1], "a failed deploy closes nothing for good");
 });

@@ -1,6 +1,7 @@
 /** How the controller lists routes, guards them, and drains the replicas behind them. */
 import { test } from "tap";
 import { routesIn } from "../../../../../src/apps/spec/endpoints.ts";
+import { blockOf } from "../../../../../src/apps/spec/proxy-labels.ts";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
@@ -77,7 +78,7 @@ test("a failed deploy keeps the protection that it added, and restores what it r
     }
     t.same([...pins], [2]);
     t.match(await world.status("web"), { version: 3, healthy: 1, rollout: { phase: "rolled-back" } });
-    const kept = [route({ ...login, ...office, usersVersion: 2 }), wide, dropped, admin];
+    const kept = [route({ ...login, ...office, usersVersion: 2 }), wide, dropped];
     t.same(world.endpoints("web").routes, kept);
     await world.call("restart", "web");
     await world.pass(10_000);
@@ -88,6 +89,30 @@ test("a failed deploy keeps the protection that it added, and restores what it r
       world.endpoints("web").routes,
       [route({ ...login, usersVersion: 1 }), wide, dropped],
       "on request",
+    );
+  }
+});
+
+test("what a failed deploy leaves neither opens nor closes a site", async (t) => {
+  const [office, login] = [{ allow: ["192.0.2.0/24"] }, { basicAuth: "users" }];
+  const admin = (more) => route({ path: "/admin", ...more });
+  for (const [title, stable, failed, added] of [
+    ["below an open route", route(), admin(office), [admin(office)]],
+    ["below a password", route(login), admin(office), [admin({ ...office, ...login })]],
+    ["a weaker route", route({ ...office, ...login }), admin({ allow: ["0.0.0.0/0"] }), []],
+    ["below a wildcard", route({ host: "*.example.com" }), admin(office), []],
+    ["a block in its place", route(), blockOf(route()), []],
+    ["in place of a block", blockOf(route()), route(office), []],
+  ]) {
+    const world = await servicesWorld(t, hosts);
+    world.secrets.set("users", 1);
+    await world.deploy(web("good", stable));
+    await world.deploy(web("hang", failed));
+    await world.pass(10_000);
+    t.same(
+      world.endpoints("web").routes.map(({ usersVersion: _, ...rest }) => rest),
+      [stable, ...added],
+      title,
     );
   }
 });
