@@ -249,7 +249,7 @@ export async function openApps(config: AgentConfig, modules: AppsModules): Promi
     useOverlay(attacher, network) {
       if (attacher) isolation.useOverlay({ attacher, directory, network });
       units.useOverlay(attacher);
-      balancer.useOverlay(attacher, () => network.status().peers);
+      balancer.useOverlay(attacher, () => network.status());
       ingress.useOverlay(attacher);
       dns.useOverlay({ attacher, directory, network, units: units.module, balancer });
     },

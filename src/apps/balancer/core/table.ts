@@ -25,6 +25,7 @@ ${each((p) => `set ${p}_served { type inet_service; }\nset ${p}_refused { type i
 ${each((p) => `set ${p}_bound { type inet_service; }\nset ${p}_bound_to { type ipv4_addr . inet_service; }`)}
 chain virtual_pick { }
 chain to_proxy { }
+chain from_overlay { }
 chain past_proxy { }
 ${each((p) => `chain ${p}_pick { }`)}
 
@@ -38,6 +39,7 @@ chain nat_prerouting {
   type nat hook prerouting priority -90;
   ip daddr ${virtualRange} ip saddr ${subnet} fib saddr . iif oif exists goto virtual_pick
   ip saddr ${subnet} tcp dport { 80, 443 } jump to_proxy
+  ip saddr != ${subnet} ip daddr ${gateway} tcp dport { 80, 443 } jump from_overlay
   ip daddr != 127.0.0.0/8 fib daddr type local goto published
 }
 chain nat_output {
@@ -100,25 +102,29 @@ chain output {
 `;
 }
 
-export interface Peer {
-  readonly publicIp: string;
-  readonly subnet: string;
+export interface OverlayHosts {
+  readonly publicIp: string | null;
+  readonly peers: readonly { readonly publicIp: string; readonly subnet: string }[];
 }
 
 /**
  * Sends containers to the proxies of these hosts through the overlay. Otherwise they would be masqueraded, and pass `allow=` as this host.
- * The virtual IP of a service on the hosts' network would be a second way there.
+ * The virtual IP of a service on the hosts' network would be a second way there. The receiver restores the destination, in case it
+ * runs another server that listens only on that address.
  */
-export function proxyRules(peers: readonly Peer[]): string {
+export function proxyRules({ publicIp: self, peers }: OverlayHosts = { publicIp: null, peers: [] }): string {
   const gateways = new Map(
     peers.map(({ publicIp, subnet }) => {
       const { address } = prefixParts(subnet)!;
       return [publicIp, addressText(address.with(3, address[3]! + 1))];
     }),
   );
-  const flush = `flush chain ${table} to_proxy\nflush chain ${table} past_proxy\n`;
-  if (gateways.size === 0) return flush;
+  const flush = ["to_proxy", "past_proxy", "from_overlay"]
+    .map((chain) => `flush chain ${table} ${chain}\n`)
+    .join("");
+  if (gateways.size === 0 || !self) return flush;
   return `${flush}add rule ${table} to_proxy dnat to ip daddr map { ${Array.from(gateways, (pair) => pair.join(" : "))} }
 add rule ${table} past_proxy ip daddr { ${[...gateways.keys()]} } drop
+add rule ${table} from_overlay dnat to ${self}
 `;
 }

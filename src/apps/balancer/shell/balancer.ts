@@ -18,7 +18,7 @@ import { virtualRange } from "../../spec/endpoints.ts";
 import { isBlock } from "../../spec/proxy-labels.ts";
 import { TableUpdates } from "../core/elements.ts";
 import { type BalancerHost, type FrontendChange, Frontends } from "../core/frontends.ts";
-import { emptyTable, type Peer, proxyRules } from "../core/table.ts";
+import { emptyTable, type OverlayHosts, proxyRules } from "../core/table.ts";
 import { FlowCleaner } from "./flow-cleaner.ts";
 import { listeningPorts } from "./listeners.ts";
 
@@ -30,8 +30,7 @@ const servicesPerSlice = 100;
 
 export interface BalancerModules {
   readonly directory: Pick<Directory, "services" | "revision" | "onChange">;
-  /** The other hosts of the overlay. */
-  readonly peers: () => readonly Peer[];
+  readonly hosts: () => OverlayHosts | undefined;
   readonly libc: Libc;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -171,13 +170,13 @@ export class Balancer {
   }
 
   #changedProxyRules(): string {
-    const { directory, peers } = this.#modules;
+    const { directory, hosts } = this.#modules;
     const before = this.#proxyRules;
     const isNeeded = [...directory.services.values()].some(
       ({ routes }) =>
         Array.isArray(routes) && routes.some((route) => route?.allow?.length && !isBlock(route)),
     );
-    this.#proxyRules = proxyRules(isNeeded ? peers() : []);
+    this.#proxyRules = proxyRules(isNeeded ? hosts() : undefined);
     return this.#proxyRules === before ? "" : this.#proxyRules;
   }
 
@@ -208,7 +207,7 @@ export class Balancer {
       await listeningPorts(frontends.host.gateway, this.#written?.frontends.active ?? new Set()),
     );
     const changes = this.#written ? removalOf(this.#written.frontends) : [];
-    this.#proxyRules = proxyRules([]);
+    this.#proxyRules = proxyRules();
     let script = emptyTable(frontends.host) + this.#changedProxyRules();
     for (let from = 0; from < services.length; from += servicesPerSlice) {
       for (const [name, service] of services.slice(from, from + servicesPerSlice))

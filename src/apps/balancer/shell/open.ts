@@ -24,7 +24,7 @@ export class BalancerOfAgent {
   readonly #modules: BalancerOfAgentModules;
   readonly #starts = new SharedRun(() => this.#start());
   #attacher: OverlayAttacher | null = null;
-  #peers: BalancerModules["peers"] = () => [];
+  #hosts: BalancerModules["hosts"] = () => undefined;
   #unwatch: (() => void) | undefined;
   #balancer: Balancer | null = null;
   #report: BalancerReport | undefined;
@@ -52,8 +52,8 @@ export class BalancerOfAgent {
   }
 
   /** Call it once, when the network has started. */
-  useOverlay(attacher: OverlayAttacher | null, peers: BalancerModules["peers"]): void {
-    this.#peers = peers;
+  useOverlay(attacher: OverlayAttacher | null, hosts: BalancerModules["hosts"]): void {
+    this.#hosts = hosts;
     this.#attacher = attacher;
     this.#unwatch = attacher?.onChange(() => void this.#starts.run());
     void this.#starts.run();
@@ -90,7 +90,7 @@ export class BalancerOfAgent {
         return this.#publish({ revision: directory.revision, busyPorts: [] });
       const { Balancer } = await import("./balancer.ts");
       const report = (next: BalancerReport): void => this.#publish(next);
-      this.#balancer = new Balancer(overlay, { ...this.#modules, libc, report, peers: this.#peers });
+      this.#balancer = new Balancer(overlay, { ...this.#modules, libc, report, hosts: this.#hosts });
     } catch (error) {
       const problem = messageOf(error);
       if (problem !== this.#report?.problem) logger.warn({ problem }, "failed to start the service balancer");

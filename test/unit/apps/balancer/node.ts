@@ -48,7 +48,7 @@ const actions = {
       { ...overlay, mtu: 1500, masquerades: false },
       {
         directory,
-        peers: () => [],
+        hosts: () => undefined,
         libc: await openLibc(),
         clock: systemClock,
         logger: { ...silent, warn: log, info: log, debug: log },
