@@ -12,7 +12,7 @@ import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { ofVolume } from "./names.ts";
-import { replaceRoot, savedRoot } from "./private-root.ts";
+import { locksOutOwners, replaceRoot, savedRoot } from "./private-root.ts";
 import { isCompressed, pack } from "./tar.ts";
 import { awaitTask, followTask, type TaskContext } from "./task.ts";
 
@@ -41,6 +41,10 @@ async function openSource(source: string, terminal: Terminal): Promise<AsyncIter
     await access(source, constants.R_OK);
     if (!(await stat(source)).isDirectory()) return readArchive(source);
     const root = await savedRoot(source);
+    if (!root && (await locksOutOwners(source)))
+      terminal.complain(
+        `warning: only the owner of ${source} can enter it, and its files have another; if the service cannot read its volume, run chown on that directory and import again`,
+      );
     return root ? replaceRoot(pack(source), () => root) : pack(source);
   } catch (error) {
     throw new CliError(`cannot read ${source} (${errnoOf(error)}); pass a directory, a tar file or -`, {

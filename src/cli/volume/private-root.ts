@@ -3,7 +3,7 @@
  * header of the volume's own root is kept in an extended attribute, from which an import restores it.
  */
 import { constants } from "node:fs";
-import { type FileHandle, open, readdir, stat } from "node:fs/promises";
+import { type FileHandle, lstat, open, opendir, readdir, stat } from "node:fs/promises";
 import { resolveLinks } from "../../host/replace-file.ts";
 import { failure } from "../errors.ts";
 
@@ -62,6 +62,18 @@ export async function savedRoot(path: string): Promise<Buffer | null> {
   if (length < 4 + blockBytes || value.readUInt32BE() !== uid) return null;
   const header = value.subarray(4, length);
   return rootLength(header) === header.length ? header : null;
+}
+
+/** True for an export that was copied without its attribute, judging by its first entry. */
+export async function locksOutOwners(path: string): Promise<boolean> {
+  const { uid, mode } = await stat(path);
+  if ((mode & 0o777) !== 0o700) return false;
+  for await (const { name } of await opendir(path))
+    return lstat(`${path}/${name}`).then(
+      (entry) => entry.uid !== uid,
+      () => false,
+    );
+  return false;
 }
 
 async function libcFunction(declaration: string): Promise<(...args: unknown[]) => number> {
