@@ -65,21 +65,23 @@ export function hostsOverlap({ host: a }: Route, { host: b }: Route): boolean {
 
 const passwordKeys = [
   /^traefik\..*\.((basic|digest)auth\.users(\[\d+\])?|auth\.(basic|digest)(\.users)?|tls\.key)$/i,
-  /^traefik\..*\.(plugin\.|customrequestheaders\b(?!\.x-forwarded-))/i,
+  /^traefik\..*\.customrequestheaders\b(?!\.x-forwarded-)/i,
   /^caddy(_\d+)?\.(.*[._])?(dns|header_up)(_\d+)?(\.|$)/,
 ];
 
 /** Returns `spec` itself if no label has a password. The keys stay, so that a proxy that reads them admits no user. */
 export function withoutLabelPasswords(spec: ServiceSpec): ServiceSpec {
   const given = spec.container?.labels ?? [];
-  const labels = given.map((label) => {
+  const labels = given.flatMap((label) => {
     const key = label.split("=", 1)[0]!.trim();
+    // A plugin would take the placeholder for its key. Without the middleware, Traefik disables the router.
+    if (/^traefik\..*\.plugin\./i.test(key)) return [];
     // Caddy has a label for each user. They become one, so that a new user does not change the container.
     const users = /^caddy(_\d+)?\.(.*[._])?basic_?auth(_\d+)?\./.exec(key)?.[0];
     if (users) return `${users}users=${hiddenValue}`;
     return passwordKeys.some((pattern) => pattern.test(key)) ? `${key}=${hiddenValue}` : label;
   });
-  return labels.every((label, index) => label === given[index])
+  return given.every((label, index) => label === labels[index])
     ? spec
     : { ...spec, container: { ...spec.container!, labels: [...new Set(labels)] } };
 }
