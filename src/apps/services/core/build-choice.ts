@@ -39,16 +39,21 @@ export function chooseBuilds(
   const current = isSameName ? running?.builds : undefined;
   const keep = (...warnings: string[]): BuildChoice => ({ builds: current, hasMoved: false, warnings });
   const found = (lookup?.type === "hosts" && lookup.builds) || [];
-  if (found.length === 0) return keep();
-  const eligible = new Set(machines());
-  const newest = newestOf(found, eligible);
+  const eligible = new Set(found.length > 0 ? machines() : []);
+  const usable = found.filter(({ machine }) => eligible.has(machine));
+  if (usable.length === 0)
+    return current && lookup && (isChanged || pull === "always")
+      ? keep(
+          `no host of ${spec.name} reported ${image}, so it keeps the running build; check the image there, and deploy with --pull`,
+        )
+      : keep();
+  const newest = newestOf(usable);
   const moved = newest.find((each) => current?.some((build) => differs(build, each)));
   if (!isChanged && !moved) return keep();
   if (!isChanged && pull !== "always") {
     const advice = pull === "never" ? "give it a new tag" : "deploy with --pull";
     return keep(`${image} on ${moved!.host} differs from the running build; ${advice} to roll it out`);
   }
-  const usable = found.filter(({ machine }) => eligible.has(machine));
   const others = usable.filter((each) => newest.some((build) => differs(build, each)));
   const warnings = newest.flatMap((build) => differenceText(image, build, others));
   if (warnings[0] && (spec.replicas === "all" || spec.replicas > usable.length - others.length))
@@ -63,11 +68,8 @@ export function chooseBuilds(
   };
 }
 
-function newestOf(found: readonly HostBuild[], eligible: ReadonlySet<string>): HostBuild[] {
-  const rank = ({ machine }: HostBuild): number => Number(eligible.has(machine));
-  const sorted = found.toSorted(
-    (a, b) => rank(b) - rank(a) || b.createdAt - a.createdAt || a.machine.localeCompare(b.machine),
-  );
+function newestOf(found: readonly HostBuild[]): HostBuild[] {
+  const sorted = found.toSorted((a, b) => b.createdAt - a.createdAt || a.machine.localeCompare(b.machine));
   return [...Map.groupBy(sorted, ({ architecture }) => architecture).values()].map(([first]) => first!);
 }
 

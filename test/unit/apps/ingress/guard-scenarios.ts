@@ -10,6 +10,7 @@ import { connect } from "node:net";
 import os from "node:os";
 import { hashSync } from "bcryptjs";
 import tap, { test } from "tap";
+import { openFilesLimit } from "../../../../src/apps/ingress/host/program.ts";
 import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
 import { seededRandom } from "../../../support/random.ts";
 import { repetitions } from "../../../support/repetitions.ts";
@@ -295,7 +296,10 @@ test("one address cannot take all connections", async (t) => {
     await new Promise((resolve) => socket.on("data", resolve).on("close", resolve));
     sockets.push(socket);
   }
-  t.equal(sockets.filter(({ bytesRead }) => bytesRead > 0).length, 256);
+  t.equal(
+    sockets.filter(({ bytesRead }) => bytesRead > 0).length,
+    Math.min(256, Math.ceil(Math.floor((await openFilesLimit()) / 5) / 2)),
+  );
   t.equal(await status("http://a.test/"), 200);
 });
 
