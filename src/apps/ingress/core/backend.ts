@@ -84,6 +84,14 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
     ...bodyRules(route),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),
+    // HTTP/1.1 has trailers only after a chunked body. Later versions keep the framing whatever the headers say.
+    ...(route.h2c
+      ? [
+          ".if version_before(2.7)",
+          "http-response del-header content-length if { so_name passed } !{ method HEAD }",
+          ".endif",
+        ]
+      : []),
     // A gRPC response without a body must end with its headers. Only status 204 keeps that through HTTP/1.1, and the sender restores 200.
     route.h2c &&
       "http-response set-status 204 if { so_name passed } { status 200 } { res.hdr(grpc-status) -m found } { res.body_len eq 0 }",

@@ -137,6 +137,26 @@ function answersChallenges(routes: readonly Route[]): boolean {
   return routes.some(({ http }) => http !== "only") && !routes.some((route) => route.privateCertificate);
 }
 
+/**
+ * If a connection breaks while it carries a body, HAProxy 2.6 gives no response at all, and so invites a repeat. A small body is therefore
+ * sent with its headers. For larger ones, gpc0 counts the requests with the same headers and gpc1 their responses, and the repeat of
+ * one that ended without a response gets the status that it should have had.
+ */
+const brokenUploadRules = [
+  ".if version_before(3.0)",
+  "acl upload req.hdr_val(content-length) gt 16384",
+  "http-request wait-for-body time 1m if !upload { req.hdr_val(content-length) gt 0 }",
+  "http-request set-var-fmt(req.upload) %[src]%[url,sha1,hex]%[req.hdrs,sha1,hex] if upload",
+  "http-request track-sc2 var(req.upload),sha2(256) table Uploads if upload",
+  // In this order, other threads can only make the difference smaller.
+  "http-request set-var(req.sent) sc2_get_gpc0 if upload",
+  "http-request set-var(req.open) sc2_conn_cur if upload",
+  "http-request deny deny_status 502 if upload { sc2_get_gpc1,add(req.open),sub(req.sent) le 0 } { sc2_inc_gpc1 gt 0 }",
+  "http-request sc-inc-gpc0(2)",
+  "http-response sc-inc-gpc1(2)",
+  ".endif",
+];
+
 function commonSections(input: ConfigInput, script: string | null): string {
   const { directory } = input;
   const successor = (name: string, options: string): string[] =>
@@ -144,6 +164,7 @@ function commonSections(input: ConfigInput, script: string | null): string {
       section(`backend ${frontend}${name}`, [
         "http-reuse never",
         "option http-server-close",
+        ...brokenUploadRules,
         "http-response set-status 200 if { status 204 } { res.hdr(grpc-status) -m found }",
         `server successor unix@${directory}/${proxyFiles.sockets}/${frontend} send-proxy-v2${options}`,
       ]),
@@ -183,6 +204,9 @@ function commonSections(input: ConfigInput, script: string | null): string {
     ...["Clients", "Streams"].map((name) =>
       section(`backend ${name}`, ["stick-table type ipv6 size 128k expire 1s store conn_cur"]),
     ),
+    section("backend Uploads", [
+      "stick-table type binary len 32 size 10k expire 5s store conn_cur,gpc0,gpc1",
+    ]),
     section("backend Logins", ["stick-table type binary len 32 size 10k expire 1h store gpt0"]),
     section("backend Failures", [
       "stick-table type binary len 32 size 10k expire 20s store gpc0,gpc0_rate(10s)",

@@ -1,7 +1,7 @@
 /** Started by proxy.test.ts: what a client cannot make the proxy do. */
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createH2Server } from "node:http2";
 import { Agent, request as httpsRequest } from "node:https";
@@ -188,6 +188,33 @@ test("a response that comes before the end of an upload reaches the client", asy
   t.same([...seen], [409]);
 });
 
+test("an upload that a replica breaks off is not repeated", async (t) => {
+  const urls = [];
+  const server = createServer((request) => {
+    urls.push(request.url);
+    request.once("readable", () => request.socket.resetAndDestroy());
+  });
+  await world.serve([to([await targetOf(server)], {}), to([one], { path: "/good" })]);
+  writeFileSync("/run/body", Buffer.alloc(5e6));
+  const flags =
+    "-sk --noproxy * -m 60 -o /dev/null -w %{http_code} --resolve a.test:443:127.0.0.1 --data-binary @/run/body".split(
+      " ",
+    );
+  const upload = (path) =>
+    new Promise((resolve) =>
+      execFile("curl", [...flags, `https://a.test${path}`], (_, code) => resolve(code)),
+    );
+  const paths = Array.from({ length: repetitions(10) }, (_, index) => `/${index}`);
+  for (const path of paths) await upload(path);
+  t.same(urls, paths);
+  for (const round of [1, 2])
+    t.same(
+      await Promise.all(Array(3).fill("/good").map(upload)),
+      ["200", "200", "200"],
+      `equal uploads, round ${round}`,
+    );
+});
+
 test("a POST that the proxy rejects reaches no replica", async (t) => {
   await world.serve([to([one], { maxBodyBytes: 100 }), to([one], { path: "/closed", allow: [] })]);
   one.urls.length = 0;
@@ -214,7 +241,10 @@ test("gRPC streams in both directions, and keeps its trailers", async (t) => {
     open.add(stream.on("error", () => {}).on("close", () => open.delete(stream)));
     if (headers[":path"] === "/fail")
       return stream.resume().respond({ "grpc-status": "5" }, { endStream: true });
-    stream.respond({ "x-te": headers.te }, { waitForTrailers: true });
+    stream.respond(
+      { "x-te": headers.te, ...(headers[":path"] === "/sized" && { "content-length": 1 }) },
+      { waitForTrailers: true },
+    );
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
     stream
       .on("data", (chunk) => (`${chunk}` === "bye" ? stream.end() : stream.write(chunk)))
@@ -240,6 +270,10 @@ test("gRPC streams in both directions, and keeps its trailers", async (t) => {
     stream.destroy();
     await until("the replica's stream ends", () => open.size === 0);
   }
+  if (world.proxy.status.program.startsWith("haproxy 2.6"))
+    t.match((await once(call("/sized").end("x").resume(), "trailers", { signal }))[0], {
+      "grpc-status": "0",
+    });
   const [headers, flags] = await once(call("/fail").end("x"), "response", { signal });
   t.same(
     [headers[":status"], headers["grpc-status"], flags & 1],
