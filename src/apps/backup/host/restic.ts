@@ -1,4 +1,5 @@
 /** The restic commands that backups need, for releases from 0.14 on. Methods reject with ServiceError. */
+import { glob, rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { DiskReserveError, guardSpace } from "../../../host/disk-reserve.ts";
@@ -180,8 +181,10 @@ export class Restic {
     signal: AbortSignal = this.#signal,
   ): Promise<void> {
     return guardSpace({ directory, signal }, (guarded) => this.#run(invocation, guarded)).catch(
-      (error: unknown) => {
-        throw error instanceof DiskReserveError ? unavailable(error.message) : error;
+      async (error: unknown) => {
+        if (!(error instanceof DiskReserveError)) throw error;
+        if (invocation.args[0] === "backup") await removePartialPacks(directory).catch(() => {});
+        throw unavailable(error.message);
       },
     );
   }
@@ -189,6 +192,12 @@ export class Restic {
   #run(invocation: Omit<Invocation, "signal">, signal: AbortSignal = this.#signal): Promise<void> {
     return runRestic(this.#access, { ...invocation, signal }, this.#host);
   }
+}
+
+/** restic leaves them when it is stopped, and its prune does not see them. */
+async function removePartialPacks(repository: string): Promise<void> {
+  for await (const path of glob("data/*/*-tmp-*", { cwd: repository }))
+    await rm(`${repository}/${path}`, { force: true });
 }
 
 function jsonOf(text: string): ReturnType<typeof JSON.parse> {
