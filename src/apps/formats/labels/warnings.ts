@@ -96,7 +96,9 @@ function replacementWarnings(candidate: Candidate, outcome: Outcome): string[] {
   if ((route.allow && !owner.route.allow) || (route.basicAuth && !owner.route.basicAuth))
     return [`${start} loses its protection; write ${settingOf(draft, [candidate])}, or remove its labels`];
   return refusal && guards && !isProtected(owner.route)
-    ? [`${start} has none of their restrictions; add allow= or basic-auth=, or remove its labels`]
+    ? [
+        `${start} has none of their restrictions on clients, if they had any; add allow= or basic-auth=, or remove its labels`,
+      ]
     : [];
 }
 

@@ -86,6 +86,6 @@ function differenceText(image: string, build: HostBuild, others: readonly HostBu
   const hosts = others.filter((each) => differs(build, each)).map(({ host }) => host);
   if (hosts.length === 0) return [];
   return [
-    `${image} on ${hosts.slice(0, namedHostsMax).join(", ")} differs from the newest build (${shortDigest(build.digest)} on ${build.host}), so no replica can run there; run agent image push ${image} on the host with the right build, and deploy again`,
+    `${image} on ${hosts.slice(0, namedHostsMax).join(", ")} differs from the newest build (${shortDigest(build.digest)} on ${build.host}), so no replica can run there; run agent image push ${image} on the host with the right build, and deploy with --pull`,
   ];
 }

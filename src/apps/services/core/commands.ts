@@ -9,6 +9,7 @@ import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
 import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
+import { protectionWarnings } from "./protection.ts";
 import {
   goalOf,
   hasFailed,
@@ -180,7 +181,8 @@ export function decideRollback(version: Version, serverNames: readonly string[],
   const spec = { ...version.spec, replicas };
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
   assertSettingsSupported(version, placement.hostsOf(spec), serverNames, cluster);
-  const report = compareData({ ...version, spec }, { placement, specs: [spec], isRollback: true });
+  const data = compareData({ ...version, spec }, { placement, specs: [spec], isRollback: true });
+  const report = { ...data, warnings: [...data.warnings, ...protectionWarnings(running, version)] };
   assertRoutesFree([version], cluster.catalog);
   if (!running || unitVersionOf(running) !== unitVersionOf(version)) {
     assertNotDraining(withReplicas(version, replicas), cluster);

@@ -37,8 +37,13 @@ export function keepProtection(plan: Plan): void {
     unitsOf: unitVersionOf(stable),
   };
   const versions = keptVersions(state, version, cluster);
+  const { failure } = state.rollout;
   plan.newVersion = version;
   plan.set({
+    rollout: {
+      ...state.rollout,
+      failure: failure && { ...failure, reason: `${failure.reason}; its route protection stays in force` },
+    },
     versions,
     failed: state.failed.filter((each) => versions.includes(each)),
     stable: { ...state.stable!, version: version.version },
@@ -65,6 +70,22 @@ function protectedRoutes(
     return { ...guard, ...(allow && { allow }), ...(basicAuth && { basicAuth }) };
   });
   return [...kept, ...added];
+}
+
+/** For a rollback that the user has requested. */
+export function protectionWarnings(running: Version | undefined, earlier: Version): string[] {
+  const textOf = ({ allow, basicAuth }: Partial<Route>, { secretVersions }: Version): string =>
+    `${allow} ${basicAuth} ${basicAuth && secretVersions[basicAuth]}`;
+  const routes = new Map(earlier.spec.routes?.map((route) => [routeId(route), route]));
+  return (running?.spec.routes ?? [])
+    .filter(
+      (route) =>
+        isProtected(route) && textOf(route, running!) !== textOf(routes.get(routeId(route)) ?? {}, earlier),
+    )
+    .map(
+      (route) =>
+        `${routeId(route)} returns to the passwords and allowed addresses of version ${earlier.version}, if it had any; deploy the file again to keep the present ones`,
+    );
 }
 
 function isProtected({ allow, basicAuth }: Route): boolean {

@@ -83,7 +83,7 @@ test("a failed deploy keeps the protection that it added, and restores what it r
     await world.call("restart", "web");
     await world.pass(10_000);
     t.same(world.endpoints("web").routes, kept, "after a restart");
-    await world.call("rollback", "web", 1);
+    t.match((await world.call("rollback", "web", 1)).changes[0].warnings, [/returns to the passwords/]);
     await world.pass(10_000);
     t.same(
       world.endpoints("web").routes,
