@@ -148,6 +148,7 @@ test("a POST that a replica leaves unanswered runs once, and counts as an error"
   await world.serve([to([one], {}), to([rpc], { path: "/rpc", h2c: true })]);
   const [session, agent] = [connectH2(), new Agent({ keepAlive: true })];
   t.teardown(() => [session, agent].map((each) => each.destroy()));
+  const before = (await world.proxy.counts()).get("a.test");
   for (const method of ["POST", "PATCH", "LOCK"])
     for (const [path, expected] of [
       ["/", 200],
@@ -169,7 +170,10 @@ test("a POST that a replica leaves unanswered runs once, and counts as an error"
         `${method} ${path}`,
       );
     }
-  t.match((await world.proxy.counts()).get("a.test"), { requests: 18, serverErrors: 6 });
+  t.match((await world.proxy.counts()).get("a.test"), {
+    requests: before.requests + 18,
+    serverErrors: before.serverErrors + 6,
+  });
   t.match((await requestH2(session, {}, "x")).seen.headers, {
     "x-forwarded-for": /^127.0.0.1$/,
     "x-forwarded-proto": /^https$/,
