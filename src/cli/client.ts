@@ -23,6 +23,9 @@ import { type Answer, errorOf, notAnAgent } from "./response-errors.ts";
 
 /** How long an answer may take. The API answers at once or gives up itself well before. */
 const answerMs = 10_000;
+/** For these routes, the agent may first wait for an election, and then for the leader. */
+const leaderRoutes = /\/v1\/(services|volumes|backup|routes|ingress|certificates|alerts|secrets)/;
+const leaderAnswerMs = 30_000;
 /** Transfers have no time limit, so TCP must detect a dead agent. */
 const keepAliveMs = 15_000;
 
@@ -202,11 +205,12 @@ export class ApiClient {
     text?: string,
   ): Promise<Answer> {
     const { method, path, body } = requestOf(key, input);
+    const timeoutMs = input.timeoutMs ?? (leaderRoutes.test(key) ? leaderAnswerMs : answerMs);
     return this.#firstReachable(async () => {
-      const signal = AbortSignal.timeout(input.timeoutMs ?? answerMs);
+      const signal = AbortSignal.timeout(timeoutMs);
       const response = await this.#ask(method, path, { body: text ?? body, agent: input.agent, signal });
       return { status: response.statusCode ?? 0, text: await readText(response) };
-    });
+    }, timeoutMs);
   }
 
   #parsed<Key extends keyof Api>(key: Key, answer: Answer): Api[Key]["response"] {
@@ -273,12 +277,13 @@ export class ApiClient {
     });
   }
 
-  async #firstReachable<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  async #firstReachable<Result>(attempt: () => Promise<Result>, timeoutMs = answerMs): Promise<Result> {
     for (let left = this.#places.length; ; left--) {
       try {
         return await attempt();
       } catch (error) {
-        if (left === 1 || !unheard.has(errnoOf(error))) throw unreachable(this.endpoint, error, this.#access);
+        if (left === 1 || !unheard.has(errnoOf(error)))
+          throw unreachable(this.endpoint, error, this.#access, timeoutMs);
         const [away, ...others] = this.#places;
         this.#places = [...others, away!];
       }
@@ -350,12 +355,17 @@ export function endpointsOf(text: string): string[] {
 }
 
 /** The error to throw when nobody answers at `endpoint`. */
-export function unreachable(endpoint: string, cause: unknown, access: Access = "flags"): CliError {
+export function unreachable(
+  endpoint: string,
+  cause: unknown,
+  access: Access = "flags",
+  timeoutMs = answerMs,
+): CliError {
   const errno = errnoOf(cause);
   const late = cause instanceof Error && (cause.name === "AbortError" || cause.name === "TimeoutError");
   const [reason, remedy] = problemsThere[errno ?? ""] ?? [reasons[errno ?? ""], undefined];
   const why = late
-    ? `no response within ${answerMs / 1000} s`
+    ? `no response within ${timeoutMs / 1000} s`
     : (reason ?? certificateProblem(cause) ?? errno ?? "no HTTP response");
   const reset = endpoint.startsWith("https:")
     ? "the server may require a client certificate; pass --cert and --key, and check that they are not expired or revoked"

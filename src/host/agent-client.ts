@@ -18,6 +18,8 @@ export interface AgentRequest {
   readonly signal: AbortSignal;
   /** Without a pool, the request has its own connection. */
   readonly pool?: Agent | undefined;
+  /** Called when the request's own connection is established. Until then, nothing has been sent. */
+  readonly onConnect?: () => void;
 }
 
 /** The connection failed or was aborted, or the response was too large. `cause` is the original error. */
@@ -30,7 +32,7 @@ export class TransportError extends AgentError<{ code: "http.transport" }> {
 
 /** Resolves when the headers of a response have arrived, whatever its status. `origin` is a URL without a path. */
 export function send(origin: string, request: AgentRequest): Promise<IncomingMessage> {
-  const { method, path, json, stream, authorization, tls, signal, pool } = request;
+  const { method, path, json, stream, authorization, tls, signal, pool, onConnect } = request;
   const headers = {
     ...(json !== undefined && { "content-type": "application/json" }),
     ...(stream && { "content-type": "application/octet-stream", "transfer-encoding": "chunked" }),
@@ -44,6 +46,10 @@ export function send(origin: string, request: AgentRequest): Promise<IncomingMes
     );
     const fail = (error: unknown): void => reject(new TransportError(error));
     outgoing.on("error", fail);
+    if (onConnect)
+      outgoing.on("socket", (socket) =>
+        socket.once("encrypted" in socket ? "secureConnect" : "connect", onConnect),
+      );
     if (stream === undefined) outgoing.end(JSON.stringify(json));
     else pipeline(stream, outgoing, (error) => error && fail(error)).flushHeaders();
   });

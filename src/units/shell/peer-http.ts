@@ -9,7 +9,12 @@ import type { Dialing } from "../../host/tls/dialing.ts";
 import type { PassHolder, PeerHttp } from "./ports.ts";
 
 /** Another agent did not answer, or answered with a refusal. */
-export class PeerHttpError extends AgentError<{ code: "peer.failed"; url: string; status: number | null }> {
+export class PeerHttpError extends AgentError<{
+  code: "peer.failed";
+  url: string;
+  status: number | null;
+  isUnsent: boolean;
+}> {
   override readonly name = "PeerHttpError";
 }
 
@@ -34,26 +39,43 @@ export class NodePeerHttp implements PeerHttp {
     this.#client = new TokenClient(modules.pass);
   }
 
-  async request(url: string, { method, body, timeoutMs }: RequestOptions): Promise<unknown> {
+  async request(url: string, options: RequestOptions): Promise<unknown> {
+    const { method, body, timeoutMs, atMostOnce = false } = options;
     const { origin, pathname, search, protocol } = new URL(url);
     const pool = this.#connections[method][protocol === "https:" ? "secure" : "plain"];
     // The timer of AbortSignal.timeout cannot be cancelled, and would wake an idle agent once more for each report.
     let timer: NodeJS.Timeout | undefined;
-    let signal: AbortSignal;
+    let abort!: AbortController;
     const newSignal = (): AbortSignal => {
-      const abort = new AbortController();
+      abort = new AbortController();
       clearTimeout(timer);
       timer = setTimeout(() => abort.abort(), timeoutMs).unref();
       return abort.signal;
     };
-    const retrySignal = (): AbortSignal => (signal = newSignal());
-    signal = newSignal();
+    let isUnsent = atMostOnce;
+    const onConnect = (): void => {
+      isUnsent = false;
+    };
+    options.signal?.addEventListener("abort", () => {
+      if (isUnsent || !atMostOnce) abort.abort();
+    });
     let status: number | null = null;
     const failure = (problem: string, cause?: unknown): PeerHttpError =>
-      new PeerHttpError(`${method} ${url}: ${problem}`, { code: "peer.failed", url, status }, { cause });
+      new PeerHttpError(
+        `${method} ${url}: ${problem}`,
+        { code: "peer.failed", url, status, isUnsent },
+        { cause },
+      );
     try {
-      const request = { method, path: pathname + search, json: body, tls: this.#tls, signal, pool };
-      const response = await this.#client.send(origin, request, retrySignal);
+      const request = {
+        method,
+        path: pathname + search,
+        json: body,
+        tls: this.#tls,
+        signal: newSignal(),
+        ...(atMostOnce ? { onConnect } : { pool }),
+      };
+      const response = await this.#client.send(origin, request, newSignal);
       const text = await readText(response, answerBytesMax);
       status = response.statusCode ?? 0;
       if (status < 200 || status > 299) throw failure(`status ${status}`);
@@ -61,7 +83,7 @@ export class NodePeerHttp implements PeerHttp {
     } catch (error) {
       if (error instanceof SyntaxError) throw failure("response is not valid JSON", error);
       if (!(error instanceof TransportError)) throw error;
-      throw failure(signal.aborted ? "request timed out" : error.message, error.cause);
+      throw failure(abort.signal.aborted ? "request timed out" : error.message, error.cause);
     } finally {
       clearTimeout(timer);
     }

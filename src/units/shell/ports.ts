@@ -19,7 +19,14 @@ export interface PeerHttp {
   /** Sends JSON (POST) or nothing (GET) and resolves with the decoded body of a 2xx answer. */
   request(
     url: string,
-    options: { readonly method: "GET" | "POST"; readonly body?: unknown; readonly timeoutMs: number },
+    options: {
+      readonly method: "GET" | "POST";
+      readonly body?: unknown;
+      readonly timeoutMs: number;
+      readonly signal?: AbortSignal;
+      /** Uses a new connection, so that a failure can prove that nothing was sent. `signal` then aborts only an unsent request. */
+      readonly atMostOnce?: boolean;
+    },
   ): Promise<unknown>;
   /** True if a TCP connection is neither accepted nor refused in time. Any doubt, such as a local error, gives false. */
   isUnreachable(url: string, timeoutMs: number): Promise<boolean>;

@@ -103,7 +103,6 @@ export const alertRoutes = {
       handle: ({ params: { name } }, { leader }) => leader.call("test", { name }),
     }),
     forwardingRoute("alerts", {
-      reading: ["problems", "list"],
       bodyLimit,
       commands: ({ leader }: AlertModules) => leader,
     }),

@@ -132,7 +132,6 @@ export const backupRoutes = {
       handle: ({ params, body }, { leader }) => leader.call("restore", params.id, body),
     }),
     forwardingRoute("backups", {
-      reading: ["status", "job", "list"],
       bodyLimit: 2 * bodyLimit,
       commands: ({ leader }: BackupRoutesModules) => leader,
     }),

@@ -95,7 +95,6 @@ export const certificateRoutes = {
       handle: ({ body }, { leader }) => leader.call("remove", body.name),
     }),
     forwardingRoute("certificates", {
-      reading: ["list", "ca"],
       bodyLimit: 2 * bodyLimit,
       commands: ({ leader }: CertificateRoutesModules) => leader,
     }),

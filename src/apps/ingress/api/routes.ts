@@ -102,7 +102,6 @@ export const ingressRoutes = {
       handle: ({ body }, { leader }) => leader.call("configure", body.changes, body.reset === true),
     }),
     forwardingRoute("routes", {
-      reading: ["list", "settings"],
       bodyLimit,
       commands: ({ leader }: IngressRoutesModules) => leader,
     }),

@@ -3,25 +3,23 @@ import { admins } from "../../../api/core/access.ts";
 import { undescribed } from "../../../api/openapi/schema.ts";
 import { routesWith } from "../../../api/route.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import type { ForwardedCall, ForwardedResult } from "../shell/leader-commands.ts";
+import { type ForwardedCall, type ForwardedResult, readCommands } from "../shell/leader-commands.ts";
 
 interface Forwarding<Modules> {
-  /** The commands that change nothing, and are not audited. */
-  readonly reading: readonly unknown[];
   readonly bodyLimit: number;
   readonly commands: (modules: Modules) => { perform(call: ForwardedCall): Promise<ForwardedResult> };
 }
 
 export function forwardingRoute<const Subject extends string, Modules>(
   subject: Subject,
-  { reading, bodyLimit, commands }: Forwarding<Modules>,
+  { bodyLimit, commands }: Forwarding<Modules>,
 ) {
   return routesWith<Modules>()(`POST /argosy/v1/engine/${subject}` as const, {
     summary: `Forward a command about ${subject} to the leader`,
     internal: true,
     roles: admins,
     permission: "agent",
-    audit: ({ body }) => !reading.includes((body as Partial<ForwardedCall> | null)?.operation),
+    audit: ({ body }) => !readCommands[subject]?.includes((body as Partial<ForwardedCall> | null)?.operation),
     bodyLimit,
     parsedByHandler: true,
     response: undescribed<ForwardedResult>(),

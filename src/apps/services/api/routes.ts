@@ -25,7 +25,7 @@ import {
 } from "../../spec/application.ts";
 import { serviceLimits } from "../../spec/spec.ts";
 import type { EventFeed } from "../shell/event-feed.ts";
-import type { LeaderAccess, OperationName } from "../shell/leader-access.ts";
+import type { LeaderAccess } from "../shell/leader-access.ts";
 import { serviceErrors } from "./errors.ts";
 import { forwardingRoute } from "./forwarding.ts";
 import * as schemas from "./schemas.ts";
@@ -45,14 +45,6 @@ const missing = { 404: "Not found" };
 const conflict = { ...missing, 409: "The current state does not allow the change" };
 const reading = { roles: viewers, permission: readsUnits };
 const changing = { roles: operators, response: schemas.changed, errors: conflict };
-const readingOperations: readonly OperationName[] = [
-  "list",
-  "status",
-  "history",
-  "explain",
-  "replicasOn",
-  "usersOfSecret",
-];
 
 function count(parameter: string, description: string): Schema<number | undefined> {
   return where(optional(integer(0, description)), {
@@ -222,7 +214,6 @@ export const serviceRoutes = {
         events.page({ after: Number(after), waitMs: Number(wait), service }),
     }),
     forwardingRoute("services", {
-      reading: readingOperations,
       bodyLimit,
       commands: ({ leader }: Modules) => leader,
     }),

@@ -140,7 +140,8 @@ export class Controller implements EngineCompanion {
     const { view, claim } = this.#context;
     const slot = this.#eventSlot ?? nextEventSlot(view.registry);
     if (write.events.length > 0) this.#eventSlot = (slot + 1) % eventSlots;
-    const response = await kv.txn(write.request(claim(), slot), { ...options, signal: this.#abort.signal });
+    // Not aborted with the leadership: the claim fences the write, and only the response shows whether a command may be repeated.
+    const response = await kv.txn(write.request(claim(), slot), options);
     if (!response.succeeded) return false;
     for (const { service, message } of write.events)
       logger.info({ service, event: message }, "service event");

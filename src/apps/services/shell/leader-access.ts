@@ -5,8 +5,6 @@ import { Controller, type ControllerModules } from "./controller.ts";
 import { type ForwardingModules, LeaderCommands } from "./leader-commands.ts";
 import { type OperationPorts, Operations } from "./operations.ts";
 
-export type OperationName = keyof Operations;
-
 export type LeaderAccessModules = OperationPorts & ControllerModules & ForwardingModules;
 
 export class LeaderAccess extends LeaderCommands<Operations> {

@@ -1,6 +1,12 @@
-/** Runs the methods of an object that exists only on the leader, whichever agent received the command. */
+/**
+ * Runs the methods of an object that exists only on the leader, whichever agent received the command.
+ *
+ * Across a change of leader, a command is repeated if it was never sent, or if the leader responds that it did nothing. After any other
+ * failure it may have run, so only reads and idempotent commands are repeated.
+ */
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
+import { repeat } from "../../../base/repeat.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
 import { PeerHttpError } from "../../../units/shell/peer-http.ts";
 import type { LeaderLocator, PeerHttp } from "../../../units/shell/ports.ts";
@@ -34,8 +40,24 @@ export interface ForwardingModules {
   readonly http: PeerHttp;
 }
 
-/** Long enough for an election. */
-const leaderWaitMs = 4000;
+/** By subject, the commands that change nothing. */
+export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
+  services: ["list", "status", "history", "explain", "replicasOn", "usersOfSecret"],
+  volumes: ["list", "status"],
+  backups: ["status", "job", "list"],
+  routes: ["list", "settings"],
+  certificates: ["list", "ca"],
+  alerts: ["problems", "list"],
+};
+
+/** A deploy is not one of these: if the first was rolled back, a second would run its jobs again. */
+const idempotentCommands: typeof readCommands = {
+  services: ["scale"],
+  backups: ["disable"],
+  routes: ["configure"],
+};
+
+const leaderCheckMs = 250;
 /** A deploy may have to wait for a registry, and then ask the hosts. */
 const callTimeoutMs = { deploy: 40_000, other: 15_000 } as const;
 
@@ -71,18 +93,32 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
     ...args: Parameters<Operations[Name]>
   ): Promise<Awaited<ReturnType<Operations[Name]>>> {
     const { leader, clock } = this.#modules;
-    let problem = "the cluster has no leader; check agent status";
-    const taken = (response: ForwardedResult) => {
-      if (!("elsewhere" in response)) return response;
-      problem = response.problem ?? problem;
-      return null;
+    let problem: string | undefined;
+    const isRepeatable = [readCommands, idempotentCommands].some((table) =>
+      table[this.#subject]?.includes(operation),
+    );
+    const attempt = async (url: string | null) => {
+      const call = { operation, args };
+      const response = await (url === null ? this.perform(call) : this.#forward(url, call, isRepeatable));
+      if ("elsewhere" in response) {
+        problem = response.problem;
+        return null;
+      }
+      const isUnavailable = "error" in response && response.error.code === "services.unavailable";
+      return isUnavailable && isRepeatable && !(await this.#leads(url)) ? null : response;
     };
     const response = await callLeader(leader, {
-      locally: () => this.perform({ operation, args }).then(taken),
-      remotely: (url) => this.#forward(url, { operation, args }).then(taken),
-      wait: { clock, ms: leaderWaitMs },
+      locally: () => attempt(null),
+      remotely: attempt,
+      clock,
     });
-    if (!response) throw new ServiceError("services.unavailable", problem);
+    if (!response) {
+      const cause = (await leader.leader()) && problem;
+      throw new ServiceError(
+        "services.unavailable",
+        cause ?? "the cluster has no leader; check agent status",
+      );
+    }
     if ("error" in response)
       throw new ServiceError(response.error.code, response.error.message, response.error.at);
     return response.result as Awaited<ReturnType<Operations[Name]>>;
@@ -121,20 +157,39 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
     }
   }
 
-  async #forward(leaderUrl: string, call: ForwardedCall): Promise<ForwardedResult> {
+  /** Null stands for this agent. */
+  async #leads(url: string | null): Promise<boolean> {
+    const leader = await this.#modules.leader.leader().catch(() => null);
+    return url === null ? leader?.self === true : leader?.url === url;
+  }
+
+  async #forward(leaderUrl: string, call: ForwardedCall, isRepeatable: boolean): Promise<ForwardedResult> {
     const url = `${leaderUrl.replace(/\/$/, "")}/argosy/v1/engine/${this.#subject}`;
+    // A leader that has lost power neither responds nor resets the connection.
+    const deposed = new AbortController();
+    const stopChecking = repeat(this.#modules.clock, leaderCheckMs, () => {
+      void this.#leads(leaderUrl).then((leads) => leads || deposed.abort());
+    });
     try {
       return (await this.#modules.http.request(url, {
         method: "POST",
         body: call,
+        signal: deposed.signal,
+        atMostOnce: !isRepeatable,
         timeoutMs: callTimeoutMs[call.operation.startsWith("deploy") ? "deploy" : "other"],
       })) as ForwardedResult;
     } catch (error) {
-      const isOld = error instanceof PeerHttpError && error.detail.status === 404;
-      const message = isOld
-        ? `the leader runs a release without ${this.#subject}; upgrade all servers`
-        : `the leader did not respond (${messageOf(error)}); check agent service list and try again`;
+      const { status = null, isUnsent = false } = error instanceof PeerHttpError ? error.detail : {};
+      const problem = `the leader did not respond (${messageOf(error)})`;
+      if (isUnsent || (isRepeatable && (status === null || status === 503)))
+        return { elsewhere: true, problem: `${problem}; check agent status` };
+      const message =
+        status === 404
+          ? `the leader runs a release without ${this.#subject}; upgrade all servers`
+          : `${problem}; the command may have run, so check agent events before you try again`;
       return { error: { code: "services.unavailable", message } };
+    } finally {
+      stopChecking();
     }
   }
 }

@@ -42,7 +42,7 @@ import type {
   ServiceSummary,
   VersionView,
 } from "../core/views.ts";
-import { type Controller, freesSpace, type WriteOptions } from "./controller.ts";
+import { type Controller, freesSpace, NotWrittenError, type WriteOptions } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
 
@@ -336,7 +336,7 @@ export class Operations {
       }).then(
         (response) => changes.push(...response.changes),
         (error: unknown) => {
-          if (!(error instanceof ServiceError)) throw error;
+          if (!(error instanceof ServiceError) || error instanceof NotWrittenError) throw error;
           problems.push(error.message);
         },
       );

@@ -113,7 +113,6 @@ export const volumeRoutes = {
         }),
     }),
     forwardingRoute("volumes", {
-      reading: ["list", "status"],
       bodyLimit: 16_384,
       commands: ({ volumes }: Modules) => volumes,
     }),

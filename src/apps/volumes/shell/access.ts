@@ -21,7 +21,6 @@ export interface VolumeAccessModules {
 }
 
 const errorBytesMax = 4096;
-const leaderWaitMs = 4000;
 
 export class VolumeAccess extends LeaderCommands<Omit<VolumeOperations, "leader" | "archives">> {
   readonly #modules: VolumeAccessModules;
@@ -92,7 +91,7 @@ export class VolumeAccess extends LeaderCommands<Omit<VolumeOperations, "leader"
         );
       },
       remotely,
-      wait: { clock, ms: leaderWaitMs },
+      clock,
     });
     if (stream) return stream;
     throw new ServiceError("services.unavailable", "the cluster has no leader; check agent status");

@@ -109,3 +109,18 @@ test("the attempt after a token renewal has its own timeout", async (t) => {
   const response = await client.send(origin, request, () => new AbortController().signal);
   t.equal(response.resume().statusCode, 200);
 });
+
+test("a request counts as unsent only until its connection is established", async (t) => {
+  const server = createServer((request) => request.socket.destroy());
+  await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const http = new NodePeerHttp({ pass: noPass });
+  const isUnsent = (scheme: string) =>
+    http
+      .request(`${scheme}://127.0.0.1:${port}/`, { method: "POST", timeoutMs: 60_000, atMostOnce: true })
+      .catch((error) => error.detail.isUnsent);
+  t.equal(await isUnsent("http"), false, "reset after the request");
+  t.equal(await isUnsent("https"), true, "failed handshake");
+  await new Promise((resolve) => server.close(resolve));
+  t.equal(await isUnsent("http"), true, "refused");
+});

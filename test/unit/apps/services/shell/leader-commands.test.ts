@@ -3,6 +3,7 @@ import { NotWrittenError } from "../../../../../src/apps/services/shell/controll
 import { LeaderCommands } from "../../../../../src/apps/services/shell/leader-commands.ts";
 import { sleep } from "../../../../../src/base/sleep.ts";
 import { KvError } from "../../../../../src/store/errors.ts";
+import { PeerHttpError } from "../../../../../src/units/shell/peer-http.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 import { VirtualClock } from "../../../../support/virtual-clock.ts";
 
@@ -52,3 +53,39 @@ test("a write with an unknown outcome is not repeated", async (t) => {
   const result = await forward(() => Promise.reject(new KvError("kv.timeout", "timed out")));
   t.match(result, { outcome: "the store did not confirm the request", attempts: 1 });
 });
+
+const failure = (detail) => Promise.reject(new PeerHttpError("failed", { status: null, ...detail }));
+const rejection = async (code) => ({ error: { code, message: "rejected" } });
+const repeatable = ["list", "scale"];
+const all = [...repeatable, "deploy", "rollback", "restart", "runJob", "remove"];
+
+for (const [what, respond, expected] of [
+  ["refuses the connection", () => failure({ isUnsent: true }), all],
+  ["no longer leads", async () => ({ elsewhere: true }), all],
+  ["resets the connection", () => failure({}), repeatable],
+  ["responds with status 503", () => failure({ status: 503 }), repeatable],
+  [
+    "is silent",
+    ({ signal }) => new Promise((_, reject) => signal.addEventListener("abort", reject)),
+    repeatable,
+  ],
+  ["cannot confirm its write", () => rejection("services.unavailable"), repeatable],
+  ["rejects the command", () => rejection("services.conflict"), []],
+])
+  test(`the commands that reach the next leader if the previous one ${what}`, async (t) => {
+    const clock = new VirtualClock();
+    const repeated = [];
+    for (const operation of all) {
+      let url = "http://old";
+      const request = async (target, options) => {
+        url = "http://new";
+        return target.startsWith(url) ? { result: repeated.push(operation) } : respond(options);
+      };
+      const modules = { clock, leader: { leader: async () => ({ url }) }, http: { request } };
+      await Promise.allSettled([
+        new LeaderCommands("services", modules).call(operation),
+        clock.pass(2000, 50),
+      ]);
+    }
+    t.same(repeated, expected);
+  });
