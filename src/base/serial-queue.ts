@@ -12,15 +12,16 @@ export class SerialQueue {
   }
 
   run<Result>(task: () => Result | Promise<Result>, key = ""): Promise<Result> {
+    const { promise, resolve } = Promise.withResolvers<void>();
     const result = this.settled(key).then(task);
-    const finish = (): void => {
-      this.#size--;
-      if (this.#last.get(key) === last) this.#last.delete(key);
-    };
-    const last = result.then(finish, finish);
     this.#size++;
-    this.#last.set(key, last);
-    return result;
+    this.#last.set(key, promise);
+    // The rejection stays unhandled unless the caller handles it, so that a bug is not hidden.
+    return result.finally(() => {
+      this.#size--;
+      if (this.#last.get(key) === promise) this.#last.delete(key);
+      resolve();
+    });
   }
 
   /** Resolves when the tasks that were queued so far have ended. */

@@ -11,7 +11,7 @@ import { type CallOptions, KvError } from "../store/kv.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import { kvErrorOfStatus } from "../store/wire/status.ts";
 import { answers } from "./answers.ts";
-import { backoffMs, pause } from "./backoff.ts";
+import { pauseBefore } from "./backoff.ts";
 import type { Connections } from "./connections.ts";
 import type { CallEnd } from "./grpc-call.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
@@ -152,7 +152,7 @@ export class Calls {
     signal: AbortSignal,
   ): Promise<GrpcConnection | KvError> {
     const { connections, clock } = this.#modules;
-    await pause(backoffMs(attempt, connections.count), clock, signal);
+    await pauseBefore(attempt, connections.count, clock, signal);
     if (signal.aborted) throw failure;
     const outcome = await this.#connect(signal);
     // Time ran out while it tried once more: why it failed before says more than that.

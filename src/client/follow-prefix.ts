@@ -3,6 +3,8 @@
  * the missed revisions or was restored from a backup. The follower sees a reset, then each revision once and in order. While the store
  * is unreachable, the follower's view does not change.
  */
+
+import { backoffMs } from "../base/backoff.ts";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
@@ -155,8 +157,8 @@ class Following {
   #retry(reason: unknown, attempt: () => void): void {
     if (this.#abort.signal.aborted) return;
     const { clock, logger } = this.#modules;
-    const { prefix, backoffMs } = this.#options;
-    const waitMs = Math.min(backoffMs.max, backoffMs.first * 2 ** Math.min(this.#failures++, 10));
+    const { prefix } = this.#options;
+    const waitMs = backoffMs(this.#options.backoffMs, ++this.#failures);
     logger.debug({ problem: messageOf(reason), waitMs }, `list or watch of ${prefix} failed; retrying`);
     this.#timer = clock.at(Instant(clock.now() + waitMs), attempt);
   }

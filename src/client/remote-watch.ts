@@ -18,7 +18,7 @@ import {
 } from "../store/wire/messages.ts";
 import type { Init } from "../store/wire/protobuf.ts";
 import { kvErrorOfStatus } from "../store/wire/status.ts";
-import { backoffMs, pause } from "./backoff.ts";
+import { pauseBefore } from "./backoff.ts";
 import type { Connections } from "./connections.ts";
 import type { CallEnd, GrpcCall } from "./grpc-call.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
@@ -127,7 +127,7 @@ export class RemoteWatch implements WatchStream {
   async #connect(): Promise<void> {
     const { signal } = this.#closed;
     while (!signal.aborted) {
-      await pause(backoffMs(this.#attempts++, this.#connections.count), this.#clock, signal);
+      await pauseBefore(this.#attempts++, this.#connections.count, this.#clock, signal);
       const connection = await this.#connections.get().catch(() => null);
       if (signal.aborted) return;
       if (connection && this.#start(connection)) return;

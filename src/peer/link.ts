@@ -6,6 +6,8 @@
  *        ^                 |                     |
  *        +--- 0.1..1 s ----+------ closed -------+        close(): ended, from any state
  */
+
+import { backoffMs } from "../base/backoff.ts";
 import type { CancelSignal } from "../base/cancel.ts";
 import { type ClusterId, hex, Instant, type MemberId } from "../base/ids.ts";
 import type { Clock, Logger, Timer } from "../base/ports.ts";
@@ -22,8 +24,7 @@ import type { CountedBytes, PeerTally } from "./traffic.ts";
 
 /** The words of etcd's log: where a member starts again, Bitnami's chart waits for them before it goes on. */
 const connectedMessage = "established TCP streaming connection with remote peer";
-const backoffMinMs = 100;
-const backoffMaxMs = 1000;
+const reconnectMs = { first: 100, max: 1000 } as const;
 /** A connection that stood so long and breaks is made again at once: what it was broken by is worth knowing soon. */
 const steadyMs = 1000;
 /** Bytes queued for a peer that reads slowly; what does not fit is dropped and the peer reported unreachable. */
@@ -227,15 +228,9 @@ export class PeerLink {
     else if (errno === "ECONNREFUSED") this.#refused();
     const wasSteady = former !== null && clock.now() - former.since >= steadyMs;
     this.#retry = clock.at(
-      Instant(clock.now() + (wasSteady ? this.#again(former.url) : this.#backoff())),
+      Instant(clock.now() + (wasSteady ? this.#again(former.url) : backoffMs(reconnectMs, ++this.#attempt))),
       () => this.#dial(),
     );
-  }
-
-  #backoff(): number {
-    const wait = Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(this.#attempt, 10));
-    this.#attempt++;
-    return wait;
   }
 
   /** The next attempt is at once, and at the same address. */

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/ports.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import type { Commands } from "../../host/command/commands.ts";
 import type { Hook } from "../core/kernel-state.ts";
 
@@ -15,7 +16,7 @@ const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 export class Hooks {
   readonly #modules: { readonly commands: Commands; readonly logger: Logger };
   #set: Hook[] = [];
-  #last: Promise<void> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   #closed = false;
 
   constructor(modules: { readonly commands: Commands; readonly logger: Logger }) {
@@ -51,7 +52,7 @@ export class Hooks {
   /** Resolves when the command under way has ended. Those for new leases behind it may be a thousand: they run when the agent starts again. */
   close(): Promise<void> {
     this.#closed = true;
-    return this.#last;
+    return this.#queue.settled();
   }
 
   #enqueue(
@@ -62,7 +63,7 @@ export class Hooks {
     if (command === null) return;
     const { commands, logger } = this.#modules;
     const options = { environment: { PATH: path, ...environment }, input, timeoutMs };
-    this.#last = this.#last.then(async () => {
+    void this.#queue.run(async () => {
       if (this.#closed && isRepeated) return;
       try {
         const { status, errors } = await commands.run("sh", ["-c", command], options);

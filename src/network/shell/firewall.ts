@@ -2,6 +2,8 @@
  * Keeps the host's firewall as the overlay needs it: looks, mends, and looks again when the kernel tells of a change. Closing leaves everything in
  * place, since containers go on without the agent (flannel.md 4.8).
  */
+
+import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { type Ingress, ingressRules } from "../core/firewall/ingress.ts";
@@ -9,8 +11,7 @@ import { plaintextRules, type Tunnel } from "../core/firewall/plaintext.ts";
 import type { FirewallPort, FirewallVerdict } from "../core/firewall/port.ts";
 import { desiredRules, type FirewallOptions, type OverlayNetwork } from "../core/firewall/rules.ts";
 
-/** Pause after the first look that met a problem is twice this; it doubles from look to look, up to that of the slow check. */
-const retryMs = 500;
+const firstRetryMs = 1000;
 /** Interval of checks while another firewall may drop overlay traffic. Its tables are not watched. */
 const obstacleMs = 5_000;
 /** Repairs within `contestMs` after which somebody works against us; then one in `truceMs`. */
@@ -62,7 +63,7 @@ export class Firewall {
   #stale = false;
   #closed = false;
   #problem: string | null = null;
-  #pauseMs = retryMs;
+  #failures = 0;
   #masquerades: boolean | null = null;
   /** The times of the recent repairs, oldest first. */
   readonly #repairs: Instant[] = [];
@@ -142,7 +143,8 @@ export class Firewall {
     if (networks.length > 0) this.#setMasquerades(verdict.masquerades ?? this.#masquerades ?? false);
     if (this.#stale) this.#notified();
     else if (verdict.problem === null && verdict.obstacle !== null) this.#wake(obstacleMs);
-    else this.#wake(verdict.problem === null ? firewall.checkMs : Math.min(this.#pauseMs, firewall.checkMs));
+    else if (verdict.problem === null) this.#wake(firewall.checkMs);
+    else this.#wake(backoffMs({ first: firstRetryMs, max: firewall.checkMs }, this.#failures));
     this.#noteEnforcement(covered, verdict.plaintextProblem ?? null);
   }
 
@@ -160,7 +162,7 @@ export class Firewall {
     for (const change of repaired) logger.info({ change }, "updated overlay firewall rules");
     if (repaired.length > 0 && isSameRules) this.#repairs.push(clock.now());
     if (this.#repairs.length > repairsMax) this.#repairs.shift();
-    this.#pauseMs = problem === null ? retryMs : 2 * this.#pauseMs;
+    this.#failures = problem === null ? 0 : this.#failures + 1;
     this.#report(problem ?? (this.#isContested() ? contested : obstacle));
   }
 

@@ -4,6 +4,7 @@
  * rights but those that its units need. Servers have another pass, for which nothing is written (agent-pass.ts).
  */
 import { createHash, randomBytes } from "node:crypto";
+import { backoffMs } from "../../base/backoff.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -18,7 +19,7 @@ const againMs = 30_000;
  * After the first failure; each further one doubles it. A store between two leaders must not cost a machine its units, which it does when
  * that cannot report for as long as `--agent-ttl`.
  */
-const retryFirstMs = 500;
+const retryMs = { first: 500, max: againMs } as const;
 /** What was written ends by itself, so that an agent whose user was taken away, or whose machine is gone, does not stay one of us for ever. */
 const passSeconds = 24 * 3_600;
 /** It is written anew long before: a store that is full for some hours takes no writes, and must not cost units their machines. */
@@ -73,7 +74,7 @@ export class StorePass {
       this.#problem = null;
       return true;
     } catch (error) {
-      this.#againAt = Instant(clock.now() + Math.min(againMs, retryFirstMs * 2 ** this.#failures++));
+      this.#againAt = Instant(clock.now() + backoffMs(retryMs, ++this.#failures));
       this.#problem = lacksRights(error) ? storeFailure(error, registryPrefix) : null;
       logger.warn(
         { key, problem: storeProblem(error, registryPrefix) },

@@ -1,4 +1,6 @@
 /** A new member registers and waits until its cluster is complete. */
+
+import { backoffMs } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/ports.ts";
 import { BootstrapError } from "./errors.ts";
@@ -17,7 +19,7 @@ export interface MeetModules {
   readonly logger: Logger;
 }
 
-const pauseMaxMs = 30_000;
+const retryMs = { first: 500, max: 30_000 } as const;
 const sizeMax = 1000;
 
 /** The lines of all members, this one's among them. Waits for them, and for the registry, without end. Throws BootstrapError. */
@@ -78,14 +80,14 @@ function registered({ place }: Registry, { id }: Registration): BootstrapError {
 
 /** A registry that is away is asked again, ever more rarely. Throws what it says for good. */
 async function untilAnswered<Answer>(ask: () => Promise<Answer>, modules: MeetModules): Promise<Answer> {
-  for (let waitMs = 500; ; waitMs = Math.min(2 * waitMs, pauseMaxMs)) {
+  for (let failures = 1; ; failures++) {
     try {
       return await ask();
     } catch (error) {
       if (error instanceof BootstrapError) throw error;
       const fields = { place: modules.registry.place, error: messageOf(error) };
       modules.logger.warn(fields, "discovery request failed; retrying");
-      await modules.pause(waitMs);
+      await modules.pause(backoffMs(retryMs, failures));
     }
   }
 }

@@ -2,6 +2,8 @@
  * HashKV of this member, for clients and for the corruption checks: one computation at a time, since each reads every key,
  * and a bounded number waiting.
  */
+
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { KvError } from "../../store/errors.ts";
 
 /** A hash of the key history up to a revision (etcd.md 4.7). */
@@ -29,8 +31,7 @@ const waitingMax = 16;
 
 export class Hasher {
   readonly #hashKv: HashKv;
-  #last: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
+  readonly #queue = new SerialQueue();
 
   /** `timed` measures each. */
   constructor(modules: { hashKv: HashKv; timed: (work: () => Promise<KvHash>) => Promise<KvHash> }) {
@@ -39,14 +40,7 @@ export class Hasher {
 
   /** Throws also `kv.too-many-requests`. */
   async hash(revision: number): Promise<KvHash> {
-    if (this.#waiting >= waitingMax) throw new KvError("kv.too-many-requests");
-    this.#waiting++;
-    const turn = this.#last.then(() => this.#hashKv(revision));
-    this.#last = turn.catch(() => {});
-    try {
-      return await turn;
-    } finally {
-      this.#waiting--;
-    }
+    if (this.#queue.size >= waitingMax) throw new KvError("kv.too-many-requests");
+    return this.#queue.run(() => this.#hashKv(revision));
   }
 }

@@ -8,6 +8,7 @@ import { asBuffer } from "../../base/bytes.ts";
 import { hex, type Instant, MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { promised } from "../../base/reply.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import type { MembershipConfig } from "../../config/membership.ts";
 import { encodeConfiguration, membersPerListMax } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -82,8 +83,7 @@ export function isMembershipRpc(name: string): name is MembershipRpc {
 export class MembershipLeader {
   readonly #options: LeaderOptions;
   readonly #modules: LeaderModules;
-  #turn: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
+  readonly #changes = new SerialQueue();
   #timer: Timer | null = null;
   #closed = false;
   readonly #keeper: VoterKeeper;
@@ -100,12 +100,9 @@ export class MembershipLeader {
   }
 
   #inTurn<Result>(work: (deadline: number) => Promise<Result>): Promise<Result> {
-    if (this.#waiting >= changesWaitingMax) return Promise.reject(new KvError("kv.too-many-requests"));
-    this.#waiting++;
+    if (this.#changes.size >= changesWaitingMax) return Promise.reject(new KvError("kv.too-many-requests"));
     const deadline = this.#modules.clock.now() + this.#options.timeoutMs;
-    const answer = this.#turn.then(() => work(deadline));
-    this.#turn = answer.catch(() => {}).finally(() => this.#waiting--);
-    return answer;
+    return this.#changes.run(() => work(deadline));
   }
 
   /** Members or leadership changed: gives votes that are due, now and until all are given. */
@@ -270,7 +267,7 @@ export class MembershipLeader {
   #giveVote(): void {
     const { raft, shell, store, logger } = this.#modules;
     // A change that has planned already must find the configuration that it planned with.
-    if (shell.role !== "leader" || this.#waiting > 0) return;
+    if (shell.role !== "leader" || this.#changes.size > 0) return;
     const { inForce } = raft.configurations;
     const ready = this.#awaiting().find((id) => {
       const progress = raft.progress.get(id);

@@ -14,6 +14,7 @@ import { readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { sigkill } from "../core/directives/signals.ts";
 import { fenceProgram } from "./fence-program.ts";
 import type { Libc } from "./libc.ts";
@@ -54,7 +55,8 @@ export class Fence {
   #gate: string | null = null;
   #until: Instant | null = null;
   #timer: Timer | null = null;
-  #last: Promise<void> = Promise.resolve();
+  /** Of two concurrent changes, the earlier deadline might stay armed, and fire. */
+  readonly #changes = new SerialQueue();
   #refreshing: Promise<void> | null = null;
   #closed = false;
 
@@ -92,24 +94,17 @@ export class Fence {
 
   /** Resolves when the instant counts. Rejects if it cannot be guarded; the former one then stands. */
   arm(until: Instant): Promise<void> {
-    return this.#inTurn(() => this.#arm(until));
+    return this.#changes.run(() => this.#arm(until));
   }
 
   /** Tells the fence of units that were started since it was armed: those it knows are asked to go before they are ended. */
   refresh(): Promise<void> {
     // Of many units that start at once, one refresh that has not begun tells of all.
-    this.#refreshing ??= this.#inTurn(async () => {
+    this.#refreshing ??= this.#changes.run(async () => {
       this.#refreshing = null;
       if (this.gate !== null && this.#until !== null) await this.#arm(this.#until);
     });
     return this.#refreshing;
-  }
-
-  /** One after the other: of two at once the earlier instant might be left guarded, and fire. */
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const turn = this.#last.then(work);
-    this.#last = turn.catch(() => {});
-    return turn;
   }
 
   async #arm(until: Instant): Promise<void> {
@@ -140,7 +135,7 @@ export class Fence {
   async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
-    await this.#last;
+    await this.#changes.settled();
     closeSync(this.#nothing);
   }
 

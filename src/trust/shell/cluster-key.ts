@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { utf8 } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/ports.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { type KvClient, KvError } from "../../store/kv.ts";
 import { TrustError } from "../core/errors.ts";
 import { recipientsOfNewKey } from "../core/key-rotation.ts";
@@ -49,7 +50,7 @@ export class ClusterKey {
   readonly #modules: ClusterKeyModules;
   /** The contents of the file. */
   #saved: string;
-  #saving: Promise<unknown> = Promise.resolve();
+  readonly #saving = new SerialQueue();
   #finishing: Promise<void> | null = null;
   #reencrypt: (() => Promise<void>) | null = null;
 
@@ -128,14 +129,12 @@ export class ClusterKey {
 
   /** Brings the file up to date with this server's copy of the store. */
   save(): Promise<void> {
-    const done = this.#saving.then(async () => {
+    return this.#saving.run(async () => {
       const key = this.of(await this.#modules.records.authority("local"));
       if (key === this.#saved) return;
       await this.#modules.files.writeClusterKey(key);
       this.#saved = key;
     });
-    this.#saving = done.catch(() => {});
-    return done;
   }
 
   /** Removes all that the previous key decrypts from the store. Can be repeated, and does nothing unless a rotation is unfinished. */

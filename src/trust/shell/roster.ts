@@ -6,6 +6,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { sleep } from "../../base/sleep.ts";
 import type { Server } from "../../server/server-types.ts";
 import { KvError } from "../../store/kv.ts";
@@ -52,7 +53,7 @@ export class Roster {
   /** Each update is a write, which a host could otherwise cause at will. */
   readonly #updates = new RateLimit({ windowMs: 60_000, perKey: 10, keysMax: hostsMax });
   #leadingSince: number;
-  #promotions: Promise<unknown> = Promise.resolve();
+  readonly #promotions = new SerialQueue();
   #nextAnnouncement = 0;
 
   constructor(modules: RosterModules) {
@@ -165,7 +166,7 @@ export class Roster {
   /** True once the server votes, or stands by because enough others do. One at a time, so that the count holds. */
   #promote(host: HostRecord): Promise<boolean> {
     const { server, hosts } = this.#modules;
-    const promoted = this.#promotions.then(async () => {
+    const promoted = this.#promotions.run(async () => {
       const member = hosts.memberOf(host);
       if (!member?.name) return false;
       const voters = server.store.members.list().filter(({ isLearner }) => !isLearner);
@@ -175,7 +176,6 @@ export class Roster {
       }
       return true;
     });
-    this.#promotions = promoted.catch(() => {});
     return promoted.catch((error: unknown) => {
       if (error instanceof KvError) return false;
       throw error;

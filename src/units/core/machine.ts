@@ -13,6 +13,7 @@
  * to go on running.
  */
 import { assertNever } from "../../base/assert.ts";
+import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
 import type { FoundUnit } from "./driver.ts";
 import type { Unit } from "./registry.ts";
@@ -90,8 +91,7 @@ interface Held {
 }
 
 const neverArmed = Instant(Number.NEGATIVE_INFINITY);
-const retryFirstMs = 250;
-const retryMaxMs = 30_000;
+const retryMs = { first: 250, max: 30_000 } as const;
 
 export interface MachineOptions {
   /** The fence is moved when that gains at least this much. */
@@ -194,7 +194,7 @@ export class Machine {
         return false;
       case "arm-failed":
         this.#arming = false;
-        this.#armRetryAt = Instant(event.now + retryFirstMs);
+        this.#armRetryAt = Instant(event.now + retryMs.first);
         return false;
       case "fenced":
         return this.#takeFence();
@@ -246,8 +246,7 @@ export class Machine {
     if (!isSameAgain(held.failed, task, order)) held.failures = 0;
     held.failed = held.busy;
     held.busy = null;
-    held.retryAt = Instant(now + Math.min(retryMaxMs, retryFirstMs * 2 ** Math.min(held.failures, 20)));
-    held.failures++;
+    held.retryAt = Instant(now + backoffMs(retryMs, ++held.failures));
     // What was said of the unit during the task counts now.
     forgetIfVanished(held);
   }

@@ -2,14 +2,16 @@
  * Chooses the suspect machines that are worth a probe. One that does not answer it is unreachable, and its replicas get spares
  * (apps/services/core/spares.ts). A machine that is not probed, or that answers, keeps its replicas until it is gone.
  */
+
+import { backoffMs } from "../../base/backoff.ts";
 import type { Instant } from "../../base/ids.ts";
 import type { MachineTable } from "./machine-table.ts";
 import type { Registry } from "./registry.ts";
 
 /** If more machines than this are silent at once, the cause is more likely the network or the leader. */
 const silentMax = { share: 1 / 3, count: 32 } as const;
-/** The silence that a machine needs after each earlier failure: 8, 16 and then 32 seconds. */
-const backoffMs = 4000;
+/** The silence that a machine needs after each earlier failure. */
+const silenceMs = { first: 8000, max: 32_000 } as const;
 const failureMemoryMs = 600_000;
 
 export class SilentHosts {
@@ -48,7 +50,7 @@ export class SilentHosts {
   #isPastBackoff(machine: string, now: Instant): boolean {
     const failures = this.#failuresOf(machine, now);
     const known = this.#table.machines.get(machine);
-    return failures === 0 || !known || now - known.receivedAt >= backoffMs * 2 ** failures;
+    return failures === 0 || !known || now - known.receivedAt >= backoffMs(silenceMs, failures);
   }
 
   #failuresOf(machine: string, now: Instant): number {

@@ -1,4 +1,6 @@
 /** The requests that each kind of webhook takes, and the reaction to its response. */
+
+import { backoffMs } from "../../../base/backoff.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { alertLimits, type Message } from "./state.ts";
 import type { AlertFormat, ClusterProblem } from "./views.ts";
@@ -151,5 +153,5 @@ export function retryDelayMs(
 ): number | null {
   if (ageMs >= giveUp.ageMs || (isRejection(result) && failures >= giveUp.rejections)) return null;
   const askedMs = "status" in result ? Math.min(result.retryAfterMs ?? 0, retryMs.askedMax) : 0;
-  return Math.max(askedMs, Math.min(retryMs.max, retryMs.first * 2 ** (failures - 1)));
+  return Math.max(askedMs, backoffMs(retryMs, failures));
 }

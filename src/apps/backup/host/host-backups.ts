@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { readdir, rename, rm } from "node:fs/promises";
 import { messageOf } from "../../../base/errors.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { killChecks } from "../../replicas/host/checks.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -47,7 +48,7 @@ export type HostCall = HostRequest & { readonly access: Access; readonly reposit
 export class HostBackups {
   readonly #host: BackupHost;
   /** The backup that a deposed leader began must have ended before the next one starts. */
-  #capturing: Promise<unknown> = Promise.resolve();
+  readonly #captures = new SerialQueue();
 
   private constructor(host: BackupHost) {
     this.#host = host;
@@ -72,9 +73,7 @@ export class HostBackups {
           `${call.access.repository} is another repository than at the setup; run agent backup setup`,
         );
       if (call.type === "files") {
-        const captured = this.#capturing.then(() => this.#files(call, restic, transfer));
-        this.#capturing = captured.catch(() => {});
-        return await captured;
+        return await this.#captures.run(() => this.#files(call, restic, transfer));
       }
       if (call.type === "dump") return await this.#dump(call, restic, transfer);
       if (call.type === "restore") await this.#restore(call, restic, transfer);

@@ -1,5 +1,6 @@
 /** What the backup operations of one leadership share. Those that write to the repository run one at a time. */
 import type { Clock, Logger } from "../../../base/ports.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { AdminClient } from "../../../store/admin.ts";
 import type { KvClient } from "../../../store/kv.ts";
@@ -34,7 +35,7 @@ export class BackupLeader {
   readonly volumes: VolumeLeader;
   readonly modules: BackupModules;
   readonly jobs: Jobs;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   #readers = 0;
   #written = new AbortController();
   #pruning: { readonly abort: AbortController; readonly ended: Promise<unknown> } | null = null;
@@ -55,12 +56,10 @@ export class BackupLeader {
 
   exclusively<Result>(job: Job, work: () => Promise<Result>): Promise<Result> {
     job.begin("waiting for another backup");
-    const result = this.#queue.then(() => {
+    return this.#queue.run(() => {
       this.volumes.signal.throwIfAborted();
       return work();
     });
-    this.#queue = result.catch(() => {});
-    return result;
   }
 
   /** For restores, which take no lock in the repository. They interrupt a prune, which restic allows at any time. */

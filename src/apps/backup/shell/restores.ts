@@ -1,5 +1,6 @@
 /** Starts the tasks that restore volumes. A job ends when they are recorded, and clients follow them like any other task. */
 
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import { groupOf, isLive } from "../../volumes/core/groups.ts";
@@ -16,7 +17,7 @@ import type { Repository } from "./repository.ts";
 export class Restores {
   readonly #leader: BackupLeader;
   /** A host restores one replica's volumes at a time. */
-  readonly #queues = new Map<string, Promise<unknown>>();
+  readonly #queue = new SerialQueue();
 
   constructor(leader: BackupLeader) {
     this.#leader = leader;
@@ -119,7 +120,7 @@ export class Restores {
   }
 
   #fill({ to, backups }: RestorePlan, repository: Repository, task: RunningTask): Promise<Volume[]> {
-    const filled = (this.#queues.get(to) ?? Promise.resolve()).then(async () => {
+    return this.#queue.run(async () => {
       const volumes = task.volumes.flatMap((volume) => {
         const snapshot = backups.find((backup) => backup.volume === volumeId(volume))?.snapshot;
         return snapshot ? { volume, snapshot } : [];
@@ -134,11 +135,6 @@ export class Restores {
             throw error;
           });
       return volumes.map(({ volume }) => volume);
-    });
-    this.#queues.set(
-      to,
-      filled.catch(() => {}),
-    );
-    return filled;
+    }, to);
   }
 }

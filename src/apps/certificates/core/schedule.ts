@@ -1,4 +1,6 @@
 /** When to renew and when to try again. The numbers stay within https://letsencrypt.org/docs/rate-limits/. */
+
+import { backoffMs } from "../../../base/backoff.ts";
 import type { AccountRecord, Issued, Stored } from "./records.ts";
 
 const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000];
@@ -16,12 +18,12 @@ export function orderDelayMs(attempts: number): number {
 }
 
 export function accountDelayMs(failures: number): number {
-  return Math.min(second * 2 ** failures, 10 * minute);
+  return backoffMs({ first: second, max: 10 * minute }, failures + 1);
 }
 
 /** A name check costs the CA nothing. */
 export function checkDelayMs(failures: number): number {
-  return Math.min(second * 2 ** (failures - 1), minute);
+  return backoffMs({ first: second, max: minute }, failures);
 }
 
 /** Retry-After is input too. No limit of Let's Encrypt lasts longer than a week. */

@@ -1,6 +1,7 @@
 /** An ACME client (RFC 8555) with renewal information (RFC 9773) and profiles. An order has one name. */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { calculateJwkThumbprint, FlattenedSign, type JWK } from "jose";
+import { backoffMs } from "../../../base/backoff.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { HttpClient } from "../../../host/outgoing/http-client.ts";
@@ -171,13 +172,13 @@ export class AcmeClient implements Acme {
   async #poll(url: string, waiting: readonly string[], action: string): Promise<Document> {
     const clock = this.#clock;
     const end = clock.now() + pollMs.total;
-    for (let delayMs: number = pollMs.first; ; delayMs = Math.min(delayMs * 2, pollMs.max)) {
+    for (let polls = 1; ; polls++) {
       const response = await this.#post(url, null, action);
       const document = documentOf(response);
       if (typeof document.status !== "string") throw malformed("a response without a status");
       if (!waiting.includes(document.status)) return document;
       const retryAfterMs = retryAfterOf(response, clock.wallMs());
-      const waitMs = Math.max(delayMs, retryAfterMs ?? 0);
+      const waitMs = Math.max(backoffMs(pollMs, polls), retryAfterMs ?? 0);
       if (clock.now() + waitMs > end) {
         const { message, detail } = unavailable(
           `failed to ${action}: the CA has not finished yet; it will be asked again`,

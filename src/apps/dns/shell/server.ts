@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { repeat } from "../../../base/repeat.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { familyOf, isWithin } from "../../../network/core/address.ts";
 import { nameserversOf, timeoutsOf } from "../../replicas/core/resolver.ts";
@@ -50,7 +51,7 @@ export class DnsServer {
   readonly #responder: Responder;
   readonly #networks: string[] = [];
   #listening: { readonly place: DnsPlace; readonly listener: Listener } | null = null;
-  #refreshing: Promise<void> = Promise.resolve();
+  readonly #refreshing = new SerialQueue();
   #stop: (() => void) | null = null;
   #resolverText = "";
   #problem: string | null = null;
@@ -87,8 +88,7 @@ export class DnsServer {
 
   /** Applies changes of the subnet, the balancer and resolv.conf. Runs every second. */
   refresh(): Promise<void> {
-    this.#refreshing = this.#refreshing.then(() => (this.#stop ? this.#refresh() : undefined));
-    return this.#refreshing;
+    return this.#refreshing.run(() => (this.#stop ? this.#refresh() : undefined));
   }
 
   /** For a replica's resolv.conf: this server, then up to two others. Empty if this server is not listening. */
@@ -116,7 +116,7 @@ export class DnsServer {
   async close(): Promise<void> {
     this.#stop?.();
     this.#stop = null;
-    await this.#refreshing;
+    await this.#refreshing.settled();
     await this.#listening?.listener.close();
     this.#forwarder.close();
     await this.#feed.close();

@@ -5,6 +5,7 @@ import { Instant } from "../../../base/ids.ts";
 import { LimitedLog } from "../../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { followPrefix, isDelete } from "../../../client/follow-prefix.ts";
 import { lacksRights } from "../../../client/store-problem.ts";
@@ -57,7 +58,7 @@ export class ZoneFeed {
   #allowedDomains: readonly string[] = [];
   #domainProblem: string | null = null;
   #saveTimer: Timer | null = null;
-  #saving: Promise<void> = Promise.resolve();
+  readonly #saving = new SerialQueue();
   #machinesRead: Promise<void> = Promise.resolve();
   #machinesStaleAt = 0;
   #hasDirectory = false;
@@ -115,7 +116,7 @@ export class ZoneFeed {
     this.#following?.close();
     this.#following = null;
     if (this.#saveTimer) this.#save();
-    await this.#saving;
+    await this.#saving.settled();
   }
 
   async #restore(): Promise<void> {
@@ -237,8 +238,6 @@ export class ZoneFeed {
         machines: cluster.machines,
         allowedDomains: this.#allowedDomains,
       });
-    this.#saving = this.#saving
-      .then(write)
-      .catch((error) => this.#saveLog.warn({ problem: messageOf(error) }, ""));
+    this.#saving.run(write).catch((error) => this.#saveLog.warn({ problem: messageOf(error) }, ""));
   }
 }

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { Socket } from "node:net";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { startThread } from "../../../host/thread/start-thread.ts";
 import type { ReplicaUnit } from "../../replicas/core/unit.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -70,17 +71,15 @@ async function connect(host: string, port: number, fd?: number): Promise<Socket>
 /** Creates sockets in other network namespaces, which the event loop's thread never enters. */
 export class NamespaceSockets {
   /** Threads run one at a time, because each takes some megabytes. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
 
   open(namespace: string): Promise<number> {
-    const result = this.#last.then(async () => {
+    return this.#queue.run(async () => {
       const file = new URL("./namespace-socket/worker.ts", import.meta.url);
       const program = { name: "namespace-socket", file, folder: "namespace-socket", heapMegabytesMax: 32 };
       const [descriptor] = await once(startThread({ ...program, workerData: namespace }), "message");
       if (descriptor < 0) throw new Error("cannot enter its network namespace");
       return descriptor as number;
     });
-    this.#last = result.catch(() => {});
-    return result;
   }
 }

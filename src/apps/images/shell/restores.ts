@@ -3,6 +3,7 @@ import { createReadStream } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { AgentError } from "../../../base/errors.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { isDigest } from "../../spec/image.ts";
 import { fromDisk, hasCode } from "../core/errors.ts";
 import { chunkBytes } from "./content-store.ts";
@@ -25,7 +26,7 @@ export class Restores {
   /** By digest. A failed attempt stays until it may be repeated. */
   readonly #attempts = new Map<string, Promise<boolean>>();
   /** One runs at a time, because a backup usually has the next image too. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
 
   constructor(host: ImageHost, findBackup: FindBackup) {
     this.#host = host;
@@ -36,9 +37,9 @@ export class Restores {
   async restore(digest: string): Promise<boolean> {
     if (!(await this.#host.leader())?.self) return false;
     if (!this.#attempts.has(digest)) {
-      const attempt = this.#last.then(() => this.#attempt(digest));
+      const attempt = this.#queue.run(() => this.#attempt(digest));
       this.#attempts.set(digest, attempt);
-      this.#last = attempt
+      void attempt
         .catch(() => false)
         .then((isRestored) =>
           setTimeout(() => this.#attempts.delete(digest), isRestored ? 0 : retryMs).unref(),

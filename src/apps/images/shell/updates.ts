@@ -1,4 +1,6 @@
 /** The leader's periodic work on versions: it pins those that run an image by name, and rolls out moved tags for AutoUpdate=. */
+
+import { backoffMs } from "../../../base/backoff.ts";
 import { AgentError } from "../../../base/errors.ts";
 import { type Cluster, replicasOf } from "../../services/core/observe.ts";
 import { isInProgress, type ServiceState, type Version } from "../../services/core/records.ts";
@@ -72,7 +74,7 @@ export class Updates {
       const attempts = (last?.attempts ?? 0) + 1;
       const waitMs = version.image
         ? (container.autoUpdateIntervalMs ?? defaultAutoUpdateMs)
-        : Math.min(pinRetryMs.max, pinRetryMs.first * 1.5 ** (attempts - 1));
+        : backoffMs(pinRetryMs, attempts);
       this.#checks.set(name, { version: version.version, dueAt: clock.now() + waitMs, attempts });
       try {
         await (version.image ? this.#update(state, version, cluster) : this.#pin(version, cluster));

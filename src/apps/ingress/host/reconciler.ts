@@ -3,6 +3,8 @@
  * which waits only while HAProxy is being changed, and not for a fetch, a pull, a check or a slow reload. A HAProxy that is stuck is
  * restarted.
  */
+
+import { backoffMs } from "../../../base/backoff.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
@@ -45,9 +47,9 @@ export interface ReconcilerModules {
 }
 
 const tickMs = 1000;
-const retryMsMax = 15_000;
+const retryMs = { first: 500, max: 15_000 } as const;
 /** Registries limit the rate of pulls. */
-const pullRetryMsMax = 60_000;
+const pullRetryMs = { first: 500, max: 60_000 } as const;
 const slowPullMs = 60_000;
 /** A slower fetch continues in the background, while the routes that need it respond with 503. */
 const fetchWaitMs = 2000;
@@ -185,7 +187,7 @@ export class Reconciler {
     } catch (error) {
       this.#noteFailure(error);
     }
-    const delayMs = Math.min(500 * 2 ** this.#failures, this.#isPulling ? pullRetryMsMax : retryMsMax);
+    const delayMs = backoffMs(this.#isPulling ? pullRetryMs : retryMs, this.#failures + 1);
     this.#failures = isComplete ? 0 : this.#failures + 1;
     if (!isComplete) this.#retryAt = this.#modules.clock.now() + delayMs;
     if (this.#problems.targets && !this.#needsRestart) await this.#targets.run();

@@ -5,6 +5,7 @@
  * The unit is launched only when it names one machine, and that machine starts it at most once.
  */
 
+import { backoffMs } from "../../../base/backoff.ts";
 import { shortDurationText } from "../../../base/duration.ts";
 import { parseCalendar } from "../../../supervisor/core/directives/calendar.ts";
 import { nextElapse } from "../../../supervisor/core/directives/calendar-next.ts";
@@ -71,7 +72,7 @@ export function runJob(plan: Plan, version: Version | null): void {
     plan.set({ ranFor: rollout.id });
     startRun(plan, version, { tick: null, attempt: 1 });
   } else if (!active && isBusy(latest, version)) {
-    const delayMs = Math.min(retryBackoffMs.max, retryBackoffMs.first * 2 ** (latest!.attempt - 1));
+    const delayMs = backoffMs(retryBackoffMs, latest!.attempt);
     if (plan.hasLasted("retry", latest!.unit, delayMs))
       startRun(plan, version, { tick: latest!.tick, attempt: latest!.attempt + 1 });
   }

@@ -1,4 +1,6 @@
 /** Takes a replica without data away from a host on which it keeps failing. The engine then chooses that host last. */
+
+import { backoffMs } from "../../../base/backoff.ts";
 import { shortDurationText } from "../../../base/duration.ts";
 import { problemOf, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -74,13 +76,14 @@ function reasonOutsideRollout(plan: Plan, version: Version, replica: Replica): s
     return plan.hasLasted(`failing ${name}`, `${health} ${moves} ${pulled}`, ms);
   };
   if (health === "unhealthy" && report!.restarts! >= restartsBeforeMove) {
-    const backoffMs = Math.min(moveBackoffMs.max, moveBackoffMs.first * 2 ** moves);
-    return hasLasted(backoffMs) ? `still unhealthy after ${report!.restarts} restarts` : null;
+    const waitMs = backoffMs(moveBackoffMs, moves + 1);
+    return hasLasted(waitMs) ? `still unhealthy after ${report!.restarts} restarts` : null;
   }
   // Once the program runs, its host applies the check. Only the host knows the start period of an image's check.
   if (health !== "starting" || report?.active === "active") return null;
   const { rollout, health: check } = version.spec;
-  const limitMs = Math.max(rollout.deadlineMs, check?.startPeriodMs ?? 0) * 2 ** Math.min(moves, 4);
+  const first = Math.max(rollout.deadlineMs, check?.startPeriodMs ?? 0);
+  const limitMs = backoffMs({ first, max: 16 * first }, moves + 1);
   const isStuck = hasLasted(limitMs) && hasUntriedHost(plan, version, replica);
   return isStuck ? `still starting after ${shortDurationText(limitMs)}` : null;
 }

@@ -1,5 +1,6 @@
 /** The service commands as the leader performs them. Their arguments come from clients and are checked here or in the cores. */
 import type { Clock } from "../../../base/ports.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
@@ -84,7 +85,8 @@ function userName(given: unknown): string | undefined {
 export class Operations {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
-  #queue: Promise<unknown> = Promise.resolve();
+  /** Two applications must not both find a name free, and one deploy must not prune the files of another. */
+  readonly #queue = new SerialQueue();
 
   constructor(controller: Controller, ports: OperationPorts) {
     this.#controller = controller;
@@ -152,7 +154,7 @@ export class Operations {
     const [given, application] = [checkedSpecs(services), readApplication(json)];
     const pull = new Map(Object.entries(policies ?? {}));
     const images = await this.#lookUpImages(given, pull, dryRun);
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       const { cluster } = this.#controller;
       const unrouted = planProject(given, application, cluster);
       const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
@@ -255,7 +257,7 @@ export class Operations {
   async remove(given: string): Promise<{ name: string }> {
     // A repeated removal must not go on to the service of a project.
     const name = this.#controller.cluster.catalog.remains(given) ? given : this.#resolve(given);
-    await this.#inTurn(() =>
+    await this.#queue.run(() =>
       this.#contents.pruning([name], () =>
         this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] }), freesSpace),
       ),
@@ -351,13 +353,6 @@ export class Operations {
 
   #resolve(name: string): string {
     return resolveName(name, this.#controller.cluster.catalog.names);
-  }
-
-  /** Two applications must not both find a name free, and one deploy must not prune the files of another. */
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => {});
-    return result;
   }
 
   async #deploy(
