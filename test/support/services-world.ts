@@ -175,17 +175,18 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
   }
 
   const pass = (ms = 3000) => clock.pass(ms, 50);
-  /** Runs a command while time passes. */
-  async function call(operation, ...args) {
-    const result = operations[operation](...args);
+  const call = (operation, ...args) => settle(operation, operations[operation](...args), 200);
+  /** Lets at least `ms` pass while a command runs. */
+  async function settle(operation, result, ms) {
     let isSettled = false;
     result
       .catch(() => {})
       .then(() => {
         isSettled = true;
       });
-    await pass(200);
-    while (!isSettled) await pass(100);
+    await pass(ms);
+    for (const end = clock.now() + 600_000; !isSettled; await pass(100))
+      if (clock.now() > end) throw new Error(`${operation} did not return`);
     return result;
   }
   t.teardown(() => {
@@ -197,12 +198,8 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     ...{ kv, view, running, faults, secrets, store, addHost, pass, call, disks, volumeHosts },
     volumes: () => volumes,
     /** Runs a volume command, and gives its task time to end. */
-    async volume(operation, ...args) {
-      const result = volumes[operation](...args);
-      result.catch(() => {});
-      await pass(operation === "list" || operation === "status" ? 200 : 3000);
-      return result;
-    },
+    volume: (operation, ...args) =>
+      settle(operation, volumes[operation](...args), ["list", "status"].includes(operation) ? 200 : 3000),
     /** The rows of the first volume of each running replica, in the order of their hosts. */
     rowsOf: (name) =>
       [...running]

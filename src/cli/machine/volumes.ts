@@ -7,7 +7,7 @@ import type { ApiClient } from "../client.ts";
 import { CliError } from "../errors.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofVolume, waysOutOf } from "../volume/names.ts";
-import { completeTask, reportProblems, type TaskContext } from "../volume/task.ts";
+import { completeMove, reportProblems, type TaskContext } from "../volume/task.ts";
 
 /** For advice only: none if they cannot be listed, as on a worker or with an earlier release. */
 export async function knownVolumes(client: ApiClient): Promise<readonly VolumeView[]> {
@@ -60,7 +60,7 @@ export async function moveVolumesOff(machine: string, context: TaskContext): Pro
     try {
       const start = await client.call("POST /argosy/v1/volumes/:id/move", { ...ofVolume(id), body: {} });
       group = [...start.volumes];
-      const { problems } = await completeTask(start, `moved to ${start.host}`, context);
+      const { problems } = await completeMove(start, {}, context);
       reportProblems(problems, terminal);
       const error = problems.length > 0 ? { error: problems.join("; ") } : {};
       for (const volume of group) moves.set(volume, { volume, host: start.host, ...error });

@@ -8,14 +8,15 @@ import { usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { confirm } from "./confirm.ts";
 import { copyOf, ofVolume, removeCommand } from "./names.ts";
-import { awaitTask, followTask } from "./task.ts";
+import { awaitTask, completeMove, followTask, showResult } from "./task.ts";
 
 export const handleMove: Handler = async (given, terminal) => {
   const body = { to: given.maybe("to"), alreadyCopied: given.flag("already-copied") };
   const input = { ...ofVolume(given.text("volume")), body };
   const client = await connect(given, terminal);
   const start = await client.call("POST /argosy/v1/volumes/:id/move", input);
-  return followTask(start, `moved to ${start.host}`, { client, given, terminal });
+  const context = { client, given, terminal };
+  return showResult(await completeMove(start, body, context), context);
 };
 
 export const handleRestore: Handler = async (given, terminal) => {

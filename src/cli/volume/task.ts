@@ -1,6 +1,12 @@
 /** Follows a task on volumes to its end. The leader does the work, so interrupting this command does not stop it. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TaskStart, TaskView, VolumeView } from "../../apps/volumes/core/views.ts";
+import {
+  leaderChangedProblem,
+  type MoveRequest,
+  type TaskStart,
+  type TaskView,
+  type VolumeView,
+} from "../../apps/volumes/core/views.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
@@ -15,6 +21,8 @@ import type { Terminal } from "../terminal.ts";
 import { ofVolume, removeCommand } from "./names.ts";
 
 const pollMs = 200;
+/** Each attempt may stop the replica. */
+const moveAttemptsMax = 3;
 const lineEveryMs = 10_000;
 
 export interface TaskContext {
@@ -33,7 +41,10 @@ export interface TaskResult extends TaskStart {
 
 /** Prints `completeTask`'s result, and returns the exit code. */
 export async function followTask(start: TaskStart, outcome: string, context: TaskContext): Promise<number> {
-  const result = await completeTask(start, outcome, context);
+  return showResult(await completeTask(start, outcome, context), context);
+}
+
+export function showResult(result: TaskResult, context: TaskContext): number {
   show(context.given, context.terminal, result, () => "");
   return reportProblems(result.problems, context.terminal);
 }
@@ -71,6 +82,29 @@ export async function completeTask(
   return { ...start, results, problems: await awaitServices(start.services, context) };
 }
 
+/** `completeTask` for a move. One that a new leader has recorded as cancelled can no longer take effect, so it is started again. */
+export async function completeMove(
+  first: TaskStart,
+  body: MoveRequest,
+  context: TaskContext,
+): Promise<TaskResult> {
+  const { client, terminal } = context;
+  const id = first.volumes[0]!;
+  for (let start = first, attempt = 1; ; attempt++) {
+    try {
+      return await completeTask(start, `moved to ${start.host}`, context);
+    } catch (error) {
+      const isCancelled = error instanceof CliError && error.cause === leaderChangedProblem;
+      if (!isCancelled || attempt === moveAttemptsMax) throw error;
+    }
+    terminal.complain(`agent: warning: the leader changed; starting the move of ${id} again`);
+    start = await client.call("POST /argosy/v1/volumes/:id/move", {
+      ...ofVolume(id),
+      body: { ...body, to: body.to ?? first.host },
+    });
+  }
+}
+
 /** Resolves when the task is done, or with `signal`. Throws CliError if it fails. */
 export async function awaitTask(
   start: TaskStart,
@@ -90,7 +124,11 @@ export async function awaitTask(
       );
     if (task.phase === "done") return;
     if (task.phase === "failed")
-      throw failure(`the ${task.kind === "remove" ? "removal" : task.kind} of ${id} failed: ${task.problem}`);
+      throw new CliError(
+        `the ${task.kind === "remove" ? "removal" : task.kind} of ${id} failed: ${task.problem}`,
+        { code: "cli.failed" },
+        { cause: task.problem },
+      );
     progress(`${start.volumes.join(", ")}: ${phaseText(task)}`, task.bytes);
   }
 }

@@ -99,6 +99,23 @@ test("a move is followed through a change of leader until the service is healthy
   t.match(await agent("volume move db --detach"), { code: 0, out: "agent volume status db/data" });
 });
 
+test("only a move that a new leader has cancelled starts again, and at most twice", async (t) => {
+  const failed = (problem: string) => volume({ task: task("failed", { problem }) });
+  const cancelled = failed("the leader changed; the data is as it was, so run the command again");
+  for (const [replies, code, starts] of [
+    [[cancelled, volume({ task: task("done") })], 0, 2],
+    [[cancelled], 1, 3],
+    [[failed("h2 has no space left")], 1, 1],
+  ]) {
+    const agent = await scripted(t, {
+      "/volumes/db/data/move": [started],
+      "/volumes/db/data": replies,
+      "/services/db": [service(1)],
+    });
+    t.same([(await agent("volume move db/data")).code, agent.changes.length], [code, starts]);
+  }
+});
+
 test("a failed task, a replaced task and an unhealthy service each exit with 1", async (t) => {
   const agent = await scripted(t, {
     "/volumes/db/reset": [started],

@@ -145,6 +145,14 @@ export function isLive(machine: string, { table, now }: Cluster): boolean {
   return table.conditionOf(machine, now) === "live";
 }
 
+/** A rejection that a host's next report may end: the host is late, or has not yet reported to a new leader. */
+export class LateHostError extends ServiceError {}
+
+function hostError(error: ServiceError, machines: readonly string[], { table, now }: Cluster): ServiceError {
+  const isLate = machines.some((id) => table.conditionOf(id, now) === "suspect");
+  return isLate ? new LateHostError(error.detail.code, error.message) : error;
+}
+
 /** Throws unless the host can work on its volumes now. */
 export function assertReachable(
   machine: string,
@@ -152,7 +160,8 @@ export function assertReachable(
   cluster: Cluster,
   advice = "try again when it is up",
 ): void {
-  if (!isLive(machine, cluster)) throw conflict(`${host} is down or not responding; ${advice}`);
+  if (!isLive(machine, cluster))
+    throw hostError(conflict(`${host} is down or not responding; ${advice}`), [machine], cluster);
   if (!followsRecords(machine, cluster))
     throw conflict(`${host} runs a release without volume commands, or does not run as root; upgrade it`);
 }
@@ -193,8 +202,8 @@ function obstacleOn(machine: string, volumes: readonly Volume[], cluster: Cluste
     : null;
 }
 
-export function machineNamed(text: string, { table }: Cluster): string {
-  const machines = [...table.machines.values()].map(({ report }) => report.machine);
+export function machineNamed(text: string, cluster: Cluster): string {
+  const machines = [...cluster.table.machines.values()].map(({ report }) => report.machine);
   const named = machines.filter(({ name }) => name === text);
   const [machine, other] =
     named.length > 0 ? named : machines.filter(({ id }) => text.length >= 4 && id.startsWith(text));
@@ -202,7 +211,11 @@ export function machineNamed(text: string, { table }: Cluster): string {
   const problem = other
     ? "matches several hosts; use a machine ID"
     : "is not a running host; run agent machine list";
-  throw new ServiceError("services.invalid", `${JSON.stringify(text)} ${problem}`);
+  throw hostError(
+    new ServiceError("services.invalid", `${JSON.stringify(text)} ${problem}`),
+    [text],
+    cluster,
+  );
 }
 
 /** The host that the user named, or else the eligible one with the fewest volumes and units. Throws ServiceError. */
@@ -224,9 +237,8 @@ export function targetFor(volumes: readonly Volume[], to: string | undefined, cl
     obstacles.push(`${hostName(id, cluster)}: ${obstacle}`);
   }
   const subject = volumes[0] ? volumeId(volumes[0]) : "the volume";
-  throw conflict(
-    `no host can take ${subject} (${obstacles.slice(0, 4).join("; ") || "there is no other host"})`,
-  );
+  const reasons = obstacles.slice(0, 4).join("; ") || "there is no other host";
+  throw hostError(conflict(`no host can take ${subject} (${reasons})`), candidates, cluster);
 }
 
 /** For data that replaces the volumes: their own host while it is up. */

@@ -64,3 +64,6 @@ export interface MoveRequest {
   readonly alreadyCopied?: boolean | undefined;
   readonly dryRun?: boolean | undefined;
 }
+
+/** The problem of a task that a new leader has cancelled. A stored task has no error code, so clients compare this text. */
+export const leaderChangedProblem = "the leader changed; the data is as it was, so run the command again";

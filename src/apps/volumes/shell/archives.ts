@@ -61,10 +61,13 @@ export class Archives {
 
   async download(id: string, { copy, stop }: DownloadRequest): Promise<Readable> {
     const leader = this.#leader;
-    const volume = findVolume(id, leader.cluster.catalog);
-    if (isHostPath(volume)) throw conflict(`${volumeId(volume)} is a host path; copy it on ${volume.host}`);
-    const place = directoryOf(volume, copy);
-    assertReachable(place.machine, place.host, leader.cluster);
+    const { volume, place } = await leader.awaitingHosts(() => {
+      const volume = findVolume(id, leader.cluster.catalog);
+      if (isHostPath(volume)) throw conflict(`${volumeId(volume)} is a host path; copy it on ${volume.host}`);
+      const place = directoryOf(volume, copy);
+      assertReachable(place.machine, place.host, leader.cluster);
+      return { volume, place };
+    });
     await leader.settle(place.machine, [volume]);
     if (!stop || copy !== null) return leader.modules.hosts.export(directoryAt(volume, place), leader.signal);
     const opened = Promise.withResolvers<Readable>();

@@ -26,6 +26,7 @@ import {
   conflict,
   imageDataWarnings,
   isLive,
+  LateHostError,
   usersOfAll,
 } from "../core/groups.ts";
 import {
@@ -40,7 +41,7 @@ import {
   replacesData,
   volumeLimits,
 } from "../core/tasks.ts";
-import type { TaskStart } from "../core/views.ts";
+import { leaderChangedProblem, type TaskStart } from "../core/views.ts";
 import type { Directory, Transfer, VolumeHosts } from "./ports.ts";
 
 export interface VolumeModules {
@@ -194,7 +195,7 @@ export class VolumeLeader {
       throw conflict(`${volumeLimits.runningTasks} volume tasks are running; try again later`);
     // Before the write, so that `failOrphans` never sees the task without its entry.
     if (!dryRun) this.#tasks.add(own);
-    const to = await this.step(decide).catch((error: unknown) => {
+    const to = await this.awaitingHosts(() => this.step(decide)).catch((error: unknown) => {
       this.#tasks.delete(own);
       throw error;
     });
@@ -213,6 +214,18 @@ export class VolumeLeader {
       host: hostName(to, cluster),
       ...(warnings.length > 0 && { warnings }),
     };
+  }
+
+  /** Gives a late host as long to report before a task as it gets during one. */
+  async awaitingHosts<Result>(decide: () => Result | Promise<Result>): Promise<Result> {
+    const { clock } = this.modules;
+    for (const end = clock.now() + silenceMs; ; await sleep(clock, watchMs)) {
+      try {
+        return await decide();
+      } catch (error) {
+        if (!(error instanceof LateHostError) || clock.now() >= end) throw error;
+      }
+    }
   }
 
   /** True only if the volume's host says that it has no directory with that data. */
@@ -236,7 +249,7 @@ export class VolumeLeader {
       .allVolumes()
       .filter((volume) => isRunning(volume.task) && this.bytesOf(volume) === null);
     for (const volumes of Map.groupBy(orphans, ({ task, machine }) => `${task!.id} ${machine}`).values())
-      await this.#fail(volumes, "the leader changed; the data is as it was, so run the command again");
+      await this.#fail(volumes, leaderChangedProblem);
   }
 
   /** Any server may become the leader, and one of an earlier release would ignore the task. */

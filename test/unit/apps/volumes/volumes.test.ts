@@ -651,3 +651,17 @@ test("an import for a removed service goes to the host of its first replica", as
   await world.volume("move", "db/data", { to: "h3" });
   t.match(await world.volume("import", "db/logs", {}), { host: "h3" });
 });
+
+test("a command waits for a host that is late with its report", async (t) => {
+  const world = await worldWithDb(t);
+  world.powerOff("h2");
+  await world.pass(4000);
+  const move = world.volumes().move("db/data", { to: "h2" });
+  await world.pass(1000);
+  await world.addHost("h2", { offer });
+  await Promise.all([move, world.pass(5000)]);
+  isOn(t, world, "h2");
+  world.powerOff("h3");
+  await world.pass(4000);
+  await t.rejects(world.volume("move", "db/data", { to: "h3" }), /h3: down or not responding/);
+});
