@@ -1,16 +1,19 @@
 /** The cluster of docs/guide/volumes.md, whose service db is PostgreSQL with a client that keeps writing. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import type { Test } from "tap";
 import type { AgentStatus } from "../../src/agent/status-document.ts";
 import type { ServiceStatus } from "../../src/apps/services/core/views.ts";
 import type { VolumeView } from "../../src/apps/volumes/core/views.ts";
 import { readDrills, type Step } from "../support/drill/page.ts";
-import { type Host, type Lab, until } from "./hosts.ts";
-import { recipes } from "./image-recipes.ts";
-import { installImages } from "./images.ts";
+import { skipReason } from "./cluster.ts";
+import { type Host, type Lab, type Outcome, until } from "./hosts.ts";
+import { type ImageName, recipes } from "./image-recipes.ts";
+import { imagesSkipReason, installImages } from "./images.ts";
 import { createTable, Rows } from "./rows.ts";
 import { type S3Server, startS3, useCheapKeysInBucket } from "./s3.ts";
-import { call, run, shareMounts } from "./secured-hosts.ts";
+import { attempt, call, run, shareMounts } from "./secured-hosts.ts";
+import { type Step as LabStep, type StepOptions, Steps } from "./steps.ts";
 
 const guide = new URL("../../docs/guide/volumes.md", import.meta.url);
 export const drills = readDrills(guide);
@@ -23,21 +26,35 @@ export const dbFile = (container = "", deploy = ""): string =>
 export const password = "correct horse";
 export const resticPassword = "battery staple";
 
+export const volumesDir = "/var/lib/argosy-volumes";
+export const skip = (await skipReason()) ?? (await imagesSkipReason()) ?? false;
+
+interface Layout {
+  /** The roles of h2 and the following hosts. h1 is a server, and db starts on h2. */
+  readonly joining: readonly ("server" | "worker")[];
+  /** Runs the database's client and the S3 server, and never loses power. */
+  readonly client: Host;
+  /** Besides PostgreSQL. */
+  readonly images?: readonly ImageName[];
+  /** The lab hosts that stand for the guide's. Its h4 is h2, and the default for the others is h1. */
+  readonly names?: Readonly<Record<string, string>>;
+}
+
 export class VolumeCluster {
+  readonly steps = new Steps();
   readonly rows: Rows;
   /** Those of the current cluster. The first is a server. */
   hosts: Host[] = [];
   readonly #lab: Lab;
-  /** Outside the cluster; runs the client and the S3 server. */
-  readonly #outside: Host;
+  readonly #layout: Layout;
   #s3: S3Server | undefined;
   #token = "";
   #output = "";
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, layout: Layout) {
     this.#lab = lab;
-    this.#outside = lab.hosts.at(-1)!;
-    this.rows = new Rows(this.#outside);
+    this.#layout = layout;
+    this.rows = new Rows(layout.client);
   }
 
   get server(): Host {
@@ -45,11 +62,16 @@ export class VolumeCluster {
   }
 
   async create(): Promise<void> {
-    const hosts = this.#lab.hosts.slice(0, -1);
+    const { hosts } = this.#lab;
+    const { joining, images = [] } = this.#layout;
+    // An unplanned election would cancel an import or an export.
+    const elections = joining.includes("server")
+      ? "AGENT_ELECTION_TIMEOUT=5000\nAGENT_HEARTBEAT_INTERVAL=500\n"
+      : "";
     const h1 = this.#lab.host(1);
-    await installImages(hosts, ["postgres", "redis", "nginx", "app", "restic"]);
+    await installImages(hosts, ["postgres", ...images]);
     for (const host of hosts) {
-      host.write("/etc/default/argosy", "AGENT_TTL=5s\n");
+      host.write("/etc/default/argosy", `AGENT_TTL=10s\n${elections}`);
       await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
       await shareMounts(host);
     }
@@ -62,15 +84,43 @@ export class VolumeCluster {
       `${createTable}\n`,
     );
     await this.type(h1, "agent init");
-    for (const host of hosts.slice(1, 5)) {
-      await this.type(h1, `agent token create --role ${this.hosts.length < 3 ? "server" : "worker"}`);
-      await this.type(host, "agent join TOKEN");
+    for (const [at, role] of joining.entries()) {
+      await this.type(h1, `agent token create --role ${role}`);
+      await this.type(hosts[at + 1]!, "agent join TOKEN");
     }
+  }
+
+  /** `create`, and a shorter form of the guide's first procedure. */
+  async createWithDatabase(): Promise<void> {
+    await this.create();
+    await this.agent("volume import db/data /srv/postgres --to h2");
+    await this.agent("secret create db-password --file password.txt");
+    await this.agent("deploy db.container");
+    this.rows.start(this.hosts);
+    await this.rows.awaitMore();
+  }
+
+  /** Adds a step that ends with a check of the database. */
+  step(name: string, body: (t: Test) => Promise<unknown>, options: StepOptions = {}): LabStep {
+    return this.steps.add(name, options, async (t) => {
+      await body(t);
+      t.pass(await this.checkRows());
+    });
+  }
+
+  guideStep(title: string, options: StepOptions = {}): LabStep {
+    return this.steps.add(`guide: ${title}`, options, async (t) => {
+      await this.follow(title);
+      t.pass("its commands and checks");
+    });
   }
 
   /** Runs a section of the guide. */
   async follow(title: string): Promise<void> {
-    for (const step of drills.find((drill) => drill.title === title)!.steps) await this.#take(step);
+    const names = { h4: "h2", ...this.#layout.names };
+    const steps = JSON.stringify(drills.find((drill) => drill.title === title)!.steps);
+    for (const step of JSON.parse(steps.replace(/\bh\d\b/g, (name) => names[name] ?? "h1")))
+      await this.#take(step);
   }
 
   /** Runs a command with the lab's values in place of the guide's examples. */
@@ -79,15 +129,13 @@ export class VolumeCluster {
     if (line.includes("--copy 1 "))
       command = command.replace("--copy 1", `--copy ${(await this.volume()).copies[0]!.id}`);
     if (line.includes("s3:")) {
-      this.#s3 ??= await startS3(this.#outside);
+      this.#s3 ??= await startS3(this.#layout.client);
       const { url, accessKey, secretKey } = this.#s3;
       command = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey} ${command.replace("https://s3.example.com", url)}`;
     }
-    this.#output = await (line.startsWith("agent volume")
-      ? this.runOrRepeat(host, command)
-      : run(host, command));
+    this.#output = await run(host, command);
     if (line.startsWith("agent backup setup s3:"))
-      await useCheapKeysInBucket(this.#outside, "argosy", resticPassword);
+      await useCheapKeysInBucket(this.#layout.client, "argosy", resticPassword);
     if (line.startsWith("agent token create")) this.#token = this.#output;
     if (line.startsWith("agent init")) this.hosts = [host];
     if (line.startsWith("agent join")) this.hosts.push(host);
@@ -95,21 +143,20 @@ export class VolumeCluster {
   }
 
   agent(words: string): Promise<string> {
-    return this.runOrRepeat(this.server, `agent ${words}`);
+    return run(this.server, `agent ${words}`);
   }
 
-  /**
-   * On a busy machine, a host can be silent for the 1.5 s that this cluster's short TTL allows, and a leader can lose an election. Such a
-   * failure leaves the data as it was, so the command is repeated as the error advises.
-   */
-  runOrRepeat(host: Host, command: string): Promise<string> {
-    return until(`${command} finds its hosts up`, () =>
-      run(host, command).catch((error: Error) => {
-        if (!/is down or not responding; try again when it is up|the leader changed/.test(error.message))
-          throw error;
-        return null;
-      }),
-    );
+  deploy(file: string, flags = ""): Promise<Outcome> {
+    this.server.write("/root/db.container", file);
+    return attempt(this.server, `agent deploy db.container ${flags}`);
+  }
+
+  async allAreUp(): Promise<void> {
+    await until("all hosts are up", async () => {
+      const { hosts, machines }: AgentStatus = await call(this.server, "/argosy/v1/status");
+      const live = machines.filter(({ state }) => state === "live");
+      return hosts!.every(({ state }) => state === "up") && live.length === this.hosts.length;
+    });
   }
 
   volume(id = "db/data"): Promise<VolumeView> {
@@ -185,7 +232,7 @@ export class VolumeCluster {
       return undefined;
     }
     const [verb, ...words] = step.words;
-    const hosts = words.filter((word) => /^h\d$/.test(word)).map((name) => this.host(name));
+    const hosts = [...new Set(words)].filter((word) => /^h\d$/.test(word)).map((name) => this.host(name));
     switch (verb) {
       case "rows":
         return this.checkRows();
