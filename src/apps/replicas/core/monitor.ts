@@ -5,6 +5,7 @@
  *     stopped -> waiting -> launching -> started -> stopping -> waiting (backoff)
  *                   ^-----------' failed       '--> finished (jobs)
  */
+import { type Backoff, backoffMs } from "../../../base/backoff.ts";
 import { historyOf, type ReplicaHealth, type SystemdState, unknownState } from "../../../units/core/state.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
 import { type Cause, delayOf, exitCause, type Workload } from "./causes.ts";
@@ -38,7 +39,7 @@ const settleMs = 200;
 const recoverMs = 5000;
 /** Checks that run together cost a third of the CPU time of checks that each wake the process. */
 const batchMs = 1000;
-const backoffMaxMs = 60_000;
+const backoff: Backoff = { first: 500, max: 60_000 };
 /** Being healthy for this long resets the backoff. */
 const backoffResetMs = 30_000;
 /** After this many crashes in a row, the backoff replaces the service manager's fixed delay. */
@@ -76,7 +77,7 @@ export class ReplicaMonitor {
   /** Checks that fail before this time are not counted. */
   #countFrom = 0;
   #checkAt = never;
-  #run = 0;
+  #action: AbortController | null = null;
 
   constructor(options: MonitorOptions) {
     this.#options = options;
@@ -119,9 +120,10 @@ export class ReplicaMonitor {
     return this.#result;
   }
 
-  /** Changes whenever the result of an action that is under way becomes obsolete. */
-  get run(): number {
-    return this.#run;
+  /** For the action that `next` has just returned. It is aborted when the result of that action becomes obsolete. */
+  get signal(): AbortSignal {
+    this.#action ??= new AbortController();
+    return this.#action.signal;
   }
 
   /** Restarts that the service manager's own counter does not include. */
@@ -186,6 +188,11 @@ export class ReplicaMonitor {
     this.#result = result;
   }
 
+  cancelAction(): void {
+    this.#action?.abort();
+    this.#action = null;
+  }
+
   /** Says what a launch is waiting for. */
   progress(problem: string | null): void {
     if (this.#health === "starting") this.#cause = problem === null ? null : { problem };
@@ -228,7 +235,7 @@ export class ReplicaMonitor {
       this.#cause = { problem: `restarted after failed health checks; ${this.#cause.problem}` };
     this.#enter("waiting");
     this.#isRelaunch = true;
-    this.#launchAt = now + (this.#hasWaited ? 0 : this.#backoffMs());
+    this.#launchAt = now + (this.#hasWaited ? 0 : backoffMs(backoff, this.#setbacks));
     this.#hasWaited = false;
   }
 
@@ -327,7 +334,7 @@ export class ReplicaMonitor {
     }
     this.#fail({ problem }, now);
     this.#hasWaited = true;
-    this.#stopAt = now + this.#backoffMs();
+    this.#stopAt = now + backoffMs(backoff, this.#setbacks);
   }
 
   #retryMs(now: number): number {
@@ -353,10 +360,6 @@ export class ReplicaMonitor {
     this.#hasWaited = false;
   }
 
-  #backoffMs(): number {
-    return Math.min(backoffMaxMs, 500 * 2 ** (this.#setbacks - 1));
-  }
-
   #enter(phase: Phase): void {
     this.#phase = phase;
     this.#hasBegun = false;
@@ -366,7 +369,7 @@ export class ReplicaMonitor {
   }
 
   #endRun(): void {
-    this.#run++;
+    this.cancelAction();
     this.#runningSince = null;
     this.#healthySince = null;
     this.#hasPassed = false;

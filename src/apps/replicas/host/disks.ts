@@ -1,4 +1,5 @@
 /** Keeps the records of core/disks.ts in ROOT.disks, which is neither on a disk of the volumes nor deleted by `agent reset`. */
+
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { access, opendir, readFile, readlink, stat } from "node:fs/promises";
@@ -6,6 +7,7 @@ import { hostname } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { errnoOf } from "../../../base/errors.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -26,7 +28,7 @@ const systemMount = /^\/(?:dev|proc|sys|run(?!\/media\/))(?:\/|$)/;
 export class Disks {
   readonly #root: string;
   readonly #directory: string;
-  #updates: Promise<unknown> = Promise.resolve();
+  readonly #updates = new SerialQueue();
 
   constructor(root: string) {
     this.#root = root;
@@ -73,7 +75,7 @@ export class Disks {
   async #update(path: string, change: (facts: DiskFacts) => DiskRecord[]): Promise<void> {
     // A file system that hangs must do so here, and not in the queue that all launches share.
     if (change(await this.#inspect(path)).length === 0) return;
-    const update = this.#updates.then(async () => {
+    await this.#updates.run(async () => {
       const facts = await this.#inspect(path);
       for (const record of change(facts)) {
         if (facts.records.some((each) => isDeepStrictEqual(each, record))) continue;
@@ -84,8 +86,6 @@ export class Disks {
         await syncDirectory(dirname(this.#directory));
       }
     });
-    this.#updates = update.catch(() => {});
-    return update;
   }
 
   async #inspect(path: string): Promise<DiskFacts> {

@@ -28,7 +28,7 @@ const inspectTimeoutMs = 60_000;
 const inspectionReuseMs = 5000;
 const configBytesMax = 4 * 2 ** 20;
 
-export interface Launch {
+interface FetchOptions {
   /** The exact image of the replica's previous launch, for when the registry is not at hand. */
   readonly previous: string | null;
   readonly signal: AbortSignal;
@@ -39,7 +39,7 @@ export interface Launch {
 export async function fetchImage(
   unit: ReplicaUnit,
   host: ReplicaHost,
-  { previous, signal, pulling }: Launch,
+  { previous, signal, pulling }: FetchOptions,
 ): Promise<ImageFacts | Failure> {
   const { name, settings } = unit;
   if (!settings.container) return { imageVolumes: [], imageCheck: null, image: null };

@@ -59,10 +59,7 @@ function inPod<Result>(
   work: (users: string) => Promise<Result>,
 ): Promise<Result> {
   const users = join(runDirectory, pod, "users");
-  const run = (): Promise<Result> => mkdir(users, { recursive: true, mode: 0o711 }).then(() => work(users));
-  const step = (podSteps.get(pod) ?? Promise.resolve()).then(run, run);
-  podSteps.set(pod, step);
-  return step.finally(() => podSteps.get(pod) === step && podSteps.delete(pod));
+  return podSteps.run(() => mkdir(users, { recursive: true, mode: 0o711 }).then(() => work(users)), pod);
 }
 
 async function attachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promise<readonly string[]> {

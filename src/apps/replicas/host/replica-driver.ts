@@ -1,7 +1,9 @@
 /** A UnitDriver that runs replicas on top of another driver, and passes plain units through. See DESIGN.md. */
+
 import { join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import type { DriverEvent, FoundUnit, UnitDriver } from "../../../units/core/driver.ts";
 import { type DriverStep, UnitsError } from "../../../units/core/errors.ts";
@@ -53,7 +55,7 @@ export class ReplicaDriver implements UnitDriver {
       inspections: new Map(),
       records: new Records(join(options.dataDir, "replicas"), { isDurable: false }),
       jobs: new Records(join(options.dataDir, "replicas", "jobs"), { isDurable: true }),
-      podSteps: new Map(),
+      podSteps: new SerialQueue(),
       pulls: new Map(),
       stateChanged: (unit, state) => this.#listener?.({ type: "state", unit, state }),
     };

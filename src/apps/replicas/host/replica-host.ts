@@ -1,5 +1,7 @@
 /** What the replicas of one host share, and the ports through which they reach the rest of the agent. */
+
 import type { Clock, Logger } from "../../../base/ports.ts";
+import type { SerialQueue } from "../../../base/serial-queue.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { UnitDriver } from "../../../units/core/driver.ts";
@@ -85,7 +87,7 @@ export interface ReplicaHost extends ReplicaHostOptions, ReplicaHostModules {
   readonly jobs: Records<JobRecord>;
   /** Image pulls under way, each resolving to its failure or null. */
   readonly pulls: Map<string, Promise<Failure | null>>;
-  /** The latest change to the namespace of each pod. */
-  readonly podSteps: Map<string, Promise<unknown>>;
+  /** Changes to namespaces, by pod. */
+  readonly podSteps: SerialQueue;
   readonly stateChanged: (unit: string, state: SystemdState) => void;
 }

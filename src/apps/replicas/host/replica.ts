@@ -1,57 +1,43 @@
 /** One replica on this host: performs the actions of its monitor, and reports its state. */
-import { messageOf } from "../../../base/errors.ts";
+
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type SystemdState, sameState, unknownState } from "../../../units/core/state.ts";
-import { hasMembership } from "../../spec/membership.ts";
-import { type HealthCheck, isNamedVolume } from "../../spec/spec.ts";
 import type { RunState } from "../core/causes.ts";
-import { type ImageData, imageDataOf, isSameSlot } from "../core/image-data.ts";
+import type { ImageData } from "../core/image-data.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
-import { configuresNetwork, containerNameOf, type ReplicaUnit, serviceOption } from "../core/unit.ts";
-import { type GateVerdict, gateVerdict } from "../core/volume-gate.ts";
+import { configuresNetwork, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { checkHealth } from "./checks.ts";
-import { fetchImage, type ImageFacts } from "./image-facts.ts";
-import { saveImageData } from "./image-volumes.ts";
+import { Launch } from "./launch.ts";
 import type { LocalReplica } from "./local-replicas.ts";
-import { type Mounts, rememberDisks } from "./mounts.ts";
+import { rememberDisks } from "./mounts.ts";
 import { hasLink } from "./network.ts";
-import { podman } from "./programs.ts";
-import type { JobRecord, ReplicaRecord } from "./records.ts";
+import type { ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 import { FailureLog, failureOf, oneLine } from "./replica-log.ts";
 import { ReplicaResources } from "./resources.ts";
-import { createdContainer, fetchSecrets, prepareFiles, ranOutOfMemory } from "./run-files.ts";
+import { createdContainer, ranOutOfMemory } from "./run-files.ts";
 
 const problemLengthMax = 500;
-const pullReportMs = 1000;
-const removalTimeoutMs = 60_000;
 
 export class Replica implements LocalReplica {
   readonly #unit: ReplicaUnit;
   readonly #host: ReplicaHost;
   readonly #monitor: ReplicaMonitor;
-  readonly #resources: ReplicaResources;
-  #job: JobRecord | null = null;
+  readonly #resources: Readonly<ReplicaResources>;
   #order = 0;
   #reported: SystemdState = unknownState;
-  /** Steps that change the unit or its files run one at a time. */
-  #steps: Promise<unknown> = Promise.resolve();
   #timer: Timer | null = null;
-  #closed = false;
-  /** The service manager was asked to start the unit, and has not confirmed a stop since. Its reports of the state may lag. */
-  #isStarted = false;
-  /** Launches that have been allowed to use the volumes, and have not finished. */
-  #claims = 0;
-  #suspensions = 0;
-  /** Counts the suspensions that have begun. */
-  #suspensionSerial = 0;
+  /** A cancelled launch stays here until its phase ends, and the next one may begin before that. */
+  readonly #launches = new Set<Launch>();
+  readonly #suspensions = new Set<() => void>();
+  /** The latest health check may have met a frozen process. */
+  #wasCheckSuspended = false;
   readonly #log: FailureLog;
-  /** Ends the pull of a launch that is no longer current. */
-  #pull: { readonly run: number; readonly abort: AbortController } | null = null;
+  /** A repeated pull counts as progress only once it gets further than the earlier ones. */
   #pulledBytes = 0;
   /** Set while `load` or `start` keeps failing. The machine reconciler repeats them. */
   #setupFailure: Pick<SystemdState, "health" | "problem" | "restarts" | "cannotStart"> | null = null;
@@ -81,24 +67,23 @@ export class Replica implements LocalReplica {
   }
 
   get imageData(): ImageData | null {
-    return imageDataOf(this.#unit, this.#resources.record.imageVolumes ?? []);
+    return this.#resources.imageData;
   }
 
   get mayRun(): boolean {
-    return this.#claims > 0 || this.#isStarted || this.#monitor.isUnitActive;
+    const isLaunching = [...this.#launches].some(({ holdsVolumes }) => holdsVolumes);
+    return isLaunching || this.#resources.isStarted || this.#monitor.isUnitActive;
   }
 
   /** Without a check, only time shows that a tunnel is up. */
   get isReady(): boolean {
     const { health } = this.#monitor.state;
-    return (
-      health === "stable" ||
-      (health === "healthy" && (this.#health !== null || !configuresNetwork(this.#unit.settings)))
-    );
+    const needsTime = this.#resources.healthCheck === null && configuresNetwork(this.#unit.settings);
+    return health === "stable" || (health === "healthy" && !needsTime);
   }
 
   relaunch(): void {
-    if (this.#monitor.isStopped || this.#monitor.result || this.#job) return;
+    if (this.#monitor.isStopped || this.#monitor.result || this.#resources.job) return;
     this.#monitor.start(this.#host.clock.now());
     this.#advance();
   }
@@ -110,35 +95,24 @@ export class Replica implements LocalReplica {
   }
 
   get hasExecCheck(): boolean {
-    return this.#health?.probe.type === "exec";
+    return this.#resources.healthCheck?.probe.type === "exec";
   }
 
   get isAttached(): boolean {
     return this.#resources.addresses.length > 0 && !this.#monitor.isStopped;
   }
 
-  get #health(): HealthCheck | null {
-    return this.#unit.settings.health ?? this.#resources.record.imageCheck ?? null;
-  }
-
   get found(): FoundUnit {
     const { name } = this.#unit;
     const launched = !this.#monitor.isStopped;
-    return {
-      name,
-      text: this.#resources.record.text,
-      fenced: this.#resources.fenced,
-      launched,
-      order: this.#order,
-      state: this.#state(),
-    };
+    const { record, fenced } = this.#resources;
+    return { name, text: record.text, fenced, launched, order: this.#order, state: this.#state() };
   }
 
   /** Reads what an earlier agent has saved. */
   async recall(record: ReplicaRecord): Promise<void> {
     await this.#resources.recall(record);
-    this.#monitor.useCheck(this.#health);
-    if (record.jobOrder !== undefined) this.#job = await this.#readJob(record.jobOrder);
+    this.#monitor.useCheck(this.#resources.healthCheck);
   }
 
   /** `found` is what the service manager knows of the unit. */
@@ -146,14 +120,13 @@ export class Replica implements LocalReplica {
     if (!found || !this.#monitor.isStopped) return;
     const now = this.#host.clock.now();
     this.#resources.adopt(found);
-    this.#isStarted = found.launched;
-    if (found.launched) rememberDisks(this.#unit, this.#host).catch((error) => this.#warn(error));
-    this.#order = this.#job?.order ?? found.order;
+    if (found.launched) rememberDisks(this.#unit, this.#host).catch(this.#resources.warn);
+    const { job, record } = this.#resources;
+    this.#order = job?.order ?? found.order;
     const state = this.#withRunFacts(found.state);
     this.#monitor.observe(state, now);
-    if (this.#job?.result) this.#monitor.finish(this.#job.result);
-    else if (found.launched || this.#job)
-      this.#monitor.adopt(state, this.#resources.record.earlierRestarts, now);
+    if (job?.result) this.#monitor.finish(job.result);
+    else if (found.launched || job) this.#monitor.adopt(state, record.earlierRestarts, now);
     this.#advance();
   }
 
@@ -167,12 +140,9 @@ export class Replica implements LocalReplica {
   async start(order: number): Promise<void> {
     if (!this.#monitor.isStopped && order === this.#order) return;
     if (this.#unit.settings.mode === "job" || this.#unit.settings.mayComplete)
-      await this.#setUp(async () => {
-        await this.#resources.save({ jobOrder: order });
-        this.#job = await this.#readJob(order);
-      });
+      await this.#setUp(() => this.#resources.orderJob(order));
     this.#order = order;
-    if (this.#job) this.#monitor.finish(this.#job.result ?? interrupted);
+    if (this.#resources.job) this.#monitor.finish(this.#resources.job.result ?? interrupted);
     else this.#monitor.start(this.#host.clock.now());
     this.#advance();
   }
@@ -180,10 +150,7 @@ export class Replica implements LocalReplica {
   async stop(): Promise<void> {
     this.#monitor.stop();
     this.#advance();
-    await this.#step(async () => {
-      await this.#stopUnit();
-      await this.#resources.release();
-    });
+    await this.#resources.step(() => this.#resources.stop());
     this.#advance();
   }
 
@@ -192,16 +159,7 @@ export class Replica implements LocalReplica {
     const mayHaveContainer = this.#reported.load === "not-found" && this.#unit.settings.container !== null;
     this.#monitor.stop();
     this.#advance();
-    await this.#step(async () => {
-      await this.#host.inner.unload(this.#unit.name);
-      const removal = ["rm", "--force", "--ignore", "--volumes", containerNameOf(this.#unit.name)];
-      if (mayHaveContainer)
-        await podman(this.#host.commands, removal, removalTimeoutMs).catch((error) => this.#warn(error));
-      await this.#resources.release();
-      // An earlier release has not done this at the launch.
-      if (this.imageData) await saveImageData(this.imageData, this.#host).catch((error) => this.#warn(error));
-      await this.#host.records.remove(this.#unit.name);
-    });
+    await this.#resources.step(() => this.#resources.unload(mayHaveContainer));
   }
 
   observe(state: SystemdState): void {
@@ -213,37 +171,36 @@ export class Replica implements LocalReplica {
   async repairLink(): Promise<boolean> {
     try {
       if (await hasLink(this.#unit, this.#host)) return true;
-      await this.#step(async () => this.isAttached && this.#resources.connect());
+      await this.#resources.step(async () => this.isAttached && this.#resources.connect());
       this.#advance();
       return true;
     } catch (error) {
-      if (this.isAttached) this.#warn(error);
+      if (this.isAttached) this.#resources.warn(error);
       return false;
     }
   }
 
   fenceFired(): void {
     if (!this.#resources.fenced) return;
-    this.#isStarted = false;
+    this.#resources.fenceFired();
     this.#monitor.stop();
     this.#advance();
   }
 
   suspend(): () => void {
-    this.#suspensions++;
-    this.#suspensionSerial++;
-    let isResumed = false;
-    return () => {
-      if (!isResumed) this.#suspensions--;
-      isResumed = true;
+    const resume = (): void => {
+      this.#suspensions.delete(resume);
       this.#advance();
     };
+    this.#suspensions.add(resume);
+    this.#wasCheckSuspended = true;
+    return resume;
   }
 
   close(): void {
-    this.#closed = true;
+    this.#resources.close();
     this.#timer?.cancel();
-    this.#pull?.abort.abort();
+    this.#monitor.cancelAction();
   }
 
   #withRunFacts(state: SystemdState): RunState {
@@ -254,7 +211,7 @@ export class Replica implements LocalReplica {
   /** A step before the launch. Its failure is reported too, or the replica would seem to be starting for ever. */
   async #setUp(work: () => Promise<void>): Promise<void> {
     try {
-      await this.#step(work);
+      await this.#resources.step(work);
       this.#setupFailure = null;
     } catch (error) {
       const problem = await this.#problemOf(failureOf("failed to install the unit", error));
@@ -288,242 +245,82 @@ export class Replica implements LocalReplica {
 
   /** Called after every change: begins the action that is due, and reports the state. */
   #advance(): void {
-    if (this.#closed) return;
+    if (this.#resources.isClosed) return;
     const { clock } = this.#host;
-    const isSuspended = this.#suspensions > 0;
+    const isSuspended = this.#suspensions.size > 0;
     const action = isSuspended ? null : this.#monitor.next(clock.now());
     this.#timer?.cancel();
-    const { wakeAt, run, result } = this.#monitor;
-    if (this.#pull?.run !== run) this.#pull?.abort.abort();
+    const { wakeAt, signal, result } = this.#monitor;
     this.#timer =
       !isSuspended && Number.isFinite(wakeAt) ? clock.at(Instant(wakeAt), () => this.#advance()) : null;
-    const { wasStable } = this.#resources.record;
+    const { job, record, warn } = this.#resources;
     // A server that exits cleanly as its host shuts down must start again at boot, so its result is not saved.
-    if (result && !this.#job?.result && !wasStable) this.#finishJob({ order: this.#order, result });
+    if (result && !job?.result && !record.wasStable)
+      this.#resources.finishJob({ order: this.#order, result }).then(() => this.#advance(), warn);
     this.#report();
     if (this.#unit.settings.volumes.length > 0) this.#host.local.changed();
-    const isCurrent = (): boolean => !this.#closed && this.#monitor.run === run;
-    if (action === "launch") void this.#launch(isCurrent);
-    else if (action === "check") void this.#check(isCurrent);
-    else if (action === "stop") void this.#stopForRestart(isCurrent);
+    if (action === "launch") void this.#launch(signal);
+    else if (action === "check") void this.#check(signal);
+    else if (action === "stop") void this.#stopForRestart(signal);
   }
 
-  #report(): void {
+  #report(pulledBytes = 0): void {
+    this.#pulledBytes = Math.max(this.#pulledBytes, pulledBytes);
     const state = this.#state();
     if (sameState(state, this.#reported)) return;
     const { name: unit } = this.#unit;
     if (state.health === "unhealthy" && this.#reported.health !== "unhealthy")
       this.#host.logger.warn({ unit, problem: state.problem }, "replica is unhealthy");
     if (state.health === "stable" && this.#reported.health !== "stable" && this.#unit.settings.mayComplete)
-      this.#step(() => this.#resources.save({ wasStable: true })).catch((error) => this.#warn(error));
+      this.#resources.step(() => this.#resources.save({ wasStable: true })).catch(this.#resources.warn);
     this.#reported = state;
     this.#host.stateChanged(unit, state);
   }
 
-  async #launch(isCurrent: () => boolean): Promise<void> {
-    const { clock } = this.#host;
-    let failure: Failure | null = null;
+  async #launch(signal: AbortSignal): Promise<void> {
+    const [unit, host, monitor, resources] = [this.#unit, this.#host, this.#monitor, this.#resources];
+    const launch = new Launch(signal, { unit, host, monitor, resources, report: this.#report.bind(this) });
     let isTransient = false;
-    try {
-      const image = await this.#fetchImage(isCurrent);
-      if ("problem" in image) failure = image;
-      else if (isCurrent() && this.#unit.settings.pullOnly) {
-        this.#monitor.finish({ health: "succeeded" });
-        this.#advance();
-      } else if (isCurrent()) {
-        const secrets = await fetchSecrets(this.#unit, this.#host);
-        failure = await this.#withVolumes(isCurrent, (volumes) =>
-          this.#step(() => this.#prepareAndStart(secrets, { volumes, ...image }, isCurrent)),
-        );
-      }
-    } catch (error) {
-      failure = failureOf("failed to prepare the replica", error);
+    this.#launches.add(launch);
+    const failure = await launch.run(this.#order).catch((error) => {
       isTransient = true;
-    }
+      return error === signal.reason ? null : failureOf("failed to prepare the replica", error);
+    });
+    this.#launches.delete(launch);
+    if (launch.holdsVolumes && unit.settings.volumes.length > 0) host.local.changed();
     const problem = await this.#problemOf(failure);
-    if (!isCurrent()) return;
-    if (problem === null) this.#monitor.launched(clock.now());
-    else this.#monitor.launchFailed(problem, isTransient, clock.now());
+    if (signal.aborted) return;
+    if (problem !== null) monitor.launchFailed(problem, isTransient, host.clock.now());
+    else if (unit.settings.pullOnly) monitor.finish({ health: "succeeded" });
+    else monitor.launched(host.clock.now());
     this.#advance();
   }
 
-  /** A repeated attempt counts as progress only once it gets further than the earlier ones. */
-  #fetchImage(isCurrent: () => boolean): Promise<ImageFacts | Failure> {
-    const { clock } = this.#host;
-    const abort = new AbortController();
-    this.#pull = { run: this.#monitor.run, abort };
-    let reportAt = 0;
-    const pulling = (bytes: number): void => {
-      if (!isCurrent() || clock.now() < reportAt) return;
-      reportAt = clock.now() + pullReportMs;
-      this.#pulledBytes = Math.max(this.#pulledBytes, bytes);
-      this.#monitor.progress(`pulling image ${this.#unit.settings.container?.image}`);
-      this.#advance();
-    };
-    const previous = this.#resources.record.image ?? null;
-    return fetchImage(this.#unit, this.#host, { previous, signal: abort.signal, pulling });
-  }
-
-  /** Waits until the replica may use its volumes. The claim follows the verdict without an await, so two launches cannot both pass. */
-  async #withVolumes(
-    isCurrent: () => boolean,
-    launch: (volumes: Mounts["volumes"]) => Promise<Failure | null>,
-  ): Promise<Failure | null> {
-    const { local } = this.#host;
-    if (this.#unit.settings.volumes.length === 0 && !this.#predecessor()) return launch([]);
-    while (isCurrent()) {
-      const verdict = this.#verdict();
-      if (verdict.type === "launch") {
-        this.#claims++;
-        return launch(verdict.volumes).finally(() => {
-          this.#claims--;
-          local.changed();
-        });
-      }
-      this.#monitor.waiting(verdict.problem);
-      this.#report();
-      await local.nextChange();
-    }
-    return null;
-  }
-
-  /** A deleted replica that is still loaded, and whose image's VOLUME this one may inherit or seed a volume from. */
-  #predecessor(): LocalReplica | undefined {
-    const { local, cluster } = this.#host;
-    const { service, volumes } = this.#unit.settings;
-    const own = this.imageData;
-    if (!own || !cluster.registry.units.has(this.#unit.name)) return undefined;
-    return local.all().find((other) => {
-      if (other.unit.settings.service !== service || cluster.registry.units.has(other.unit.name))
-        return false;
-      const data = other.imageData;
-      if (!data?.targets.length || !isSameSlot(data, own)) return false;
-      return data.version === own.version || volumes.some(isNamedVolume);
-    });
-  }
-
-  #verdict(): GateVerdict {
-    const earlier = this.#predecessor()?.unit.name;
-    if (earlier)
-      return {
-        type: "wait",
-        problem: `waiting for ${earlier} to stop, because it has the data of the image's VOLUME`,
-      };
-    const { local, cluster } = this.#host;
-    const running = local.all().filter((replica) => replica !== this && replica.mayRun);
-    return gateVerdict(
-      this.#unit,
-      running.map(({ unit }) => unit),
-      cluster,
+  async #check(signal: AbortSignal): Promise<void> {
+    const { healthCheck, addresses } = this.#resources;
+    this.#wasCheckSuspended = false;
+    const failure = await checkHealth(this.#unit, healthCheck, addresses[0] ?? null, this.#host).catch(
+      (error) => failureOf("failed to run the health check", error),
     );
-  }
-
-  /** Returns a failure that counts as a failed start, and throws one that may pass. */
-  async #prepareAndStart(
-    secrets: ReadonlyMap<string, Uint8Array>,
-    mounts: Mounts & ImageFacts,
-    isCurrent: () => boolean,
-  ): Promise<Failure | null> {
-    if (!isCurrent()) return null;
-    const { inner, jobs } = this.#host;
-    const { name, settings } = this.#unit;
-    await this.#stopUnit();
-    await this.#resources.prepareNamespace();
-    const problem =
-      (await prepareFiles(this.#unit, secrets, this.#host)) ?? (await this.#resources.mount(mounts));
-    if (problem !== null) return { problem };
-    this.#monitor.useCheck(this.#health);
-    await this.#resources.connect();
-    const [address] = this.#resources.addresses;
-    if (address && hasMembership(settings)) {
-      this.#report();
-      await this.#host.admission?.admit({
-        service: settings.service,
-        unit: name,
-        address,
-        isIsolated: settings.networks !== undefined,
-      });
-    }
-    if (!isCurrent()) return null;
-    if (settings.mode === "job") {
-      await jobs.write(name, { order: this.#order, result: null });
-      this.#job = { order: this.#order, result: null };
-    }
-    this.#isStarted = true;
-    const refusal = await inner.start(name, this.#order).then(
-      () => null,
-      (error) => failureOf("the service manager refused to start the unit", error),
-    );
-    const { earlierRestarts } = this.#monitor;
-    if (earlierRestarts !== this.#resources.record.earlierRestarts)
-      await this.#resources.save({ earlierRestarts }).catch((error) => this.#warn(error));
-    return refusal;
-  }
-
-  async #check(isCurrent: () => boolean): Promise<void> {
-    const serial = this.#suspensionSerial;
-    const failure = await checkHealth(
-      this.#unit,
-      this.#health,
-      this.#resources.addresses[0] ?? null,
-      this.#host,
-    ).catch((error) => failureOf("failed to run the health check", error));
-    if (failure !== null && serial !== this.#suspensionSerial) {
-      if (isCurrent()) this.#monitor.repeatCheck(this.#host.clock.now());
+    if (failure !== null && this.#wasCheckSuspended) {
+      if (!signal.aborted) this.#monitor.repeatCheck(this.#host.clock.now());
       return this.#advance();
     }
     const problem = await this.#problemOf(failure);
-    if (!isCurrent()) return;
+    if (signal.aborted) return;
     if (this.#host.checks) this.#host.checks[problem === null ? "passed" : "failed"]++;
     this.#monitor.checked(problem, this.#host.clock.now());
     this.#advance();
   }
 
   async #problemOf(failure: Failure | null): Promise<string | null> {
-    return this.#closed ? null : this.#log.record(failure);
+    return this.#resources.isClosed ? null : this.#log.record(failure);
   }
 
-  async #stopForRestart(isCurrent: () => boolean): Promise<void> {
-    await this.#step(() => this.#stopUnit()).catch((error) => this.#warn(error));
-    if (!isCurrent()) return;
+  async #stopForRestart(signal: AbortSignal): Promise<void> {
+    await this.#resources.step(() => this.#resources.stopUnit()).catch(this.#resources.warn);
+    if (signal.aborted) return;
     this.#monitor.stopped(this.#host.clock.now());
     this.#advance();
-  }
-
-  /** The unit is stopped only after the result is saved, because stopping it discards the result. */
-  #finishJob(job: JobRecord): void {
-    const { jobs } = this.#host;
-    this.#job = job;
-    this.#step(async () => {
-      await jobs.write(this.#unit.name, job);
-      await this.#stopUnit();
-      await this.#resources.release();
-      this.#advance();
-    }).catch((error) => this.#warn(error));
-  }
-
-  async #stopUnit(): Promise<void> {
-    await this.#host.inner.stop(this.#unit.name);
-    this.#isStarted = false;
-    this.#host.local.changed();
-  }
-
-  async #readJob(order: number): Promise<JobRecord | null> {
-    const job = await this.#host.jobs.read(this.#unit.name);
-    return job?.order === order ? job : null;
-  }
-
-  #step<Result>(work: () => Promise<Result>): Promise<Result> {
-    const step = this.#steps.then(() => {
-      if (this.#closed) throw new Error("the unit driver is closed");
-      return work();
-    });
-    this.#steps = step.catch(() => {});
-    return step;
-  }
-
-  #warn(error: unknown): void {
-    if (this.#closed) return;
-    this.#host.logger.warn({ unit: this.#unit.name, problem: messageOf(error) }, "replica task failed");
   }
 }

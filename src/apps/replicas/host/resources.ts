@@ -1,13 +1,19 @@
-/** What a replica holds on its host: its record, its unit in the service manager, its mounts and its addresses. */
+/** What a replica holds on its host: its records, its unit in the service manager, its mounts and its addresses. */
+
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
+import { messageOf } from "../../../base/errors.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import type { HealthCheck } from "../../spec/spec.ts";
 import { isHostPath } from "../../spec/volumes.ts";
+import { type ImageData, imageDataOf } from "../core/image-data.ts";
 import { renderUnit } from "../core/render.ts";
-import { configuresNetwork, type ReplicaUnit } from "../core/unit.ts";
+import { configuresNetwork, containerNameOf, type ReplicaUnit } from "../core/unit.ts";
 import { cgroupControllers, findInit } from "./host-facts.ts";
 import type { ImageFacts } from "./image-facts.ts";
+import { saveImageData } from "./image-volumes.ts";
 import { type Mounts, prepareMounts } from "./mounts.ts";
 import {
   attach,
@@ -19,61 +25,84 @@ import {
   writeEtcFiles,
   writeResolver,
 } from "./network.ts";
-import { podmanDisablesCgroups } from "./programs.ts";
-import type { ReplicaRecord } from "./records.ts";
-import type { ReplicaHost } from "./replica-host.ts";
+import { podman, podmanDisablesCgroups } from "./programs.ts";
+import type { JobRecord, ReplicaRecord } from "./records.ts";
+import type { Failure, ReplicaHost } from "./replica-host.ts";
+import { failureOf } from "./replica-log.ts";
 import { removeRunFiles } from "./run-files.ts";
 
-/** The caller runs one method at a time. */
+const removalTimeoutMs = 60_000;
+
+/** Call the methods that change the unit or its files inside `step`. */
 export class ReplicaResources {
   readonly #unit: ReplicaUnit;
   readonly #host: ReplicaHost;
-  #record: ReplicaRecord = { text: "", earlierRestarts: 0 };
-  #addresses: readonly string[] = [];
+  readonly #steps = new SerialQueue();
   /** The text that the service manager has. */
   #rendered = "";
-  #fenced = false;
+  record: ReplicaRecord = { text: "", earlierRestarts: 0 };
+  /** The marker or the result of the current order. */
+  job: JobRecord | null = null;
+  addresses: readonly string[] = [];
+  fenced = false;
+  /** The service manager was asked to start the unit, and has not confirmed a stop since. Its reports of the state may lag. */
+  isStarted = false;
+  isClosed = false;
 
   constructor(unit: ReplicaUnit, host: ReplicaHost) {
     this.#unit = unit;
     this.#host = host;
   }
 
-  get record(): ReplicaRecord {
-    return this.#record;
+  get imageData(): ImageData | null {
+    return imageDataOf(this.#unit, this.record.imageVolumes ?? []);
   }
 
-  get addresses(): readonly string[] {
-    return this.#addresses;
+  get healthCheck(): HealthCheck | null {
+    return this.#unit.settings.health ?? this.record.imageCheck ?? null;
   }
 
-  get fenced(): boolean {
-    return this.#fenced;
+  step<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#steps.run(() => {
+      if (this.isClosed) throw new Error("the unit driver is closed");
+      return work();
+    });
   }
+
+  close(): void {
+    this.isClosed = true;
+  }
+
+  readonly warn = (error: unknown): void => {
+    if (this.isClosed) return;
+    this.#host.logger.warn({ unit: this.#unit.name, problem: messageOf(error) }, "replica task failed");
+  };
 
   async recall(record: ReplicaRecord): Promise<void> {
-    this.#record = record;
-    this.#addresses = await readAddresses(this.#unit);
+    this.record = record;
+    this.addresses = await readAddresses(this.#unit);
+    if (record.jobOrder !== undefined) await this.#readJob(record.jobOrder);
   }
 
-  adopt({ text, fenced }: FoundUnit): void {
+  adopt({ text, fenced, launched }: FoundUnit): void {
     this.#rendered = text;
-    this.#fenced = fenced;
+    this.fenced = fenced;
+    this.isStarted = launched;
   }
 
   async load(text: string, fenced: boolean): Promise<void> {
     // The unit mounts these files, which a replica that an earlier release has launched lacks.
-    await writeEtcFiles(this.#unit, this.#record.instance, this.#host);
+    await writeEtcFiles(this.#unit, this.record.instance, this.#host);
     const rendered = await this.#render();
     await this.save({ text });
-    this.#fenced = fenced;
+    this.fenced = fenced;
     await this.#loadUnit(rendered);
   }
 
   async save(changes: Partial<ReplicaRecord>): Promise<void> {
-    const record = { ...this.#record, ...changes };
+    const record = { ...this.record, ...changes };
     await this.#host.records.write(this.#unit.name, record);
-    this.#record = record;
+    this.record = record;
   }
 
   /** Call it before a launch. Throws `services.unavailable` until the owner of the replica's pod is ready. */
@@ -98,11 +127,11 @@ export class ReplicaResources {
 
   /** Attaches the namespace, and writes the files that depend on its addresses. */
   async connect(): Promise<void> {
-    if (this.#unit.settings.network === "overlay") this.#addresses = await attach(this.#unit, this.#host);
-    if (this.#addresses.length > 0 && this.#unit.settings.container?.dockerResolver)
+    if (this.#unit.settings.network === "overlay") this.addresses = await attach(this.#unit, this.#host);
+    if (this.addresses.length > 0 && this.#unit.settings.container?.dockerResolver)
       await redirectDockerResolver(this.#unit, this.#host);
     await writeResolver(this.#unit, this.#host);
-    await writeEtcFiles(this.#unit, this.#record.instance, this.#host);
+    await writeEtcFiles(this.#unit, this.record.instance, this.#host);
   }
 
   /** Returns a problem that the operator has to fix, or null. Loads the unit again if the image or the volumes change it. */
@@ -112,7 +141,7 @@ export class ReplicaResources {
       volumes.length + imageVolumes.length > 0 ? await prepareMounts(this.#unit, mounts, this.#host) : null;
     if (problem !== null || !this.#unit.settings.container) return problem;
     const instance = volumes.find((volume) => volume && !isHostPath(volume))?.instance ?? 1;
-    const saved = { instance: 1, imageVolumes: [], imageCheck: null, image: null, ...this.#record };
+    const saved = { instance: 1, imageVolumes: [], imageCheck: null, image: null, ...this.record };
     const record = { ...saved, instance, imageVolumes, imageCheck, image };
     if (!isDeepStrictEqual(record, saved)) await this.save(record);
     const rendered = await this.#render();
@@ -121,7 +150,7 @@ export class ReplicaResources {
   }
 
   async #render(): Promise<string> {
-    const { imageVolumes = [], instance = 1, image = null } = this.#record;
+    const { imageVolumes = [], instance = 1, image = null } = this.record;
     const { container, oneOff } = this.#unit.settings;
     return renderUnit(this.#unit, {
       ...{ imageVolumes, instance, image },
@@ -140,15 +169,69 @@ export class ReplicaResources {
   }
 
   async #loadUnit(rendered: string): Promise<void> {
-    await this.#host.inner.load(this.#unit.name, rendered, this.#fenced);
+    await this.#host.inner.load(this.#unit.name, rendered, this.fenced);
     this.#rendered = rendered;
   }
 
+  async orderJob(order: number): Promise<void> {
+    await this.save({ jobOrder: order });
+    await this.#readJob(order);
+  }
+
+  async #readJob(order: number): Promise<void> {
+    const job = await this.#host.jobs.read(this.#unit.name);
+    this.job = job?.order === order ? job : null;
+  }
+
+  async markJob(order: number): Promise<void> {
+    await this.#host.jobs.write(this.#unit.name, { order, result: null });
+    this.job = { order, result: null };
+  }
+
+  /** Queues its own step. The unit is stopped only after the result is saved, because stopping it discards the result. */
+  finishJob(job: JobRecord): Promise<void> {
+    this.job = job;
+    return this.step(() => this.#host.jobs.write(this.#unit.name, job).then(() => this.stop()));
+  }
+
+  startUnit(order: number): Promise<Failure | null> {
+    this.isStarted = true;
+    return this.#host.inner.start(this.#unit.name, order).then(
+      () => null,
+      (error) => failureOf("the service manager refused to start the unit", error),
+    );
+  }
+
+  async stopUnit(): Promise<void> {
+    await this.#host.inner.stop(this.#unit.name);
+    this.isStarted = false;
+    this.#host.local.changed();
+  }
+
+  fenceFired(): void {
+    this.isStarted = false;
+  }
+
+  async stop(): Promise<void> {
+    await this.stopUnit();
+    await this.#release();
+  }
+
+  async unload(mayHaveContainer: boolean): Promise<void> {
+    await this.#host.inner.unload(this.#unit.name);
+    const removal = ["rm", "--force", "--ignore", "--volumes", containerNameOf(this.#unit.name)];
+    if (mayHaveContainer) await podman(this.#host.commands, removal, removalTimeoutMs).catch(this.warn);
+    await this.#release();
+    // An earlier release has not done this at the launch.
+    if (this.imageData) await saveImageData(this.imageData, this.#host).catch(this.warn);
+    await this.#host.records.remove(this.#unit.name);
+  }
+
   /** Gives up the addresses and the secrets. */
-  async release(): Promise<void> {
+  async #release(): Promise<void> {
     if (this.#unit.settings.network === "overlay" && (await detach(this.#unit, this.#host)))
       this.#relaunchPod();
-    this.#addresses = [];
+    this.addresses = [];
     await removeRunFiles(this.#unit, this.#host);
   }
 }

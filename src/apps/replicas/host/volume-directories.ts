@@ -2,6 +2,7 @@
 
 import { chmod, mkdir, opendir, readdir, readFile, realpath, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
@@ -44,7 +45,7 @@ export class VolumeDirectories {
   readonly root: string;
   readonly disks: Disks;
   readonly #commands = new Commands();
-  readonly #queues = new Map<string, Promise<unknown>>();
+  readonly #queue = new SerialQueue();
   #recovered: Promise<void> | null = null;
 
   constructor(root: string) {
@@ -248,13 +249,7 @@ export class VolumeDirectories {
   }
 
   exclusively<Result>({ owner }: VolumeName, work: () => Promise<Result>): Promise<Result> {
-    const result = (this.#queues.get(owner) ?? Promise.resolve()).then(work);
-    const forget = (): void => {
-      if (this.#queues.get(owner) === last) this.#queues.delete(owner);
-    };
-    const last = result.then(forget, forget);
-    this.#queues.set(owner, last);
-    return result;
+    return this.#queue.run(work, owner);
   }
 }
 
