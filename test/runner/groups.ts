@@ -11,12 +11,12 @@ export interface Group {
   readonly needsExecutable: boolean;
   /** Whether its tests mostly wait, for hosts, leases and timeouts, and so can run beside tests that keep the CPUs busy. */
   readonly mostlyWaits: boolean;
-  /** Whether its tests only compute and have no real-time deadlines, and so can run at a low priority. */
+  /** Whether its tests run at a low priority, in the CPU time that the lab leaves. They must have no real-time deadlines. */
   readonly isBackground: boolean;
 }
 
 export const groups: readonly Group[] = [
-  group("simulation", "simulated clusters in virtual time with seeded faults", { isBackground: true }),
+  group("simulation", "simulated clusters in virtual time with seeded faults"),
   group("operator", "test/operator/tasks.md, run with Debian's etcd and with dist/agent", {
     needsExecutable: true,
   }),
@@ -67,7 +67,7 @@ function group(name: string, about: string, options: Partial<Omit<Group, "name" 
   };
 }
 
-/** All files of `npm test`, in a fixed order. The tests of the tree and of the test tools belong to the group `unit`. */
+/** All files that the runner knows, in a fixed order. The tests of the tree and of the test tools belong to the group `unit`. */
 export const testFiles: readonly string[] = globSync(
   [
     "test/*.test.ts",
@@ -75,31 +75,6 @@ export const testFiles: readonly string[] = globSync(
   ],
   { cwd: root },
 ).sort();
-
-/**
- * Expensive files that a full run includes only with `--long`, so that it stays within 40 minutes on two CPUs. A selection still finds
- * them. The tests of stored data, upgrades, volumes and access always run.
- */
-export const longFiles: readonly string[] = [
-  "test/clients/java.test.ts",
-  "test/compat/etcdctl-commands.test.ts",
-  "test/compat/etcdctl-v2.test.ts",
-  "test/compat/suite.oracle.test.ts",
-  "test/compat/suite.proxy.test.ts",
-  "test/compat/tls-matrix.test.ts",
-  "test/executable/drills.test.ts",
-  "test/lab/doctor.test.ts",
-  "test/lab/firewalls.test.ts",
-  "test/lab/month.test.ts",
-  "test/lab/network-events.test.ts",
-  "test/lab/registry.test.ts",
-  "test/lab/ride.test.ts",
-  "test/mutation/mutants.test.ts",
-  "test/operator/agent.test.ts",
-  "test/operator/etcd.test.ts",
-  "test/package/npm.test.ts",
-  "test/package/release.test.ts",
-];
 
 export function groupOf(file: string): Group {
   const named = (wanted: string | undefined) => groups.find(({ name }) => name === wanted);

@@ -48,7 +48,9 @@ export async function runFiles(files: readonly string[]): Promise<FileOutcome[]>
   await Promise.all([
     // The waiting tests should end first: by themselves, they would leave the CPUs idle.
     ...processes(availableParallelism(), () => work([waiting, busy])),
-    ...processes(busyProcesses, () => work([busy, waiting], { needsSpareCpu: true })),
+    // At most two of them per CPU: clusters that are idle at one moment may all be busy at the next.
+    ...processes(availableParallelism(), () => work([busy, waiting], { needsSpareCpu: true })),
+    work([busy], { needsSpareCpu: true }),
     ...processes(availableParallelism(), () => work([background])),
   ]);
   return outcomes;

@@ -4,21 +4,23 @@ import { parseArgs } from "node:util";
 import { root } from "../../build/platform.ts";
 import { bringUpToDate, executablePath } from "../../build/up-to-date.ts";
 import { recordDurations } from "./durations.ts";
-import { groupOf, groups, longFiles, testFiles } from "./groups.ts";
+import { groupOf, groups, testFiles } from "./groups.ts";
 import { runStaticChecks } from "./static-checks.ts";
 import { printOutcomes, runFiles } from "./suite.ts";
 import { changedSince, limit, testsOf } from "./targets.ts";
 import { runTask } from "./task.ts";
+import { tiers } from "./tiers.ts";
 import { describeTimes } from "./times.ts";
 
 const usage = `
-npm test -- [GROUP | FOLDER | FILE ...] [--changed] [--base main] [--all] [--long] [--step TEXT] [--times] [--record]
-    Without arguments, run the type checker, the linter and all but the most expensive tests. A source folder or file
+npm test -- [GROUP | FOLDER | FILE ...] [--rest] [--changed] [--base main] [--all] [--long] [--step TEXT] [--times] [--record]
+    Without arguments, run the type checker, the linter and the first tier of tests. A source folder or file
     selects the tests that depend on it. A selection is limited to two minutes, but a named test file always runs.
+    --rest       Run the tests of Argosy that are not in the first tier
     --changed    Run the type checker, the linter and the tests that depend on changed files
     --base REF   Commit or branch that --changed compares the working tree with
     --all        Run the whole selection, without the time limit
-    --long       Also run the most expensive files, and four times as many seeds in the simulations and property tests
+    --long       Use four times as many seeds; without a selection, run both tiers and the tests of etcd itself
     --step TEXT  In lab tests that have steps, run only the steps with TEXT in their name, and the steps that they need
     --times      List the CPU time of each group and of the slowest files
     --record     Update test/runner/durations.json with the durations of this run
@@ -35,6 +37,7 @@ await runTask(usage, async () => {
   const { values, positionals: targets } = parseArgs({
     allowPositionals: true,
     options: {
+      rest: flag,
       changed: flag,
       base: { type: "string", default: "main" },
       all: flag,
@@ -45,13 +48,14 @@ await runTask(usage, async () => {
     },
   });
   const isFullRun = targets.length === 0 && !values.changed;
-  const { files, notice } = isFullRun ? fullRun(values.long === true) : select(targets, values);
+  if (values.rest && !isFullRun) exitWithUsageError("--rest cannot be combined with a selection");
+  const { files, notice } = isFullRun ? fullRun(values) : select(targets, values);
   process.env.TEST_SHORT = values.long ? "0" : "1";
   if (values.step !== undefined) process.env.TEST_STEP = values.step;
   if (process.getuid?.() !== 0)
     console.log("Not running as root: tests that require root are skipped and listed at the end.");
   const [found] = await Promise.all([
-    isFullRun || values.changed ? runStaticChecks() : [],
+    (isFullRun && !values.rest) || values.changed ? runStaticChecks() : [],
     files.some((file) => groupOf(file).needsExecutable) && build(),
   ]);
   const outcomes = await runFiles(files);
@@ -61,12 +65,17 @@ await runTask(usage, async () => {
   process.exitCode = printOutcomes(outcomes, found);
 });
 
-function fullRun(isLong: boolean) {
-  if (isLong) return { files: testFiles, notice: "" };
-  return {
-    files: testFiles.filter((file) => !longFiles.includes(file)),
-    notice: `Left out to save time; npm test -- --long runs them:\n  ${longFiles.join("\n  ")}`,
-  };
+function fullRun(flags: { rest?: boolean; long?: boolean }): { files: readonly string[]; notice?: string } {
+  if (flags.rest) return { files: tiers.rest };
+  if (flags.long) return { files: testFiles };
+  const names = [...new Set(tiers.rest.map((file) => groupOf(file).name))].join(", ");
+  const notice = `Left out: ${tiers.rest.length} files in ${names}; run them with npm test -- --rest`;
+  return { files: tiers.first, notice };
+}
+
+function exitWithUsageError(message: string): never {
+  console.error(`npm test: ${message}`);
+  process.exit(2);
 }
 
 function select(targets: readonly string[], flags: { changed?: boolean; base: string; all?: boolean }) {
@@ -81,8 +90,7 @@ function select(targets: readonly string[], flags: { changed?: boolean; base: st
     );
     return { files: [...files, ...limited.files], notice: limited.notice };
   } catch (error) {
-    console.error(`npm test: ${(error as Error).message}`);
-    process.exit(2);
+    return exitWithUsageError((error as Error).message);
   }
 }
 
