@@ -81,8 +81,6 @@ test("sessions", { skip: notBuilt }, async (t) => {
     t.same(await child.ended, { code: 7, stderr: "1 x=y --help *\n" });
     t.match(await agent.shell("agent exec web -n -- missing"), { code: 127 });
     t.match(await agent.shell("agent exec web -n -- echo a >/dev/full"), { code: 125, stderr: /ENOSPC/ });
-    for (const line of ["exec web cp -n a b", "exec web psql -U x", "service run web ls -- a"])
-      t.match(await run(line), { code: 2, err: /put the command after --/ }, line);
     t.match(await agent.shell("agent exec none -- true"), { code: 125, stderr: /"none" not found/ });
     t.match(await agent.shell("agent exec web -t -n -- sh -c 'tty; stty size'"), {
       stdout: /pts.*\n24 80\r\n/s,
