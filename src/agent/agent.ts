@@ -23,18 +23,18 @@ import type { KvClient } from "../store/kv.ts";
 import { certificateMetrics } from "../trust/certificate-metrics.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { openApi } from "./api.ts";
-import { openApps } from "./apps-of-agent.ts";
+import { openApps } from "./subsystems.ts";
 import { openFleetPorts } from "./fleet-ports.ts";
 import { accessOf } from "./gateway.ts";
 import { openMemory } from "./memory.ts";
 import { MetricsOfAgent } from "./metrics.ts";
-import { NetworkOfAgent } from "./network-of-agent.ts";
+import { NetworkOfAgent } from "./network.ts";
 import { openMonitors, opsOf } from "./ops.ts";
-import { probeServer } from "./plain-hosts.ts";
+import { probeServer } from "../status/plain-hosts.ts";
 import { statusRoutes } from "./routes.ts";
-import { openAddressesOf, StatusGatherer } from "./status.ts";
-import { openLeaderLocator, openStore } from "./store-of-agent.ts";
-import { openUpgrades } from "./upgrade-of-agent.ts";
+import { openAddressesOf, StatusGatherer } from "../status/gatherer.ts";
+import { openLeaderLocator, openStore } from "./store.ts";
+import { openUpgrades } from "../upgrade/open.ts";
 
 /** A running agent. */
 export interface Agent {

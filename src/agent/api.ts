@@ -35,7 +35,7 @@ import { opsOf } from "./ops.ts";
 import { refuseCertified } from "./refuse-certified.ts";
 import { describeCaller, guardHttp } from "./route-permissions.ts";
 import { routeAccess, routeGroups } from "./routes.ts";
-import type { StoreOfAgent } from "./store-of-agent.ts";
+import type { StoreOfAgent } from "./store.ts";
 import { openV2 } from "./v2.ts";
 
 export interface ApiModules extends StoreOfAgent {

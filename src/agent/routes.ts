@@ -27,8 +27,8 @@ import { fleetRoutes } from "../units/api/fleet-routes.ts";
 import { engineRoutes } from "../units/api/peer.ts";
 import { machineRoutes, unitRoutes } from "../units/api/routes.ts";
 import { upgradeRoutes, upgradeUploadRoutes } from "../upgrade/api/routes.ts";
-import type { StatusSource } from "./status-document.ts";
-import { status as statusSchema } from "./status-schema.ts";
+import type { StatusSource } from "../status/document.ts";
+import { status as statusSchema } from "../status/schema.ts";
 
 export const statusRoutes = {
   tag: "Agent",

@@ -27,7 +27,7 @@ import type { Agent, AgentModules } from "./agent.ts";
 import { noGrpc } from "./ops.ts";
 import { statusRoutes } from "./routes.ts";
 import type { StartAgent } from "./run-agent.ts";
-import { StatusGatherer } from "./status.ts";
+import { StatusGatherer } from "../status/gatherer.ts";
 
 export interface AloneOptions {
   /** Where /healthz and /readyz are served; null: nowhere. */

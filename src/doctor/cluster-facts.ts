@@ -1,8 +1,8 @@
 /** Collects the facts that come from the local agent's API and from the other hosts. */
 import type { ConnectionOptions } from "node:tls";
-import { fetchNetworkConfig } from "../agent/fetch-network-config.ts";
-import { openAddressesOf } from "../agent/status.ts";
-import type { AgentStatus } from "../agent/status-document.ts";
+import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
+import { openAddressesOf } from "../status/gatherer.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { agentVersion } from "../base/version.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";

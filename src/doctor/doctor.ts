@@ -1,5 +1,5 @@
 /** Collects the facts about this host and its links to the others, and diagnoses them with core/checks.ts. */
-import { hostPrograms } from "../agent/programs.ts";
+import { hostPrograms } from "../apps/runtime/programs.ts";
 import { AgentError, errnoOf, isUsageError, messageOf } from "../base/errors.ts";
 import { certificateFiles, readValidity } from "../config/certificate-files.ts";
 import { clusterFacts } from "./cluster-facts.ts";

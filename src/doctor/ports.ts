@@ -1,6 +1,6 @@
 /** What the doctor needs from its caller. */
 import type { ConnectionOptions } from "node:tls";
-import type { AgentStatus } from "../agent/status-document.ts";
+import type { AgentStatus } from "../status/document.ts";
 import type { RouteList } from "../apps/ingress/core/views.ts";
 import type { IngressSettings } from "../apps/spec/ingress.ts";
 import type { RunFlags } from "../config/flags.ts";

@@ -1,9 +1,9 @@
 /** The warnings of `agent init` and `agent join` about the host's programs, address and firewalls, and `--open-firewall`. */
 
 import { existsSync } from "node:fs";
-import { programProblem } from "../agent/core/programs.ts";
-import { fetchNetworkConfig } from "../agent/fetch-network-config.ts";
-import { hostPrograms } from "../agent/programs.ts";
+import { programProblem } from "../apps/runtime/core/programs.ts";
+import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
+import { hostPrograms } from "../apps/runtime/programs.ts";
 import { AgentError } from "../base/errors.ts";
 import { problemText } from "../base/problem.ts";
 import { readInterfaces } from "../host/primary-address.ts";

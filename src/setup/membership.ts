@@ -1,7 +1,7 @@
 /** Finds out how a host stands with its cluster, for `agent reset`. Changes nothing. */
 
 import { existsSync } from "node:fs";
-import type { AgentStatus } from "../agent/status-document.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { AgentError } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
 import { problemOfText } from "../base/problem.ts";

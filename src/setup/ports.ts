@@ -1,5 +1,5 @@
 /** What init, join and reset need from their caller. */
-import type { AgentStatus } from "../agent/status-document.ts";
+import type { AgentStatus } from "../status/document.ts";
 
 export interface Progress {
   /** Names the step that is running. It may be shown only briefly, or not at all. */

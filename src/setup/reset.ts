@@ -3,7 +3,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { AgentStatus } from "../agent/status-document.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { virtualRange } from "../apps/spec/endpoints.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";

@@ -1,7 +1,7 @@
 /** The steps that `agent init` and `agent join` share. */
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
-import type { AgentStatus } from "../agent/status-document.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { sleep } from "../base/sleep.ts";
 import { systemClock as clock } from "../host/clock.ts";
 import { checkedName } from "../trust/core/records.ts";

@@ -1,5 +1,5 @@
 /** What all views share: the caller, the cluster's status, and the links between views. */
-import type { AgentStatus } from "../agent/status-document.ts";
+import type { AgentStatus } from "../status/document.ts";
 import type { Caller } from "../api/dashboard.ts";
 import type { ServiceSummary } from "../apps/services/core/views.ts";
 import type { Live } from "./live.ts";

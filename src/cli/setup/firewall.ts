@@ -1,5 +1,5 @@
 /** `agent net firewall`. */
-import { fetchNetworkConfig } from "../../agent/fetch-network-config.ts";
+import { fetchNetworkConfig } from "../../trust/host/fetch-network-config.ts";
 import {
   commandLine,
   describeTraffic,

@@ -1,4 +1,4 @@
-import type { AgentStatus } from "../../agent/status-document.ts";
+import type { AgentStatus } from "../../status/document.ts";
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";

@@ -1,6 +1,6 @@
 /** The status as tables for people. */
 
-import type { AgentStatus, SubnetStatus } from "../../agent/status-document.ts";
+import type { AgentStatus, SubnetStatus } from "../../status/document.ts";
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
 import { metadataText } from "../machine/list.ts";

@@ -1,6 +1,6 @@
 /** Decides the results of `agent doctor`. docs/guide/monitoring.md lists the checks and their thresholds. */
 
-import { programProblem } from "../../agent/core/programs.ts";
+import { programProblem } from "../../apps/runtime/core/programs.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";
 import { capacityText } from "../../base/size-text.ts";
 import { exposureOf } from "../../network/core/exposure.ts";

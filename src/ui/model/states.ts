@@ -1,5 +1,5 @@
 /** Reduces each service, replica, unit and machine to one status. */
-import type { AgentStatus, MachineStatus, UnitStatus } from "../../agent/status-document.ts";
+import type { AgentStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 
 export type Tone = "bad" | "warn" | "busy" | "good" | "idle";

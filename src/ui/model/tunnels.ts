@@ -1,5 +1,5 @@
 /** Combines the leases, the periodic pings from the metrics, and the last check into one row per peer. */
-import type { SubnetStatus } from "../../agent/status-document.ts";
+import type { SubnetStatus } from "../../status/document.ts";
 import type { PeerCheck } from "../../network/api/network.ts";
 import { samplesOf } from "./metrics.ts";
 import type { State } from "./states.ts";

@@ -1,5 +1,5 @@
 /** The overview's verdict: what is wrong with the cluster, and what to do about it. */
-import type { AgentStatus } from "../../agent/status-document.ts";
+import type { AgentStatus } from "../../status/document.ts";
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";

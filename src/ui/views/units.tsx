@@ -1,6 +1,6 @@
 /** The units that are not replicas of a service, and one unit. */
 import type { JSX } from "preact";
-import type { AgentStatus, UnitStatus } from "../../agent/status-document.ts";
+import type { AgentStatus, UnitStatus } from "../../status/document.ts";
 import { serviceOfName } from "../../apps/spec/replica-unit.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
 import { call } from "../api.ts";

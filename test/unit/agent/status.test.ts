@@ -1,9 +1,9 @@
 /** What `agent status` reports of a cluster started with `agent run`: problems, hosts, warnings and the exit code of --check. */
 
 import { test } from "tap";
-import { plainHosts } from "../../../src/agent/plain-hosts.ts";
-import { openAddressesOf, StatusGatherer } from "../../../src/agent/status.ts";
-import type { UnitsOfAgent } from "../../../src/agent/units-of-agent.ts";
+import { plainHosts } from "../../../src/status/plain-hosts.ts";
+import { openAddressesOf, StatusGatherer } from "../../../src/status/gatherer.ts";
+import type { UnitsOfAgent } from "../../../src/apps/runtime/open.ts";
 import { parseConfig } from "../../../src/config/config.ts";
 import { type KvClient, KvError } from "../../../src/store/kv.ts";
 import { readReport } from "../../../src/units/core/report.ts";

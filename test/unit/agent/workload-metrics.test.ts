@@ -1,6 +1,6 @@
 /** The leader's metrics, from the real controller and engine. */
 import { test } from "tap";
-import { workloadMetrics } from "../../../src/agent/workload-metrics.ts";
+import { workloadMetrics } from "../../../src/apps/services/metrics.ts";
 import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
 import { phaseOf } from "../../../src/units/core/census.ts";

@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import { test } from "tap";
 import { parse } from "yaml";
-import { ingressCertificateMetrics } from "../../../src/agent/certificates-of-agent.ts";
+import { ingressCertificateMetrics } from "../../../src/apps/certificates/open.ts";
 import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
-import { backupMetrics, routeMetrics, workloadMetrics } from "../../../src/agent/workload-metrics.ts";
+import { backupMetrics, routeMetrics, workloadMetrics } from "../../../src/apps/services/metrics.ts";
 import { grpcMetrics } from "../../../src/api/ops/grpc-metrics.ts";
 import { usageMetrics } from "../../../src/apps/usage/metrics.ts";
 import { silent } from "../../../src/base/ports.ts";

@@ -1,6 +1,6 @@
 /** A worker that cannot use its store names the cause and the flags. */
 import { test } from "tap";
-import { StatusGatherer } from "../../../src/agent/status.ts";
+import { StatusGatherer } from "../../../src/status/gatherer.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { Connections } from "../../../src/client/connections.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
-import { openUnits } from "../../../../src/agent/units-of-agent.ts";
+import { openUnits } from "../../../../src/apps/runtime/open.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { Scope } from "../../../../src/base/scope.ts";
 import type { AgentConfig } from "../../../../src/config/config.ts";

@@ -1,21 +1,21 @@
 /** Connects the log streams to this host's unit driver and to the other hosts. It is loaded at the first request for logs. */
 
-import { isHostUnit, JournalReader } from "../apps/logs/shell/journal.ts";
-import { LogFilesReader } from "../apps/logs/shell/log-files.ts";
-import type { OpenLogReader } from "../apps/logs/shell/ports.ts";
-import { LogStreams, type LogStreamsModules } from "../apps/logs/shell/streams.ts";
-import { embeddedOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
-import { serviceNames } from "../apps/services/core/catalog.ts";
-import { AgentError } from "../base/errors.ts";
-import type { Clock } from "../base/ports.ts";
-import type { Scope } from "../base/scope.ts";
-import type { AgentConfig } from "../config/config.ts";
-import { Commands } from "../host/command/commands.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import type { Security } from "../trust/security.ts";
-import type { PassHolder } from "../units/shell/ports.ts";
-import type { UnitsModule } from "../units/shell/units.ts";
-import { hostAddresses } from "./host-addresses.ts";
+import { isHostUnit, JournalReader } from "./journal.ts";
+import { LogFilesReader } from "./log-files.ts";
+import type { OpenLogReader } from "./ports.ts";
+import { LogStreams, type LogStreamsModules } from "./streams.ts";
+import { embeddedOptions, usesSystemd } from "../../replicas/host/open-driver.ts";
+import { serviceNames } from "../../services/core/catalog.ts";
+import { AgentError } from "../../../base/errors.ts";
+import type { Clock } from "../../../base/ports.ts";
+import type { Scope } from "../../../base/scope.ts";
+import type { AgentConfig } from "../../../config/config.ts";
+import { Commands } from "../../../host/command/commands.ts";
+import type { Dialing } from "../../../host/tls/dialing.ts";
+import type { Security } from "../../../trust/security.ts";
+import type { PassHolder } from "../../../units/shell/ports.ts";
+import type { UnitsModule } from "../../../units/shell/units.ts";
+import { hostAddresses } from "../../../agent/host-addresses.ts";
 
 export interface LogsModules {
   readonly units: UnitsModule;

@@ -15,14 +15,14 @@ import type { KvClient } from "../store/kv.ts";
 import { networkPrefix } from "../trust/core/records.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import type { Security } from "../trust/security.ts";
-import { upgradeRoutes, upgradeUploadRoutes } from "../upgrade/api/routes.ts";
-import { UpgradeError } from "../upgrade/core/errors.ts";
-import { type Mandate, needsLeader } from "../upgrade/core/records.ts";
-import type { HostUpgrade } from "../upgrade/host/host-upgrade.ts";
-import type { LeaderModules } from "../upgrade/shell/leader.ts";
-import type { UpgradeOperations } from "../upgrade/shell/operations.ts";
-import { readUpgrade } from "../upgrade/shell/store.ts";
-import type { UnitsOfAgent } from "./units-of-agent.ts";
+import { upgradeRoutes, upgradeUploadRoutes } from "./api/routes.ts";
+import { UpgradeError } from "./core/errors.ts";
+import { type Mandate, needsLeader } from "./core/records.ts";
+import type { HostUpgrade } from "./host/host-upgrade.ts";
+import type { LeaderModules } from "./shell/leader.ts";
+import type { UpgradeOperations } from "./shell/operations.ts";
+import { readUpgrade } from "./shell/store.ts";
+import type { UnitsOfAgent } from "../apps/runtime/open.ts";
 
 interface UpgradeModules {
   readonly kv: KvClient;
@@ -54,7 +54,7 @@ export function openUpgrades(config: Identity, modules: UpgradeModules): Fastify
   const parts = {
     operations(): Promise<UpgradeOperations> {
       if (!ofServer) throw unsupported();
-      operations ??= import("../upgrade/shell/operations.ts").then(
+      operations ??= import("./shell/operations.ts").then(
         ({ UpgradeOperations }) => new UpgradeOperations(ofServer),
       );
       return operations;
@@ -90,7 +90,7 @@ function leadWhenNeeded(modules: LeaderModules): () => void {
     try {
       const { upgrade } = await readUpgrade(server, "local");
       if (upgrade && needsLeader(upgrade))
-        await (await import("../upgrade/shell/leader.ts")).leadUpgrade(modules);
+        await (await import("./shell/leader.ts")).leadUpgrade(modules);
       else idleAt = revision;
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
@@ -103,8 +103,8 @@ function leadWhenNeeded(modules: LeaderModules): () => void {
 
 async function openHost(self: Identity, security: Security, modules: UpgradeModules): Promise<HostUpgrade> {
   const { kv, units, network, tls, scope, clock, logger } = modules;
-  const { HostUpgrade } = await import("../upgrade/host/host-upgrade.ts");
-  const { download } = await import("../upgrade/shell/download.ts");
+  const { HostUpgrade } = await import("./host/host-upgrade.ts");
+  const { download } = await import("./shell/download.ts");
   const { signal } = scope;
   return new HostUpgrade(self, {
     ...{ signal, clock, logger },

@@ -1,21 +1,21 @@
 /** Connects the volume operations to this host's replicas and to the other hosts. Their code is loaded at the first use. */
 import { existsSync } from "node:fs";
 import type { FastifyPluginAsync } from "fastify";
-import { serveRoutes } from "../api/serve-routes.ts";
-import type { PinnedImages } from "../apps/replicas/host/replica-host.ts";
-import { hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
-import type { HostCalls } from "../apps/volumes/shell/host-calls.ts";
-import type { VolumeHosts } from "../apps/volumes/shell/ports.ts";
-import type { RemoteVolumeHosts } from "../apps/volumes/shell/remote-hosts.ts";
-import { messageOf } from "../base/errors.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { Scope } from "../base/scope.ts";
-import { Commands } from "../host/command/commands.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import type { Security } from "../trust/security.ts";
-import type { PassHolder } from "../units/shell/ports.ts";
-import { hostAddresses } from "./host-addresses.ts";
-import type { UnitsOfAgent } from "./units-of-agent.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import type { PinnedImages } from "../replicas/host/replica-host.ts";
+import { hostVolumeRoutes } from "./api/host-routes.ts";
+import type { HostCalls } from "./shell/host-calls.ts";
+import type { VolumeHosts } from "./shell/ports.ts";
+import type { RemoteVolumeHosts } from "./shell/remote-hosts.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { Scope } from "../../base/scope.ts";
+import { Commands } from "../../host/command/commands.ts";
+import type { Dialing } from "../../host/tls/dialing.ts";
+import type { Security } from "../../trust/security.ts";
+import type { PassHolder } from "../../units/shell/ports.ts";
+import { hostAddresses } from "../../agent/host-addresses.ts";
+import type { UnitsOfAgent } from "../runtime/open.ts";
 
 export interface VolumeHostsModules {
   readonly units: Pick<UnitsOfAgent, "module" | "replicas" | "cluster">;
@@ -57,7 +57,7 @@ export function openVolumeHosts(config: Identity, modules: VolumeHostsModules): 
     calls: async () => (await open()).calls,
     routes: serveRoutes(hostVolumeRoutes, {
       async serve(request, reply) {
-        const { serveOperation } = await import("../apps/volumes/host/serve.ts");
+        const { serveOperation } = await import("./host/serve.ts");
         return serveOperation(request, reply, { machineId: config.machineId, hosts: (await open()).hosts });
       },
     }),
@@ -68,9 +68,9 @@ async function load(
   { name, machineId }: Identity,
   modules: VolumeHostsModules,
 ): Promise<{ hosts: RemoteVolumeHosts; calls: HostCalls }> {
-  const { HostCalls } = await import("../apps/volumes/shell/host-calls.ts");
-  const { HostVolumes } = await import("../apps/volumes/host/host-volumes.ts");
-  const { RemoteVolumeHosts } = await import("../apps/volumes/shell/remote-hosts.ts");
+  const { HostCalls } = await import("./shell/host-calls.ts");
+  const { HostVolumes } = await import("./host/host-volumes.ts");
+  const { RemoteVolumeHosts } = await import("./shell/remote-hosts.ts");
   const { module: units, replicas, cluster } = modules.units;
   const calls = new HostCalls({ pass: modules.pass, hosts: () => hostAddresses({ ...modules, units }) });
   const own = new HostVolumes({

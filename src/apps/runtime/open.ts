@@ -4,54 +4,54 @@
  */
 
 import type { FastifyPluginAsync } from "fastify";
-import { serveRoutes } from "../api/serve-routes.ts";
-import { IngressUnit } from "../apps/ingress/host/ingress-unit.ts";
-import type { ClusterView } from "../apps/replicas/core/volume-gate.ts";
-import { LocalReplicas } from "../apps/replicas/host/local-replicas.ts";
-import { watchOffer } from "../apps/replicas/host/offer.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import { IngressUnit } from "../ingress/host/ingress-unit.ts";
+import type { ClusterView } from "../replicas/core/volume-gate.ts";
+import { LocalReplicas } from "../replicas/host/local-replicas.ts";
+import { watchOffer } from "../replicas/host/offer.ts";
 import {
   type DriverProbe,
   openUnitDriver,
   replicaOptions,
   unitsStopWithAgent,
   usesSystemd,
-} from "../apps/replicas/host/open-driver.ts";
-import { ReplicaDriver } from "../apps/replicas/host/replica-driver.ts";
-import type { Admission, CheckCounts, ClusterDns, PinnedImages } from "../apps/replicas/host/replica-host.ts";
+} from "../replicas/host/open-driver.ts";
+import { ReplicaDriver } from "../replicas/host/replica-driver.ts";
+import type { Admission, CheckCounts, ClusterDns, PinnedImages } from "../replicas/host/replica-host.ts";
 import {
   goalOf,
   isState,
   recordKeys,
   type ServiceState,
   type Version,
-} from "../apps/services/core/records.ts";
-import { asPrefix } from "../apps/spec/volumes.ts";
-import { messageOf } from "../base/errors.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { Scope } from "../base/scope.ts";
-import { agentVersion } from "../base/version.ts";
-import type { AgentConfig } from "../config/config.ts";
-import { addressForOthers } from "../host/primary-address.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
-import type { KvClient } from "../store/kv.ts";
-import { engineRoutes } from "../units/api/peer.ts";
-import { fleetApi } from "../units/api/plugin.ts";
-import { machineRoutes, unitRoutes } from "../units/api/routes.ts";
-import { fleetVersion } from "../units/api/version.ts";
-import type { UnitDriver } from "../units/core/driver.ts";
-import { UnitsError } from "../units/core/errors.ts";
-import type { Registry } from "../units/core/registry.ts";
-import { reservationOf } from "../units/core/replica.ts";
-import { drainingKey } from "../units/core/report.ts";
-import type { HostsService, MachineView, UnitStateView, UnitView } from "../units/core/service.ts";
-import { historyOf } from "../units/core/state.ts";
-import { incarnationOf } from "../units/shell/incarnation.ts";
-import { NodePeerHttp } from "../units/shell/peer-http.ts";
-import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
-import { UnitsModule, type UnitsModules } from "../units/shell/units.ts";
-import { writeNeedrestartConfig } from "../units/systemd/needrestart.ts";
-import type { AgentStatus, MachineStatus, UnitStatus } from "./status-document.ts";
+} from "../services/core/records.ts";
+import { asPrefix } from "../spec/volumes.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { Scope } from "../../base/scope.ts";
+import { agentVersion } from "../../base/version.ts";
+import type { AgentConfig } from "../../config/config.ts";
+import { addressForOthers } from "../../host/primary-address.ts";
+import type { Dialing } from "../../host/tls/dialing.ts";
+import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
+import type { KvClient } from "../../store/kv.ts";
+import { engineRoutes } from "../../units/api/peer.ts";
+import { fleetApi } from "../../units/api/plugin.ts";
+import { machineRoutes, unitRoutes } from "../../units/api/routes.ts";
+import { fleetVersion } from "../../units/api/version.ts";
+import type { UnitDriver } from "../../units/core/driver.ts";
+import { UnitsError } from "../../units/core/errors.ts";
+import type { Registry } from "../../units/core/registry.ts";
+import { reservationOf } from "../../units/core/replica.ts";
+import { drainingKey } from "../../units/core/report.ts";
+import type { HostsService, MachineView, UnitStateView, UnitView } from "../../units/core/service.ts";
+import { historyOf } from "../../units/core/state.ts";
+import { incarnationOf } from "../../units/shell/incarnation.ts";
+import { NodePeerHttp } from "../../units/shell/peer-http.ts";
+import type { LeaderLocator, PassHolder } from "../../units/shell/ports.ts";
+import { UnitsModule, type UnitsModules } from "../../units/shell/units.ts";
+import { writeNeedrestartConfig } from "../../units/systemd/needrestart.ts";
+import type { AgentStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
 
 /** Systemd gives a service 90 s to stop, unless it is told otherwise. */
 const leaveMs = 60_000;

@@ -1,15 +1,15 @@
 /** Connects the certificates of the ingress to the rest of the agent. Their code is loaded only once a route or a request needs it. */
 import type { FastifyPluginAsync } from "fastify";
-import type { MetricRegistry } from "../api/ops/metric-registry.ts";
-import { serveRoutes } from "../api/serve-routes.ts";
-import { certificateRoutes } from "../apps/certificates/api/routes.ts";
-import { thumbprintIn } from "../apps/certificates/core/served.ts";
-import type { CertificateView } from "../apps/certificates/core/views.ts";
-import { leadCertificates } from "../apps/certificates/shell/lead.ts";
-import type { Secrets } from "../apps/secrets/shell/store.ts";
-import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { RegistryView } from "../units/shell/registry-view.ts";
+import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import { certificateRoutes } from "./api/routes.ts";
+import { thumbprintIn } from "./core/served.ts";
+import type { CertificateView } from "./core/views.ts";
+import { leadCertificates } from "./shell/lead.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
+import type { LeaderAccess } from "../services/shell/leader-access.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { RegistryView } from "../../units/shell/registry-view.ts";
 
 interface CertificatesModules {
   readonly secrets: Secrets;
@@ -27,7 +27,7 @@ export function openCertificates(modules: CertificatesModules): FastifyPluginAsy
   const { secrets, services, view, metrics, clock } = modules;
   const host = { clock, logger: modules.logger.child({ module: "certificates" }) };
   const { commands, isRunning } = leadCertificates(services, view, async (controller, follow) => {
-    const { CertificateOperations, realPorts } = await import("../apps/certificates/shell/open.ts");
+    const { CertificateOperations, realPorts } = await import("./shell/open.ts");
     return new CertificateOperations(controller, follow, { ...realPorts(host), ...host, secrets });
   });
   ingressCertificateMetrics(metrics, async () =>

@@ -1,23 +1,23 @@
 /** Connects sessions to this host's replicas and to the other hosts. Their code is loaded at the first use. */
 import { readdir } from "node:fs/promises";
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
-import { connectionUser } from "../api/connection-user.ts";
-import { serveRoutes } from "../api/serve-routes.ts";
-import type { Start } from "../apps/exec/core/protocol.ts";
-import { sessionRoutes } from "../apps/exec/routes.ts";
-import type { Link } from "../apps/exec/shell/link.ts";
-import { embeddedOptions, replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
-import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
-import { messageOf } from "../base/errors.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { AgentConfig } from "../config/config.ts";
-import { openChildCalls } from "../host/command/child-calls.ts";
-import { Commands } from "../host/command/commands.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import type { Security } from "../trust/security.ts";
-import type { PassHolder } from "../units/shell/ports.ts";
-import { hostAddresses } from "./host-addresses.ts";
-import type { UnitsOfAgent } from "./units-of-agent.ts";
+import { connectionUser } from "../../../api/connection-user.ts";
+import { serveRoutes } from "../../../api/serve-routes.ts";
+import type { Start } from "../core/protocol.ts";
+import { sessionRoutes } from "../routes.ts";
+import type { Link } from "./link.ts";
+import { embeddedOptions, replicaOptions, usesSystemd } from "../../replicas/host/open-driver.ts";
+import type { LeaderAccess } from "../../services/shell/leader-access.ts";
+import { messageOf } from "../../../base/errors.ts";
+import type { Clock, Logger } from "../../../base/ports.ts";
+import type { AgentConfig } from "../../../config/config.ts";
+import { openChildCalls } from "../../../host/command/child-calls.ts";
+import { Commands } from "../../../host/command/commands.ts";
+import type { Dialing } from "../../../host/tls/dialing.ts";
+import type { Security } from "../../../trust/security.ts";
+import type { PassHolder } from "../../../units/shell/ports.ts";
+import { hostAddresses } from "../../../agent/host-addresses.ts";
+import type { UnitsOfAgent } from "../../runtime/open.ts";
 
 interface SessionModules {
   readonly units: UnitsOfAgent;
@@ -52,15 +52,15 @@ export function openSessions(
 
 async function endLeftovers(directory: string): Promise<void> {
   const names = await readdir(directory).catch(() => []);
-  if (names.length > 0) await (await import("../apps/exec/host/processes.ts")).endLeftovers(directory, names);
+  if (names.length > 0) await (await import("../host/processes.ts")).endLeftovers(directory, names);
 }
 
 async function load(config: Config, directory: string, modules: SessionModules) {
-  const { Acceptor } = await import("../apps/exec/shell/accept.ts");
-  const { serveClient } = await import("../apps/exec/shell/gateway.ts");
-  const { serveSession } = await import("../apps/exec/host/sessions.ts");
-  const { NamespaceSockets } = await import("../apps/exec/host/port.ts");
-  const { audit } = await import("../trust/api/audit.ts");
+  const { Acceptor } = await import("./accept.ts");
+  const { serveClient } = await import("./gateway.ts");
+  const { serveSession } = await import("../host/sessions.ts");
+  const { NamespaceSockets } = await import("../host/port.ts");
+  const { audit } = await import("../../../trust/api/audit.ts");
   const { name, machineId } = config;
   const { units, services, pass, clock, logger } = modules;
   const { view } = units.module;

@@ -16,11 +16,11 @@ import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { Security } from "../trust/security.ts";
 import type { BalancerReport } from "../units/core/report.ts";
-import type { BackupsOfAgent } from "./backup-of-agent.ts";
-import type { ImagesOfAgent } from "./images-of-agent.ts";
+import type { BackupsOfAgent } from "../apps/backup/open.ts";
+import type { ImagesOfAgent } from "../apps/images/open.ts";
 import { plainHosts } from "./plain-hosts.ts";
-import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./status-document.ts";
-import type { UnitsOfAgent, UnitsStatus } from "./units-of-agent.ts";
+import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./document.ts";
+import type { UnitsOfAgent, UnitsStatus } from "../apps/runtime/open.ts";
 
 /** The addresses outside loopback on which this agent serves clients without asking for a certificate. */
 export function openAddressesOf({ listenClient, fleet, tls }: AgentConfig): string[] {

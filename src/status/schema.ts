@@ -15,7 +15,7 @@ import {
   where,
 } from "../api/openapi/schema.ts";
 import { host } from "../trust/api/schemas.ts";
-import type { AgentStatus } from "./status-document.ts";
+import type { AgentStatus } from "./document.ts";
 
 const role = choice("server", "worker");
 const memberId = text("8e9e05c52164694d", "Member ID in hexadecimal");

@@ -1,26 +1,26 @@
 /** Connects problems and alerts to the rest of the agent. The leader loads their code with the first service, alert or request. */
 import type { FastifyPluginAsync } from "fastify";
-import { serveRoutes } from "../api/serve-routes.ts";
-import { alertRoutes } from "../apps/alerts/api/routes.ts";
-import { alertsKey } from "../apps/alerts/core/state.ts";
-import type { AlertOperations } from "../apps/alerts/shell/operations.ts";
-import type { Secrets } from "../apps/secrets/shell/store.ts";
-import type { Controller } from "../apps/services/shell/controller.ts";
-import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
-import { LeaderCommands } from "../apps/services/shell/leader-commands.ts";
-import { utf8 } from "../base/bytes.ts";
-import { hex, type MemberId } from "../base/ids.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import { sleep } from "../base/sleep.ts";
-import { agentVersion } from "../base/version.ts";
-import type { Server } from "../server/server-types.ts";
-import type { KvClient } from "../store/kv.ts";
-import type { HostView } from "../trust/core/messages.ts";
-import type { Security } from "../trust/security.ts";
-import type { UnitsModule } from "../units/shell/units.ts";
-import { readUpgrade } from "../upgrade/shell/store.ts";
-import { alarmsOf } from "./ops.ts";
-import { plainHosts } from "./plain-hosts.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import { alertRoutes } from "./api/routes.ts";
+import { alertsKey } from "./core/state.ts";
+import type { AlertOperations } from "./shell/operations.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
+import type { Controller } from "../services/shell/controller.ts";
+import type { LeaderAccess } from "../services/shell/leader-access.ts";
+import { LeaderCommands } from "../services/shell/leader-commands.ts";
+import { utf8 } from "../../base/bytes.ts";
+import { hex, type MemberId } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import { agentVersion } from "../../base/version.ts";
+import type { Server } from "../../server/server-types.ts";
+import type { KvClient } from "../../store/kv.ts";
+import type { HostView } from "../../trust/core/messages.ts";
+import type { Security } from "../../trust/security.ts";
+import type { UnitsModule } from "../../units/shell/units.ts";
+import { readUpgrade } from "../../upgrade/shell/store.ts";
+import { alarmsOf } from "../../agent/ops.ts";
+import { plainHosts } from "../../status/plain-hosts.ts";
 
 interface AlertsModules {
   readonly kv: KvClient;
@@ -54,9 +54,9 @@ export function openAlerts(modules: AlertsModules): FastifyPluginAsync {
   };
   services.onLead((controller) => {
     leader.lead(controller, async () => {
-      const { AlertOperations } = await import("../apps/alerts/shell/operations.ts");
-      const { post } = await import("../apps/alerts/shell/post.ts");
-      const { HttpClient } = await import("../host/outgoing/http-client.ts");
+      const { AlertOperations } = await import("./shell/operations.ts");
+      const { post } = await import("./shell/post.ts");
+      const { HttpClient } = await import("../../host/outgoing/http-client.ts");
       return new AlertOperations(controller, {
         post: post.bind(null, new HttpClient()),
         ...{ kv, clock, logger: modules.logger.child({ module: "alerts" }) },

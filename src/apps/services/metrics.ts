@@ -1,16 +1,16 @@
 /** The metrics of machines, units, services, health checks, DNS, backups and routes (docs/reference/metrics.md). */
-import type { MetricRegistry } from "../api/ops/metric-registry.ts";
-import type { Sample } from "../api/ops/metric-text.ts";
-import type { BackupStatus } from "../apps/backup/core/views.ts";
-import type { DnsOfAgent } from "../apps/dns/shell/open.ts";
-import type { RouteCounts } from "../apps/ingress/core/state.ts";
-import type { HostStatus } from "../apps/ingress/core/views.ts";
-import type { CheckCounts } from "../apps/replicas/host/replica-host.ts";
-import { type ServiceCensus, takeServiceCensus } from "../apps/services/core/census.ts";
-import type { Cluster } from "../apps/services/core/observe.ts";
-import type { Clock } from "../base/ports.ts";
-import { runSliced } from "../base/time-slice.ts";
-import { takeUnitCensus, type UnitCensus } from "../units/core/census.ts";
+import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
+import type { Sample } from "../../api/ops/metric-text.ts";
+import type { BackupStatus } from "../backup/core/views.ts";
+import type { DnsOfAgent } from "../dns/shell/open.ts";
+import type { RouteCounts } from "../ingress/core/state.ts";
+import type { HostStatus } from "../ingress/core/views.ts";
+import type { CheckCounts } from "../replicas/host/replica-host.ts";
+import { type ServiceCensus, takeServiceCensus } from "./core/census.ts";
+import type { Cluster } from "./core/observe.ts";
+import type { Clock } from "../../base/ports.ts";
+import { runSliced } from "../../base/time-slice.ts";
+import { takeUnitCensus, type UnitCensus } from "../../units/core/census.ts";
 
 export interface WorkloadSources {
   /** Null unless this agent is the leader and the hosts have had time to report to it. */

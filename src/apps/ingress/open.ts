@@ -1,30 +1,30 @@
 /** Connects the ingress to the rest of the agent. Its code is loaded with the cluster's first route. */
 import { existsSync } from "node:fs";
 import type { FastifyPluginAsync } from "fastify";
-import type { MetricRegistry } from "../api/ops/metric-registry.ts";
-import { serveRoutes } from "../api/serve-routes.ts";
-import type { BalancerOfAgent } from "../apps/balancer/shell/open.ts";
-import type { FetchTool } from "../apps/images/core/tools.ts";
-import { ingressRoutes } from "../apps/ingress/api/routes.ts";
-import type { SecretRef } from "../apps/ingress/core/state.ts";
-import type { HostIngress } from "../apps/ingress/shell/host-ingress.ts";
-import type { IngressOperations } from "../apps/ingress/shell/operations.ts";
-import { replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
-import type { Secrets } from "../apps/secrets/shell/store.ts";
-import type { Directory } from "../apps/services/shell/directory.ts";
-import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
-import { LeaderCommands } from "../apps/services/shell/leader-commands.ts";
-import { ServiceError } from "../apps/spec/errors.ts";
-import { defaultProxyImage, ingressSettingsIn } from "../apps/spec/ingress.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { Scope } from "../base/scope.ts";
-import type { AgentConfig } from "../config/config.ts";
-import { networkText } from "../network/core/cni/delegate.ts";
-import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
-import type { KvClient } from "../store/kv.ts";
-import type { Security } from "../trust/security.ts";
-import type { UnitsOfAgent } from "./units-of-agent.ts";
-import { routeMetrics } from "./workload-metrics.ts";
+import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import type { BalancerOfAgent } from "../balancer/shell/open.ts";
+import type { FetchTool } from "../images/core/tools.ts";
+import { ingressRoutes } from "./api/routes.ts";
+import type { SecretRef } from "./core/state.ts";
+import type { HostIngress } from "./shell/host-ingress.ts";
+import type { IngressOperations } from "./shell/operations.ts";
+import { replicaOptions, usesSystemd } from "../replicas/host/open-driver.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
+import type { Directory } from "../services/shell/directory.ts";
+import type { LeaderAccess } from "../services/shell/leader-access.ts";
+import { LeaderCommands } from "../services/shell/leader-commands.ts";
+import { ServiceError } from "../spec/errors.ts";
+import { defaultProxyImage, ingressSettingsIn } from "../spec/ingress.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { Scope } from "../../base/scope.ts";
+import type { AgentConfig } from "../../config/config.ts";
+import { networkText } from "../../network/core/cni/delegate.ts";
+import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
+import type { KvClient } from "../../store/kv.ts";
+import type { Security } from "../../trust/security.ts";
+import type { UnitsOfAgent } from "../runtime/open.ts";
+import { routeMetrics } from "../services/metrics.ts";
 
 interface IngressModules {
   readonly kv: KvClient;
@@ -72,7 +72,7 @@ export function openIngress(config: IngressConfig, modules: IngressModules): Ing
     if (machine === config.machineId) return hostStatus();
     const address = (await security?.hostAddresses())?.find(({ machineId }) => machineId === machine);
     if (!address) throw new ServiceError("services.not-found", "it is not in the cluster");
-    const { callHost } = await import("../trust/host/call.ts");
+    const { callHost } = await import("../../trust/host/call.ts");
     return callHost(address.url, {
       method: "GET",
       path: "/host-proxy",
@@ -83,7 +83,7 @@ export function openIngress(config: IngressConfig, modules: IngressModules): Ing
   const leader = new LeaderCommands<IngressOperations>("routes", services.modules);
   services.onLead((controller) =>
     leader.lead(controller, async () => {
-      const { IngressOperations } = await import("../apps/ingress/shell/operations.ts");
+      const { IngressOperations } = await import("./shell/operations.ts");
       return new IngressOperations(controller, { kv, view, secrets, statusOf });
     }),
   );
@@ -92,7 +92,7 @@ export function openIngress(config: IngressConfig, modules: IngressModules): Ing
       leader,
       hostStatus,
       async deliver(request) {
-        const delivery = await import("../apps/ingress/shell/delivery.ts");
+        const delivery = await import("./shell/delivery.ts");
         const wanted = delivery.readDeliveryRequest(request.body);
         await view.reached(wanted.revision);
         delivery.assertRunsProxy((await security?.machineOf(request)) ?? null, services.cluster);
@@ -117,10 +117,10 @@ async function openHost(
 ): Promise<HostIngress> {
   const { security, secrets, units, directory, balancer, attacher, runDirectory, scope, clock } = modules;
   const { view } = units.module;
-  const { Proxy: HostProxy } = await import("../apps/ingress/host/proxy.ts");
-  const { HostIngress } = await import("../apps/ingress/shell/host-ingress.ts");
-  const { connectedAmong } = await import("../apps/ingress/shell/connections.ts");
-  const { fetchFromLeader, readProxySecrets } = await import("../apps/ingress/shell/delivery.ts");
+  const { Proxy: HostProxy } = await import("./host/proxy.ts");
+  const { HostIngress } = await import("./shell/host-ingress.ts");
+  const { connectedAmong } = await import("./shell/connections.ts");
+  const { fetchFromLeader, readProxySecrets } = await import("./shell/delivery.ts");
   const fetchSecrets = async (refs: readonly SecretRef[]): Promise<(Uint8Array | null)[]> => {
     const { registry } = view;
     if (!security || security.clusterKey)

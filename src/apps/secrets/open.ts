@@ -4,11 +4,11 @@ import {
   deliverSecret,
   deliveryPath,
   type SecretRequest,
-} from "../apps/secrets/shell/delivery.ts";
-import { Secrets, secretsUnsupported } from "../apps/secrets/shell/store.ts";
-import type { Clock } from "../base/ports.ts";
-import type { KvClient } from "../store/kv.ts";
-import type { Security } from "../trust/security.ts";
+} from "./shell/delivery.ts";
+import { Secrets, secretsUnsupported } from "./shell/store.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { KvClient } from "../../store/kv.ts";
+import type { Security } from "../../trust/security.ts";
 
 export interface SecretsOfAgent {
   readonly secrets: Secrets;

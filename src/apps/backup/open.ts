@@ -1,33 +1,33 @@
 /** Connects backups to the rest of the agent. Their code is loaded only when a request or a stored setting needs it. */
 import { existsSync } from "node:fs";
 import type { FastifyPluginAsync } from "fastify";
-import { serveRoutes } from "../api/serve-routes.ts";
-import { backupHostRoutes } from "../apps/backup/api/host-routes.ts";
-import { backupRoutes } from "../apps/backup/api/routes.ts";
-import { backupKeys, settingsIn } from "../apps/backup/core/records.ts";
-import type { BackupStatus } from "../apps/backup/core/views.ts";
-import type { BackupHost, HostBackups } from "../apps/backup/host/host-backups.ts";
-import type { BackupModules } from "../apps/backup/shell/leader.ts";
-import type { BackupOperations } from "../apps/backup/shell/operations.ts";
-import type { RepositoryModules } from "../apps/backup/shell/repository.ts";
-import type { FetchTool } from "../apps/images/core/tools.ts";
-import type { FindBackup } from "../apps/images/shell/restores.ts";
-import { embeddedOptions, replicaOptions, usesSystemd } from "../apps/replicas/host/open-driver.ts";
-import type { Secrets } from "../apps/secrets/shell/store.ts";
-import { Catalog } from "../apps/services/core/catalog.ts";
-import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
-import { LeaderCommands } from "../apps/services/shell/leader-commands.ts";
-import { ServiceError } from "../apps/spec/errors.ts";
-import type { VolumeAccess } from "../apps/volumes/shell/access.ts";
-import type { HostCalls } from "../apps/volumes/shell/host-calls.ts";
-import { hex } from "../base/ids.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { Scope } from "../base/scope.ts";
-import type { AgentConfig } from "../config/config.ts";
-import { Commands } from "../host/command/commands.ts";
-import type { Server } from "../server/server-types.ts";
-import type { KvClient } from "../store/kv.ts";
-import type { UnitsOfAgent } from "./units-of-agent.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import { backupHostRoutes } from "./api/host-routes.ts";
+import { backupRoutes } from "./api/routes.ts";
+import { backupKeys, settingsIn } from "./core/records.ts";
+import type { BackupStatus } from "./core/views.ts";
+import type { BackupHost, HostBackups } from "./host/host-backups.ts";
+import type { BackupModules } from "./shell/leader.ts";
+import type { BackupOperations } from "./shell/operations.ts";
+import type { RepositoryModules } from "./shell/repository.ts";
+import type { FetchTool } from "../images/core/tools.ts";
+import type { FindBackup } from "../images/shell/restores.ts";
+import { embeddedOptions, replicaOptions, usesSystemd } from "../replicas/host/open-driver.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
+import { Catalog } from "../services/core/catalog.ts";
+import type { LeaderAccess } from "../services/shell/leader-access.ts";
+import { LeaderCommands } from "../services/shell/leader-commands.ts";
+import { ServiceError } from "../spec/errors.ts";
+import type { VolumeAccess } from "../volumes/shell/access.ts";
+import type { HostCalls } from "../volumes/shell/host-calls.ts";
+import { hex } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { Scope } from "../../base/scope.ts";
+import type { AgentConfig } from "../../config/config.ts";
+import { Commands } from "../../host/command/commands.ts";
+import type { Server } from "../../server/server-types.ts";
+import type { KvClient } from "../../store/kv.ts";
+import type { UnitsOfAgent } from "../runtime/open.ts";
 
 interface BackupsModules {
   readonly kv: KvClient;
@@ -71,7 +71,7 @@ export async function openBackups(
   };
   let opened: Promise<HostBackups> | undefined;
   const hostBackups = (): Promise<HostBackups> =>
-    (opened ??= import("../apps/backup/host/host-backups.ts").then(({ HostBackups }) =>
+    (opened ??= import("./host/host-backups.ts").then(({ HostBackups }) =>
       HostBackups.open(host),
     ));
   // The previous agent may have been killed while a replica was frozen.
@@ -91,7 +91,7 @@ export async function openBackups(
   const leader = new LeaderCommands<BackupOperations>("backups", services.modules);
   services.onLead((controller) => {
     leader.lead(controller, async () => {
-      const { BackupOperations } = await import("../apps/backup/shell/operations.ts");
+      const { BackupOperations } = await import("./shell/operations.ts");
       // Opening cleans the run directory, so it must come before this agent's own restic uses that.
       await hostBackups();
       const volumeLeader = (await volumes.local())?.leader;
@@ -112,7 +112,7 @@ export async function openBackups(
     void controller.ready.then(() => (isSetUp() ? leader.local() : null)).catch(() => {});
   });
   const dump = async (snapshot: string) => {
-    const { openRepository, readDump } = await import("../apps/backup/shell/repository.ts");
+    const { openRepository, readDump } = await import("./shell/repository.ts");
     await hostBackups();
     const verify = (): void => void leader.call("verify", true).catch(() => {});
     return readDump(await openRepository(view.registry, repositoryModules), snapshot, scope.signal, verify);
@@ -125,13 +125,13 @@ export async function openBackups(
     usesImage: (name) => imagesInSetup.has(name) || name === settingsIn(view.registry)?.image,
     async findImageBackup(digest) {
       if (!isSetUp()) return undefined;
-      const { openRepository, findImageBackup } = await import("../apps/backup/shell/repository.ts");
+      const { openRepository, findImageBackup } = await import("./shell/repository.ts");
       await hostBackups();
       return findImageBackup(await openRepository(view.registry, repositoryModules), digest, scope.signal);
     },
     async status() {
       if (!isSetUp()) return null;
-      const { statusOf } = await import("../apps/backup/core/status.ts");
+      const { statusOf } = await import("./core/status.ts");
       return statusOf(services.cluster?.catalog ?? new Catalog(view.registry), clock.wallMs());
     },
   };

@@ -1,13 +1,13 @@
 /** Connects the usage collector to the rest of the agent. Its code is loaded a few seconds after the start, or by the first request. */
 import type { FastifyPluginAsync } from "fastify";
-import type { MetricRegistry } from "../api/ops/metric-registry.ts";
-import { serveRoutes } from "../api/serve-routes.ts";
-import { usageRoutes } from "../apps/usage/api/routes.ts";
-import { usageMetrics } from "../apps/usage/metrics.ts";
-import { Instant } from "../base/ids.ts";
-import type { Scope } from "../base/scope.ts";
-import type { AgentConfig } from "../config/config.ts";
-import type { OpenedUsage, UsageSources } from "./open-usage.ts";
+import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import { usageRoutes } from "./api/routes.ts";
+import { usageMetrics } from "./metrics.ts";
+import { Instant } from "../../base/ids.ts";
+import type { Scope } from "../../base/scope.ts";
+import type { AgentConfig } from "../../config/config.ts";
+import type { OpenedUsage, UsageSources } from "./shell/open.ts";
 
 const startDelayMs = 5000;
 
@@ -19,7 +19,7 @@ export function openUsage(
   const { registry, scope, clock } = modules;
   let opened: Promise<OpenedUsage> | undefined;
   const usage = (): Promise<OpenedUsage> =>
-    (opened ??= import("./open-usage.ts").then(({ openCollector }) =>
+    (opened ??= import("./shell/open.ts").then(({ openCollector }) =>
       openCollector(config, { ...modules, signal: scope.signal }),
     ));
   // An agent that only replaces etcd or flannel keeps no history.

@@ -4,7 +4,7 @@ import { startRequest } from "../host/http-request.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { HostView } from "../trust/core/messages.ts";
 import type { MachineView } from "../units/core/service.ts";
-import type { AgentStatus, MemberStatus } from "./status-document.ts";
+import type { AgentStatus, MemberStatus } from "./document.ts";
 
 const machineStates = { live: "up", suspect: "unknown", gone: "down" } as const;
 

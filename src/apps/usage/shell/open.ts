@@ -1,25 +1,25 @@
 /** The part of usage-of-agent.ts that is loaded on demand. */
 import { join, resolve } from "node:path";
-import { containerNameOf, podIdOf, serviceOption } from "../apps/replicas/core/unit.ts";
-import { Catalog } from "../apps/services/core/catalog.ts";
-import type { LeaderAccess } from "../apps/services/shell/leader-access.ts";
-import { ServiceError } from "../apps/spec/errors.ts";
-import { volumesDirectory } from "../apps/spec/volumes.ts";
-import { percentFull, type Sample } from "../apps/usage/core/samples.ts";
-import { HistoryFiles } from "../apps/usage/host/history-files.ts";
-import { KernelFiles } from "../apps/usage/host/kernel-files.ts";
-import { type MeasuredReplica, takeSample } from "../apps/usage/host/sampler.ts";
-import { ClusterUsage, type HostUsageSource } from "../apps/usage/shell/cluster-usage.ts";
-import { Collector } from "../apps/usage/shell/collector.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { AgentConfig } from "../config/config.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import { fixedLinkName } from "../network/host/netns/link-name.ts";
-import type { Security } from "../trust/security.ts";
-import { reportedDiskPercent } from "../units/core/report.ts";
-import type { PassHolder } from "../units/shell/ports.ts";
-import { hostAddresses } from "./host-addresses.ts";
-import type { UnitsOfAgent } from "./units-of-agent.ts";
+import { containerNameOf, podIdOf, serviceOption } from "../../replicas/core/unit.ts";
+import { Catalog } from "../../services/core/catalog.ts";
+import type { LeaderAccess } from "../../services/shell/leader-access.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { volumesDirectory } from "../../spec/volumes.ts";
+import { percentFull, type Sample } from "../core/samples.ts";
+import { HistoryFiles } from "../host/history-files.ts";
+import { KernelFiles } from "../host/kernel-files.ts";
+import { type MeasuredReplica, takeSample } from "../host/sampler.ts";
+import { ClusterUsage, type HostUsageSource } from "./cluster-usage.ts";
+import { Collector } from "./collector.ts";
+import type { Clock, Logger } from "../../../base/ports.ts";
+import type { AgentConfig } from "../../../config/config.ts";
+import type { Dialing } from "../../../host/tls/dialing.ts";
+import { fixedLinkName } from "../../../network/host/netns/link-name.ts";
+import type { Security } from "../../../trust/security.ts";
+import { reportedDiskPercent } from "../../../units/core/report.ts";
+import type { PassHolder } from "../../../units/shell/ports.ts";
+import { hostAddresses } from "../../../agent/host-addresses.ts";
+import type { UnitsOfAgent } from "../../runtime/open.ts";
 
 export interface UsageSources {
   readonly units: UnitsOfAgent;

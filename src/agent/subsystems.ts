@@ -31,20 +31,20 @@ import type { KvClient } from "../store/kv.ts";
 import { callerOf } from "../trust/api/respond.ts";
 import type { Security } from "../trust/security.ts";
 import type { FindHost, LeaderLocator, PassHolder } from "../units/shell/ports.ts";
-import { openAlerts } from "./alerts-of-agent.ts";
-import { type BackupsOfAgent, openBackups } from "./backup-of-agent.ts";
-import { openCertificates } from "./certificates-of-agent.ts";
-import { type ImagesOfAgent, openImagesOfAgent } from "./images-of-agent.ts";
-import { openIngress } from "./ingress-of-agent.ts";
-import type { LogsModules } from "./log-streams.ts";
+import { openAlerts } from "../apps/alerts/open.ts";
+import { type BackupsOfAgent, openBackups } from "../apps/backup/open.ts";
+import { openCertificates } from "../apps/certificates/open.ts";
+import { type ImagesOfAgent, openImagesOfAgent } from "../apps/images/open.ts";
+import { openIngress } from "../apps/ingress/open.ts";
+import type { LogsModules } from "../apps/logs/shell/open.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
-import { openSecrets } from "./secrets-of-agent.ts";
-import { openServices } from "./services-of-agent.ts";
-import { openSessions } from "./sessions-of-agent.ts";
-import { openUnits, type UnitsOfAgent } from "./units-of-agent.ts";
-import { openUsage } from "./usage-of-agent.ts";
-import { openVolumeHosts } from "./volume-hosts-of-agent.ts";
-import { backupMetrics, workloadMetrics } from "./workload-metrics.ts";
+import { openSecrets } from "../apps/secrets/open.ts";
+import { openServices } from "../apps/services/open.ts";
+import { openSessions } from "../apps/exec/shell/sessions.ts";
+import { openUnits, type UnitsOfAgent } from "../apps/runtime/open.ts";
+import { openUsage } from "../apps/usage/open.ts";
+import { openVolumeHosts } from "../apps/volumes/open.ts";
+import { backupMetrics, workloadMetrics } from "../apps/services/metrics.ts";
 
 interface AppsModules {
   readonly machineId: string;
@@ -276,5 +276,5 @@ function lazyLogStreams(
 ): () => Promise<LogStreams> {
   let streams: Promise<LogStreams> | null = null;
   return () =>
-    (streams ??= import("./log-streams.ts").then(({ openLogStreams }) => openLogStreams(config, modules)));
+    (streams ??= import("../apps/logs/shell/open.ts").then(({ openLogStreams }) => openLogStreams(config, modules)));
 }

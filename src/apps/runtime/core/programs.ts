@@ -1,6 +1,6 @@
 /** Decides what a host cannot run with its versions of systemd, podman and nft. */
-import { isOlder, minimumVersions } from "../../apps/replicas/core/requirements.ts";
-import type { Problem } from "../../base/problem.ts";
+import { isOlder, minimumVersions } from "../../replicas/core/requirements.ts";
+import type { Problem } from "../../../base/problem.ts";
 
 const requirements = {
   systemd: {

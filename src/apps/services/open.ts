@@ -1,18 +1,18 @@
 /** Connects the service controller to the rest of the agent. */
-import type { Secrets } from "../apps/secrets/shell/store.ts";
-import { LeaderAccess } from "../apps/services/shell/leader-access.ts";
-import type { OperationPorts } from "../apps/services/shell/operations.ts";
-import type { VolumeHosts } from "../apps/volumes/shell/ports.ts";
-import { utf8 } from "../base/bytes.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { Scope } from "../base/scope.ts";
-import type { AgentConfig } from "../config/config.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import { networkConfigKey } from "../network/api/network-config.ts";
-import type { Server } from "../server/server-types.ts";
-import type { KvClient } from "../store/kv.ts";
-import { NodePeerHttp } from "../units/shell/peer-http.ts";
-import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
+import { LeaderAccess } from "./shell/leader-access.ts";
+import type { OperationPorts } from "./shell/operations.ts";
+import type { VolumeHosts } from "../volumes/shell/ports.ts";
+import { utf8 } from "../../base/bytes.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { Scope } from "../../base/scope.ts";
+import type { AgentConfig } from "../../config/config.ts";
+import type { Dialing } from "../../host/tls/dialing.ts";
+import { networkConfigKey } from "../../network/api/network-config.ts";
+import type { Server } from "../../server/server-types.ts";
+import type { KvClient } from "../../store/kv.ts";
+import { NodePeerHttp } from "../../units/shell/peer-http.ts";
+import type { LeaderLocator, PassHolder } from "../../units/shell/ports.ts";
 
 export interface ServicesModules {
   readonly kv: KvClient;

@@ -2,27 +2,27 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { FastifyPluginAsync, FastifyRequest } from "fastify";
-import { serveRoutes } from "../api/serve-routes.ts";
-import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-routes.ts";
-import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
-import type { ImageServer, Images, ServerModules } from "../apps/images/shell/images.ts";
-import type { Peer, Peers } from "../apps/images/shell/peers.ts";
-import type { LocalBuilds } from "../apps/replicas/host/builds.ts";
-import { hostArchitecture } from "../apps/replicas/host/offer.ts";
-import type { ImageLookup } from "../apps/services/core/image-choice.ts";
-import { ServiceError } from "../apps/spec/errors.ts";
-import type { HostBuild, LocalBuild } from "../apps/spec/image.ts";
-import { AgentError } from "../base/errors.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import type { Scope } from "../base/scope.ts";
-import { SharedRun } from "../base/shared-run.ts";
-import { Commands } from "../host/command/commands.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import type { Server } from "../server/server-types.ts";
-import type { KvClient } from "../store/kv.ts";
-import type { Security } from "../trust/security.ts";
-import type { LeaderLocator, PassHolder } from "../units/shell/ports.ts";
-import type { UnitsModule } from "../units/shell/units.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import { hostImageRoutes, hostImageUploadRoutes } from "./api/host-routes.ts";
+import { distributionRoutes, imageRoutes } from "./api/routes.ts";
+import type { ImageServer, Images, ServerModules } from "./shell/images.ts";
+import type { Peer, Peers } from "./shell/peers.ts";
+import type { LocalBuilds } from "../replicas/host/builds.ts";
+import { hostArchitecture } from "../replicas/host/offer.ts";
+import type { ImageLookup } from "../services/core/image-choice.ts";
+import { ServiceError } from "../spec/errors.ts";
+import type { HostBuild, LocalBuild } from "../spec/image.ts";
+import { AgentError } from "../../base/errors.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
+import type { Scope } from "../../base/scope.ts";
+import { SharedRun } from "../../base/shared-run.ts";
+import { Commands } from "../../host/command/commands.ts";
+import type { Dialing } from "../../host/tls/dialing.ts";
+import type { Server } from "../../server/server-types.ts";
+import type { KvClient } from "../../store/kv.ts";
+import type { Security } from "../../trust/security.ts";
+import type { LeaderLocator, PassHolder } from "../../units/shell/ports.ts";
+import type { UnitsModule } from "../../units/shell/units.ts";
 
 interface ImagesModules extends ServerModules {
   readonly kv: KvClient;
@@ -84,14 +84,14 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
   };
   let localBuilds: LocalBuilds | undefined;
   const findBuild = async (image: string): Promise<LocalBuild | null> => {
-    const { LocalBuilds } = await import("../apps/replicas/host/builds.ts");
+    const { LocalBuilds } = await import("../replicas/host/builds.ts");
     localBuilds ??= new LocalBuilds(new Commands());
     return localBuilds.find(image);
   };
   let peers: Peers | undefined;
   const buildsOf = async (image: string): Promise<HostBuild[]> => {
-    const { buildsOnHosts } = await import("../apps/images/shell/host-builds.ts");
-    const { Peers } = await import("../apps/images/shell/peers.ts");
+    const { buildsOnHosts } = await import("./shell/host-builds.ts");
+    const { Peers } = await import("./shell/peers.ts");
     peers ??= new Peers(modules.pass);
     return buildsOnHosts(image, await listHosts(modules), peers);
   };
@@ -130,11 +130,11 @@ async function load(
   { name, machineId, directory }: Identity & { readonly directory: string },
   modules: ImagesModules,
 ): Promise<Images> {
-  const { openImages } = await import("../apps/images/shell/images.ts");
-  const { ContentStore } = await import("../apps/images/shell/content-store.ts");
-  const { HostSettings } = await import("../apps/images/shell/host-settings.ts");
-  const { ImageRecords } = await import("../apps/images/shell/image-records.ts");
-  const { Peers } = await import("../apps/images/shell/peers.ts");
+  const { openImages } = await import("./shell/images.ts");
+  const { ContentStore } = await import("./shell/content-store.ts");
+  const { HostSettings } = await import("./shell/host-settings.ts");
+  const { ImageRecords } = await import("./shell/image-records.ts");
+  const { Peers } = await import("./shell/peers.ts");
   const { kv, units, clock, scope } = modules;
   let known: readonly Peer[] = [];
   const listing = new SharedRun(async () => {

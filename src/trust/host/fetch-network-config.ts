@@ -1,12 +1,12 @@
 /** Reads the overlay's configuration from the servers, because the local agent may not run, and a worker's does not serve it. */
-import { utf8 } from "../base/bytes.ts";
-import { messageOf } from "../base/errors.ts";
-import { silent } from "../base/ports.ts";
-import { sleep } from "../base/sleep.ts";
-import { systemClock as clock } from "../host/clock.ts";
-import { TrustError } from "../trust/core/errors.ts";
-import { networkPrefix } from "../trust/core/records.ts";
-import type { HostFiles } from "../trust/host/host-files.ts";
+import { utf8 } from "../../base/bytes.ts";
+import { messageOf } from "../../base/errors.ts";
+import { silent } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
+import { systemClock as clock } from "../../host/clock.ts";
+import { TrustError } from "../core/errors.ts";
+import { networkPrefix } from "../core/records.ts";
+import type { HostFiles } from "./host-files.ts";
 
 /** The JSON, or null without an overlay. Throws AgentError. */
 export async function fetchNetworkConfig(files: HostFiles, attemptsMax = 3): Promise<string | null> {
@@ -15,7 +15,7 @@ export async function fetchNetworkConfig(files: HostFiles, attemptsMax = 3): Pro
     tls: files.dialing(silent),
     requestTimeoutMs: 5000,
   };
-  const { RemoteKv } = await import("../client/remote-kv.ts");
+  const { RemoteKv } = await import("../../client/remote-kv.ts");
   const kv = new RemoteKv(options, { clock, logger: silent });
   // Serializable, because the firewall may be the reason why there is no quorum.
   const request = { key: utf8.encode(`${networkPrefix}/config`), serializable: true };
