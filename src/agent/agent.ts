@@ -3,6 +3,7 @@
  * is touched. Closing runs in reverse through the scope; a start that fails closes what it had opened.
  */
 
+import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Clock, Logger, Random } from "../base/ports.ts";
@@ -12,6 +13,7 @@ import { certificateFiles } from "../config/certificate-files.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { assertTlsUsable, openClientTls } from "../config/open-tls.ts";
 import { assertApart } from "../config/urls.ts";
+import type { OverlayListener } from "../context/context.ts";
 import { loopTurn } from "../host/clock.ts";
 import { assertListenable } from "../host/port-probe.ts";
 import { dialing } from "../host/tls/dialing.ts";
@@ -19,22 +21,21 @@ import { networkRoutes } from "../network/api/routes.ts";
 import { StorePass } from "../server/auth/store-pass.ts";
 import { machineIdOf } from "../server/identity.ts";
 import type { Server } from "../server/server-types.ts";
+import { openAddressesOf, StatusGatherer } from "../status/gatherer.ts";
+import { probeServer } from "../status/plain-hosts.ts";
+import { statusRoutes } from "../status/routes.ts";
 import type { KvClient } from "../store/kv.ts";
 import { certificateMetrics } from "../trust/certificate-metrics.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { openApi } from "./api.ts";
-import { openApps } from "./subsystems.ts";
 import { openFleetPorts } from "./fleet-ports.ts";
 import { accessOf } from "./gateway.ts";
 import { openMemory } from "./memory.ts";
 import { MetricsOfAgent } from "./metrics.ts";
 import { NetworkOfAgent } from "./network.ts";
-import { openMonitors, opsOf } from "./ops.ts";
-import { probeServer } from "../status/plain-hosts.ts";
-import { statusRoutes } from "./routes.ts";
-import { openAddressesOf, StatusGatherer } from "../status/gatherer.ts";
+import { alarmsOf, openMonitors, opsOf } from "./ops.ts";
 import { openLeaderLocator, openStore } from "./store.ts";
-import { openUpgrades } from "../upgrade/open.ts";
+import { openSubsystems } from "./subsystems.ts";
 
 /** A running agent. */
 export interface Agent {
@@ -110,20 +111,47 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
 
   // The subsystems. They do nothing until they are started below.
   const network = new NetworkOfAgent(config, { ...base, machineId, kv });
-  const apps = await openApps(config, {
-    ...{ ...base, machineId, kv, server, leader, security, storePass },
-    network: network.operator,
+  const routes: FastifyPluginAsync[] = [];
+  const overlayListeners: OverlayListener[] = [];
+  const longRequests = new Scope();
+  const { units, runtime, dns, balancer, backups, images } = await openSubsystems({
+    config,
+    machineId,
+    kv,
+    server,
+    leader,
+    security,
+    storePass,
+    scope,
+    clock,
+    logger,
+    leaderPass: {
+      // A server's token never expires, and needs no space in the store.
+      header: () => server?.httpAuthority.agentPass() ?? storePass.header(),
+      renew: () => storePass.renew(),
+    },
     tls: servers,
+    network: network.operator,
+    metrics: metrics.registry,
+    alarms: () => alarmsOf(server),
+    serve: (...plugins) => routes.push(...plugins),
+    onOverlay: (listener) => overlayListeners.push(listener),
+    beforeDrain: (end) => longRequests.defer(end),
     left: () => network.leave().then(given.left),
   });
-  const { units, dns, balancer } = apps;
   certificateMetrics(metrics.registry, certificateFiles(config));
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config) },
     {
-      ...{ kv, server, security, memory, units, dns, balancer },
-      backups: apps.backups,
-      images: apps.images,
+      kv,
+      server,
+      security,
+      memory,
+      dns,
+      balancer,
+      backups,
+      images,
+      units: runtime,
       pass: storePass,
       probe: (urls) => probeServer(urls, servers),
       network: network.current,
@@ -135,32 +163,24 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const ports = { ...store, security, metrics, tls, budget: memory.budget, clock, logger };
   const { places } = config.network;
   const networks = new Map(places.map(({ name, prefix }) => [name, prefix]));
-  const routes = [
+  routes.push(
     serveRoutes(statusRoutes, { status }),
     serveRoutes(networkRoutes, { kv, network: network.operator, networkPrefix: places[0].prefix, networks }),
-    ...apps.routes,
-    ...openUpgrades(config, {
-      ...base,
-      kv,
-      server,
-      security,
-      units,
-      network: network.operator,
-      tls: servers,
-    }),
-  ];
+  );
   const api = await openApi(config, { ...ports, routes, servers, turn });
   scope.defer(() => api.close(drainMs));
-  scope.defer(() => apps.endWaits());
+  scope.defer(() => longRequests.close());
   scope.defer(await openMonitors(config.metrics.listen, { ...health, tls, budget: memory.budget, logger }));
   scope.defer(
-    await openFleetPorts(config, { ...ports, routes: units.fleetRoutes, access: accessOf(config) }),
+    await openFleetPorts(config, { ...ports, routes: runtime.fleetRoutes, access: accessOf(config) }),
   );
 
   // Other agents can reach this one now.
   security?.start();
   await units.start();
-  await network.start(apps.useOverlay);
+  await network.start((...overlay) => {
+    for (const listener of overlayListeners) listener(...overlay);
+  });
   logger.info(
     { name: config.name, role: config.role, client: api.addresses, memory: memory.limit },
     "agent started",
@@ -170,8 +190,8 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     server,
     ready: server?.published ?? Promise.resolve(),
     clientAddresses: api.addresses,
-    beforeStop: () => units.beforeStop(),
-    reconfigure: (next) => units.reconfigure(next),
+    beforeStop: () => runtime.beforeStop(),
+    reconfigure: (next) => runtime.reconfigure(next),
     status: () => status.status(scope.signal),
     close: () => scope.close(),
   };

@@ -2,8 +2,8 @@
 import type { Clock, Logger, Random } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import type { AgentConfig } from "../config/config.ts";
+import type { OverlayListener } from "../context/context.ts";
 import { PeerPings } from "../network/shell/check/peer-pings.ts";
-import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
 import { openCni } from "../network/shell/cni/open.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import { absentNetwork, type OpenNetwork, openNetwork } from "../network/shell/open.ts";
@@ -37,7 +37,7 @@ export class NetworkOfAgent {
   }
 
   /** Calls `opened` once, with null if containers cannot be attached on this host. */
-  async start(opened: (attacher: OverlayAttacher | null, network: NetworkModule) => void): Promise<void> {
+  async start(opened: OverlayListener): Promise<void> {
     const { metrics, scope, clock, logger } = this.#modules;
     const network = await this.#open();
     this.#network = metrics.network = network;

@@ -1,9 +1,9 @@
 /** All declared routes of the client port. */
-import { type AccessOf, nobody, users, viewers } from "../api/core/access.ts";
+import { type AccessOf, nobody, users } from "../api/core/access.ts";
 import { callerRoutes, dashboardRoutes } from "../api/dashboard.ts";
 import { documentRoutes } from "../api/openapi/route.ts";
 import { monitoringRoutes } from "../api/ops/routes.ts";
-import { accessTable, type RouteGroup, routesWith, type SignatureOf } from "../api/route.ts";
+import { accessTable, type SignatureOf } from "../api/route.ts";
 import { alertRoutes } from "../apps/alerts/api/routes.ts";
 import { backupHostRoutes } from "../apps/backup/api/host-routes.ts";
 import { backupRoutes } from "../apps/backup/api/routes.ts";
@@ -19,31 +19,14 @@ import { serviceRoutes } from "../apps/services/api/routes.ts";
 import { usageRoutes } from "../apps/usage/api/routes.ts";
 import { hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "../apps/volumes/api/routes.ts";
-import { patience } from "../network/api/patience.ts";
 import { networkRoutes } from "../network/api/routes.ts";
+import { statusRoutes } from "../status/routes.ts";
 import { announceRoutes, hostRoutes, joinRoutes } from "../trust/api/host-routes.ts";
 import { credentialRoutes } from "../trust/api/routes.ts";
 import { fleetRoutes } from "../units/api/fleet-routes.ts";
 import { engineRoutes } from "../units/api/peer.ts";
 import { machineRoutes, unitRoutes } from "../units/api/routes.ts";
 import { upgradeRoutes, upgradeUploadRoutes } from "../upgrade/api/routes.ts";
-import type { StatusSource } from "../status/document.ts";
-import { status as statusSchema } from "../status/schema.ts";
-
-export const statusRoutes = {
-  tag: "Agent",
-  routes: [
-    routesWith<{ readonly status: StatusSource }>()("GET /argosy/v1/status", {
-      summary: "Get the status of the cluster",
-      roles: viewers,
-      onWorker: "local",
-      permission: { read: ["units", "network"] },
-      dashboard: {},
-      response: statusSchema,
-      handle: (request, { status }) => status.status(patience(request)),
-    }),
-  ],
-} satisfies RouteGroup<{ readonly status: StatusSource }>;
 
 export const routeGroups = [
   serviceRoutes,

@@ -22,12 +22,12 @@ import { openCni } from "../network/shell/cni/open.ts";
 import { openNetwork } from "../network/shell/open.ts";
 import { NetworkOperator } from "../network/shell/operator.ts";
 import { machineIdOf } from "../server/identity.ts";
+import { StatusGatherer } from "../status/gatherer.ts";
+import { statusRoutes } from "../status/routes.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { Agent, AgentModules } from "./agent.ts";
 import { noGrpc } from "./ops.ts";
-import { statusRoutes } from "./routes.ts";
 import type { StartAgent } from "./run-agent.ts";
-import { StatusGatherer } from "../status/gatherer.ts";
 
 export interface AloneOptions {
   /** Where /healthz and /readyz are served; null: nowhere. */

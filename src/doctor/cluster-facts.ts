@@ -1,8 +1,5 @@
 /** Collects the facts that come from the local agent's API and from the other hosts. */
 import type { ConnectionOptions } from "node:tls";
-import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
-import { openAddressesOf } from "../status/gatherer.ts";
-import type { AgentStatus } from "../status/document.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { agentVersion } from "../base/version.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
@@ -13,7 +10,10 @@ import type { PeerCheck } from "../network/api/network.ts";
 import { peersPerCheckMax } from "../network/api/network-request.ts";
 import { parseNetworkConfig } from "../network/core/config.ts";
 import { isPublicAddress } from "../network/core/exposure.ts";
+import type { AgentStatus } from "../status/document.ts";
+import { openAddressesOf } from "../status/gatherer.ts";
 import { clientUrlOf, peerUrlOf } from "../trust/core/records.ts";
+import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import type { MachineView } from "../units/core/service.ts";
 import { type AgentFacts, type Facts, isUnknown, type Maybe, type Unknown } from "./core/facts.ts";

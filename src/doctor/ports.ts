@@ -1,10 +1,10 @@
 /** What the doctor needs from its caller. */
 import type { ConnectionOptions } from "node:tls";
-import type { AgentStatus } from "../status/document.ts";
 import type { RouteList } from "../apps/ingress/core/views.ts";
 import type { IngressSettings } from "../apps/spec/ingress.ts";
 import type { RunFlags } from "../config/flags.ts";
 import type { HostReport, LeaseReport, PeerCheck } from "../network/api/network.ts";
+import type { AgentStatus } from "../status/document.ts";
 import type { MachineView } from "../units/core/service.ts";
 
 /** Methods reject with AgentError, whose detail has the HTTP `status` if the agent responded. */

@@ -2,12 +2,12 @@
 
 import { existsSync } from "node:fs";
 import { programProblem } from "../apps/runtime/core/programs.ts";
-import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
 import { hostPrograms } from "../apps/runtime/programs.ts";
 import { AgentError } from "../base/errors.ts";
 import { problemText } from "../base/problem.ts";
 import { readInterfaces } from "../host/primary-address.ts";
 import { exposureOf, isPublicAddress } from "../network/core/exposure.ts";
+import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
 import { commandLine, ingressAdvice, rulesFor } from "./core/firewall-rules.ts";
 import { applyRules, detectFirewalls, hostTraffic } from "./firewall.ts";
 import type { Setup } from "./steps.ts";

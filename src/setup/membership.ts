@@ -1,11 +1,11 @@
 /** Finds out how a host stands with its cluster, for `agent reset`. Changes nothing. */
 
 import { existsSync } from "node:fs";
-import type { AgentStatus } from "../status/document.ts";
 import { AgentError } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
 import { problemOfText } from "../base/problem.ts";
 import { systemClock as clock } from "../host/clock.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { clientUrlOf } from "../trust/core/records.ts";
 import { callHost } from "../trust/host/call.ts";
 import type { HostFiles, HostSettings } from "../trust/host/host-files.ts";

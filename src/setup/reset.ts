@@ -3,7 +3,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { AgentStatus } from "../status/document.ts";
 import { virtualRange } from "../apps/spec/endpoints.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
@@ -11,6 +10,7 @@ import { sleep } from "../base/sleep.ts";
 import { read } from "../config/flags.ts";
 import { systemClock as clock } from "../host/clock.ts";
 import { removeOverlay } from "../network/shell/remove.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { memberDirectory } from "../storage/data-dir/data-directory.ts";
 import { isListening } from "../storage/data-dir/lock.ts";
 import { identityOf } from "../trust/core/identity.ts";

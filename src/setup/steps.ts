@@ -1,9 +1,9 @@
 /** The steps that `agent init` and `agent join` share. */
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
-import type { AgentStatus } from "../status/document.ts";
 import { sleep } from "../base/sleep.ts";
 import { systemClock as clock } from "../host/clock.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { checkedName } from "../trust/core/records.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { isPlainPath } from "./core/service-unit.ts";

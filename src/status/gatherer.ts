@@ -1,4 +1,4 @@
-/** Gathers what `agent status` shows from the parts of this agent (agent/status-document.ts says what each field means). */
+/** Gathers what `agent status` shows from the parts of this agent (document.ts says what each field means). */
 
 import { anonymous } from "../api/v3/gate.ts";
 import { hex, type MemberId } from "../base/ids.ts";
@@ -16,11 +16,9 @@ import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { Security } from "../trust/security.ts";
 import type { BalancerReport } from "../units/core/report.ts";
-import type { BackupsOfAgent } from "../apps/backup/open.ts";
-import type { ImagesOfAgent } from "../apps/images/open.ts";
-import { plainHosts } from "./plain-hosts.ts";
 import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./document.ts";
-import type { UnitsOfAgent, UnitsStatus } from "../apps/runtime/open.ts";
+import { plainHosts } from "./plain-hosts.ts";
+import type { UnitsStatus, UnitsStatusSource } from "./units.ts";
 
 /** The addresses outside loopback on which this agent serves clients without asking for a certificate. */
 export function openAddressesOf({ listenClient, fleet, tls }: AgentConfig): string[] {
@@ -51,103 +49,80 @@ const unitsUnavailable: UnitsPart = {
   unavailable: ["machines", "units"],
 };
 
-export class StatusGatherer implements StatusSource {
-  readonly #self: { readonly name: string; readonly role: "server" | "worker" };
-  readonly #openAddresses: readonly string[];
-  readonly #security: Security | null;
-  readonly #memory: MemoryGuard | undefined;
-  readonly #kv: KvClient;
-  readonly #server: Server | null;
-  readonly #pass: Pick<StorePass, "problem"> | undefined;
-  readonly #probe: Probe | undefined;
-  readonly #units: UnitsOfAgent | null;
-  readonly #network: () => NetworkModule | null;
-  readonly #dns: { readonly problem: string | null } | undefined;
-  readonly #images: Pick<ImagesOfAgent, "problems"> | undefined;
-  readonly #backups: Pick<BackupsOfAgent, "status"> | undefined;
-  readonly #balancer: { readonly report: BalancerReport | undefined } | undefined;
+interface StatusModules {
+  readonly kv: KvClient;
+  readonly server: Server | null;
+  readonly security?: Security | null;
+  readonly pass?: Pick<StorePass, "problem">;
+  readonly memory?: MemoryGuard;
+  readonly probe?: Probe;
+  readonly units: UnitsStatusSource | null;
+  /** Null until it has started, which is after the API. */
+  readonly network: () => NetworkModule | null;
+  readonly dns?: { readonly problem: string | null };
+  readonly images?: { problems(): Promise<string[]> };
+  readonly backups?: { status(): Promise<{ readonly problems: readonly string[] } | null> };
+  readonly balancer?: { readonly report: BalancerReport | undefined };
+}
 
-  /** `network` starts after the API does; null until then. */
-  constructor(
-    { name, role, openAddresses = [] }: StatusOptions,
-    modules: {
-      kv: KvClient;
-      server: Server | null;
-      security?: Security | null;
-      pass?: Pick<StorePass, "problem">;
-      memory?: MemoryGuard;
-      probe?: Probe;
-      units: UnitsOfAgent | null;
-      network: () => NetworkModule | null;
-      dns?: { readonly problem: string | null };
-      images?: Pick<ImagesOfAgent, "problems">;
-      backups?: Pick<BackupsOfAgent, "status">;
-      balancer?: { readonly report: BalancerReport | undefined };
-    },
-  ) {
+export class StatusGatherer implements StatusSource {
+  readonly #self: Pick<StatusOptions, "name" | "role">;
+  readonly #openAddresses: readonly string[];
+  readonly #modules: StatusModules;
+
+  constructor({ name, role, openAddresses = [] }: StatusOptions, modules: StatusModules) {
     this.#self = { name, role };
     this.#openAddresses = openAddresses;
-    this.#security = modules.security ?? null;
-    this.#memory = modules.memory;
-    this.#kv = modules.kv;
-    this.#server = modules.server;
-    this.#pass = modules.pass;
-    this.#probe = modules.probe;
-    this.#units = modules.units;
-    this.#network = modules.network;
-    this.#dns = modules.dns;
-    this.#images = modules.images;
-    this.#backups = modules.backups;
-    this.#balancer = modules.balancer;
+    this.#modules = modules;
   }
 
   async status(signal: AbortSignal): Promise<AgentStatus> {
     const problems: Problem[] = [];
-    const isOwnHostOnly = this.#security !== null && this.#server === null;
+    const isOwnHostOnly = Boolean(this.#modules.security) && this.#modules.server === null;
     const reading = isOwnHostOnly
       ? this.#clusterIfReachable(signal, problems)
       : this.#cluster(signal, problems);
     const [cluster, probed, { reported, ...units }, secured, warnings] = await Promise.all([
       reading,
-      reading.then(({ members }) => (this.#security ? members : this.#probed(members))),
+      reading.then(({ members }) => (this.#modules.security ? members : this.#probed(members))),
       isOwnHostOnly
-        ? { machines: [], reported: [], units: this.#units?.localStatus() ?? [] }
+        ? { machines: [], reported: [], units: this.#modules.units?.localStatus() ?? [] }
         : this.#unitStatus(problems),
-      this.#security?.status(),
+      this.#modules.security?.status(),
       this.#warnings(signal),
     ]).catch(throwExplained);
     problems.push(...(secured?.problems ?? []).map(problemOfText));
-    const passProblem = this.#pass?.problem;
+    const passProblem = this.#modules.pass?.problem;
     if (passProblem) problems.push(problemIn("units", passProblem));
-    const network = this.#network();
+    const network = this.#modules.network();
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)
         problems.push(problemIn(name === "default" ? "network" : `network ${name}`, problem));
-    if (this.#dns?.problem) problems.push(problemIn("DNS server", this.#dns.problem));
-    const balancer = this.#balancer?.report;
+    if (this.#modules.dns?.problem) problems.push(problemIn("DNS server", this.#modules.dns.problem));
+    const balancer = this.#modules.balancer?.report;
     if (balancer?.problem) problems.push(problemIn("service balancer", balancer.problem));
     for (const port of balancer?.busyPorts ?? [])
       warnings.push({
         problem: `port ${port} is not published on this host because another program listens on it`,
         advice: "",
       });
-    const uncopied = (await this.#images?.problems()) ?? [];
+    const uncopied = (await this.#modules.images?.problems()) ?? [];
     problems.push(...uncopied.slice(0, imageProblemsMax).map(problemOfText));
-    const failed = (await this.#backups?.status())?.problems ?? [];
+    const failed = (await this.#modules.backups?.status())?.problems ?? [];
     problems.push(...failed.slice(0, backupProblemsMax).map(problemOfText));
     if (failed.length > backupProblemsMax)
       problems.push({
         problem: `backups have ${failed.length - backupProblemsMax} more problems`,
         advice: "see agent backup status",
       });
-    const memory = this.#memory?.status();
+    const memory = this.#modules.memory?.status();
     if (memory && memory.indexBytes >= memory.indexBytesMax)
       problems.push({
         problem: "memory: the key index is full and writes are rejected",
         advice: "delete keys and compact, or raise --memory-limit",
       });
     const distinct = new Map(problems.map((problem) => [problemText(problem), problem]));
-    const memberId = this.#server ? hex(this.#server.identity.memberId) : "";
+    const memberId = this.#modules.server ? hex(this.#modules.server.identity.memberId) : "";
     const self = { ...this.#self, memberId, version: agentVersion };
     return {
       self,
@@ -174,8 +149,8 @@ export class StatusGatherer implements StatusSource {
 
   async #warnings(signal: AbortSignal): Promise<Problem[]> {
     if (this.#openAddresses.length === 0) return [];
-    const isOpen = this.#server
-      ? !this.#server.store.auth.table.enabled
+    const isOpen = this.#modules.server
+      ? !this.#modules.server.store.auth.table.enabled
       : await this.#servesAnonymous(signal);
     const danger = "anyone who can connect can run commands as root on every host";
     const problem = `no authentication on ${this.#openAddresses.join(", ")}: ${danger}`;
@@ -184,7 +159,7 @@ export class StatusGatherer implements StatusSource {
 
   #servesAnonymous(signal: AbortSignal): Promise<boolean> {
     const request = { key: Buffer.of(0), serializable: true };
-    return this.#kv.range(request, { signal, caller: { ...anonymous, isRelayed: true } }).then(
+    return this.#modules.kv.range(request, { signal, caller: { ...anonymous, isRelayed: true } }).then(
       () => true,
       () => false,
     );
@@ -211,8 +186,8 @@ export class StatusGatherer implements StatusSource {
     signal: AbortSignal,
     problems: Problem[],
   ): Promise<Pick<AgentStatus, "cluster" | "members">> {
-    const status = await this.#kv.status({}, { signal });
-    const list = await this.#kv.memberList({}, { signal });
+    const status = await this.#modules.kv.status({}, { signal });
+    const list = await this.#modules.kv.memberList({}, { signal });
     const leader = status.leader === 0n ? null : status.leader;
     if (leader === null)
       problems.push({
@@ -252,21 +227,23 @@ export class StatusGatherer implements StatusSource {
   }
 
   #reachable(member: MemberId): boolean | null {
-    if (!this.#server) return null;
-    return member === this.#server.identity.memberId || this.#server.transport.active().has(member);
+    if (!this.#modules.server) return null;
+    return (
+      member === this.#modules.server.identity.memberId || this.#modules.server.transport.active().has(member)
+    );
   }
 
   #probed(members: readonly MemberStatus[]): Promise<MemberStatus[]> {
     return Promise.all(
       members.map(async (member) => ({
         ...member,
-        reachable: member.reachable ?? (await this.#probe?.(member.clientURLs)) ?? null,
+        reachable: member.reachable ?? (await this.#modules.probe?.(member.clientURLs)) ?? null,
       })),
     );
   }
 
   async #unitStatus(problems: Problem[]): Promise<UnitsPart> {
-    const units = this.#units;
+    const units = this.#modules.units;
     if (!units) return unitsUnavailable;
     if (units.problem) problems.push(problemIn("units", units.problem));
     try {

@@ -1,4 +1,4 @@
-/** The schema of status-document.ts. */
+/** The schema of document.ts. */
 import {
   choice,
   dictionary,

@@ -1,17 +1,13 @@
 /** Connects upgrades to the rest of the agent. Their code is loaded only when a request or an unfinished upgrade needs it. */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
+import type { AppsContext } from "../apps/runtime/open.ts";
+import { ServiceError } from "../apps/spec/errors.ts";
 import { utf8 } from "../base/bytes.ts";
-import { AgentError } from "../base/errors.ts";
-import type { Clock, Logger } from "../base/ports.ts";
-import { repeatAligned } from "../base/repeat.ts";
-import type { Scope } from "../base/scope.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
-import type { NetworkSource } from "../network/api/network.ts";
-import type { Server } from "../server/server-types.ts";
-import type { KvClient } from "../store/kv.ts";
+import { lazy } from "../base/lazy.ts";
+import { alignedTick } from "../base/repeat.ts";
+import { TaskLoop } from "../base/task-loop.ts";
 import { networkPrefix } from "../trust/core/records.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import type { Security } from "../trust/security.ts";
@@ -20,54 +16,46 @@ import { UpgradeError } from "./core/errors.ts";
 import { type Mandate, needsLeader } from "./core/records.ts";
 import type { HostUpgrade } from "./host/host-upgrade.ts";
 import type { LeaderModules } from "./shell/leader.ts";
-import type { UpgradeOperations } from "./shell/operations.ts";
 import { readUpgrade } from "./shell/store.ts";
-import type { UnitsOfAgent } from "../apps/runtime/open.ts";
-
-interface UpgradeModules {
-  readonly kv: KvClient;
-  readonly server: Server | null;
-  readonly security: Security | null;
-  readonly units: UnitsOfAgent;
-  readonly network: NetworkSource;
-  /** How to connect to the client ports of servers. */
-  readonly tls: Dialing;
-  readonly scope: Scope;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
 
 type Identity = Pick<LeaderModules, "name" | "dataDir">;
 
 const checkMs = 1000;
 const readTimeoutMs = 2000;
 
-export function openUpgrades(config: Identity, modules: UpgradeModules): FastifyPluginAsync[] {
-  const { server, security, units, scope, clock } = modules;
+export function openUpgrades(context: AppsContext): { upgradeProblem(): Promise<string | undefined> } {
+  const { config, server, security, units, scope, clock } = context;
   const self = { name: config.name, dataDir: resolve(config.dataDir) };
-  const logger = modules.logger.child({ module: "upgrade" });
-  const machines = () => units.module.machines();
+  const logger = context.logger.child({ module: "upgrade" });
+  const machines = () => units.machines();
   const ofServer = server &&
     security && { ...self, server, security, machines, signal: scope.signal, clock, logger };
-  let operations: Promise<UpgradeOperations> | undefined;
-  let host: Promise<HostUpgrade> | undefined;
   const parts = {
-    operations(): Promise<UpgradeOperations> {
+    operations: lazy(async () => {
       if (!ofServer) throw unsupported();
-      operations ??= import("./shell/operations.ts").then(
-        ({ UpgradeOperations }) => new UpgradeOperations(ofServer),
-      );
-      return operations;
-    },
-    host(): Promise<HostUpgrade> {
+      const { UpgradeOperations } = await import("./shell/operations.ts");
+      return new UpgradeOperations(ofServer);
+    }),
+    host: lazy(async () => {
       if (!security) throw unsupported();
-      host ??= openHost(self, security, { ...modules, logger });
-      return host;
-    },
+      return openHost(self, security, { ...context, logger });
+    }),
   };
   if (security && existsSync(join(self.dataDir, "upgrade", "id"))) void parts.host();
-  if (ofServer) scope.defer(leadWhenNeeded(ofServer));
-  return [serveRoutes(upgradeRoutes, parts), serveRoutes(upgradeUploadRoutes, parts)];
+  if (ofServer) leadWhenNeeded(ofServer);
+  context.serve(serveRoutes(upgradeRoutes, parts), serveRoutes(upgradeUploadRoutes, parts));
+  return { upgradeProblem: () => problemOf(context) };
+}
+
+async function problemOf({ server, alarms }: AppsContext): Promise<string | undefined> {
+  if (!server || alarms().includes("CORRUPT")) return undefined;
+  try {
+    const upgrade = await readUpgrade(server, "local");
+    return upgrade?.state === "stopped" ? (upgrade.problem ?? "see its status") : undefined;
+  } catch (error) {
+    if (error instanceof ServiceError) return error.message;
+    throw error;
+  }
 }
 
 function unsupported(): UpgradeError {
@@ -78,31 +66,30 @@ function unsupported(): UpgradeError {
   );
 }
 
-function leadWhenNeeded(modules: LeaderModules): () => void {
+/** It follows Raft's leadership, and not the service controller's, so that an upgrade can replace a release whose controller fails. */
+function leadWhenNeeded(modules: LeaderModules): void {
   const { server, clock } = modules;
-  let isLeading = false;
+  let takeStep: (() => Promise<number>) | null = null;
   /** The revision at which the store had no upgrade to lead. */
   let idleAt: number | null = null;
-  const lead = async (): Promise<void> => {
+  const step = async (): Promise<number> => {
     const { revision } = server.store;
-    if (isLeading || server.shell.role !== "leader" || revision === idleAt) return;
-    isLeading = true;
-    try {
-      const { upgrade } = await readUpgrade(server, "local");
-      if (upgrade && needsLeader(upgrade))
-        await (await import("./shell/leader.ts")).leadUpgrade(modules);
-      else idleAt = revision;
-    } catch (error) {
-      if (!(error instanceof AgentError)) throw error;
-    } finally {
-      isLeading = false;
+    if (server.shell.role === "leader" && revision !== idleAt) {
+      const upgrade = await readUpgrade(server, "local");
+      if (upgrade && needsLeader(upgrade)) {
+        takeStep ??= (await import("./shell/leader.ts")).upgradeSteps(modules);
+        return takeStep();
+      }
+      idleAt = revision;
     }
+    takeStep = null;
+    return alignedTick(clock, checkMs) - clock.now();
   };
-  return repeatAligned(clock, checkMs, () => void lead());
+  new TaskLoop({ action: "advance the upgrade", retryMs: { first: 500, max: checkMs }, step }, modules);
 }
 
-async function openHost(self: Identity, security: Security, modules: UpgradeModules): Promise<HostUpgrade> {
-  const { kv, units, network, tls, scope, clock, logger } = modules;
+async function openHost(self: Identity, security: Security, context: AppsContext): Promise<HostUpgrade> {
+  const { kv, runtime, network, tls, scope, clock, logger } = context;
   const { HostUpgrade } = await import("./host/host-upgrade.ts");
   const { download } = await import("./shell/download.ts");
   const { signal } = scope;
@@ -121,7 +108,7 @@ async function openHost(self: Identity, security: Security, modules: UpgradeModu
       const works = {
         store: (await read.catch(() => null)) !== null,
         overlay: subnet !== null && problem === null,
-        units: units.problem === null,
+        units: runtime.problem === null,
       };
       return Object.entries(works).flatMap(([part, isWorking]) => (isWorking ? [part] : []));
     },

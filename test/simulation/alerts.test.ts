@@ -190,7 +190,7 @@ test("a URL is stored only encrypted, and deleted with its alert", async (t) => 
   await self.leader.remove({ name: "json" });
   t.notMatch(await stored(), /secrets\/values/);
   await self.kv.put({ key: Buffer.from(alertsKey), value: Buffer.from('{"format":2}') });
-  await t.rejects(self.leader.list(), { message: /damaged or from a later release/ });
+  await t.rejects(self.leader.list(), { message: /is from a later release/ });
   self.changeLeader();
   t.strictSame(await self.leader.problems(), []);
 });

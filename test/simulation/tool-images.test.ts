@@ -17,7 +17,7 @@ test("every server hands out and keeps the image that was last acknowledged", as
     const [random, kv] = [seededRandom(seed), new MemoryKv()];
     const start = () => {
       const view = new RegistryView({ kv, clock, logger: silent });
-      return { view, records: new ImageRecords({ kv, view }) };
+      return { view, records: new ImageRecords({ kv, view, clock }) };
     };
     const hosts = [start(), start(), start()];
     const problems = [];

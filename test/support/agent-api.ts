@@ -1,7 +1,8 @@
 /** The routes of the status and the network, as an agent serves them. */
-import { statusRoutes } from "../../src/agent/routes.ts";
+
 import { serveRoutes, unknownRoutes } from "../../src/api/serve-routes.ts";
 import { networkRoutes } from "../../src/network/api/routes.ts";
+import { statusRoutes } from "../../src/status/routes.ts";
 
 export function agentApi(options, modules) {
   return async (app) => {

@@ -50,3 +50,13 @@ function number(value: number): string {
   if (value === Number.NEGATIVE_INFINITY) return "-Inf";
   return Number.isNaN(value) ? "NaN" : String(value);
 }
+
+/** One sample for each key. */
+export function samples(label: string, counts: Readonly<Record<string, number>> | undefined): Sample[] {
+  return Object.entries(counts ?? {}).map(([key, value]) => ({ labels: { [label]: key }, value }));
+}
+
+/** One sample without labels, or none. */
+export function optional(value: number | null): Sample[] {
+  return value === null ? [] : [{ labels: {}, value }];
+}

@@ -1,79 +1,53 @@
 /** Connects backups to the rest of the agent. Their code is loaded only when a request or a stored setting needs it. */
 import { existsSync } from "node:fs";
-import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { hex } from "../../base/ids.ts";
+import { lazy } from "../../base/lazy.ts";
+import { Commands } from "../../host/command/commands.ts";
+import type { OpenImages } from "../images/open.ts";
+import type { AppsContext } from "../runtime/open.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
+import { Catalog } from "../services/core/catalog.ts";
+import { NotWrittenError } from "../services/shell/controller.ts";
+import { ServiceError } from "../spec/errors.ts";
+import type { OpenVolumes } from "../volumes/open.ts";
 import { backupHostRoutes } from "./api/host-routes.ts";
 import { backupRoutes } from "./api/routes.ts";
 import { backupKeys, settingsIn } from "./core/records.ts";
 import type { BackupStatus } from "./core/views.ts";
-import type { BackupHost, HostBackups } from "./host/host-backups.ts";
-import type { BackupModules } from "./shell/leader.ts";
-import type { BackupOperations } from "./shell/operations.ts";
+import type { BackupHost } from "./host/host-backups.ts";
+import { backupMetrics } from "./metrics.ts";
 import type { RepositoryModules } from "./shell/repository.ts";
-import type { FetchTool } from "../images/core/tools.ts";
-import type { FindBackup } from "../images/shell/restores.ts";
-import { embeddedOptions, replicaOptions, usesSystemd } from "../replicas/host/open-driver.ts";
-import type { Secrets } from "../secrets/shell/store.ts";
-import { Catalog } from "../services/core/catalog.ts";
-import type { LeaderAccess } from "../services/shell/leader-access.ts";
-import { LeaderCommands } from "../services/shell/leader-commands.ts";
-import { ServiceError } from "../spec/errors.ts";
-import type { VolumeAccess } from "../volumes/shell/access.ts";
-import type { HostCalls } from "../volumes/shell/host-calls.ts";
-import { hex } from "../../base/ids.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
-import type { Scope } from "../../base/scope.ts";
-import type { AgentConfig } from "../../config/config.ts";
-import { Commands } from "../../host/command/commands.ts";
-import type { Server } from "../../server/server-types.ts";
-import type { KvClient } from "../../store/kv.ts";
-import type { UnitsOfAgent } from "../runtime/open.ts";
 
-interface BackupsModules {
-  readonly kv: KvClient;
-  readonly server: Server | null;
-  readonly secrets: Secrets;
-  readonly services: LeaderAccess;
-  readonly volumes: VolumeAccess;
-  readonly units: UnitsOfAgent;
-  readonly calls: () => Promise<HostCalls>;
-  readonly withImages: NonNullable<BackupModules["withImages"]>;
-  readonly fetchImage: FetchTool;
-  readonly scope: Scope;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+type Context = AppsContext & OpenVolumes & { readonly secrets: Secrets; readonly images: OpenImages };
 
-export interface BackupsOfAgent {
-  readonly routes: readonly FastifyPluginAsync[];
+interface Backups {
   /** From this agent's copy of the registry, so it needs no leader. Null without backups, and on a worker. */
   status(): Promise<BackupStatus | null>;
-  readonly findImageBackup: FindBackup;
-  usesImage(name: string): boolean;
 }
 
 const cacheDirectory = "/var/cache/argosy-restic";
 
-export async function openBackups(
-  config: AgentConfig & { readonly machineId: string },
-  modules: BackupsModules,
-): Promise<BackupsOfAgent> {
-  const { kv, server, secrets, services, volumes, units, scope, clock } = modules;
-  const { view } = units.module;
-  const logger = modules.logger.child({ module: "backup" });
-  const isSystemd = await usesSystemd(config);
-  const runDirectory = `${replicaOptions(config.dataDir, "embedded").runDirectory}.backup`;
+export async function openBackups(context: Context): Promise<{ backups: Backups }> {
+  const { config, machineId, server, secrets, services, volumes, images, runtime, scope, clock } = context;
+  const { view } = context.units;
+  const logger = context.logger.child({ module: "backup" });
+  const runDirectory = `${runtime.runDirectory}.backup`;
+  const imagesInSetup = new Set<string>();
   const host: BackupHost = {
-    ...{ name: config.name, replicas: units.replicas, commands: new Commands(), logger, runDirectory },
-    fetchImage: modules.fetchImage,
+    name: config.name,
+    replicas: runtime.replicas,
+    commands: new Commands(),
+    logger,
+    runDirectory,
+    fetchImage: images.addTool(
+      "restic",
+      (name) => imagesInSetup.has(name) || name === settingsIn(view.registry)?.image,
+    ),
     cacheDirectory: process.geteuid?.() === 0 ? cacheDirectory : `${runDirectory}/cache`,
-    groupName: isSystemd ? null : embeddedOptions(config).groupName,
+    groupName: runtime.groupName,
   };
-  let opened: Promise<HostBackups> | undefined;
-  const hostBackups = (): Promise<HostBackups> =>
-    (opened ??= import("./host/host-backups.ts").then(({ HostBackups }) =>
-      HostBackups.open(host),
-    ));
+  const hostBackups = lazy(async () => (await import("./host/host-backups.ts")).HostBackups.open(host));
   // The previous agent may have been killed while a replica was frozen.
   if (existsSync(runDirectory)) await hostBackups();
 
@@ -81,35 +55,30 @@ export async function openBackups(
     secrets,
     host,
     callHost: async (machine, call, { signal, progress }) =>
-      (await modules.calls()).run(machine, "/argosy/v1/host-backup", call, {
-        signal,
-        progress,
-      }),
+      (await context.hostCalls()).run(machine, "/argosy/v1/host-backup", call, { signal, progress }),
   };
-  const imagesInSetup = new Set<string>();
   const isSetUp = (): boolean => server !== null && view.registry.records.has(backupKeys.settings);
-  const leader = new LeaderCommands<BackupOperations>("backups", services.modules);
-  services.onLead((controller) => {
-    leader.lead(controller, async () => {
+  const leader = services.addTask({
+    name: "backups",
+    isNeededFor: isSetUp,
+    async open(controller) {
       const { BackupOperations } = await import("./shell/operations.ts");
       // Opening cleans the run directory, so it must come before this agent's own restic uses that.
       await hostBackups();
       const volumeLeader = (await volumes.local())?.leader;
-      if (!server || !volumeLeader)
-        throw new ServiceError(
-          "services.unavailable",
-          "the leader changed, or is not a server; check agent status",
-        );
-      const own = { kv, view, clock, logger, admin: server.admin, storeId: hex(server.identity.clusterId) };
+      if (!volumeLeader || controller.isClosed) throw new NotWrittenError();
+      if (!server)
+        throw new ServiceError("services.unavailable", "the leader is not a server; check agent status");
       return new BackupOperations(volumeLeader, {
         ...repositoryModules,
-        ...own,
+        clock,
+        logger,
+        admin: server.admin,
+        storeId: hex(server.identity.clusterId),
         imagesInSetup,
-        withImages: modules.withImages,
+        withImages: images.backUp,
       });
-    });
-    // The schedule starts with the operations. If that fails, this agent no longer leads.
-    void controller.ready.then(() => (isSetUp() ? leader.local() : null)).catch(() => {});
+    },
   });
   const dump = async (snapshot: string) => {
     const { openRepository, readDump } = await import("./shell/repository.ts");
@@ -117,22 +86,21 @@ export async function openBackups(
     const verify = (): void => void leader.call("verify", true).catch(() => {});
     return readDump(await openRepository(view.registry, repositoryModules), snapshot, scope.signal, verify);
   };
-  return {
-    routes: [
-      serveRoutes(backupRoutes, { leader, dump }),
-      serveRoutes(backupHostRoutes, { machineId: config.machineId, backups: hostBackups }),
-    ],
-    usesImage: (name) => imagesInSetup.has(name) || name === settingsIn(view.registry)?.image,
-    async findImageBackup(digest) {
-      if (!isSetUp()) return undefined;
-      const { openRepository, findImageBackup } = await import("./shell/repository.ts");
-      await hostBackups();
-      return findImageBackup(await openRepository(view.registry, repositoryModules), digest, scope.signal);
-    },
-    async status() {
-      if (!isSetUp()) return null;
-      const { statusOf } = await import("./core/status.ts");
-      return statusOf(services.cluster?.catalog ?? new Catalog(view.registry), clock.wallMs());
-    },
+  context.serve(
+    serveRoutes(backupRoutes, { leader, dump }),
+    serveRoutes(backupHostRoutes, { machineId, backups: hostBackups }),
+  );
+  images.findBackup.provide(async (digest) => {
+    if (!isSetUp()) return undefined;
+    const { openRepository, findImageBackup } = await import("./shell/repository.ts");
+    await hostBackups();
+    return findImageBackup(await openRepository(view.registry, repositoryModules), digest, scope.signal);
+  });
+  const status = async (): Promise<BackupStatus | null> => {
+    if (!isSetUp()) return null;
+    const { statusOf } = await import("./core/status.ts");
+    return statusOf(services.cluster?.catalog ?? new Catalog(view.registry), clock.wallMs());
   };
+  backupMetrics(context.metrics, async () => services.cluster && status());
+  return { backups: { status } };
 }

@@ -1,42 +1,27 @@
-/** Connects the certificates of the ingress to the rest of the agent. Their code is loaded only once a route or a request needs it. */
-import type { FastifyPluginAsync } from "fastify";
 import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
 import { serveRoutes } from "../../api/serve-routes.ts";
+import type { AppsContext } from "../runtime/open.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
 import { certificateRoutes } from "./api/routes.ts";
 import { thumbprintIn } from "./core/served.ts";
 import type { CertificateView } from "./core/views.ts";
 import { leadCertificates } from "./shell/lead.ts";
-import type { Secrets } from "../secrets/shell/store.ts";
-import type { LeaderAccess } from "../services/shell/leader-access.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
-import type { RegistryView } from "../../units/shell/registry-view.ts";
-
-interface CertificatesModules {
-  readonly secrets: Secrets;
-  readonly services: LeaderAccess;
-  readonly view: RegistryView;
-  readonly metrics: MetricRegistry;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
 
 const samplesMax = 100;
 
-/** Returns the routes. */
-export function openCertificates(modules: CertificatesModules): FastifyPluginAsync {
-  const { secrets, services, view, metrics, clock } = modules;
-  const host = { clock, logger: modules.logger.child({ module: "certificates" }) };
-  const { commands, isRunning } = leadCertificates(services, view, async (controller, follow) => {
+export function openCertificates(context: AppsContext & { readonly secrets: Secrets }): void {
+  const { secrets, services, units, metrics, clock } = context;
+  const host = { clock, logger: context.logger.child({ module: "certificates" }) };
+  const leader = leadCertificates(services, async (controller) => {
     const { CertificateOperations, realPorts } = await import("./shell/open.ts");
-    return new CertificateOperations(controller, follow, { ...realPorts(host), ...host, secrets });
+    return new CertificateOperations(controller, { ...realPorts(host), ...host, secrets });
   });
   ingressCertificateMetrics(metrics, async () =>
-    isRunning() ? (await commands.local())?.list() : undefined,
+    leader.isOpen ? (await leader.local())?.list() : undefined,
   );
-  return serveRoutes(certificateRoutes, {
-    leader: commands,
-    thumbprint: () => thumbprintIn(view.registry.records),
-  });
+  context.serve(
+    serveRoutes(certificateRoutes, { leader, thumbprint: () => thumbprintIn(units.view.registry.records) }),
+  );
 }
 
 export function ingressCertificateMetrics(

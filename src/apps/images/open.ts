@@ -1,66 +1,53 @@
 /** Connects images to the rest of the agent. Their code is loaded when a request, a replica or a stored image needs it. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import type { FastifyPluginAsync, FastifyRequest } from "fastify";
+import type { FastifyRequest } from "fastify";
 import { serveRoutes } from "../../api/serve-routes.ts";
-import { hostImageRoutes, hostImageUploadRoutes } from "./api/host-routes.ts";
-import { distributionRoutes, imageRoutes } from "./api/routes.ts";
-import type { ImageServer, Images, ServerModules } from "./shell/images.ts";
-import type { Peer, Peers } from "./shell/peers.ts";
-import type { LocalBuilds } from "../replicas/host/builds.ts";
-import { hostArchitecture } from "../replicas/host/offer.ts";
-import type { ImageLookup } from "../services/core/image-choice.ts";
-import { ServiceError } from "../spec/errors.ts";
-import type { HostBuild, LocalBuild } from "../spec/image.ts";
 import { AgentError } from "../../base/errors.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
-import type { Scope } from "../../base/scope.ts";
+import { ExtensionPoint } from "../../base/extension-point.ts";
+import { lazy } from "../../base/lazy.ts";
 import { SharedRun } from "../../base/shared-run.ts";
 import { Commands } from "../../host/command/commands.ts";
-import type { Dialing } from "../../host/tls/dialing.ts";
-import type { Server } from "../../server/server-types.ts";
-import type { KvClient } from "../../store/kv.ts";
-import type { Security } from "../../trust/security.ts";
-import type { LeaderLocator, PassHolder } from "../../units/shell/ports.ts";
-import type { UnitsModule } from "../../units/shell/units.ts";
+import type { LocalBuilds } from "../replicas/host/builds.ts";
+import { hostArchitecture } from "../replicas/host/offer.ts";
+import type { AppsContext } from "../runtime/open.ts";
+import type { ImageLookup } from "../services/core/image-choice.ts";
+import type { DeployExtensions } from "../services/open.ts";
+import { ServiceError } from "../spec/errors.ts";
+import type { HostBuild, LocalBuild } from "../spec/image.ts";
+import { hostImageRoutes, hostImageUploadRoutes } from "./api/host-routes.ts";
+import { distributionRoutes, imageRoutes } from "./api/routes.ts";
+import type { FetchTool, Tool } from "./core/tools.ts";
+import type { ImageServer, Images, ServerModules } from "./shell/images.ts";
+import type { Peer, Peers } from "./shell/peers.ts";
+import type { FindBackup } from "./shell/restores.ts";
 
-interface ImagesModules extends ServerModules {
-  readonly kv: KvClient;
-  readonly server: Server | null;
-  readonly units: UnitsModule;
-  readonly security: Security | null;
-  readonly leader: LeaderLocator;
-  /** The token from the store, because workers cannot verify the token of a server. */
-  readonly pass: PassHolder;
-  readonly tls: Dialing;
-  readonly scope: Scope;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+type Context = AppsContext & DeployExtensions & Pick<ServerModules, "secrets">;
 
-interface Identity {
-  readonly name: string;
-  readonly machineId: string;
-  readonly dataDir: string;
-}
-
-export interface ImagesOfAgent {
-  readonly images: () => Promise<Images>;
-  /** These two reject with ServiceError on a worker. */
-  readonly lookUp: ImageServer["resolver"]["lookUp"];
+export interface OpenImages {
+  /** Rejects with ServiceError on a worker. */
   readonly backUp: ImageServer["copies"]["backUp"];
+  readonly findBackup: ExtensionPoint<FindBackup>;
+  /** `isChosen` says whether an operator has chosen an image for the tool. Hosts may fetch no other. */
+  addTool(tool: Tool, isChosen: (image: string) => boolean): FetchTool;
   /** For `agent status`. */
   problems(): Promise<string[]>;
-  readonly routes: readonly FastifyPluginAsync[];
 }
 
-export function openImagesOfAgent(config: Identity, modules: ImagesModules): ImagesOfAgent {
-  const { units, security } = modules;
-  const directory = resolve(config.dataDir, "images");
-  let loaded: Promise<Images> | null = null;
-  const images = (): Promise<Images> => (loaded ??= load({ ...config, directory }, modules));
+export function openImages(context: Context): { images: OpenImages } {
+  const { units, security, secrets, services } = context;
+  const directory = resolve(context.config.dataDir, "images");
+  const tools = new Map<Tool, (image: string) => boolean>();
+  const findBackup = new ExtensionPoint<FindBackup>();
+  const serverModules: ServerModules = {
+    secrets,
+    services,
+    findBackup: (digest) => findBackup.get()(digest),
+    isToolImage: (tool, image) => tools.get(tool)?.(image) === true,
+  };
+  const images = lazy(() => load(directory, context, serverModules));
   const server = async (): Promise<ImageServer> => {
-    if (modules.server) return (await images()).server!;
+    if (context.server) return (await images()).server!;
     throw new ServiceError(
       "services.conflict",
       "this host is not a server; run the command on one, or pass --credentials or --endpoint",
@@ -68,15 +55,17 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
   };
   if (existsSync(directory)) void images();
   // Every server keeps copies, and any may have to pin a version.
-  if (modules.server)
+  if (context.server)
     units.view.onChange(({ records }) => {
       if (
-        !loaded &&
+        !images.opened &&
         [...records].some((key) => mentionsImage(key, units.view.registry.records.get(key)?.value))
       )
         void images();
     });
-  security?.onRemoval?.(async (host) => loaded && (await server()).commands.removalProblem(host));
+  security?.onRemoval?.(async (host) =>
+    images.opened ? (await server()).commands.removalProblem(host) : null,
+  );
   const workerOf = async (request: FastifyRequest): Promise<string | null> => {
     if (security?.roleOf(request) !== "worker") return null;
     // No replica is assigned to an empty ID.
@@ -92,30 +81,36 @@ export function openImagesOfAgent(config: Identity, modules: ImagesModules): Ima
   const buildsOf = async (image: string): Promise<HostBuild[]> => {
     const { buildsOnHosts } = await import("./shell/host-builds.ts");
     const { Peers } = await import("./shell/peers.ts");
-    peers ??= new Peers(modules.pass);
-    return buildsOnHosts(image, await listHosts(modules), peers);
+    peers ??= new Peers(context.storePass);
+    return buildsOnHosts(image, await listHosts(context), peers);
   };
-  const routes = [
+  context.serve(
     serveRoutes(imageRoutes, { server }),
-    ...(modules.server ? [serveRoutes(distributionRoutes, { server })] : []),
+    ...(context.server ? [serveRoutes(distributionRoutes, { server })] : []),
     ...[hostImageRoutes, hostImageUploadRoutes].map((group) =>
       serveRoutes(group, { images, server, workerOf, findBuild }),
     ),
-  ];
+  );
+  context.runtime.images.provide(async () => (await images()).puller);
+  context.imageLookup.provide(async (image, pull, isDryRun) => {
+    // A name that only a host's own podman has needs no registry client.
+    const lookup: ImageLookup =
+      !images.opened && image.startsWith("localhost/")
+        ? { type: "hosts", problem: null }
+        : await (await server()).resolver.lookUp(image, pull, isDryRun);
+    return lookup.type === "hosts" ? { ...lookup, builds: await buildsOf(image) } : lookup;
+  });
   return {
-    images,
-    routes,
-    problems: async () => (await loaded)?.server?.copies.problems() ?? [],
-    async lookUp(image, pull, isDryRun) {
-      // A name that only a host's own podman has needs no registry client.
-      const lookup: ImageLookup =
-        !loaded && image.startsWith("localhost/")
-          ? { type: "hosts", problem: null }
-          : await (await server()).resolver.lookUp(image, pull, isDryRun);
-      return lookup.type === "hosts" ? { ...lookup, builds: await buildsOf(image) } : lookup;
+    images: {
+      findBackup,
+      addTool(tool, isChosen) {
+        tools.set(tool, isChosen);
+        return async (image, signal) => (await images()).tools.fetch(tool, image, signal);
+      },
+      problems: async () => (await images.opened)?.server?.copies.problems() ?? [],
+      backUp: async (wanted, save) =>
+        wanted.length > 0 ? (await server()).copies.backUp(wanted, save) : undefined,
     },
-    backUp: async (wanted, save) =>
-      wanted.length > 0 ? (await server()).copies.backUp(wanted, save) : undefined,
   };
 }
 
@@ -126,40 +121,42 @@ function mentionsImage(key: string, value = ""): boolean {
   );
 }
 
-async function load(
-  { name, machineId, directory }: Identity & { readonly directory: string },
-  modules: ImagesModules,
-): Promise<Images> {
-  const { openImages } = await import("./shell/images.ts");
+async function load(directory: string, context: Context, serverModules: ServerModules): Promise<Images> {
+  const { startImages } = await import("./shell/images.ts");
   const { ContentStore } = await import("./shell/content-store.ts");
   const { HostSettings } = await import("./shell/host-settings.ts");
   const { ImageRecords } = await import("./shell/image-records.ts");
   const { Peers } = await import("./shell/peers.ts");
-  const { kv, units, clock, scope } = modules;
+  const { machineId, kv, units, clock, scope } = context;
+  const { name } = context.config;
   let known: readonly Peer[] = [];
   const listing = new SharedRun(async () => {
-    known = await listHosts(modules).catch((error: unknown) =>
+    known = await listHosts(context).catch((error: unknown) =>
       error instanceof AgentError ? known : Promise.reject(error),
     );
     return known;
   });
   const host = {
-    ...{ name, machineId, clock, architecture: hostArchitecture, signal: scope.signal },
+    name,
+    machineId,
+    clock,
+    architecture: hostArchitecture,
+    signal: scope.signal,
     store: new ContentStore({ directory, host: name }, clock),
-    records: new ImageRecords({ kv, view: units.view }),
+    records: new ImageRecords({ kv, view: units.view, clock }),
     settings: new HostSettings(),
-    peers: new Peers(modules.pass),
+    peers: new Peers(context.storePass),
     hosts: () => listing.run(),
-    joinedCount: async () => (await modules.security?.hostAddresses())?.length ?? 0,
-    leader: () => modules.leader.leader(),
+    joinedCount: async () => (await context.security?.hostAddresses())?.length ?? 0,
+    leader: () => context.leader.leader(),
     commands: new Commands(),
-    logger: modules.logger.child({ module: "images" }),
+    logger: context.logger.child({ module: "images" }),
   };
-  return openImages(host, modules.server && modules);
+  return startImages(host, context.server && serverModules);
 }
 
 /** On a secured cluster, the leader has replaced the address and the role in each report with those of the host's record. */
-async function listHosts({ units, security, tls }: ImagesModules): Promise<Peer[]> {
+async function listHosts({ units, security, tls }: Context): Promise<Peer[]> {
   const [machines, addresses] = await Promise.all([
     units.machines({ withLost: true }),
     security?.hostAddresses(),

@@ -1,75 +1,58 @@
 /** Connects the ingress to the rest of the agent. Its code is loaded with the cluster's first route. */
 import { existsSync } from "node:fs";
-import type { FastifyPluginAsync } from "fastify";
-import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
 import { serveRoutes } from "../../api/serve-routes.ts";
-import type { BalancerOfAgent } from "../balancer/shell/open.ts";
-import type { FetchTool } from "../images/core/tools.ts";
-import { ingressRoutes } from "./api/routes.ts";
-import type { SecretRef } from "./core/state.ts";
-import type { HostIngress } from "./shell/host-ingress.ts";
-import type { IngressOperations } from "./shell/operations.ts";
-import { replicaOptions, usesSystemd } from "../replicas/host/open-driver.ts";
-import type { Secrets } from "../secrets/shell/store.ts";
-import type { Directory } from "../services/shell/directory.ts";
-import type { LeaderAccess } from "../services/shell/leader-access.ts";
-import { LeaderCommands } from "../services/shell/leader-commands.ts";
-import { ServiceError } from "../spec/errors.ts";
-import { defaultProxyImage, ingressSettingsIn } from "../spec/ingress.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
-import type { Scope } from "../../base/scope.ts";
-import type { AgentConfig } from "../../config/config.ts";
+import { lazy } from "../../base/lazy.ts";
 import { networkText } from "../../network/core/cni/delegate.ts";
 import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
-import type { KvClient } from "../../store/kv.ts";
-import type { Security } from "../../trust/security.ts";
-import type { UnitsOfAgent } from "../runtime/open.ts";
-import { routeMetrics } from "../services/metrics.ts";
+import type { BalancerOfAgent } from "../balancer/shell/open.ts";
+import type { FetchTool } from "../images/core/tools.ts";
+import type { OpenImages } from "../images/open.ts";
+import { ingressDirectory } from "../replicas/host/open-driver.ts";
+import type { AppsContext } from "../runtime/open.ts";
+import type { Secrets } from "../secrets/shell/store.ts";
+import { ServiceError } from "../spec/errors.ts";
+import { defaultProxyImage, ingressSettingsIn } from "../spec/ingress.ts";
+import { ingressRoutes } from "./api/routes.ts";
+import type { SecretRef } from "./core/state.ts";
+import { IngressUnit } from "./host/ingress-unit.ts";
+import { routeMetrics } from "./metrics.ts";
+import type { HostIngress } from "./shell/host-ingress.ts";
 
-interface IngressModules {
-  readonly kv: KvClient;
-  readonly security: Security | null;
+interface Context extends AppsContext {
   readonly secrets: Secrets;
-  readonly services: LeaderAccess;
-  readonly units: UnitsOfAgent;
-  readonly directory: Directory;
+  readonly images: OpenImages;
   readonly balancer: BalancerOfAgent;
-  readonly fetchImage: FetchTool;
-  readonly registry: MetricRegistry;
-  readonly scope: Scope;
-  readonly clock: Clock;
-  readonly logger: Logger;
+  readonly ingressUnit: IngressUnit;
 }
-
-export interface IngressOfAgent {
-  readonly routes: FastifyPluginAsync;
-  readonly traffic: HostIngress["traffic"];
-  usesImage(name: string): boolean;
-  /** Call it once, when the network has started. No proxy starts before. */
-  useOverlay(attacher: OverlayAttacher | null): void;
-}
-
-type IngressConfig = AgentConfig & { readonly machineId: string };
 
 const statusTimeoutMs = 3000;
 
-export function openIngress(config: IngressConfig, modules: IngressModules): IngressOfAgent {
-  const { kv, security, secrets, services, units, directory } = modules;
-  const { view } = units.module;
-  const runDirectory = `${replicaOptions(config.dataDir, "embedded").runDirectory}.ingress`;
+/** The proxy shares the unit driver, so this comes before the runtime. */
+export function openIngressUnit(): { ingressUnit: IngressUnit } {
+  return { ingressUnit: new IngressUnit() };
+}
+
+export function openIngress(context: Context): { routeTraffic: HostIngress["traffic"] } {
+  const { security, secrets, services, directory } = context;
+  const { view } = context.units;
+  const runDirectory = ingressDirectory(context.config.dataDir);
+  const fetchImage = context.images.addTool(
+    "haproxy",
+    (name) => name === (ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage),
+  );
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
-  let opened: Promise<HostIngress> | undefined;
-  const host = (): Promise<HostIngress> =>
-    (opened ??= overlay.promise.then((attacher) => openHost(config, { ...modules, runDirectory, attacher })));
+  const host = lazy(async () =>
+    openHost({ runDirectory, fetchImage, attacher: await overlay.promise }, context),
+  );
   directory.onChange((changes) => {
     if (changes.some(({ after }) => after?.routes)) void host();
   });
   const hostStatus = async () =>
-    (await opened)?.status() ?? { program: null, problem: null, routeProblems: [], counts: [] };
-  routeMetrics(modules.registry, async () => (await opened)?.status());
+    (await host.opened)?.status() ?? { program: null, problem: null, routeProblems: [], counts: [] };
+  routeMetrics(context.metrics, async () => (await host.opened)?.status());
 
   const statusOf = async (machine: string): Promise<unknown> => {
-    if (machine === config.machineId) return hostStatus();
+    if (machine === context.machineId) return hostStatus();
     const address = (await security?.hostAddresses())?.find(({ machineId }) => machineId === machine);
     if (!address) throw new ServiceError("services.not-found", "it is not in the cluster");
     const { callHost } = await import("../../trust/host/call.ts");
@@ -80,15 +63,15 @@ export function openIngress(config: IngressConfig, modules: IngressModules): Ing
       timeoutMs: statusTimeoutMs,
     });
   };
-  const leader = new LeaderCommands<IngressOperations>("routes", services.modules);
-  services.onLead((controller) =>
-    leader.lead(controller, async () => {
+  const leader = services.addTask({
+    name: "routes",
+    async open(controller) {
       const { IngressOperations } = await import("./shell/operations.ts");
-      return new IngressOperations(controller, { kv, view, secrets, statusOf });
-    }),
-  );
-  return {
-    routes: serveRoutes(ingressRoutes, {
+      return new IngressOperations(controller, { secrets, statusOf });
+    },
+  });
+  context.serve(
+    serveRoutes(ingressRoutes, {
       leader,
       hostStatus,
       async deliver(request) {
@@ -100,23 +83,26 @@ export function openIngress(config: IngressConfig, modules: IngressModules): Ing
         return delivery.encodedForHost(await delivery.readProxySecrets(wanted.secrets, sources));
       },
     }),
-    traffic: async () => (await opened)?.traffic() ?? new Map(),
-    usesImage: (name) => name === (ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage),
-    useOverlay(attacher) {
-      overlay.resolve(attacher);
-      // The previous agent's proxy may have to stop.
-      if (existsSync(runDirectory) || [...directory.services.values()].some(({ routes }) => routes))
-        void host();
-    },
-  };
+  );
+  context.onOverlay((attacher) => {
+    overlay.resolve(attacher);
+    // The previous agent's proxy may have to stop.
+    if (existsSync(runDirectory) || [...directory.services.values()].some(({ routes }) => routes))
+      void host();
+  });
+  return { routeTraffic: async () => (await host.opened)?.traffic() ?? new Map() };
 }
 
 async function openHost(
-  config: IngressConfig,
-  modules: IngressModules & { readonly runDirectory: string; readonly attacher: OverlayAttacher | null },
+  {
+    runDirectory,
+    fetchImage,
+    attacher,
+  }: { runDirectory: string; fetchImage: FetchTool; attacher: OverlayAttacher | null },
+  context: Context,
 ): Promise<HostIngress> {
-  const { security, secrets, units, directory, balancer, attacher, runDirectory, scope, clock } = modules;
-  const { view } = units.module;
+  const { security, secrets, units, directory, balancer, scope, clock } = context;
+  const { view } = units;
   const { Proxy: HostProxy } = await import("./host/proxy.ts");
   const { HostIngress } = await import("./shell/host-ingress.ts");
   const { connectedAmong } = await import("./shell/connections.ts");
@@ -132,22 +118,25 @@ async function openHost(
     return addresses ? { subnet: networkText(addresses.subnets[0]!), gateway: addresses.gateways[0]! } : null;
   };
   const proxy = new HostProxy(
-    { runDirectory, driver: (await usesSystemd(config)) ? "systemd" : "embedded" },
+    { runDirectory, driver: context.runtime.driver },
     {
-      unit: units.ingressUnit,
+      unit: context.ingressUnit,
       fetchSecrets,
-      fetchImage: modules.fetchImage,
+      fetchImage,
       clock,
-      logger: modules.logger.child({ module: "ingress" }),
+      logger: context.logger.child({ module: "ingress" }),
     },
   );
-  const ingress: HostIngress = new HostIngress(config.machineId, {
-    ...{ proxy, view, directory, clock },
-    metadata: () => units.module.metadata,
+  const ingress: HostIngress = new HostIngress(context.machineId, {
+    proxy,
+    view,
+    directory,
+    clock,
+    metadata: () => units.metadata,
     gateway: () => subnet()?.gateway ?? null,
     balancedRevision: () => balancer.report?.revision,
     connected: (addresses) => connectedAmong(addresses, subnet(), clock),
-    report: (report) => units.module.describe({ ingress: report }),
+    report: (report) => units.describe({ ingress: report }),
   });
   const unwatch = attacher?.onChange(() => ingress.refresh());
   const close = (): Promise<void> => {

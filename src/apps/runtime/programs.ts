@@ -1,8 +1,8 @@
 /** Reads the versions of the programs that the agent uses, for `agent init`, `agent join` and `agent doctor`. */
 import { existsSync } from "node:fs";
-import { versionIn } from "../replicas/core/requirements.ts";
 import { AgentError } from "../../base/errors.ts";
 import { Commands } from "../../host/command/commands.ts";
+import { versionIn } from "../replicas/core/requirements.ts";
 import type { HostProgram } from "./core/programs.ts";
 
 /** systemd is listed only if the host runs it. */

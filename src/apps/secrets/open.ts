@@ -1,30 +1,20 @@
 /** Connects secrets to the store and the cluster's security. */
-import {
-  collectSecrets,
-  deliverSecret,
-  deliveryPath,
-  type SecretRequest,
-} from "./shell/delivery.ts";
-import { Secrets, secretsUnsupported } from "./shell/store.ts";
-import type { Clock } from "../../base/ports.ts";
-import type { KvClient } from "../../store/kv.ts";
-import type { Security } from "../../trust/security.ts";
 
-export interface SecretsOfAgent {
+import { serveRoutes } from "../../api/serve-routes.ts";
+import type { AgentContext } from "../../context/context.ts";
+import type { AppsContext } from "../runtime/open.ts";
+import { secretRoutes } from "./routes.ts";
+import { collectSecrets, deliverSecret, deliveryPath, type SecretRequest } from "./shell/delivery.ts";
+import type { SecretUsers } from "./shell/ports.ts";
+import { Secrets, secretsUnsupported } from "./shell/store.ts";
+
+interface Opened {
   readonly secrets: Secrets;
   /** The values for a replica of this host, by the name of the secret. Rejects with AgentError. */
   fetchSecrets(unit: string): Promise<ReadonlyMap<string, Uint8Array>>;
-  readonly machineOf: Security["machineOf"];
 }
 
-export function openSecrets(
-  { machineId }: { readonly machineId: string },
-  {
-    kv,
-    security,
-    clock,
-  }: { readonly kv: KvClient; readonly security: Security | null; readonly clock: Clock },
-): SecretsOfAgent {
+export function openSecrets({ machineId, kv, security, clock }: AgentContext): Opened {
   const clusterKey = security?.clusterKey ?? null;
   const secrets = new Secrets({ clusterKeys: clusterKey && (() => clusterKey.keys()) }, { kv, clock });
   clusterKey?.onRotation(() => secrets.reencrypt());
@@ -33,9 +23,15 @@ export function openSecrets(
     if (security.clusterKey !== null) return deliverSecret(request, machineId, { kv, secrets });
     return Buffer.from((await security.callLeader<{ value: string }>(deliveryPath(request))).value, "base64");
   };
-  return {
-    secrets,
-    fetchSecrets: (unit) => collectSecrets(unit, kv, fetchOne),
-    machineOf: security?.machineOf ?? (async () => null),
+  return { secrets, fetchSecrets: (unit) => collectSecrets(unit, kv, fetchOne) };
+}
+
+export function serveSecrets({ kv, security, secrets, services, serve }: AppsContext & Opened): void {
+  const users: SecretUsers = {
+    usersOf: (name) => services.call("usersOfSecret", name),
+    roll: async (name) => (await services.call("rollSecret", name)).changes,
   };
+  serve(
+    serveRoutes(secretRoutes, { kv, secrets, users, machineOf: security?.machineOf ?? (async () => null) }),
+  );
 }

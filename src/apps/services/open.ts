@@ -1,64 +1,74 @@
-/** Connects the service controller to the rest of the agent. */
-import type { Secrets } from "../secrets/shell/store.ts";
+import { serveRoutes } from "../../api/serve-routes.ts";
+import { utf8 } from "../../base/bytes.ts";
+import { ExtensionPoint } from "../../base/extension-point.ts";
+import type { AgentContext } from "../../context/context.ts";
+import { networkConfigKey } from "../../network/api/network-config.ts";
+import { callerOf } from "../../trust/api/respond.ts";
+import { NodePeerHttp } from "../../units/shell/peer-http.ts";
+import type { UnitsModule } from "../../units/shell/units.ts";
+import { serviceRoutes } from "./api/routes.ts";
+import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
+import { EventFeed } from "./shell/event-feed.ts";
 import { LeaderAccess } from "./shell/leader-access.ts";
 import type { OperationPorts } from "./shell/operations.ts";
-import type { VolumeHosts } from "../volumes/shell/ports.ts";
-import { utf8 } from "../../base/bytes.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
-import type { Scope } from "../../base/scope.ts";
-import type { AgentConfig } from "../../config/config.ts";
-import type { Dialing } from "../../host/tls/dialing.ts";
-import { networkConfigKey } from "../../network/api/network-config.ts";
-import type { Server } from "../../server/server-types.ts";
-import type { KvClient } from "../../store/kv.ts";
-import { NodePeerHttp } from "../../units/shell/peer-http.ts";
-import type { LeaderLocator, PassHolder } from "../../units/shell/ports.ts";
 
-export interface ServicesModules {
-  readonly kv: KvClient;
-  readonly server: Server | null;
-  readonly leader: LeaderLocator;
-  readonly secrets: Secrets;
-  readonly lacksClusterKey: boolean;
-  readonly volumeHosts: () => Promise<VolumeHosts>;
-  readonly findVolumes: () => Promise<void>;
-  readonly lookUpImage: OperationPorts["lookUpImage"];
-  readonly joinedHosts: OperationPorts["joinedHosts"];
-  readonly pass: PassHolder;
-  readonly tls: Dialing;
-  readonly scope: Scope;
-  readonly clock: Clock;
-  readonly logger: Logger;
+interface Context extends AgentContext {
+  readonly units: UnitsModule;
+  readonly runtime: Pick<WorkloadSources, "checks"> & {
+    readonly controller: ExtensionPoint<LeaderAccess["startController"]>;
+  };
+  readonly secrets: OperationPorts["secrets"] & {
+    currentVersions: OperationPorts["secretVersions"];
+    has: OperationPorts["hasSecret"];
+  };
 }
 
-/** A deploy does not wait longer for a host to look at its paths. */
-const pathCheckMs = 4000;
+/** What a deploy asks of the volumes and the images. */
+export interface DeployExtensions {
+  readonly volumeSearch: ExtensionPoint<Required<Pick<OperationPorts, "findVolumes" | "hasFiles">>>;
+  readonly imageLookup: ExtensionPoint<NonNullable<OperationPorts["lookUpImage"]>>;
+}
 
-export function openServices(config: AgentConfig, modules: ServicesModules): LeaderAccess {
-  const { kv, server, secrets, scope } = modules;
+export function openServices(context: Context): DeployExtensions & { services: LeaderAccess } {
+  const { config, kv, leader, server, security, secrets, units, runtime, scope, clock } = context;
+  const points: DeployExtensions = { volumeSearch: new ExtensionPoint(), imageLookup: new ExtensionPoint() };
   // Its own connections, so that commands never delay this machine's reports.
-  const http = new NodePeerHttp(modules);
+  const http = new NodePeerHttp({ ...context, pass: context.leaderPass });
   scope.defer(() => http.close());
   const listeners = [
     ...config.listenClient,
     ...(config.store.type === "member" ? config.store.server.listenPeer : []),
   ];
   const key = utf8.encode(networkConfigKey(config.network.places[0].prefix));
-  return new LeaderAccess({
-    ...modules,
+  const services = new LeaderAccess({
+    kv,
+    leader,
+    secrets,
+    clock,
     http,
-    logger: modules.logger.child({ module: "services" }),
+    logger: context.logger.child({ module: "services" }),
     agentPorts: listeners.map(({ port }) => port),
     serverNames: () => server?.store.members.list().map(({ name }) => name) ?? [],
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),
-    async hasFiles(machine, paths) {
-      const [hosts, signal] = [await modules.volumeHosts(), AbortSignal.timeout(pathCheckMs)];
-      const results: (boolean | null)[] = [];
-      for (const path of paths) results.push(await hosts.hasFiles(machine, path, signal).catch(() => null));
-      return results;
-    },
+    lacksClusterKey: security === null,
+    joinedHosts: async () => security?.hostAddresses() ?? [],
+    lookUpImage: server ? (...request) => points.imageLookup.get()(...request) : undefined,
+    findVolumes: () => points.volumeSearch.get().findVolumes(),
+    hasFiles: (machine, paths) => points.volumeSearch.get().hasFiles(machine, paths),
     hasOverlay: async () =>
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,
   });
+  runtime.controller.provide((engine) => services.startController(engine));
+  workloadMetrics(context.metrics, { cluster: () => services.cluster, checks: runtime.checks, clock });
+  const events = new EventFeed(units.view, clock);
+  context.beforeDrain(() => events.release());
+  context.serve(
+    serveRoutes(serviceRoutes, {
+      leader: services,
+      events,
+      userOf: (request) => (security ? callerOf(request) : undefined),
+    }),
+  );
+  return { ...points, services };
 }

@@ -1,29 +1,17 @@
-/** Connects the usage collector to the rest of the agent. Its code is loaded a few seconds after the start, or by the first request. */
-import type { FastifyPluginAsync } from "fastify";
-import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { Instant } from "../../base/ids.ts";
+import { lazy } from "../../base/lazy.ts";
 import { usageRoutes } from "./api/routes.ts";
 import { usageMetrics } from "./metrics.ts";
-import { Instant } from "../../base/ids.ts";
-import type { Scope } from "../../base/scope.ts";
-import type { AgentConfig } from "../../config/config.ts";
-import type { OpenedUsage, UsageSources } from "./shell/open.ts";
+import type { UsageContext } from "./shell/open.ts";
 
 const startDelayMs = 5000;
 
-/** Returns the routes. */
-export function openUsage(
-  config: AgentConfig & { readonly machineId: string },
-  modules: Omit<UsageSources, "signal"> & { readonly registry: MetricRegistry; readonly scope: Scope },
-): FastifyPluginAsync {
-  const { registry, scope, clock } = modules;
-  let opened: Promise<OpenedUsage> | undefined;
-  const usage = (): Promise<OpenedUsage> =>
-    (opened ??= import("./shell/open.ts").then(({ openCollector }) =>
-      openCollector(config, { ...modules, signal: scope.signal }),
-    ));
+export function openUsage(context: UsageContext): void {
+  const { config, machineId, security, scope, clock } = context;
+  const usage = lazy(async () => (await import("./shell/open.ts")).openCollector(context));
   // An agent that only replaces etcd or flannel keeps no history.
-  const collects = config.units !== "off" || modules.security !== null;
+  const collects = config.units !== "off" || security !== null;
   if (collects) {
     const timer = clock.at(
       Instant(clock.now() + startDelayMs),
@@ -31,10 +19,12 @@ export function openUsage(
     );
     scope.defer(() => timer.cancel());
   }
-  usageMetrics(registry, async () => (collects ? (await usage()).counters() : null));
-  return serveRoutes(usageRoutes, {
-    machineId: modules.security ? null : config.machineId,
-    own: async () => (await usage()).own,
-    cluster: async () => (await usage()).cluster,
-  });
+  usageMetrics(context.metrics, async () => (collects ? (await usage()).counters() : null));
+  context.serve(
+    serveRoutes(usageRoutes, {
+      machineId: security ? null : machineId,
+      own: async () => (await usage()).own,
+      cluster: async () => (await usage()).cluster,
+    }),
+  );
 }

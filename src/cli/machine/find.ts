@@ -1,6 +1,7 @@
 /** The machine that a word means: its id or the beginning of that, or its name or address as `agent status` shows them. */
-import type { MachineStatus } from "../../status/document.ts";
+
 import { hostsNamed } from "../../base/host-name.ts";
+import type { MachineStatus } from "../../status/document.ts";
 import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";

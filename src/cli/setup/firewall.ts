@@ -1,5 +1,5 @@
 /** `agent net firewall`. */
-import { fetchNetworkConfig } from "../../trust/host/fetch-network-config.ts";
+
 import {
   commandLine,
   describeTraffic,
@@ -9,6 +9,7 @@ import {
 } from "../../setup/core/firewall-rules.ts";
 import { failure } from "../../setup/errors.ts";
 import { applyRules, detectFirewalls, hostTraffic } from "../../setup/firewall.ts";
+import { fetchNetworkConfig } from "../../trust/host/fetch-network-config.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
 import type { Handler } from "../command.ts";
 import { show } from "../output.ts";

@@ -1,5 +1,5 @@
-import type { AgentStatus } from "../../status/document.ts";
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
+import type { AgentStatus } from "../../status/document.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,8 +1,8 @@
 /** The status as tables for people. */
 
-import type { AgentStatus, SubnetStatus } from "../../status/document.ts";
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
+import type { AgentStatus, SubnetStatus } from "../../status/document.ts";
 import { metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
 import { historyCells, historyHeader } from "../unit/history.ts";

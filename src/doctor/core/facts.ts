@@ -1,6 +1,7 @@
 /** The measurements that `agent doctor` bases its results on. */
-import type { HostProgram } from "../../apps/runtime/core/programs.ts";
+
 import type { RouteList } from "../../apps/ingress/core/views.ts";
+import type { HostProgram } from "../../apps/runtime/core/programs.ts";
 import type { Problem } from "../../base/problem.ts";
 import type { ExposureFacts } from "../../network/core/exposure.ts";
 

@@ -2,9 +2,10 @@
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { AgentError } from "../../base/errors.ts";
+import type { Consistency } from "../../records/update.ts";
 import { type Identity, identityOf, userOf } from "../core/identity.ts";
 import type { TrustState } from "../core/records.ts";
-import type { Consistency, RecordStore } from "./record-store.ts";
+import type { RecordStore } from "./record-store.ts";
 
 export interface ConnectionsStore {
   readonly records: RecordStore;

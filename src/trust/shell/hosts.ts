@@ -4,6 +4,7 @@ import { hex } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { keylessValue, parseLeaseValue } from "../../network/core/lease.ts";
+import type { Consistency } from "../../records/update.ts";
 import type { Server } from "../../server/server-types.ts";
 import { type KvClient, KvError, type Member } from "../../store/kv.ts";
 import { registryKeys } from "../../units/core/registry.ts";
@@ -18,7 +19,7 @@ import { isLeaseOf, subnetsPrefix } from "../core/worker-writes.ts";
 import { pinOf, randomHex, rejoiningHostId, sha256 } from "../host/ca.ts";
 import { addUser, deleteUser } from "./accounts.ts";
 import type { Authority } from "./authority.ts";
-import type { Change, Consistency, RecordStore } from "./record-store.ts";
+import type { Change, RecordStore } from "./record-store.ts";
 
 export interface HostsModules {
   readonly server: Pick<Server, "kv" | "admin" | "store">;

@@ -1,7 +1,21 @@
 /** Reads and changes the records of core/records.ts in the store of this server. */
+
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
+import { systemClock } from "../../host/clock.ts";
+import type { RecordWrite, Versioned } from "../../records/core/record.ts";
+import {
+  type Consistency,
+  type RecordWriter,
+  recordOf,
+  updateRecords,
+  writerTo,
+} from "../../records/update.ts";
 import type { Member } from "../../server/kv/member.ts";
 import { KvError } from "../../store/kv.ts";
+import type { RequestOp } from "../../store/wire/messages.ts";
+import type { Init } from "../../store/wire/protobuf.ts";
+import { put, remove } from "../../units/core/registry-writes.ts";
 import { TrustError } from "../core/errors.ts";
 import { type AuthorityRecord, type RecordKinds, type TrustState, trustPrefix } from "../core/records.ts";
 
@@ -12,14 +26,10 @@ export type Change =
     }[keyof RecordKinds]
   | readonly [kind: "ca", key: "current", value: AuthorityRecord];
 
-/** `local` reads this server's copy, which needs no quorum and may be stale. */
-export type Consistency = "linearizable" | "local";
-
 const keyOf = (kind: string, key: string): Buffer => utf8.encode(`${trustPrefix}${kind}/${key}`);
 const all = { key: utf8.encode(trustPrefix), range_end: prefixEnd(utf8.encode(trustPrefix)) };
 /** Every change rewrites this key and compares it, so changes made through different servers are serialized. */
-const versionKey = utf8.encode(`${trustPrefix}version`);
-const attemptsMax = 20;
+const versionKey = `${trustPrefix}version`;
 
 type Kv = Pick<Member, "range" | "put" | "deleteRange" | "txn" | "txnOverQuota">;
 
@@ -30,7 +40,7 @@ export function areUpgraded(hosts: TrustState["hosts"]): boolean {
 
 export class RecordStore {
   readonly #kv: Kv;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
 
   constructor(modules: { readonly kv: Kv }) {
     this.#kv = modules.kv;
@@ -72,9 +82,23 @@ export class RecordStore {
 
   /** Applies the changes that `plan` derives from the current state, atomically. `plan` runs again if the state changed meanwhile. */
   change(plan: (state: TrustState) => readonly Change[]): Promise<void> {
-    const done = this.#queue.then(() => this.#change(plan));
-    this.#queue = done.catch(() => {});
-    return done;
+    let planned: { readonly changes: readonly Change[]; readonly state: TrustState };
+    const writer: RecordWriter = {
+      ...writerTo(this.#kv, systemClock),
+      commit: (write) => this.#commit(write, planned.changes, planned.state),
+      notWritten: () =>
+        new TrustError(
+          "trust.unavailable",
+          "too many concurrent changes to hosts, tokens or credentials; try again",
+        ),
+    };
+    return this.#queue.run(() =>
+      updateRecords(writer, async (write) => {
+        const { state, version } = await this.#read("linearizable");
+        planned = { state, changes: plan(state) };
+        if (planned.changes.length > 0) write.guard(version, planned.changes.map(operationOf));
+      }),
+    );
   }
 
   /** Replaces all records with a new CA. */
@@ -83,28 +107,9 @@ export class RecordStore {
     await this.#kv.put({ key: keyOf("ca", "current"), value: utf8.encode(JSON.stringify(authority)) });
   }
 
-  async #change(plan: (state: TrustState) => readonly Change[]): Promise<void> {
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const { state, version } = await this.#read("linearizable");
-      const changes = plan(state);
-      if (changes.length === 0 || (await this.#write(changes, state, version))) return;
-    }
-    throw new TrustError(
-      "trust.unavailable",
-      "too many concurrent changes to hosts, tokens or credentials; try again",
-    );
-  }
-
-  /** False if the records are no longer at `version`. */
-  async #write(changes: readonly Change[], { hosts }: TrustState, version: number): Promise<boolean> {
-    const compare = [{ key: versionKey, target: 2 /* MOD */, result: 0 /* EQUAL */, mod_revision: version }];
-    const operations = changes.map(([kind, name, record]) => {
-      const key = keyOf(kind, name);
-      return record === null
-        ? { request_delete_range: { key } }
-        : { request_put: { key, value: utf8.encode(JSON.stringify(record)) } };
-    });
-    const request = { compare, success: [...operations, { request_put: { key: versionKey } }] };
+  async #commit(write: RecordWrite, changes: readonly Change[], { hosts }: TrustState): Promise<boolean> {
+    const { compare, success: operations } = write.transaction;
+    const request = { compare, success: [...operations, put(versionKey, "")] };
     try {
       return (await this.#kv.txn(request)).succeeded;
     } catch (error) {
@@ -120,7 +125,7 @@ export class RecordStore {
         "the store is full, and another server runs an older release or has never checked in; upgrade or start it, or free space as agent status describes",
       );
     // Every release accepts deletions in a full store. Deleting the version key changes its revision too.
-    const success = [...operations, { request_delete_range: { key: versionKey } }];
+    const success = [...operations, remove(versionKey)];
     return (await this.#kv.txn({ compare, success })).succeeded;
   }
 
@@ -129,7 +134,7 @@ export class RecordStore {
     return kvs[0] && JSON.parse(utf8.decode(kvs[0].value));
   }
 
-  async #read(consistency: Consistency): Promise<{ state: TrustState; version: number }> {
+  async #read(consistency: Consistency): Promise<{ state: TrustState; version: Versioned<unknown> }> {
     const { kvs } = await this.#kv.range({ ...all, serializable: consistency === "local" });
     const byKind = Map.groupBy(kvs, ({ key }) => utf8.decode(key).slice(trustPrefix.length).split("/")[0]);
     const list = <Value>(kind: string): Value[] =>
@@ -141,8 +146,15 @@ export class RecordStore {
       tokens: list("tokens"),
       revoked: list("revoked"),
     };
-    return { state, version: byKind.get("version")?.[0]?.mod_revision ?? 0 };
+    // The CA's record states the format of all.
+    const { isNewer } = recordOf(versionKey, byKind.get("ca")?.[0]);
+    return { state, version: { ...recordOf(versionKey, byKind.get("version")?.[0]), isNewer } };
   }
+}
+
+function operationOf([kind, name, record]: Change): Init<RequestOp> {
+  const key = utf8.decode(keyOf(kind, name));
+  return record === null ? remove(key) : put(key, JSON.stringify(record));
 }
 
 function notLoaded(): never {

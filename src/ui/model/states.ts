@@ -1,6 +1,7 @@
 /** Reduces each service, replica, unit and machine to one status. */
-import type { AgentStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
+
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
+import type { AgentStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
 
 export type Tone = "bad" | "warn" | "busy" | "good" | "idle";
 

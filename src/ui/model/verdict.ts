@@ -1,8 +1,9 @@
 /** The overview's verdict: what is wrong with the cluster, and what to do about it. */
-import type { AgentStatus } from "../../status/document.ts";
+
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";
+import type { AgentStatus } from "../../status/document.ts";
 import { linkTo } from "../cluster.ts";
 import { hostsOf, plainUnits, serviceState, type Tone, unitState, worstFirst } from "./states.ts";
 import { plural, sentence } from "./text.ts";

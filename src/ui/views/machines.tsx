@@ -1,7 +1,7 @@
 /** What runs where, and what each machine uses and has reserved. */
 import type { JSX } from "preact";
-import type { Resources } from "../../status/document.ts";
 import type { HostUsage } from "../../apps/usage/core/views.ts";
+import type { Resources } from "../../status/document.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";

@@ -4,6 +4,8 @@ import { replyWithError } from "../../api/argosy-errors.ts";
 import { admins, hosts, unlessFromHost } from "../../api/core/access.ts";
 import { empty, nullable, object, undescribed } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
+import { serviceErrors } from "../../apps/services/api/errors.ts";
+import { ServiceError } from "../../apps/spec/errors.ts";
 import { callerOf } from "../../trust/api/respond.ts";
 import { httpStatusOf, UpgradeError } from "../core/errors.ts";
 import { actions, type Mandate, mandateOf } from "../core/records.ts";
@@ -21,6 +23,7 @@ const route = routesWith<Modules>();
 const group = {
   tag: "Upgrades",
   onError(reply: FastifyReply, error: unknown): FastifyReply {
+    if (error instanceof ServiceError) return serviceErrors.onError(reply, error);
     if (!(error instanceof UpgradeError)) return replyWithError(reply, error);
     return reply.code(httpStatusOf[error.code]).send({ error: { code: error.code, message: error.message } });
   },

@@ -1,8 +1,10 @@
 /** The stored record of an upgrade, and the messages between the leader and the hosts (docs/internals/format-upgrade.md). */
+
+import type { RecordKey } from "../../records/core/record.ts";
 import type { HostRole } from "../../trust/core/records.ts";
 import type { Architecture, Executable } from "./executable.ts";
 
-export const upgradeKey = "/_argosy/upgrade";
+export const upgradeKey: RecordKey<Upgrade> = "/_argosy/upgrade";
 
 export interface Upgrade {
   readonly format: 1;

@@ -1,14 +1,13 @@
 /** Performs the steps of core/plan.ts while this server leads. */
-import { AgentError, messageOf } from "../../base/errors.ts";
+import { messageOf } from "../../base/errors.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
-import { sleep } from "../../base/sleep.ts";
 import { replaceFile } from "../../host/replace-file.ts";
 import { KvError } from "../../store/kv.ts";
 import { hostsToAsk, nextStep, progressOf, type Step, stop } from "../core/plan.ts";
 import { isUnfinished, needsLeader, type Upgrade } from "../core/records.ts";
 import { saveGuarded, upgradeFiles } from "../host/files.ts";
 import { type HostsModules, observe, order } from "./hosts.ts";
-import { readUpgrade, writeUpgrade } from "./store.ts";
+import { updateUpgrade } from "./store.ts";
 
 export interface LeaderModules extends HostsModules {
   readonly name: string;
@@ -20,34 +19,30 @@ export interface LeaderModules extends HostsModules {
 
 const pauseMs = { running: 500, stopped: 3000 } as const;
 
-/** Resolves when the upgrade needs no leader, or this server no longer is one. */
-export async function leadUpgrade(modules: LeaderModules): Promise<void> {
-  const { server, name, signal, clock, logger } = modules;
+/** Returns a function that takes the next step. Its result is the time until the following one. */
+export function upgradeSteps(modules: LeaderModules): () => Promise<number> {
+  const { server, name, clock } = modules;
   let progress = { of: "", at: clock.now() };
-  while (!signal.aborted && server.shell.role === "leader") {
-    try {
-      const { upgrade, revision } = await readUpgrade(server, "linearizable");
-      if (!upgrade || !needsLeader(upgrade)) return;
-      if (progress.of !== progressOf(upgrade)) progress = { of: progressOf(upgrade), at: clock.now() };
-      const cluster = await observe(modules, hostsToAsk(upgrade, name));
-      if (server.shell.role !== "leader") return;
-      const step = nextStep(upgrade, { ...cluster, leader: name, waitedMs: clock.now() - progress.at });
-      await perform(
-        step.type === "snapshot" ? await takeSnapshot(upgrade, modules) : step,
-        revision,
-        modules,
-      );
-      if (step.type !== "write")
-        await sleep(clock, upgrade.state === "running" ? pauseMs.running : pauseMs.stopped, signal);
-    } catch (error) {
-      if (!(error instanceof AgentError)) throw error;
-      logger.debug({ error }, "upgrade step failed; will retry");
-      await sleep(clock, pauseMs.running, signal);
-    }
-  }
+  const decide = async (upgrade: Upgrade): Promise<Step | null> => {
+    if (progress.of !== progressOf(upgrade)) progress = { of: progressOf(upgrade), at: clock.now() };
+    const cluster = await observe(modules, hostsToAsk(upgrade, name));
+    if (server.shell.role !== "leader") return null;
+    const step = nextStep(upgrade, { ...cluster, leader: name, waitedMs: clock.now() - progress.at });
+    return step.type === "snapshot" ? takeSnapshot(upgrade, modules) : step;
+  };
+  return async () => {
+    const { step, state } = await updateUpgrade(modules, async (upgrade, write) => {
+      const step = upgrade && needsLeader(upgrade) ? await decide(upgrade) : null;
+      if (step?.type === "write") write(step.upgrade);
+      return { step, state: upgrade?.state };
+    });
+    if (step) await perform(step, modules);
+    if (step?.type === "write") return 0;
+    return state === "stopped" ? pauseMs.stopped : pauseMs.running;
+  };
 }
 
-async function perform(step: Step, revision: number, modules: LeaderModules): Promise<void> {
+async function perform(step: Step, modules: LeaderModules): Promise<void> {
   const { server, logger } = modules;
   if (step.type === "order") return order(modules, step.action, step.hosts);
   if (step.type === "hand-over") {
@@ -55,7 +50,7 @@ async function perform(step: Step, revision: number, modules: LeaderModules): Pr
     logger.info({ to: step.to }, "handing over leadership for the upgrade");
     if (successor) await server.admin.call("MoveLeader", { targetID: successor.ID });
   }
-  if (step.type !== "write" || !(await writeUpgrade(server, step.upgrade, revision))) return;
+  if (step.type !== "write") return;
   const { id, state } = step.upgrade;
   logger[state === "stopped" ? "warn" : "info"](
     { upgrade: id, state, step: step.reason },

@@ -13,7 +13,7 @@ import { saveExecutable } from "../host/executable-file.ts";
 import { saveGuarded, upgradeFiles } from "../host/files.ts";
 import { observe } from "./hosts.ts";
 import type { LeaderModules } from "./leader.ts";
-import { readUpgrade, writeUpgrade } from "./store.ts";
+import { readUpgrade, updateUpgrade } from "./store.ts";
 
 const uploadsMax = 2;
 const uploadSilenceMs = 60_000;
@@ -31,7 +31,7 @@ export class UpgradeOperations {
   }
 
   async status(): Promise<Upgrade | null> {
-    return (await readUpgrade(this.#modules.server, "linearizable")).upgrade;
+    return readUpgrade(this.#modules.server, "linearizable");
   }
 
   async start(
@@ -44,29 +44,28 @@ export class UpgradeOperations {
       storeId: hex(server.identity.clusterId),
       startedAt: clock.wallMs(),
     };
-    // Read first, so that the write fails if a host changed while the hosts were asked.
-    const { upgrade: previous, revision } = await readUpgrade(server, "linearizable");
-    const upgrade = start(
-      previous,
-      { ...request, ...own },
-      await observe(this.#modules, undefined, { isFirst: true }),
-    );
-    if (isDryRun) return upgrade;
-    const isNeeded = upgrade.hosts.some(({ state }) => state === "waiting");
-    const missing = upgrade.executables.find(({ sha256 }) => !existsSync(this.#path(sha256)));
-    if (isNeeded && missing)
-      throw new UpgradeError("upgrade.conflict", `this server has no upload ${missing.sha256}; try again`);
-    if (await writeUpgrade(server, upgrade, revision)) return upgrade;
-    throw new UpgradeError("upgrade.conflict", "the upgrade changed meanwhile; see agent upgrade --status");
+    return updateUpgrade(this.#modules, async (previous, write) => {
+      const upgrade = start(
+        previous,
+        { ...request, ...own },
+        await observe(this.#modules, undefined, { isFirst: true }),
+      );
+      if (isDryRun) return upgrade;
+      const isNeeded = upgrade.hosts.some(({ state }) => state === "waiting");
+      const missing = upgrade.executables.find(({ sha256 }) => !existsSync(this.#path(sha256)));
+      if (isNeeded && missing)
+        throw new UpgradeError("upgrade.conflict", `this server has no upload ${missing.sha256}; try again`);
+      write(upgrade);
+      return upgrade;
+    });
   }
 
   async change(command: "continue" | "cancel", request: ResumeRequest): Promise<Upgrade> {
-    const { server } = this.#modules;
-    for (;;) {
-      const { upgrade, revision } = await readUpgrade(server, "linearizable");
+    return updateUpgrade(this.#modules, (upgrade, write) => {
       const changed = (command === "cancel" ? cancel : resume)(upgrade, request);
-      if (await writeUpgrade(server, changed, revision)) return changed;
-    }
+      write(changed);
+      return changed;
+    });
   }
 
   /** `abandon` ends the request of a client that has stopped sending. */

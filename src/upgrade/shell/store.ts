@@ -1,42 +1,30 @@
-/** Reads and writes the record of the upgrade. */
-import { utf8 } from "../../base/bytes.ts";
-import { hex } from "../../base/ids.ts";
-import type { Server } from "../../server/server-types.ts";
-import { CompareResult, CompareTarget } from "../../store/wire/messages.ts";
-import { type Upgrade, upgradeKey } from "../core/records.ts";
+/** Reads and writes the record of the upgrade. Both reject with ServiceError if it is from a later release. */
 
-export interface Stored {
-  readonly upgrade: Upgrade | null;
-  readonly revision: number;
-}
+import { hex } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { assertKnownFormat, type Versioned } from "../../records/core/record.ts";
+import { type Consistency, readRecord, updateRecords, writerTo } from "../../records/update.ts";
+import type { Server } from "../../server/server-types.ts";
+import { type Upgrade, upgradeKey } from "../core/records.ts";
 
 type Store = Pick<Server, "kv" | "identity">;
 
-const key = utf8.encode(upgradeKey);
-
-export async function readUpgrade(
-  { kv, identity }: Store,
-  consistency: "local" | "linearizable",
-): Promise<Stored> {
-  const [pair] = (await kv.range({ key, serializable: consistency === "local" })).kvs;
-  const found = pair && parse(pair.value);
-  const isOurs = found?.format === 1 && found.storeId === hex(identity.clusterId);
-  return { upgrade: isOurs ? found : null, revision: pair?.mod_revision ?? 0 };
+export async function readUpgrade(server: Store, consistency: Consistency): Promise<Upgrade | null> {
+  return upgradeIn(await readRecord(server.kv, upgradeKey, consistency), server);
 }
 
-/** False if the record has changed since `revision`. */
-export async function writeUpgrade({ kv }: Store, upgrade: Upgrade, revision: number): Promise<boolean> {
-  const { succeeded } = await kv.txn({
-    compare: [{ key, target: CompareTarget.MOD, result: CompareResult.EQUAL, mod_revision: revision }],
-    success: [{ request_put: { key, value: utf8.encode(JSON.stringify(upgrade)) } }],
+/** `decide` runs again if the record changes before its `write` is committed. */
+export function updateUpgrade<Result>(
+  { server, clock }: { readonly server: Store; readonly clock: Clock },
+  decide: (upgrade: Upgrade | null, write: (next: Upgrade) => void) => Result | Promise<Result>,
+): Promise<Result> {
+  return updateRecords(writerTo(server.kv, clock), async (write) => {
+    const record = await readRecord(server.kv, upgradeKey);
+    return decide(upgradeIn(record, server), (next) => write.set(record, next));
   });
-  return succeeded;
 }
 
-function parse(value: Uint8Array): Upgrade | null {
-  try {
-    return JSON.parse(utf8.decode(value));
-  } catch {
-    return null;
-  }
+function upgradeIn(record: Versioned<Upgrade>, { identity }: Store): Upgrade | null {
+  assertKnownFormat(record);
+  return record.value?.storeId === hex(identity.clusterId) ? record.value : null;
 }

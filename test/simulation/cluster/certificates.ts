@@ -75,11 +75,7 @@ export class CertificateChecker {
     const { process: clock, services, units } = life;
     const secrets = new Secrets({ clusterKeys: async () => ["key"] }, { kv, clock });
     const modules = { ...this.#ca.ports(clock), secrets, clock, logger: silent };
-    leadCertificates(
-      services!,
-      units!.view,
-      async (leader, follow) => new CertificateOperations(leader, follow, modules),
-    );
+    leadCertificates(services!, async (leader) => new CertificateOperations(leader, modules));
     units!.view.onChange(() => this.#observe(life));
     void this.#audit(life, kv, secrets);
   }

@@ -5,9 +5,10 @@
 
 import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
 import { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
-import { LeaderCommands } from "../../../src/apps/services/shell/leader-commands.ts";
+import type { LeaderCommands } from "../../../src/apps/services/shell/leader-commands.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
 import { settingFeatures } from "../../../src/apps/spec/settings.ts";
+import { leadVolumes } from "../../../src/apps/volumes/shell/access.ts";
 import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
 import { Instant, MemberId } from "../../../src/base/ids.ts";
 import { type Logger, silent } from "../../../src/base/ports.ts";
@@ -474,11 +475,9 @@ export class Host {
       });
       return outcome();
     });
-    life.volumes = new LeaderCommands("volumes", modules);
-    life.services!.onLead((controller) => {
-      life.volumes!.lead(controller, () => openOperations(controller, { ...modules, hosts }));
-      void controller.volumesExist.then(() => life.volumes!.local());
-    });
+    life.volumes = leadVolumes(life.services!, (controller) =>
+      openOperations(controller, { ...modules, hosts }),
+    );
   }
 
   /** Services run as in a secured cluster, where names and addresses come from the host records. */

@@ -1,8 +1,8 @@
 /** /argosy/v1: the status as it is given, the network configuration checked and stored as it came. */
 import Fastify from "fastify";
 import { test } from "tap";
-import type { AgentStatus } from "../../../src/status/document.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
+import type { AgentStatus } from "../../../src/status/document.ts";
 import { KvError } from "../../../src/store/kv.ts";
 import { agentApi } from "../../support/agent-api.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";

@@ -1,10 +1,10 @@
 /** What `agent status` reports of a cluster started with `agent run`: problems, hosts, warnings and the exit code of --check. */
 
 import { test } from "tap";
-import { plainHosts } from "../../../src/status/plain-hosts.ts";
-import { openAddressesOf, StatusGatherer } from "../../../src/status/gatherer.ts";
-import type { UnitsOfAgent } from "../../../src/apps/runtime/open.ts";
 import { parseConfig } from "../../../src/config/config.ts";
+import { openAddressesOf, StatusGatherer } from "../../../src/status/gatherer.ts";
+import { plainHosts } from "../../../src/status/plain-hosts.ts";
+import type { UnitsStatusSource } from "../../../src/status/units.ts";
 import { type KvClient, KvError } from "../../../src/store/kv.ts";
 import { readReport } from "../../../src/units/core/report.ts";
 import type { MachineView } from "../../../src/units/core/service.ts";
@@ -27,7 +27,7 @@ test("problems in the user's words", async (t) => {
   const units = {
     problem: null,
     status: () => Promise.reject(new KvError("kv.timeout")),
-  } as unknown as UnitsOfAgent;
+  } as unknown as UnitsStatusSource;
   const gatherer = new StatusGatherer(
     { name: "h1", role: "server" },
     { kv, server: null, units, network: () => null },

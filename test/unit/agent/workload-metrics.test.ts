@@ -1,7 +1,7 @@
 /** The leader's metrics, from the real controller and engine. */
 import { test } from "tap";
-import { workloadMetrics } from "../../../src/apps/services/metrics.ts";
 import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
+import { workloadMetrics } from "../../../src/apps/services/metrics.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
 import { phaseOf } from "../../../src/units/core/census.ts";
 import { UnitStore } from "../../../src/units/shell/unit-store.ts";
@@ -10,7 +10,7 @@ import { servicesWorld, spec } from "../../support/services-world.ts";
 /** Returns a scrape that lists the samples other than 0. */
 function scraper(cluster) {
   const registry = new MetricRegistry();
-  workloadMetrics(registry, { cluster, checks: { passed: 0, failed: 0 }, dns: { isUp: null }, clock });
+  workloadMetrics(registry, { cluster, checks: { passed: 0, failed: 0 }, clock });
   return async () => (await registry.renderInSlices(clock)).match(/(?<=^argosy_).* [1-9].*/gm) ?? [];
 }
 

@@ -2,11 +2,14 @@
 import { readFileSync } from "node:fs";
 import { test } from "tap";
 import { parse } from "yaml";
-import { ingressCertificateMetrics } from "../../../src/apps/certificates/open.ts";
 import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
-import { backupMetrics, routeMetrics, workloadMetrics } from "../../../src/apps/services/metrics.ts";
 import { grpcMetrics } from "../../../src/api/ops/grpc-metrics.ts";
+import { backupMetrics } from "../../../src/apps/backup/metrics.ts";
+import { ingressCertificateMetrics } from "../../../src/apps/certificates/open.ts";
+import { dnsMetrics } from "../../../src/apps/dns/open.ts";
+import { routeMetrics } from "../../../src/apps/ingress/metrics.ts";
+import { workloadMetrics } from "../../../src/apps/services/metrics.ts";
 import { usageMetrics } from "../../../src/apps/usage/metrics.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
@@ -32,9 +35,9 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
   workloadMetrics(metrics.registry, {
     cluster: () => null,
     checks: { passed: 0, failed: 0 },
-    dns: { isUp: true },
     clock: systemClock,
   });
+  dnsMetrics(metrics.registry, { isUp: true });
   backupMetrics(metrics.registry, async () => null);
   certificateMetrics(metrics.registry, []);
   ingressCertificateMetrics(metrics.registry, async () => []);

@@ -1,7 +1,7 @@
-import t from "tap";
+import { test } from "tap";
 import { SerialQueue } from "../../../src/base/serial-queue.ts";
 
-t.test("tasks of one key run in order, also after a failure", async (t) => {
+test("tasks of one key run in order, also after a failure", async (t) => {
   const queue = new SerialQueue();
   const first = Promise.withResolvers();
   const ran = [];

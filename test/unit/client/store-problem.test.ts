@@ -1,11 +1,11 @@
 /** A worker that cannot use its store names the cause and the flags. */
 import { test } from "tap";
-import { StatusGatherer } from "../../../src/status/gatherer.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { Connections } from "../../../src/client/connections.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
 import { RemoteAuthority } from "../../../src/server/auth/remote-authority.ts";
 import { StorePass } from "../../../src/server/auth/store-pass.ts";
+import { StatusGatherer } from "../../../src/status/gatherer.ts";
 import { RemoteLeaderLocator } from "../../../src/units/shell/leader-locator.ts";
 import { startCluster } from "../../support/agents.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";

@@ -1,10 +1,12 @@
 /** What the store holds of alerts, and its changes (docs/internals/format-alerts.md). */
+
+import { assertKnownFormat, type RecordKey, type Versioned } from "../../../records/core/record.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { labelPattern } from "../../spec/names.ts";
 import type { Change } from "./tracker.ts";
 import { type AlertFormat, type AlertView, alertFormats, type ClusterProblem } from "./views.ts";
 
-export const alertsKey = "/_argosy/alerts";
+export const alertsKey: RecordKey<AlertState> = "/_argosy/alerts";
 
 export const alertLimits = { targets: 10, urlLength: 2048, messages: 10, problemsPerMessage: 20 } as const;
 
@@ -36,9 +38,11 @@ export interface AlertState {
 export const emptyState: AlertState = { format: 1, targets: [], announced: [], outbox: [], lastId: 0 };
 
 /** Throws ServiceError for a record that this release must leave alone. */
-export function parseState(text: string): AlertState {
+export function stateOf(record: Versioned<AlertState>): AlertState {
+  assertKnownFormat(record);
+  if (record.revision === 0) return emptyState;
   try {
-    const state: AlertState = JSON.parse(text);
+    const state = record.value!;
     const { format, targets, announced, outbox, lastId } = state;
     const isValid =
       targets.every(({ name, format }) => typeof name === "string" && alertFormats.includes(format)) &&
@@ -53,7 +57,7 @@ export function parseState(text: string): AlertState {
   }
   throw new ServiceError(
     "services.conflict",
-    `the alert settings are damaged or from a later release; upgrade all servers, or run agent del ${alertsKey} and add the alerts again`,
+    `the alert settings are damaged; run agent del ${alertsKey} and add the alerts again`,
   );
 }
 

@@ -1,8 +1,7 @@
 /** The leader's watch over problems, and the commands about alerts as the leader performs them. */
 import { utf8 } from "../../../base/bytes.ts";
-import { AgentError, messageOf } from "../../../base/errors.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
-import { sleep } from "../../../base/sleep.ts";
+import { TaskLoop } from "../../../base/task-loop.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { KvClient } from "../../../store/kv.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
@@ -40,6 +39,7 @@ export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "
 
 /** Without alerts, the watch only dates the problems and counts restarts. */
 const periodMs = { alerting: 5000, idle: 30_000 } as const;
+const retryMs = { first: periodMs.alerting, max: periodMs.alerting } as const;
 const sliceMs = 3;
 
 export class AlertOperations {
@@ -50,18 +50,20 @@ export class AlertOperations {
   readonly #tracker = new Tracker();
   readonly #restarts = new RestartLog();
   readonly #observing = new SharedRun(() => this.#observe());
+  readonly #loop: TaskLoop;
   #isLoaded = false;
-  #wake = new AbortController();
 
   /** Watches until the controller's signal aborts. */
   constructor(controller: Pick<Controller, "cluster" | "signal">, modules: AlertOperationModules) {
     const { kv, secrets } = modules;
     this.#controller = controller;
     this.#modules = modules;
-    this.#store = new AlertStore(kv);
+    this.#store = new AlertStore(kv, modules.clock);
     this.#sender = secrets && new Sender(this.#store, { ...modules, secrets, signal: controller.signal });
-    controller.signal.addEventListener("abort", () => this.#wake.abort());
-    void this.#watch();
+    this.#loop = new TaskLoop(
+      { action: "update alerts", retryMs, step: () => this.#step() },
+      { ...modules, signal: controller.signal },
+    );
   }
 
   async problems(): Promise<ClusterProblem[]> {
@@ -111,7 +113,7 @@ export class AlertOperations {
       if (error instanceof ServiceError) await this.#deleteUrl(target);
       throw error;
     }
-    this.#wake.abort();
+    this.#loop.wake();
     return this.#viewOf(target, this.#store.state);
   }
 
@@ -141,26 +143,14 @@ export class AlertOperations {
     return { name, format, origin, createdAt, lastSentAt, lastError, pending };
   }
 
-  async #watch(): Promise<void> {
-    const { signal } = this.#controller;
-    const { clock, logger } = this.#modules;
-    let isFailing = false;
-    while (!signal.aborted) {
-      this.#wake = new AbortController();
-      try {
-        await this.#observing.run();
-        if (this.#sender) await this.#announce();
-        isFailing = false;
-      } catch (error) {
-        if (!(error instanceof AgentError)) throw error;
-        if (!isFailing && !signal.aborted)
-          logger.warn({ problem: messageOf(error) }, "failed to update alerts");
-        isFailing = true;
-      }
-      if (!signal.aborted) this.#sender?.advance();
-      const isAlerting = isFailing || this.#store.state.targets.length > 0;
-      await sleep(clock, isAlerting ? periodMs.alerting : periodMs.idle, this.#wake.signal);
+  async #step(): Promise<number> {
+    try {
+      await this.#observing.run();
+      if (this.#sender) await this.#announce();
+    } finally {
+      if (!this.#controller.signal.aborted) this.#sender?.advance();
     }
+    return this.#store.state.targets.length > 0 ? periodMs.alerting : periodMs.idle;
   }
 
   async #observe(): Promise<void> {

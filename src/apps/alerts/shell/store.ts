@@ -1,11 +1,9 @@
-/** The alert record in the store. Every change compares its revision, so two leaders cannot both announce a problem. */
-import { utf8 } from "../../../base/bytes.ts";
+import type { Clock } from "../../../base/ports.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
+import type { RecordWrite } from "../../../records/core/record.ts";
+import { readRecord, updateRecords, writerTo } from "../../../records/update.ts";
 import { type KvClient, KvError } from "../../../store/kv.ts";
-import { put, unchanged } from "../../../units/core/registry-writes.ts";
-import { ServiceError } from "../../spec/errors.ts";
-import { type AlertState, alertsKey, emptyState, parseState } from "../core/state.ts";
-
-const attemptsMax = 10;
+import { type AlertState, alertsKey, emptyState, stateOf } from "../core/state.ts";
 
 /** Methods reject with KvError or ServiceError. */
 export class AlertStore {
@@ -14,10 +12,12 @@ export class AlertStore {
   #revision = 0;
   /** `#state` has changes that a full store rejected. */
   #isUnsaved = false;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #clock: Clock;
+  readonly #queue = new SerialQueue();
 
-  constructor(kv: KvClient) {
+  constructor(kv: KvClient, clock: Clock) {
     this.#kv = kv;
+    this.#clock = clock;
   }
 
   /** As it was last read or written. */
@@ -36,32 +36,22 @@ export class AlertStore {
    * and saved later, because that alarm must be announced too.
    */
   update(change: (state: AlertState) => AlertState, { survivesFullStore = false } = {}): Promise<void> {
-    const done = this.#queue.then(async () => {
-      for (let attempt = 0; attempt < attemptsMax; attempt++) {
-        await this.#read();
-        const next = change(this.#state);
-        if ((next === this.#state && !this.#isUnsaved) || (await this.#write(next, survivesFullStore)))
-          return;
-      }
-      throw new ServiceError("services.busy", "too many concurrent changes to alerts; try again");
-    });
-    this.#queue = done.catch(() => {});
-    return done;
+    let next: AlertState;
+    const commit = (write: RecordWrite): Promise<boolean> => this.#commit(write, next, survivesFullStore);
+    return this.#queue.run(() =>
+      updateRecords({ ...writerTo(this.#kv, this.#clock), commit }, async (write) => {
+        const record = await readRecord(this.#kv, alertsKey);
+        if (record.revision !== this.#revision)
+          [this.#state, this.#revision, this.#isUnsaved] = [stateOf(record), record.revision, false];
+        next = change(this.#state);
+        if (next !== this.#state || this.#isUnsaved) write.set(record, next);
+      }),
+    );
   }
 
-  async #read(): Promise<void> {
-    const [stored] = (await this.#kv.range({ key: utf8.encode(alertsKey) })).kvs;
-    if ((stored?.mod_revision ?? 0) === this.#revision) return;
-    this.#state = stored ? parseState(utf8.decode(stored.value)) : emptyState;
-    [this.#revision, this.#isUnsaved] = [stored?.mod_revision ?? 0, false];
-  }
-
-  async #write(state: AlertState, survivesFullStore: boolean): Promise<boolean> {
+  async #commit(write: RecordWrite, state: AlertState, survivesFullStore: boolean): Promise<boolean> {
     try {
-      const { succeeded, header } = await this.#kv.txn({
-        compare: [unchanged(alertsKey, this.#revision)],
-        success: [put(alertsKey, JSON.stringify(state))],
-      });
+      const { succeeded, header } = await this.#kv.txn(write.transaction);
       if (succeeded) [this.#state, this.#revision, this.#isUnsaved] = [state, header!.revision, false];
       return succeeded;
     } catch (error) {

@@ -1,8 +1,12 @@
 /** What the registry holds of backups. Times are milliseconds since 1970. See docs/reference/backups.md. */
-import type { Registry } from "../../../units/core/registry.ts";
-import { parseRecord } from "../../services/core/catalog.ts";
 
-export const backupKeys = { settings: "backup/settings", state: "backup/state" } as const;
+import { type RecordKey, recordIn } from "../../../records/core/record.ts";
+import type { Registry } from "../../../units/core/registry.ts";
+
+export const backupKeys = {
+  settings: "backup/settings" as RecordKey<Settings>,
+  state: "backup/state" as RecordKey<State>,
+} as const;
 
 /** The numbers of backups to keep of each volume, with the meaning of restic's --keep-* flags. */
 export interface Retention {
@@ -91,16 +95,10 @@ export const initialState: State = {
 };
 
 export function settingsIn(registry: Registry): Settings | null {
-  const settings = read<Settings>(registry, backupKeys.settings);
+  const settings = recordIn(registry.records, backupKeys.settings).value;
   return typeof settings?.repository === "string" && settings.keep ? settings : null;
 }
 
 export function stateIn(registry: Registry): State {
-  return { ...initialState, ...read<State>(registry, backupKeys.state) };
-}
-
-function read<Value extends { readonly format: 1 }>(registry: Registry, key: string): Value | null {
-  const record = registry.records.get(key);
-  const value = record && (parseRecord(record) as Value | null | undefined);
-  return value?.format === 1 ? value : null;
+  return { ...initialState, ...recordIn(registry.records, backupKeys.state).value };
 }

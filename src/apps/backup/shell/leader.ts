@@ -1,16 +1,10 @@
 /** What the backup operations of one leadership share. Those that write to the repository run one at a time. */
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
-import { sleep } from "../../../base/sleep.ts";
 import type { AdminClient } from "../../../store/admin.ts";
-import type { KvClient } from "../../../store/kv.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import { put, unchanged } from "../../../units/core/registry-writes.ts";
-import type { RegistryView } from "../../../units/shell/registry-view.ts";
-import { storeKey } from "../../services/core/records.ts";
-import { conflict } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
-import { backupKeys, type Settings, type State, stateIn } from "../core/records.ts";
+import { backupKeys, type State, stateIn } from "../core/records.ts";
 import { type Job, Jobs } from "./jobs.ts";
 import { openRepository, type Repository, type RepositoryModules } from "./repository.ts";
 
@@ -25,8 +19,6 @@ export interface BackupModules extends RepositoryModules {
     wanted: readonly string[],
     save: (directory: string, digests: readonly string[], bytes: number) => Promise<void>,
   ) => Promise<void>;
-  readonly kv: KvClient;
-  readonly view: RegistryView;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -37,7 +29,6 @@ export class BackupLeader {
   readonly jobs: Jobs;
   readonly #queue = new SerialQueue();
   #readers = 0;
-  #written = new AbortController();
   #pruning: { readonly abort: AbortController; readonly ended: Promise<unknown> } | null = null;
 
   constructor(volumes: VolumeLeader, modules: BackupModules) {
@@ -47,7 +38,7 @@ export class BackupLeader {
   }
 
   get registry(): Registry {
-    return this.modules.view.registry;
+    return this.volumes.cluster.catalog.registry;
   }
 
   open(): Promise<Repository> {
@@ -89,33 +80,10 @@ export class BackupLeader {
     }
   }
 
-  /** Resolves after `ms`, when the settings or the state are written, or when the leadership ends. */
-  untilWritten(ms: number): Promise<void> {
-    this.#written = new AbortController();
-    return sleep(this.modules.clock, ms, AbortSignal.any([this.#written.signal, this.volumes.signal]));
-  }
-
-  updateState(change: (state: State) => Partial<State>): Promise<void> {
-    const state = stateIn(this.registry);
-    return this.write({ state: { ...state, ...change(state) } });
-  }
-
-  /** The values must be derived from the registry as it is now. */
-  async write(values: { readonly settings?: Settings; readonly state?: State }): Promise<void> {
-    const { kv, view } = this.modules;
-    const entries = Object.entries(values).map(([name, value]) => {
-      const key = backupKeys[name as keyof typeof values];
-      return { key: storeKey(key), revision: this.registry.records.get(key)?.revision ?? 0, value };
+  async updateState(change: (state: State) => Partial<State>): Promise<void> {
+    await this.volumes.controller.change(({ catalog }, write) => {
+      const state = stateIn(catalog.registry);
+      write.record(backupKeys.state, { ...state, ...change(state) });
     });
-    const { succeeded, header } = await kv.txn(
-      {
-        compare: entries.map(({ key, revision }) => unchanged(key, revision)),
-        success: entries.map(({ key, value }) => put(key, JSON.stringify(value))),
-      },
-      { signal: this.volumes.signal },
-    );
-    await view.reached(header!.revision);
-    this.#written.abort();
-    if (!succeeded) throw conflict("the backup settings changed meanwhile; run the command again");
   }
 }

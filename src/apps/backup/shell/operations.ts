@@ -1,9 +1,8 @@
-/** The backup commands as the leader performs them, and the schedule. The routes have checked the types of the arguments. */
-import { sleep } from "../../../base/sleep.ts";
+import { TaskLoop } from "../../../base/task-loop.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import { conflict, findVolume, matchingVolume } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
-import { settingsIn, stateIn } from "../core/records.ts";
+import { backupKeys, settingsIn, stateIn } from "../core/records.ts";
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
@@ -18,7 +17,7 @@ import { checkSetup, setUp } from "./setup.ts";
 /** The schedule follows the wall clock, which may be set meanwhile. */
 const waitMs = { min: 1000, max: 60_000 } as const;
 /** After the store has rejected the state of a run. */
-const retryMs = 60_000;
+const retryMs = { first: 60_000, max: 60_000 } as const;
 
 export class BackupOperations {
   readonly #leader: BackupLeader;
@@ -28,7 +27,13 @@ export class BackupOperations {
   constructor(volumes: VolumeLeader, modules: BackupModules) {
     this.#leader = new BackupLeader(volumes, modules);
     this.#restores = new Restores(this.#leader);
-    void this.#schedule();
+    const loop = new TaskLoop(
+      { action: "run the scheduled backup", gapMs: waitMs.min, retryMs, step: () => this.#runSchedule() },
+      { ...modules, signal: volumes.signal },
+    );
+    volumes.controller.onRecords((keys) => {
+      if (keys.has(backupKeys.settings) || keys.has(backupKeys.state)) loop.wake();
+    });
   }
 
   async status(): Promise<BackupStatus> {
@@ -49,7 +54,9 @@ export class BackupOperations {
   }
 
   async disable(): Promise<BackupStatus> {
-    await this.#leader.write({ settings: { ...requireSettings(this.#leader.registry), schedule: null } });
+    await this.#leader.volumes.controller.change(({ catalog }, write) =>
+      write.record(backupKeys.settings, { ...requireSettings(catalog.registry), schedule: null }),
+    );
     return this.status();
   }
 
@@ -107,10 +114,9 @@ export class BackupOperations {
     return this.#leader.jobs.start(work);
   }
 
-  async #schedule(): Promise<void> {
+  async #runSchedule(): Promise<number> {
     const leader = this.#leader;
     const { clock, logger } = leader.modules;
-    const { signal } = leader.volumes;
     const now = (): number => Math.floor(clock.wallMs());
     const due = () => {
       const settings = settingsIn(leader.registry);
@@ -124,15 +130,11 @@ export class BackupOperations {
       await leader.updateState(() => ({ run: afterAttempt(run, job.problems.length > 0, now()) }));
       logger.info({ backups: job.backups.length, failures: job.problems.length }, "scheduled backup ended");
     };
-    while (!signal.aborted) {
-      const job = due() && new Job();
-      const problem = job && (await leader.jobs.attempt(() => leader.exclusively(job, () => runIfDue(job))));
-      if (problem && !signal.aborted) logger.warn({ problem }, "backup failed");
-      await sleep(clock, problem ? retryMs : waitMs.min, signal);
-      const settings = settingsIn(leader.registry);
-      const dueAt =
-        (settings && nextRunAt(settings, stateIn(leader.registry).run)) ?? Number.POSITIVE_INFINITY;
-      await leader.untilWritten(Math.min(waitMs.max, dueAt - now()));
-    }
+    const job = due() && new Job();
+    const problem = job && (await leader.jobs.attempt(() => leader.exclusively(job, () => runIfDue(job))));
+    if (problem) throw conflict(problem);
+    const settings = settingsIn(leader.registry);
+    const dueAt = (settings && nextRunAt(settings, stateIn(leader.registry).run)) ?? Number.POSITIVE_INFINITY;
+    return Math.min(waitMs.max, dueAt - now());
   }
 }

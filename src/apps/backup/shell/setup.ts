@@ -9,6 +9,7 @@ import { followsRecords } from "../../services/core/slots/placement.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { conflict, isLive } from "../../volumes/core/groups.ts";
 import {
+  backupKeys,
   defaults,
   initialState,
   type Retention,
@@ -77,8 +78,13 @@ export async function setUp(request: SetupRequest, leader: BackupLeader, job: Jo
   await checkHosts(new Repository(settings, access, modules), isDirectory, leader, job);
   if (job.problems.length > 0) throw conflict("the settings were not changed");
   const version = await modules.secrets.writeInternal(secretName, utf8.encode(JSON.stringify(credentials)));
-  const state = isAdopted ? stateIn(registry) : { ...initialState, storeId: modules.storeId };
-  await leader.write({ settings: { ...settings, secretVersion: version }, state });
+  await volumes.controller.change((_cluster, write) => {
+    write.record(backupKeys.settings, { ...settings, secretVersion: version });
+    write.record(
+      backupKeys.state,
+      isAdopted ? stateIn(registry) : { ...initialState, storeId: modules.storeId },
+    );
+  });
   await modules.secrets.prune({ name: secretName, version }, []);
   if (isAdopted) return;
   // What was backed up elsewhere has no backup in this repository.

@@ -1,7 +1,8 @@
 /** What the registry holds of certificates. Times are milliseconds since 1970. See docs/internals/format-certificates.md. */
+
+import { recordIn } from "../../../records/core/record.ts";
 import type { StoredRecord } from "../../../units/core/registry.ts";
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
-import { parseRecord } from "../../services/core/catalog.ts";
 
 export type Records = ReadonlyMap<string, StoredRecord>;
 export type SecretName = `.${string}`;
@@ -116,13 +117,15 @@ export interface Upload extends Stored {
   readonly lost?: true;
 }
 
-/** Every host reads thousands of records whenever one changes. A StoredRecord is immutable, so this cache changes no result. */
-const parsed = new WeakMap<StoredRecord, unknown>();
+/** A certificate needs these records, and a secret is written before each. That secret would stay behind if the record is refused. */
+export function hasNewerRecord(records: Records, host: string): boolean {
+  return [certificateKeys.name(host), certificateKeys.account, certificateKeys.ca].some(
+    (key) => recordIn(records, key).isNewer,
+  );
+}
 
 function read<Value extends { readonly format: 1 }>(records: Records, key: string): Value | undefined {
-  const record = records.get(key);
-  if (record && !parsed.has(record)) parsed.set(record, parseRecord(record));
-  const value = record && (parsed.get(record) as Value | null | undefined);
+  const { value } = recordIn<Value>(records, key);
   return value?.format === 1 ? value : undefined;
 }
 

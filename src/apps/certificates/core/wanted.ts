@@ -1,5 +1,6 @@
 /** The host names that need a certificate, from the endpoints records. */
-import { parseRecord } from "../../services/core/catalog.ts";
+
+import { parseRecord } from "../../../records/core/record.ts";
 import { recordKeys } from "../../services/core/records.ts";
 import { isEndpoints, routesIn } from "../../spec/endpoints.ts";
 import { isPrivateName } from "./names.ts";

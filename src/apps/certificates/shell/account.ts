@@ -1,10 +1,12 @@
 /** The cluster's ACME account. Its key stays the same for every directory, so the proxies' thumbprint does too. */
+
+import { lazy } from "../../../base/lazy.ts";
 import { IssueError } from "../core/errors.ts";
 import type { AcmeSettings } from "../core/plan.ts";
 import { type AccountRecord, accountIn, certificateKeys, secretNames } from "../core/records.ts";
 import { accountDelayMs, pauseMs, plausible } from "../core/schedule.ts";
 import type { Acme, CertificateModules } from "./ports.ts";
-import { type CertificateStore, once } from "./store.ts";
+import type { CertificateStore } from "./store.ts";
 
 interface AccountKey {
   readonly key: string;
@@ -19,7 +21,7 @@ interface Session {
 
 export class Account {
   /** Creates the key if there is none. */
-  readonly key: () => Promise<AccountKey> = once(() => this.#openKey());
+  readonly key: () => Promise<AccountKey> = lazy(() => this.#openKey());
   readonly #store: CertificateStore;
   readonly #modules: CertificateModules;
   #session: Session | null = null;

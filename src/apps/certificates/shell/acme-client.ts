@@ -2,6 +2,7 @@
 import { createHash, createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { calculateJwkThumbprint, FlattenedSign, type JWK } from "jose";
 import { backoffMs } from "../../../base/backoff.ts";
+import { lazy } from "../../../base/lazy.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { HttpClient } from "../../../host/outgoing/http-client.ts";
@@ -22,7 +23,6 @@ import {
 } from "./acme-http.ts";
 import { certificateRequest } from "./pki.ts";
 import type { Acme, AcmeOptions, OrderRequest, RenewalInfo } from "./ports.ts";
-import { once } from "./store.ts";
 
 const nonceAttemptsMax = 20;
 const noncesMax = 32;
@@ -35,7 +35,7 @@ export class AcmeClient implements Acme {
   readonly #key: KeyObject;
   readonly #jwk: JWK;
   readonly #nonces: string[] = [];
-  readonly #directory: () => Promise<Document> = once(async () =>
+  readonly #directory: () => Promise<Document> = lazy(async () =>
     documentOf(await this.#get("GET", this.#options.settings.directory, "read the ACME directory")),
   );
   #accountUrl = "";

@@ -1,4 +1,6 @@
 /** Performs the tasks of core/plan.ts. The manager runs one task at a time for each name. */
+
+import { lazy } from "../../../base/lazy.ts";
 import { IssueError, rejected, unavailable } from "../core/errors.ts";
 import { isWildcard } from "../core/names.ts";
 import { type AcmeSettings, type Facts, type Progress, pauseEnd } from "../core/plan.ts";
@@ -17,7 +19,7 @@ import {
 import * as schedule from "../core/schedule.ts";
 import { Account } from "./account.ts";
 import type { Acme, CertificateModules, Leaf, Pki } from "./ports.ts";
-import { type CertificateStore, once } from "./store.ts";
+import type { CertificateStore } from "./store.ts";
 
 /** The first failures are not reported, because a new proxy needs a moment to start. */
 const checksBeforeReport = 3;
@@ -33,8 +35,8 @@ const attemptsPerOrder = 5;
 export class Issuer {
   readonly account: Account;
   /** Creates the CA if there is none. */
-  readonly privateCa: () => Promise<string> = once(() => this.#openCa());
-  readonly #signer: () => Promise<ReturnType<Pki["signerOf"]>> = once(async () =>
+  readonly privateCa: () => Promise<string> = lazy(() => this.#openCa());
+  readonly #signer: () => Promise<ReturnType<Pki["signerOf"]>> = lazy(async () =>
     this.#modules.pki.signerOf(await this.privateCa()),
   );
   readonly #store: CertificateStore;

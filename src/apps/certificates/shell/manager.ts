@@ -2,6 +2,7 @@
 import { AgentError } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
+import { TaskLoop } from "../../../base/task-loop.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
@@ -14,7 +15,14 @@ import {
   type Progress,
   type Task,
 } from "../core/plan.ts";
-import { accountIn, certificateKeys, nameRecordAt, nameRecordIn, uploadsIn } from "../core/records.ts";
+import {
+  accountIn,
+  certificateKeys,
+  hasNewerRecord,
+  nameRecordAt,
+  nameRecordIn,
+  uploadsIn,
+} from "../core/records.ts";
 import { indexUploads, type UploadIndex } from "../core/served.ts";
 import { endpointsPrefix, WantedNames } from "../core/wanted.ts";
 import { Issuer } from "./issuer.ts";
@@ -59,14 +67,17 @@ export class CertificateManager {
   #settings: AcmeSettings | null = acmeSettingsOf({});
   #uploads: UploadIndex = new Map();
   #pause = "";
-  #turn: Timer | null = null;
+  readonly #loop: TaskLoop;
 
   constructor(store: CertificateStore, modules: CertificateModules) {
     this.issuer = new Issuer(store, modules);
     this.#store = store;
     this.#modules = modules;
+    this.#loop = new TaskLoop(
+      { action: "plan certificates", gapMs: 1, step: () => this.#runSlice() },
+      { ...modules, signal: store.signal },
+    );
     store.signal.addEventListener("abort", () => {
-      this.#turn?.cancel();
       for (const { timer } of this.#names.values()) timer?.cancel();
     });
     this.recordsChanged(store.records().keys());
@@ -76,7 +87,7 @@ export class CertificateManager {
     for (const key of keys)
       if (key.startsWith(endpointsPrefix) || key.startsWith("certificates/") || key === ingressSettingsKey)
         this.#changedKeys.add(key);
-    this.#schedule();
+    this.#loop.wake();
   }
 
   /** The current facts, or null if the settings are unreadable. A command needs them at once, so this is not sliced. */
@@ -92,18 +103,14 @@ export class CertificateManager {
     const name = this.#names.get(host);
     if (name) name.progress.checkAt = undefined;
     this.#unplanned.add(host);
-    this.#schedule();
+    this.#loop.wake();
   }
 
-  #schedule(): void {
+  #runSlice(): number {
     const { clock } = this.#modules;
-    if (this.#turn || this.#store.signal.aborted || !this.#hasWork()) return;
-    this.#turn = clock.at(Instant(clock.now() + 1), () => {
-      const end = clock.now() + sliceMs;
-      while (this.#hasWork() && clock.now() < end) this.#step();
-      this.#turn = null;
-      this.#schedule();
-    });
+    const end = clock.now() + sliceMs;
+    while (this.#hasWork() && clock.now() < end) this.#step();
+    return this.#hasWork() ? 0 : Number.POSITIVE_INFINITY;
   }
 
   #hasWork(): boolean {
@@ -160,7 +167,9 @@ export class CertificateManager {
     const facts = this.facts();
     if (name.isBusy || !facts) return;
     name.timer?.cancel();
-    const task = nextTask(host, name.progress, facts);
+    const task: Task = hasNewerRecord(facts.records, host)
+      ? { type: "wait", until: Number.POSITIVE_INFINITY }
+      : nextTask(host, name.progress, facts);
     if (task.type !== "wait") {
       const pool = poolOf(task, name.progress);
       if (pool === free)
@@ -185,7 +194,7 @@ export class CertificateManager {
     }
     state.running--;
     this.#wake(host, name, delayMs);
-    this.#schedule();
+    this.#loop.wake();
   }
 
   /** Returns the time until the next try. */
@@ -236,7 +245,7 @@ export class CertificateManager {
     name.timer = clock.at(Instant(clock.now() + Math.ceil(inMs)), () => {
       name.isBusy = false;
       this.#unplanned.add(host);
-      this.#schedule();
+      this.#loop.wake();
     });
   }
 }

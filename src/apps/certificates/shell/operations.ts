@@ -8,21 +8,18 @@ import type { CertificateModules } from "./ports.ts";
 import { CertificateStore, type Leadership } from "./store.ts";
 import { Uploads } from "./uploads.ts";
 
-/** Registers the listener for the keys of changed records. */
-export type FollowRecords = (listener: (keys: ReadonlySet<string>) => void) => void;
-
 export class CertificateOperations {
   readonly #store: CertificateStore;
   readonly #manager: CertificateManager;
   readonly #uploads: Uploads;
   readonly #modules: CertificateModules;
 
-  constructor(leader: Leadership, follow: FollowRecords, modules: CertificateModules) {
+  constructor(leader: Leadership, modules: CertificateModules) {
     this.#store = new CertificateStore(leader, modules.secrets);
     this.#manager = new CertificateManager(this.#store, modules);
     this.#uploads = new Uploads(this.#store, modules);
     this.#modules = modules;
-    follow((keys) => {
+    leader.onRecords((keys) => {
       this.#manager.recordsChanged(keys);
       if (keys.has(certificateKeys.uploads)) this.#uploads.changed();
     });

@@ -3,6 +3,7 @@
  * after a record without it is committed. Version numbers only grow, so a deposed leader cannot prune a secret that its successor wrote.
  */
 import { utf8 } from "../../../base/bytes.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { rejected } from "../core/errors.ts";
 import {
@@ -16,7 +17,7 @@ import {
 } from "../core/records.ts";
 import type { CertificateModules } from "./ports.ts";
 
-export type Leadership = Pick<Controller, "change" | "cluster" | "signal">;
+export type Leadership = Pick<Controller, "change" | "onRecords" | "cluster" | "signal">;
 
 /** By key. Null deletes the record. */
 type Changes = Readonly<Record<string, object | null>>;
@@ -27,7 +28,7 @@ export class CertificateStore {
   readonly signal: AbortSignal;
   readonly #leader: Leadership;
   readonly #secrets: CertificateModules["secrets"];
-  #lastWrite: Promise<unknown> = Promise.resolve();
+  readonly #writes = new SerialQueue();
 
   constructor(leader: Leadership, secrets: CertificateModules["secrets"]) {
     const { registry } = leader.cluster.catalog;
@@ -77,9 +78,7 @@ export class CertificateStore {
 
   /** One at a time, because all secrets share a counter and concurrent writes would conflict. */
   writeSecret(name: SecretName, text: string): Promise<number> {
-    const write = this.#lastWrite.then(() => this.#secrets.writeInternal(name, utf8.encode(text)));
-    this.#lastWrite = write.catch(() => {});
-    return write;
+    return this.#writes.run(() => this.#secrets.writeInternal(name, utf8.encode(text)));
   }
 
   hasSecret(name: SecretName, version: number): Promise<boolean> {
@@ -98,14 +97,4 @@ export class CertificateStore {
     if (version) return utf8.decode(await this.#secrets.read(name, version));
     throw rejected(`the secret ${name} of ${flag} does not exist; create it with agent secret create`);
   }
-}
-
-/** Shares one run of `open` among its callers, and runs it again after a failure. */
-export function once<Result>(open: () => Promise<Result>): () => Promise<Result> {
-  let opened: Promise<Result> | undefined;
-  return () =>
-    (opened ??= open().catch((error: unknown) => {
-      opened = undefined;
-      throw error;
-    }));
 }

@@ -1,6 +1,8 @@
 /** What the registry holds of images, and which images the cluster needs. See docs/internals/format-images.md. */
+
+import { type RecordKey, recordIn } from "../../../records/core/record.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import { type Catalog, parseRecord } from "../../services/core/catalog.ts";
+import type { Catalog } from "../../services/core/catalog.ts";
 import { type ServiceState, type Version, versionsInUse } from "../../services/core/records.ts";
 import { type ImageName, type ImagePin, imageText, isDigest, parseImage } from "../../spec/image.ts";
 import { isRunning, isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
@@ -8,8 +10,8 @@ import { type Tool, toolImage, tools, toolVersion } from "./tools.ts";
 
 export const imageKeys = {
   /** `name` is REPOSITORY:TAG. */
-  tag: (name: string): string => `images/tags/${name}`,
-  logins: "images/logins",
+  tag: (name: string): RecordKey<PushedTag> => `images/tags/${name}`,
+  logins: "images/logins" as RecordKey<{ readonly format: 1; readonly secretVersion: number }>,
 } as const;
 
 export interface PushedTag extends Pick<ImagePin, "digest" | "size" | "architectures"> {
@@ -33,8 +35,7 @@ export interface KnownImage {
 }
 
 export function pushedTag(registry: Registry, name: string): PushedTag | undefined {
-  const record = registry.records.get(imageKeys.tag(name));
-  const tag = record && (parseRecord(record) as PushedTag | null | undefined);
+  const tag = recordIn(registry.records, imageKeys.tag(name)).value;
   return tag?.format === 1 && isDigest(tag.digest) && Array.isArray(tag.architectures) ? tag : undefined;
 }
 

@@ -1,6 +1,7 @@
 /** The images of the programs that the agent itself runs on hosts without their packages. */
+
+import { type RecordKey, recordIn } from "../../../records/core/record.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import { parseRecord } from "../../services/core/catalog.ts";
 import { type ImagePin, isDigest } from "../../spec/image.ts";
 
 export const tools = ["haproxy", "restic"] as const;
@@ -18,14 +19,13 @@ export interface ToolImage {
   readonly pin: ImagePin;
 }
 
-export function toolKey(tool: string): string {
+export function toolKey(tool: string): RecordKey<ToolImage> {
   return `images/tools/${tool}`;
 }
 
 /** The image that a host last asked for. */
 export function toolImage(registry: Registry, tool: string): ToolImage | undefined {
-  const record = registry.records.get(toolKey(tool));
-  const image = record && (parseRecord(record) as ToolImage | null | undefined);
+  const image = recordIn(registry.records, toolKey(tool)).value;
   const isValid =
     image?.format === 1 &&
     typeof image.name === "string" &&

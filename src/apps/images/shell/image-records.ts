@@ -1,45 +1,41 @@
-/** Reads and writes the records of images through this agent's copy of the registry. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { utf8 } from "../../../base/bytes.ts";
+import type { Clock } from "../../../base/ports.ts";
+import { assertKnownFormat, type RecordKey, recordIn } from "../../../records/core/record.ts";
+import { type RecordWriter, updateRecords, writerTo } from "../../../records/update.ts";
 import type { KvClient } from "../../../store/kv.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import { put, remove, unchanged } from "../../../units/core/registry-writes.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { Catalog } from "../../services/core/catalog.ts";
 import { storeKey } from "../../services/core/records.ts";
-import { ServiceError } from "../../spec/errors.ts";
-
-const attemptsMax = 20;
-const retryMs = 50;
 
 /** Methods reject with KvError. */
 export class ImageRecords {
   readonly #kv: KvClient;
   readonly #view: RegistryView;
   readonly catalog: Catalog;
-  readonly #waiters = new Set<() => void>();
+  readonly #writer: RecordWriter;
 
-  constructor({ kv, view }: { readonly kv: KvClient; readonly view: RegistryView }) {
+  constructor({
+    kv,
+    view,
+    clock,
+  }: { readonly clock: Clock; readonly kv: KvClient; readonly view: RegistryView }) {
     this.#kv = kv;
     this.#view = view;
     this.catalog = new Catalog(view.registry);
-    view.onChange((delta) => {
-      this.catalog.update(delta);
-      for (const wake of this.#waiters) wake();
-    });
+    view.onChange((delta) => this.catalog.update(delta));
+    this.#writer = {
+      ...writerTo(kv, clock),
+      async commit({ transaction }) {
+        const { succeeded, header } = await kv.txn(transaction);
+        if (succeeded) await view.reached(header!.revision);
+        return succeeded;
+      },
+    };
   }
 
-  /** Resolves when the registry is past `revision`, or after `ms`. Does not keep the process alive. */
-  changedSince(revision: number, ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        clearTimeout(timer);
-        this.#waiters.delete(wake);
-        resolve();
-      };
-      const timer = setTimeout(wake, this.registry.revision === revision ? Math.max(0, ms) : 0).unref();
-      this.#waiters.add(wake);
-    });
+  onChange(listener: () => void): void {
+    this.#view.onChange(listener);
   }
 
   get registry(): Registry {
@@ -59,18 +55,16 @@ export class ImageRecords {
   }
 
   /** `value` runs again if another server wrote the record first. Null deletes it. */
-  async update(key: string, value: () => Promise<object | null> | object | null): Promise<void> {
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+  update<Value>(
+    key: RecordKey<Value>,
+    value: () => Promise<NoInfer<Value>> | NoInfer<Value> | null,
+  ): Promise<void> {
+    return updateRecords(this.#writer, async (write) => {
       await this.sync();
-      const revision = this.registry.records.get(key)?.revision ?? 0;
+      const record = recordIn(this.registry.records, key);
+      assertKnownFormat(record);
       const next = await value();
-      const { succeeded, header } = await this.#kv.txn({
-        compare: [unchanged(storeKey(key), revision)],
-        success: [next ? put(storeKey(key), JSON.stringify(next)) : remove(storeKey(key))],
-      });
-      if (succeeded) return next || revision > 0 ? this.#view.reached(header!.revision) : undefined;
-      await sleep(retryMs);
-    }
-    throw new ServiceError("services.busy", "too many concurrent changes; try again");
+      if (next !== null || record.revision > 0) write.set(record, next);
+    });
   }
 }

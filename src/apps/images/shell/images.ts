@@ -1,6 +1,5 @@
-/** Puts together one host's part of the subsystem, and runs its periodic work. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { AgentError } from "../../../base/errors.ts";
+import { TaskLoop } from "../../../base/task-loop.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";
 import { knownImages } from "../core/records.ts";
 import type { Tool } from "../core/tools.ts";
@@ -54,7 +53,7 @@ const cleanupMs = [6000, 12_000, 60_000, 300_000];
 /** After a failure, and to notice a missing file. */
 const repairMs = { failed: 15_000, idle: 600_000 } as const;
 
-export function openImages(host: ImageHost, modules: ServerModules | null): Images {
+export function startImages(host: ImageHost, modules: ServerModules | null): Images {
   const images = new LocalImages(host.commands);
   const server = modules && openServer(host, modules);
   const operations = new HostOperations(host, images);
@@ -138,15 +137,11 @@ function keepRunning(
   state: () => Promise<string>,
   work: (state: string) => Promise<number>,
 ): void {
-  const { clock, logger, signal, records } = host;
-  const loop = async (): Promise<void> => {
-    for (let [seen, dueAt, revision] = ["", 0, 0]; ; ) {
-      await sleep(checkMs.min, null, { signal, ref: false });
-      await records.changedSince(revision, Math.min(checkMs.max - checkMs.min, dueAt - clock.now()));
-      signal.throwIfAborted();
-      revision = records.registry.revision;
-      const current = await state();
-      if (current === seen && clock.now() < dueAt) continue;
+  const { clock, logger, signal } = host;
+  let [seen, dueAt] = ["", 0];
+  const step = async (): Promise<number> => {
+    const current = await state();
+    if (current !== seen || clock.now() >= dueAt) {
       seen = current;
       const waitMs = await work(current).catch((error: unknown) => {
         signal.throwIfAborted();
@@ -159,8 +154,8 @@ function keepRunning(
       });
       dueAt = clock.now() + waitMs;
     }
+    return Math.min(checkMs.max, dueAt - clock.now());
   };
-  loop().catch((error: unknown) => {
-    if (!signal.aborted) throw error;
-  });
+  const loop = new TaskLoop({ action: "maintain images", gapMs: checkMs.min, step }, host);
+  host.records.onChange(() => loop.wake());
 }

@@ -1,6 +1,6 @@
 /** The cluster's registry logins. They are one internal secret, and a record holds its version. */
 import { utf8 } from "../../../base/bytes.ts";
-import { parseRecord } from "../../services/core/catalog.ts";
+import { recordIn } from "../../../records/core/record.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { imageLimits } from "../core/manifest.ts";
 import { imageKeys } from "../core/records.ts";
@@ -72,9 +72,7 @@ export class Logins {
   }
 
   async #read(): Promise<readonly StoredLogin[]> {
-    const record = this.#records.registry.records.get(imageKeys.logins);
-    const version =
-      (record && (parseRecord(record) as { secretVersion?: number } | null))?.secretVersion ?? 0;
+    const version = recordIn(this.#records.registry.records, imageKeys.logins).value?.secretVersion ?? 0;
     if (version === 0) return [];
     if (version !== this.#known.version)
       this.#known = {
@@ -89,7 +87,7 @@ export class Logins {
     await this.#records.update(imageKeys.logins, async () => {
       const logins = change(await this.#read()).sort((a, b) => a.registry.localeCompare(b.registry));
       version = await this.#secrets.writeInternal(secretName, utf8.encode(JSON.stringify(logins)));
-      return { format: 1, secretVersion: version };
+      return { format: 1, secretVersion: version } as const;
     });
     await this.#secrets.prune({ name: secretName, version }, []);
   }

@@ -1,11 +1,7 @@
 /** The commands about routes as the leader performs them. */
 import { AgentError } from "../../../base/errors.ts";
-import type { KvClient } from "../../../store/kv.ts";
-import { put, unchanged } from "../../../units/core/registry-writes.ts";
-import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { certificateOfHost } from "../../certificates/core/views.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
-import { storeKey } from "../../services/core/records.ts";
 import { routesFeature } from "../../services/core/routes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -19,8 +15,6 @@ import { RouteTable, runsProxy } from "../core/table.ts";
 import { type ProxyHost, type RouteList, readHostStatus, routeListOf } from "../core/views.ts";
 
 export interface IngressOperationModules {
-  readonly kv: KvClient;
-  readonly view: RegistryView;
   readonly secrets: Pick<Secrets, "currentVersions">;
   /** Rejects with AgentError. */
   readonly statusOf: (machine: string) => Promise<unknown>;
@@ -52,7 +46,11 @@ export class IngressOperations {
   }
 
   async settings(): Promise<IngressSettings> {
-    const settings = ingressSettingsIn(this.#modules.view.registry.records);
+    return this.#settings();
+  }
+
+  #settings(): IngressSettings {
+    const settings = ingressSettingsIn(this.#controller.cluster.catalog.registry.records);
     if (settings) return settings;
     throw new ServiceError(
       "services.conflict",
@@ -62,9 +60,9 @@ export class IngressOperations {
 
   /** A setting that is null returns to its default. With `reset`, so do all that `changes` leaves out. */
   async configure(changes: object, reset: boolean): Promise<IngressSettings> {
-    const { kv, view, secrets } = this.#modules;
-    const revision = view.registry.records.get(ingressSettingsKey)?.revision ?? 0;
-    const settings = readIngressSettings({ ...(reset ? {} : await this.settings()), ...changes });
+    const changed = (): IngressSettings =>
+      readIngressSettings({ ...(reset ? {} : this.#settings()), ...changes });
+    const settings = changed();
     const { catalog, table } = this.#controller.cluster;
     const hasHost = [...table.machines.values()].some(({ report }) =>
       runsProxy(settings, catalog.registry.metadataOf(report.machine)),
@@ -75,24 +73,18 @@ export class IngressOperations {
         `no host has the metadata ${settings.hosts}, so no route would be served; run agent machine metadata first`,
       );
     const names = [settings.eabSecret ?? [], settings.dnsSecret ?? []].flat();
-    const existing = await secrets.currentVersions(names);
+    const existing = await this.#modules.secrets.currentVersions(names);
     const missing = names.find((name) => !existing.has(name));
     if (missing)
       throw new ServiceError(
         "services.invalid",
         `there is no secret ${missing}; run agent secret create ${missing}`,
       );
-    const key = storeKey(ingressSettingsKey);
-    const { succeeded, header } = await kv.txn(
-      { compare: [unchanged(key, revision)], success: [put(key, JSON.stringify(settings))] },
-      { signal: this.#controller.signal },
-    );
-    await view.reached(header!.revision);
-    if (succeeded) return settings;
-    throw new ServiceError(
-      "services.conflict",
-      "the ingress settings changed meanwhile; run the command again",
-    );
+    return this.#controller.change((_cluster, write) => {
+      const next = changed();
+      write.record(ingressSettingsKey, next);
+      return next;
+    });
   }
 
   async #proxyHosts(): Promise<ProxyHost[]> {

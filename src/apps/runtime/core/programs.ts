@@ -1,6 +1,7 @@
 /** Decides what a host cannot run with its versions of systemd, podman and nft. */
-import { isOlder, minimumVersions } from "../../replicas/core/requirements.ts";
+
 import type { Problem } from "../../../base/problem.ts";
+import { isOlder, minimumVersions } from "../../replicas/core/requirements.ts";
 
 const requirements = {
   systemd: {

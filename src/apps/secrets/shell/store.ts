@@ -1,7 +1,10 @@
 /** Versioned, encrypted secrets in the store (docs/internals/format-trust.md). */
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/ports.ts";
+import type { RecordKey } from "../../../records/core/record.ts";
+import { readRecord, recordOf, updateRecords, writerTo } from "../../../records/update.ts";
 import type { Init, KeyValue, KvClient, RequestOp } from "../../../store/kv.ts";
+import { put } from "../../../units/core/registry-writes.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { checkedSecretName, checkSecretSize, type SecretView, secretLimits } from "../core/model.ts";
 import { decrypt, encrypt } from "./cipher.ts";
@@ -9,8 +12,8 @@ import { decrypt, encrypt } from "./cipher.ts";
 const namesPrefix = "/_argosy/secrets/names/";
 const valuesPrefix = "/_argosy/secrets/values/";
 /** Counts the versions of all secrets, so that a number never repeats. Every change compares and rewrites it. */
-const counterKey = utf8.encode("/_argosy/secret-version");
-const attemptsMax = 20;
+const counterRecord: RecordKey<number> = "/_argosy/secret-version";
+const counterKey = utf8.encode(counterRecord);
 const valuesPerBatch = 32;
 
 const nameKey = (name: string): Buffer => utf8.encode(namesPrefix + name);
@@ -86,8 +89,7 @@ export class Secrets {
 
   async nextVersion(): Promise<number> {
     this.#requireKey();
-    const [counter] = (await this.#kv.range({ key: counterKey })).kvs;
-    return (counter ? Number(utf8.decode(counter.value)) : 0) + 1;
+    return ((await readRecord(this.#kv, counterRecord)).value ?? 0) + 1;
   }
 
   check(name: string, value: Uint8Array): void {
@@ -223,10 +225,11 @@ export class Secrets {
   ): Promise<Result> {
     this.#requireKey();
     const reads = [{ key: counterKey }, { key: nameKey(name) }, { ...under(namesPrefix), count_only: true }];
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    return updateRecords(writerTo(this.#kv, this.#clock), async (write) => {
       const { responses } = await this.#kv.txn({ success: reads.map((read) => ({ request_range: read })) });
-      const [counter, current] = responses.map(({ response_range }) => response_range?.kvs[0]);
-      const nextVersion = (counter ? Number(utf8.decode(counter.value)) : 0) + 1;
+      const [stored, current] = responses.map(({ response_range }) => response_range?.kvs[0]);
+      const counter = recordOf(counterRecord, stored);
+      const nextVersion = (counter.value ?? 0) + 1;
       const count = responses[2]?.response_range?.count ?? 0;
       // After the counter, so that a write with the previous key cannot succeed once `reencrypt` has started.
       const [clusterKey] = await this.#requireKey()();
@@ -236,20 +239,9 @@ export class Secrets {
         nextVersion,
         clusterKey,
       });
-      const { succeeded } = await this.#kv.txn({
-        compare: [
-          {
-            key: counterKey,
-            target: 2 /* MOD */,
-            result: 0 /* EQUAL */,
-            mod_revision: counter?.mod_revision ?? 0,
-          },
-        ],
-        success: [...operations, { request_put: { key: counterKey, value: utf8.encode(`${nextVersion}`) } }],
-      });
-      if (succeeded) return result;
-    }
-    throw new ServiceError("services.busy", "too many concurrent changes to secrets; try again");
+      write.guard(counter, [...operations, put(counterRecord, `${nextVersion}`)]);
+      return result;
+    });
   }
 
   #requireKey(): ClusterKeys {

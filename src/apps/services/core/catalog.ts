@@ -1,4 +1,6 @@
 /** The services in a registry: their records, parsed on first use, and an index of their replicas. */
+
+import { parseRecord } from "../../../records/core/record.ts";
 import { MultiMap } from "../../../units/core/multi-map.ts";
 import type { Registry, RegistryDelta, StoredRecord, Unit } from "../../../units/core/registry.ts";
 import { type Endpoints, isEndpoints } from "../../spec/endpoints.ts";
@@ -148,10 +150,6 @@ export class Catalog {
     });
   }
 
-  get hasVolumes(): boolean {
-    return this.#owners.size > 0;
-  }
-
   volumes(owner: string): OwnerRecord | undefined {
     if (!this.#volumes.has(owner)) {
       const stored = this.storedVolumes(owner);
@@ -236,10 +234,3 @@ export function serviceNames({ records }: Registry): Set<string> {
 }
 
 /** Undefined if the value is not JSON. */
-export function parseRecord({ value }: StoredRecord): unknown {
-  try {
-    return JSON.parse(value);
-  } catch {
-    return undefined;
-  }
-}

@@ -1,8 +1,9 @@
 /** The recent events of all services: a ring of keys in the registry, ordered by the revision that first wrote each. */
+
+import { parseRecord } from "../../../records/core/record.ts";
 import type { Init, TxnRequest } from "../../../store/kv.ts";
 import type { Registry, StoredRecord } from "../../../units/core/registry.ts";
 import { put, unchanged } from "../../../units/core/registry-writes.ts";
-import { parseRecord } from "./catalog.ts";
 import { type EventRecord, eventSlots, recordKeys, storeKey } from "./records.ts";
 import { hasOutput, redactedEvent } from "./redact.ts";
 import type { EventPage } from "./views.ts";

@@ -1,4 +1,6 @@
 /** Changes to services as transactions. Each compares the engine's claim and the revision of every state that it was decided on. */
+
+import { type RecordKey, RecordWrite, recordIn } from "../../../records/core/record.ts";
 import type { Compare, Init, RequestOp, TxnRequest } from "../../../store/kv.ts";
 import { registryKeys } from "../../../units/core/registry.ts";
 import {
@@ -29,14 +31,13 @@ export interface Edit {
   readonly event?: string;
 }
 
-export class Write {
+export class Write extends RecordWrite {
   readonly #catalog: Catalog;
   readonly #time: number;
-  readonly #compare: Init<Compare>[] = [];
-  readonly #success: Init<RequestOp>[] = [];
   readonly events: ServiceEvent[] = [];
 
   constructor(catalog: Catalog, time: number) {
+    super();
     this.#catalog = catalog;
     this.#time = time;
   }
@@ -48,7 +49,7 @@ export class Write {
   }
 
   #putVersion(service: string, version: Version): void {
-    this.#success.push(put(storeKey(recordKeys.version(service, version.version)), JSON.stringify(version)));
+    this.success.push(put(storeKey(recordKeys.version(service, version.version)), JSON.stringify(version)));
   }
 
   plan(plan: Plan): this {
@@ -57,27 +58,27 @@ export class Write {
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
     if (isFinal) {
       const remains = remainsOf(state, this.#catalog);
-      this.#success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
+      this.success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
     }
     if (plan.newVersion) this.#putVersion(state.name, plan.newVersion);
     this.#putEndpoints(plan);
     const membersKey = storeKey(recordKeys.membership(state.name));
-    if (plan.membership) this.#success.push(put(membersKey, JSON.stringify(plan.membership)));
-    else if (isFinal && this.#catalog.membership(state.name)) this.#success.push(remove(membersKey));
+    if (plan.membership) this.success.push(put(membersKey, JSON.stringify(plan.membership)));
+    else if (isFinal && this.#catalog.membership(state.name)) this.success.push(remove(membersKey));
     this.volumes(plan.volumes, plan.cluster);
     const hashes = new Map<string, string>();
     const users = new Set(replicas);
     for (const action of actions) {
       if (action.type === "complete") {
-        this.#success.push(put(registryKeys.targetState(action.replica.name), "loaded"));
+        this.success.push(put(registryKeys.targetState(action.replica.name), "loaded"));
         continue;
       }
       if (action.type !== "create") {
-        this.#compare.push(isStillPlaced(action.replica));
+        this.compare.push(isStillPlaced(action.replica));
         users.delete(action.replica);
       }
       if (action.type === "remove") {
-        this.#success.push(...removal(action.replica));
+        this.success.push(...removal(action.replica));
         continue;
       }
       const { text } = action;
@@ -88,42 +89,40 @@ export class Write {
       // A transaction may write a key only once.
       const content = { hash: hashes.get(text)!, ...(isFirst && { text }) };
       const { compare, success } = writeUnit(name, content, desired, null);
-      if (action.type === "create") this.#compare.push(...compare!);
-      this.#success.push(...success!);
+      if (action.type === "create") this.compare.push(...compare!);
+      this.success.push(...success!);
     }
     // The text names its service, so no other unit shares it.
     const unused = new Set(replicas.map(({ unit }) => unit.content.hash));
     for (const hash of [...hashes.values(), ...[...users].map(({ unit }) => unit.content.hash)])
       unused.delete(hash);
-    for (const hash of unused) this.#success.push(remove(registryKeys.content(hash)));
+    for (const hash of unused) this.success.push(remove(registryKeys.content(hash)));
     return this;
   }
 
   volumes({ read, changed }: VolumeRecords, cluster: Cluster): this {
     for (const [owner, revision] of read)
-      this.#compare.push(unchanged(storeKey(recordKeys.volumes(owner)), revision));
+      this.compare.push(unchanged(storeKey(recordKeys.volumes(owner)), revision));
     return this.#putVolumes(changed, cluster);
   }
 
   /** A deploy reads more records than a transaction can compare one by one, so it compares their whole range. */
   volumesOfDeploy({ changed }: VolumeRecords, cluster: Cluster): this {
-    this.#compare.push(unchangedBelow(storeKey(recordKeys.volumes("")), this.#catalog.registry.revision));
+    this.compare.push(unchangedBelow(storeKey(recordKeys.volumes("")), this.#catalog.registry.revision));
     return this.#putVolumes(changed, cluster);
   }
 
   #putVolumes(changed: VolumeRecords["changed"], cluster: Cluster): this {
     for (const [owner, record] of changed)
-      this.#success.push(
+      this.success.push(
         put(storeKey(recordKeys.volumes(owner)), JSON.stringify(storedForm(owner, record, cluster))),
       );
     return this;
   }
 
-  /** Stores `value` as JSON, or deletes the record for null, unless the record has changed since it was read. */
-  record(key: string, value: object | null): this {
-    this.#compare.push(unchanged(storeKey(key), this.#catalog.registry.records.get(key)?.revision ?? 0));
-    this.#success.push(value ? put(storeKey(key), JSON.stringify(value)) : remove(storeKey(key)));
-    return this;
+  /** Sets a record of the registry. */
+  record<Value>(key: RecordKey<Value>, value: NoInfer<Value> | null): this {
+    return this.set(recordIn(this.#catalog.registry.records, key), value);
   }
 
   event(service: string, message: string): this {
@@ -131,8 +130,8 @@ export class Write {
     return this;
   }
 
-  get isEmpty(): boolean {
-    return this.#success.length + this.events.length === 0;
+  override get isEmpty(): boolean {
+    return this.success.length + this.events.length === 0;
   }
 
   request(claim: number, eventSlot: number): Init<TxnRequest> {
@@ -140,7 +139,7 @@ export class Write {
       this.events.length > 0
         ? [put(storeKey(recordKeys.events(eventSlot)), JSON.stringify(this.events))]
         : [];
-    return { compare: [claimed(claim), ...this.#compare], success: nested([...this.#success, ...events]) };
+    return { compare: [claimed(claim), ...this.compare], success: nested([...this.success, ...events]) };
   }
 
   /** The key of a virtual IP is created only if it is absent, so two services cannot take the same one. */
@@ -148,22 +147,22 @@ export class Write {
     const before = this.#catalog.endpoints(name);
     const key = storeKey(recordKeys.endpoints(name));
     if (isFinal && before)
-      this.#success.push(remove(key), remove(storeKey(recordKeys.address(before.address))));
+      this.success.push(remove(key), remove(storeKey(recordKeys.address(before.address))));
     if (!endpoints) return;
-    this.#success.push(put(key, JSON.stringify(endpoints)));
+    this.success.push(put(key, JSON.stringify(endpoints)));
     if (before) return;
     const addressKey = storeKey(recordKeys.address(endpoints.address));
-    this.#compare.push(unchanged(addressKey, 0));
-    this.#success.push(put(addressKey, name));
+    this.compare.push(unchanged(addressKey, 0));
+    this.success.push(put(addressKey, name));
   }
 
   #putState(service: string, state: ServiceState | null, events: readonly string[]): void {
     const key = storeKey(recordKeys.state(service));
-    this.#compare.push(unchanged(key, this.#catalog.revisionOf(service)));
-    this.#success.push(state ? put(key, JSON.stringify(state)) : remove(key));
+    this.compare.push(unchanged(key, this.#catalog.revisionOf(service)));
+    this.success.push(state ? put(key, JSON.stringify(state)) : remove(key));
     for (const version of this.#catalog.state(service)?.versions ?? [])
       if (!state?.versions.includes(version))
-        this.#success.push(remove(storeKey(recordKeys.version(service, version))));
+        this.success.push(remove(storeKey(recordKeys.version(service, version))));
     for (const message of events) this.event(service, message);
   }
 }

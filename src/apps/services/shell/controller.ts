@@ -5,7 +5,8 @@
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
-import { sleep } from "../../../base/sleep.ts";
+import { TaskLoop } from "../../../base/task-loop.ts";
+import { type RecordWriter, updateRecords } from "../../../records/update.ts";
 import type { CallOptions, KvClient } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
 import type { RegistryDelta } from "../../../units/core/registry.ts";
@@ -33,7 +34,6 @@ export const freesSpace: WriteOptions = { onFullDisk: "command" };
 
 const sliceMs = 4;
 const writesMax = 16;
-const attemptsMax = 40;
 const retryMs = { refused: 50, failed: 1000 } as const;
 
 /** A change that this leader could not write, and that the next leader may be asked for. */
@@ -55,7 +55,7 @@ export class Controller implements EngineCompanion {
   readonly #timers = new Map<string, Timer>();
   /** Services whose plan is being written. Each is planned again afterwards. */
   readonly #writing = new Set<string>();
-  readonly #volumesExist = Promise.withResolvers<void>();
+  readonly #listeners: ((keys: ReadonlySet<string>) => void)[] = [];
   #eventSlot: number | null = null;
   #turn: Timer | null = null;
   #isInformed = false;
@@ -67,11 +67,13 @@ export class Controller implements EngineCompanion {
     this.#context = context;
     this.#modules = modules;
     this.#catalog = new Catalog(context.view.registry);
-    if (this.#catalog.hasVolumes) this.#volumesExist.resolve();
     this.ready = context.informed.then(() => {
       this.#isInformed = true;
       this.#schedule();
-      void this.#redactEvents();
+      new TaskLoop(
+        { action: "redact old events", step: () => this.#redactEvents() },
+        { ...modules, signal: this.signal },
+      );
     });
   }
 
@@ -84,9 +86,9 @@ export class Controller implements EngineCompanion {
     return this.#abort.signal;
   }
 
-  /** Resolves when the registry has a volume record. */
-  get volumesExist(): Promise<void> {
-    return this.#volumesExist.promise;
+  /** Calls `listener` with the keys of the changed records, for as long as this agent leads. */
+  onRecords(listener: (keys: ReadonlySet<string>) => void): void {
+    this.#listeners.push(listener);
   }
 
   get cluster(): Cluster {
@@ -100,7 +102,7 @@ export class Controller implements EngineCompanion {
       this.#touch(service);
       if (delta.records.has(recordKeys.state(service))) this.#touchPeers(service);
     }
-    if (this.#catalog.hasVolumes) this.#volumesExist.resolve();
+    if (!this.isClosed) for (const listener of this.#listeners) listener(delta.records);
     if (delta.metadata.size > 0 || delta.everywhere) this.machinesChanged();
   }
 
@@ -120,18 +122,19 @@ export class Controller implements EngineCompanion {
   }
 
   /** Writes what `decide` adds to the write. It decides again whenever something else wrote first. Errors: ServiceError, KvError. */
-  async change<Result>(
+  change<Result>(
     decide: (cluster: Cluster, write: Write) => Result,
     options: WriteOptions = {},
   ): Promise<Result> {
-    for (let attempt = 0; attempt < attemptsMax && !this.isClosed; attempt++) {
-      const { cluster } = this;
-      const write = new Write(cluster.catalog, cluster.wallMs);
-      const result = decide(cluster, write);
-      if (write.isEmpty || (await this.#commit(write, options))) return result;
-      await sleep(this.#modules.clock, retryMs.refused);
-    }
-    throw new NotWrittenError();
+    const { clock } = this.#modules;
+    const writer: RecordWriter<Write> = {
+      clock,
+      signal: this.signal,
+      begin: () => new Write(this.#catalog, Math.floor(clock.wallMs())),
+      commit: (write) => this.#commit(write, options),
+      notWritten: () => new NotWrittenError(),
+    };
+    return updateRecords(writer, (write) => decide(this.cluster, write));
   }
 
   /** False if something that the write was decided on has changed. Resolves when the registry shows it. Errors: KvError. */
@@ -150,19 +153,10 @@ export class Controller implements EngineCompanion {
   }
 
   /** Once is enough, because only an earlier leader can have stored such events. */
-  async #redactEvents(): Promise<void> {
-    const { kv, clock } = this.#modules;
-    while (!this.isClosed) {
-      try {
-        for (const request of eventRedactions(this.#catalog.registry))
-          await kv.txn(request, { signal: this.#abort.signal });
-        return;
-      } catch (error) {
-        if (this.isClosed) return;
-        if (!(error instanceof AgentError)) throw error;
-        await sleep(clock, retryMs.failed);
-      }
-    }
+  async #redactEvents(): Promise<number> {
+    for (const request of eventRedactions(this.#catalog.registry))
+      await this.#modules.kv.txn(request, { signal: this.signal });
+    return Number.POSITIVE_INFINITY;
   }
 
   #touch(service: string | null): void {

@@ -1,8 +1,9 @@
 /** The endpoints and members of all services as this host last saw them. It does not change while the store is unreachable. */
+
+import { parseRecord } from "../../../records/core/record.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { type Endpoints, isEndpoints } from "../../spec/endpoints.ts";
 import { isMembership, MemberIndex, membershipPrefix } from "../../spec/membership.ts";
-import { parseRecord } from "../core/catalog.ts";
 import { recordKeys } from "../core/records.ts";
 
 /** `before` is undefined for a new service, and `after` for a removed one. */

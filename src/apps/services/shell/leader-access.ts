@@ -1,5 +1,8 @@
-/** Starts the service controller on the leader, and runs service commands there. */
+/** Starts the service controller and the table of tasks on the leader, and runs service commands there. */
+
+import { TaskLoop } from "../../../base/task-loop.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
+import type { Catalog } from "../core/catalog.ts";
 import type { Cluster } from "../core/observe.ts";
 import { Controller, type ControllerModules } from "./controller.ts";
 import { type ForwardingModules, LeaderCommands } from "./leader-commands.ts";
@@ -7,9 +10,25 @@ import { type OperationPorts, Operations } from "./operations.ts";
 
 export type LeaderAccessModules = OperationPorts & ControllerModules & ForwardingModules;
 
+/** A subsystem's work on the leader. It is opened once per leadership, by its first command or when it is needed. */
+export interface LeaderTask<Commands> {
+  /** The last part of the route that forwards its commands. */
+  readonly name: string;
+  /** Called for every record of the registry when the leadership starts, and then for each one that is written. */
+  isNeededFor?(key: string, catalog: Catalog): boolean;
+  /** For records outside the registry. */
+  isNeededAtStart?(): Promise<boolean>;
+  /** What it starts must end with the controller's signal. */
+  open(controller: Controller): Commands | Promise<Commands>;
+}
+
+interface TaskRow extends LeaderTask<object> {
+  readonly commands: Pick<LeaderCommands<object>, "lead" | "local">;
+}
+
 export class LeaderAccess extends LeaderCommands<Operations> {
   readonly modules: LeaderAccessModules;
-  readonly #listeners: ((controller: Controller) => void)[] = [];
+  readonly #tasks: TaskRow[] = [];
   #informed: Controller | null = null;
 
   constructor(modules: LeaderAccessModules) {
@@ -22,15 +41,40 @@ export class LeaderAccess extends LeaderCommands<Operations> {
     const controller = new Controller(context, this.modules);
     this.lead(controller, () => new Operations(controller, this.modules));
     void controller.ready.then(() => {
-      if (!controller.isClosed) this.#informed = controller;
+      if (controller.isClosed) return;
+      this.#informed = controller;
+      for (const task of this.#tasks) this.#openWhenNeeded(task, controller);
     });
-    for (const listener of this.#listeners) listener(controller);
+    for (const { commands, open } of this.#tasks) commands.lead(controller, () => open(controller));
     return controller;
   }
 
-  /** For the subsystems that work through the controller. */
-  onLead(listener: (controller: Controller) => void): void {
-    this.#listeners.push(listener);
+  /** Call it before the units start. */
+  addTask<Commands extends object>(task: LeaderTask<Commands>): LeaderCommands<Commands> {
+    const commands = new LeaderCommands<Commands>(task.name, this.modules);
+    this.#tasks.push({ ...task, commands });
+    return commands;
+  }
+
+  #openWhenNeeded({ name, commands, isNeededFor, isNeededAtStart }: TaskRow, controller: Controller): void {
+    const { catalog } = controller.cluster;
+    const { records } = catalog.registry;
+    let isNeeded = false;
+    const step = async (): Promise<number> => {
+      if (isNeeded || (await isNeededAtStart?.())) await commands.local();
+      return Number.POSITIVE_INFINITY;
+    };
+    const loop = new TaskLoop(
+      { action: `start the leader's work on ${name}`, step },
+      { ...this.modules, signal: controller.signal },
+    );
+    const check = (keys: Iterable<string>): void => {
+      if (isNeeded) return;
+      isNeeded = [...keys].some((key) => records.has(key) && isNeededFor?.(key, catalog));
+      if (isNeeded) loop.wake();
+    };
+    check(records.keys());
+    controller.onRecords(check);
   }
 
   /** Null unless this agent leads and the hosts have had time to report to it. */

@@ -5,6 +5,7 @@
  * failure it may have run, so only reads and idempotent commands are repeated.
  */
 import { AgentError, messageOf } from "../../../base/errors.ts";
+import { type Lazy, lazy } from "../../../base/lazy.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
@@ -14,7 +15,11 @@ import { ServiceError, type ServiceErrorCode, type SpecLocation } from "../../sp
 import { type Controller, NotWrittenError } from "./controller.ts";
 
 type Method = (...args: never[]) => Promise<unknown>;
-type Methods<Operations> = { [Name in keyof Operations]: Method };
+type CommandName<Operations> = {
+  [Name in keyof Operations]: Operations[Name] extends Method ? Name : never;
+}[keyof Operations] &
+  string;
+type ResultOf<Command> = Awaited<ReturnType<Extract<Command, Method>>>;
 
 /** The body of the route that forwards commands, such as POST /argosy/v1/engine/services. */
 export interface ForwardedCall {
@@ -62,12 +67,11 @@ const leaderCheckMs = 250;
 const callTimeoutMs = { deploy: 40_000, other: 15_000 } as const;
 
 /** Every public method of `Operations` is a command, and takes and returns JSON. */
-export class LeaderCommands<Operations extends Methods<Operations>> {
+export class LeaderCommands<Operations extends object> {
   /** The last part of the forwarding route. */
   readonly #subject: string;
   readonly #modules: ForwardingModules;
-  #own: { readonly controller: Controller; readonly open: () => Operations | Promise<Operations> } | null =
-    null;
+  #own: { readonly controller: Controller; readonly open: Lazy<Operations> } | null = null;
 
   constructor(subject: string, modules: ForwardingModules) {
     this.#subject = subject;
@@ -76,8 +80,12 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
 
   /** Call it whenever this agent becomes the leader. `open` runs once, at the first use. */
   lead(controller: Controller, open: () => Operations | Promise<Operations>): void {
-    let opened: Operations | Promise<Operations> | undefined;
-    this.#own = { controller, open: () => (opened ??= open()) };
+    this.#own = { controller, open: lazy(async () => open()) };
+  }
+
+  /** True if this agent leads and `open` has run. */
+  get isOpen(): boolean {
+    return this.#own?.open.opened !== undefined && !this.#own.controller.isClosed;
   }
 
   /** Null unless this agent leads. */
@@ -88,10 +96,10 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
   }
 
   /** Rejects with ServiceError. */
-  async call<Name extends keyof Operations & string>(
+  async call<Name extends CommandName<Operations>>(
     operation: Name,
-    ...args: Parameters<Operations[Name]>
-  ): Promise<Awaited<ReturnType<Operations[Name]>>> {
+    ...args: Parameters<Extract<Operations[Name], Method>>
+  ): Promise<ResultOf<Operations[Name]>> {
     const { leader, clock } = this.#modules;
     let problem: string | undefined;
     const isRepeatable = [readCommands, idempotentCommands].some((table) =>
@@ -121,17 +129,17 @@ export class LeaderCommands<Operations extends Methods<Operations>> {
     }
     if ("error" in response)
       throw new ServiceError(response.error.code, response.error.message, response.error.at);
-    return response.result as Awaited<ReturnType<Operations[Name]>>;
+    return response.result as ResultOf<Operations[Name]>;
   }
 
   /** Runs the call here if this agent leads. */
   async perform({ operation, args }: ForwardedCall): Promise<ForwardedResult> {
-    const operations = await this.local();
-    if (!operations) return { elsewhere: true };
-    const prototype = Object.getPrototypeOf(operations) as object;
-    const method =
-      operation !== "constructor" && Object.getOwnPropertyDescriptor(prototype, operation)?.value;
     try {
+      const operations = await this.local();
+      if (!operations) return { elsewhere: true };
+      const prototype = Object.getPrototypeOf(operations) as object;
+      const method =
+        operation !== "constructor" && Object.getOwnPropertyDescriptor(prototype, operation)?.value;
       if (!method)
         throw new ServiceError(
           "services.unavailable",

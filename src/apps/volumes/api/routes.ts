@@ -34,7 +34,7 @@ export const volumeRoutes = {
       ...reading,
       dashboard: {},
       ...pageOf("volumes", schemas.volume, ({ id }) => id),
-      handle: (_request, { volumes }) => volumes.call("list"),
+      handle: (_request, { volumes }) => volumes.leader.call("list"),
     }),
     route("GET /argosy/v1/volumes/:id", {
       summary: "Get a volume and its latest task",
@@ -42,7 +42,8 @@ export const volumeRoutes = {
       query: { measure: optional(flag(false, "Measure its size first, for up to five seconds")) },
       response: schemas.volume,
       errors: { 404: errors[404] },
-      handle: ({ params, query }, { volumes }) => volumes.call("status", params.id, query.measure === "true"),
+      handle: ({ params, query }, { volumes }) =>
+        volumes.leader.call("status", params.id, query.measure === "true"),
     }),
     route("POST /argosy/v1/volumes/:id/move", {
       summary: "Start moving a volume and its replica to another host",
@@ -51,14 +52,14 @@ export const volumeRoutes = {
         { to, alreadyCopied: optional(flag(false, "The host paths are on that host already")), dryRun },
         { to: "h2" },
       ),
-      handle: ({ params, body }, { volumes }) => volumes.call("move", params.id, body),
+      handle: ({ params, body }, { volumes }) => volumes.leader.call("move", params.id, body),
     }),
     route("POST /argosy/v1/volumes/:id/reset", {
       summary: "Start replacing a volume with an empty one",
       description: "The previous data is kept. If its host is down, the replica starts on another.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
-      handle: ({ params, body }, { volumes }) => volumes.call("reset", params.id, body),
+      handle: ({ params, body }, { volumes }) => volumes.leader.call("reset", params.id, body),
     }),
     route("POST /argosy/v1/volumes/:id/revert", {
       summary: "Start replacing a volume with one of its kept copies",
@@ -69,7 +70,7 @@ export const volumeRoutes = {
         { copy: where(integer(1, "The ID of the kept copy"), { minimum: 1 }), to, dryRun },
         { copy: 1 },
       ),
-      handle: ({ params, body }, { volumes }) => volumes.call("revert", params.id, body.copy, body),
+      handle: ({ params, body }, { volumes }) => volumes.leader.call("revert", params.id, body.copy, body),
     }),
     route("POST /argosy/v1/volumes/:id/import", {
       summary: "Start replacing a volume's files, or creating the volume",
@@ -77,7 +78,7 @@ export const volumeRoutes = {
         "Send the archive with PUT /argosy/v1/volume-uploads/TASK within a minute. The previous data is kept.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
-      handle: ({ params, body }, { volumes }) => volumes.call("import", params.id, body),
+      handle: ({ params, body }, { volumes }) => volumes.leader.call("import", params.id, body),
     }),
     route("GET /argosy/v1/volumes/:id/archive", {
       summary: "Export a volume as a tar archive",
@@ -106,7 +107,7 @@ export const volumeRoutes = {
         ),
       },
       handle: ({ params, query }, { volumes }) =>
-        volumes.call("remove", params.id, {
+        volumes.leader.call("remove", params.id, {
           confirm: query.confirm ?? null,
           copy: query.copy ? Number(query.copy) : null,
           forget: query.forget === "true",
@@ -114,7 +115,7 @@ export const volumeRoutes = {
     }),
     forwardingRoute("volumes", {
       bodyLimit: 16_384,
-      commands: ({ volumes }: Modules) => volumes,
+      commands: ({ volumes }: Modules) => volumes.leader,
     }),
   ],
 } satisfies RouteGroup<Modules>;

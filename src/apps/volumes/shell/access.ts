@@ -5,8 +5,9 @@ import { messageOf } from "../../../base/errors.ts";
 import { type AgentRequest, type PassHolder, readText, TokenClient } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
-import type { LeaderAccess } from "../../services/shell/leader-access.ts";
-import { LeaderCommands } from "../../services/shell/leader-commands.ts";
+import { recordKeys } from "../../services/core/records.ts";
+import type { LeaderAccess, LeaderTask } from "../../services/shell/leader-access.ts";
+import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { ServiceError, type ServiceErrorCode, statusOfServiceError } from "../../spec/errors.ts";
 import type { Archives, DownloadRequest } from "./archives.ts";
 import type { VolumeOperations } from "./operations.ts";
@@ -22,25 +23,28 @@ export interface VolumeAccessModules {
 
 const errorBytesMax = 4096;
 
-export class VolumeAccess extends LeaderCommands<Omit<VolumeOperations, "leader" | "archives">> {
+export function leadVolumes(
+  services: LeaderAccess,
+  open: LeaderTask<VolumeOperations>["open"],
+): LeaderCommands<VolumeOperations> {
+  return services.addTask({
+    name: "volumes",
+    isNeededFor: (key) => key.startsWith(recordKeys.volumes("")),
+    open,
+  });
+}
+
+export class VolumeAccess {
+  readonly leader: LeaderCommands<VolumeOperations>;
   readonly #modules: VolumeAccessModules;
 
   constructor(modules: VolumeAccessModules) {
     const { services, hosts } = modules;
-    super("volumes", services.modules);
     this.#modules = modules;
-    services.onLead((controller) => {
-      this.lead(controller, async () => {
-        const { openOperations } = await import("./operations.ts");
-        return openOperations(controller, { ...services.modules, hosts: await hosts() });
-      });
-      void controller.volumesExist.then(() => this.local());
+    this.leader = leadVolumes(services, async (controller) => {
+      const { openOperations } = await import("./operations.ts");
+      return openOperations(controller, { ...services.modules, hosts: await hosts() });
     });
-  }
-
-  /** Null unless this agent leads. */
-  override local(): Promise<VolumeOperations | null> {
-    return super.local() as Promise<VolumeOperations | null>;
   }
 
   async upload(task: number, tar: Readable): Promise<void> {
@@ -78,7 +82,7 @@ export class VolumeAccess extends LeaderCommands<Omit<VolumeOperations, "leader"
     };
     const stream = await callLeader(leader, {
       locally: async () => {
-        const operations = await this.local();
+        const operations = await this.leader.local();
         return (
           operations &&
           locally(operations.archives).catch((error: unknown) => {

@@ -89,21 +89,21 @@ export class VolumeLeader {
   readonly modules: VolumeModules;
   /** The machines that may still have files of a failed task, and are due for a survey. */
   readonly untidy: Set<string> = new Set();
-  readonly #controller: Controller;
+  readonly controller: Controller;
   readonly #tasks = new Set<OwnTask>();
 
   constructor(controller: Controller, modules: VolumeModules) {
-    this.#controller = controller;
+    this.controller = controller;
     this.modules = modules;
   }
 
   get cluster(): Cluster {
-    return this.#controller.cluster;
+    return this.controller.cluster;
   }
 
   /** Aborts when this agent stops leading. */
   get signal(): AbortSignal {
-    return this.#controller.signal;
+    return this.controller.signal;
   }
 
   /** The bytes that the volume's task has copied; null unless this leader runs it. */
@@ -115,7 +115,7 @@ export class VolumeLeader {
 
   /** Writes what `decide` changes, in one transaction. Errors: ServiceError, KvError. */
   update<Result>(decide: (change: Change) => Result, options?: WriteOptions): Promise<Result> {
-    return this.#controller.change((cluster, write) => {
+    return this.controller.change((cluster, write) => {
       const records = new VolumeRecords(cluster.catalog);
       const result = decide({ cluster, records, write });
       write.volumes(records, cluster);

@@ -1,6 +1,6 @@
 /** What the leader does about volumes unasked: it ends orphaned tasks, measures sizes, and deletes what failed tasks have left. */
 import { AgentError, messageOf } from "../../../base/errors.ts";
-import { sleep } from "../../../base/sleep.ts";
+import { TaskLoop } from "../../../base/task-loop.ts";
 import { within } from "../../../base/within.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { isLive } from "../core/groups.ts";
@@ -13,11 +13,11 @@ const findMs = 4000;
 const surveyMs = { first: 30_000, period: 3_600_000 } as const;
 
 /** Runs until this agent stops leading. */
-export async function maintain(leader: VolumeLeader): Promise<void> {
+export function maintain(leader: VolumeLeader): void {
   const { clock } = leader.modules;
   const due = new Map<string, number>();
   let isSurveying = false;
-  while (!leader.signal.aborted) {
+  const step = async (): Promise<number> => {
     await leader.failOrphans();
     const { cluster } = leader;
     for (const machine of due.keys())
@@ -35,8 +35,9 @@ export async function maintain(leader: VolumeLeader): Promise<void> {
         isSurveying = false;
       });
     }
-    await sleep(clock, checkMs, leader.signal);
-  }
+    return checkMs;
+  };
+  new TaskLoop({ action: "maintain volumes", step }, { ...leader.modules, signal: leader.signal });
 }
 
 /** Records the volumes that live hosts have and the store does not know, without measuring them. */

@@ -155,6 +155,6 @@ type Choose = TaskRequest["choose"];
 /** Also starts the maintenance, which runs until this agent stops leading. */
 export function openOperations(controller: Controller, modules: VolumeModules): VolumeOperations {
   const leader = new VolumeLeader(controller, modules);
-  void maintain(leader);
+  maintain(leader);
   return new VolumeOperations(leader, new Archives(leader));
 }

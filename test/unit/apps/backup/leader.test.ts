@@ -58,7 +58,7 @@ async function clusterOf(t, real = realRestic(t)) {
   const admin = { snapshot: () => [{ blob: Buffer.from("store") }] };
   const lead = (storeId = "first") =>
     new BackupOperations(world.volumes().leader, {
-      ...{ kv: world.kv, view: world.view, clock: systemClock, logger: silent },
+      ...{ clock: systemClock, logger: silent },
       ...{ secrets, callHost, admin, storeId, host: real.host },
     });
   /** Waits for a job while the cluster's time passes. */

@@ -6,7 +6,8 @@ import { leadCertificates } from "../../../../src/apps/certificates/shell/lead.t
 import { CertificateOperations } from "../../../../src/apps/certificates/shell/operations.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
-import { Controller } from "../../../../src/apps/services/shell/controller.ts";
+import type { Controller } from "../../../../src/apps/services/shell/controller.ts";
+import { LeaderAccess } from "../../../../src/apps/services/shell/leader-access.ts";
 import { ingressSettingsKey } from "../../../../src/apps/spec/ingress.ts";
 import { prefixEnd, utf8 } from "../../../../src/base/bytes.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -25,7 +26,11 @@ export async function certificateWorld(t, clock, ports, { hasClusterKey = true }
   const view = new RegistryView(host);
   const secrets = new Secrets({ clusterKeys: hasClusterKey ? async () => ["key"] : null }, host);
   const controllers: Controller[] = [];
-  let leader: ReturnType<typeof leadCertificates>;
+  const services = new LeaderAccess(host);
+  const leader = leadCertificates(
+    services,
+    async (own) => new CertificateOperations(own, { ...ports, ...host, secrets }),
+  );
   t.teardown(() => {
     for (const each of [...controllers, view]) each.close();
   });
@@ -40,20 +45,16 @@ export async function certificateWorld(t, clock, ports, { hasClusterKey = true }
   async function replaceLeader({ isUnaware = false } = {}) {
     if (!isUnaware) controllers.at(-1)?.close();
     const claim = await write({ success: [put(registryKeys.engineLeader(), "{}")] });
-    const controller = new Controller({ view, claim: () => claim, informed: Promise.resolve() }, host);
+    const controller = services.startController({ view, claim: () => claim, informed: Promise.resolve() });
     controllers.push(controller);
-    leader = leadCertificates(
-      { onLead: (listener) => listener(controller), modules: host },
-      view,
-      async (own, follow) => new CertificateOperations(own, follow, { ...ports, ...host, secrets }),
-    );
+    view.onChange((delta) => controller.registryChanged(delta));
   }
 
   await replaceLeader();
   return {
     ...{ kv, secrets, records, replaceLeader },
-    isRunning: () => leader.isRunning(),
-    call: async (operation, ...args) => (await leader.commands.local())[operation](...args),
+    isRunning: () => leader.isOpen,
+    call: async (operation, ...args) => (await leader.local())[operation](...args),
     route: (routes, service?) => write(routesWrite(routes, service)),
     set: (settings) => write({ success: [put(storeKey(ingressSettingsKey), JSON.stringify(settings))] }),
     view: (name) => certificateOfHost(records(), name, clock.wallMs()),

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
-import { openUnits } from "../../../../src/apps/runtime/open.ts";
+import { openRuntime } from "../../../../src/apps/runtime/open.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { Scope } from "../../../../src/base/scope.ts";
 import type { AgentConfig } from "../../../../src/config/config.ts";
@@ -34,19 +34,20 @@ test("the status shows units also while no engine is known", async (t) => {
   const modules = {
     kv,
     leader,
-    pass: noPass,
+    leaderPass: noPass,
     tls: () => ({}),
     scope,
     clock,
     logger: silent,
-    left: () => {},
+    serve() {},
+    onOverlay() {},
   };
-  const units = await openUnits(config, { machineId: "m1", memberId: "" }, modules);
+  const { units, runtime } = await openRuntime({ ...modules, config, machineId: "m1" });
   await units.start();
   const text = "[Service]\nExecStart=/bin/true\n";
   await kv.txn(writeUnit("a.service", { hash: hashOfUnitText(text), text }, "launched", null));
   await rest(10);
-  const status = units.status();
+  const status = runtime.status();
   await clock.pass(2_100, 50);
   t.match(await status, { machines: [], units: [{ name: "a.service", desired: "launched" }] });
 });

@@ -1,0 +1,50 @@
+/** What the agent gives to each subsystem's `open.ts`. A subsystem also gets what the earlier ones in agent/subsystems.ts have returned. */
+
+import type { FastifyPluginAsync } from "fastify";
+import type { AlarmName } from "../api/ops/health.ts";
+import type { MetricRegistry } from "../api/ops/metric-registry.ts";
+import type { Clock, Logger } from "../base/ports.ts";
+import type { Scope } from "../base/scope.ts";
+import type { AgentConfig } from "../config/config.ts";
+import type { PassHolder } from "../host/agent-client.ts";
+import type { Dialing } from "../host/tls/dialing.ts";
+import type { NetworkSource } from "../network/api/network.ts";
+import type { OverlayAttacher } from "../network/shell/cni/attacher.ts";
+import type { NetworkModule } from "../network/shell/module.ts";
+import type { Server } from "../server/server-types.ts";
+import type { KvClient } from "../store/kv.ts";
+import type { Security } from "../trust/security.ts";
+import type { LeaderLocator } from "../units/shell/ports.ts";
+
+export interface AgentContext {
+  readonly config: AgentConfig;
+  readonly machineId: string;
+  readonly kv: KvClient;
+  /** Null on a worker. */
+  readonly server: Server | null;
+  readonly leader: LeaderLocator;
+  /** Null unless the cluster was created by `agent init`. */
+  readonly security: Security | null;
+  /** The agent token for requests to the leader. */
+  readonly leaderPass: PassHolder;
+  /** The agent token for requests to any host. It is in the store, because workers cannot verify the token of a server. */
+  readonly storePass: PassHolder;
+  /** How to connect to the client ports of other agents. */
+  readonly tls: Dialing;
+  readonly network: NetworkSource;
+  readonly metrics: MetricRegistry;
+  readonly scope: Scope;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  alarms(): AlarmName[];
+  /** Adds routes to the client port. */
+  serve(...routes: readonly FastifyPluginAsync[]): void;
+  /** Calls `listener` once, when the network has started. `attacher` is null if containers cannot be attached on this host. */
+  onOverlay(listener: OverlayListener): void;
+  /** For ending long requests, which would delay a shutdown. */
+  beforeDrain(end: () => void | Promise<void>): void;
+  /** Reports that this host has handed over its units at an operator's request. */
+  left(): Promise<void>;
+}
+
+export type OverlayListener = (attacher: OverlayAttacher | null, network: NetworkModule) => void;
