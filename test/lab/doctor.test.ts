@@ -11,6 +11,7 @@ import {
   dataDir,
   eventually,
   hostsAre,
+  isHealthy,
   overlayCarries,
   run,
 } from "./secured-hosts.ts";
@@ -42,26 +43,9 @@ async function doctor(host, flags = "", variables = "") {
   return { code, ok, checks, findings, failed: idsOf("failed"), skipped: idsOf("skipped") };
 }
 
-/** Probes until the result is accepted, since the doctor's short timeouts can expire on a busy machine. Returns the last result. */
-async function settled(probe, accepts) {
-  let result = null;
-  await eventually("the result settles", async () => {
-    result = await probe();
-    return accepts(result);
-  }).catch((error) => {
-    if (result === null) throw error;
-  });
-  return result;
-}
-
 /** Exactly these checks fail, with these texts. */
-async function finds(t, probe, expected) {
+function finds(t, result, expected) {
   const ids = Object.keys(expected);
-  const result = await settled(
-    probe,
-    ({ failed, findings }) =>
-      failed.join() === ids.join() && ids.every((id) => expected[id].test(findings[id])),
-  );
   t.same([result.code, result.ok, result.failed], [1, false, ids], result.failed.join(), result);
   t.match(result.findings, expected);
 }
@@ -91,7 +75,7 @@ test("agent doctor", { skip }, async (t) => {
       nft 'table inet strict { chain forward { type filter hook forward priority 0; policy drop; }; }'`,
     );
     await eventually("port 2380 is taken", async () => (await run(h3, "ss -Hltn sport 2380")) !== "");
-    await finds(t, () => doctor(h3, "--data-dir small/argosy", "LD_PRELOAD=/root/slow.so"), {
+    finds(t, await doctor(h3, "--data-dir small/argosy", "LD_PRELOAD=/root/slow.so"), {
       fsync: /median latency of .* in \/root\/small/,
       disk: /only 1 MiB of 16 MiB free in \/root\/small/,
       ports: /:2380 is in use by busybox \(process \d+\)/,
@@ -106,7 +90,7 @@ test("agent doctor", { skip }, async (t) => {
       h3,
       `systemd-run --quiet --unit plain --service-type notify -p NotifyAccess=all ${executable} run ${flags}`,
     );
-    await finds(t, () => doctor(h3), {
+    finds(t, await doctor(h3), {
       memory: /256 MiB is too low for a server/,
       authentication: /no authentication on [\d.]+:2379.*\n.*peer port [\d.]+:2380/,
     });
@@ -132,10 +116,10 @@ test("agent doctor", { skip }, async (t) => {
     t.equal(await run(h1, "stat -c %a /usr/local/lib/argosy /etc/systemd/system/argosy.service"), "755\n644");
     const join = `agent join ${await run(h1, "agent token create --role worker")}`;
     t.match(await attempt(worker, join), { code: 0, stderr: warning(worker) });
-    const { code, stdout } = await settled(
-      () => attempt(worker, "agent doctor"),
-      ({ stdout }) => stdout.includes(" 0 failed, 0 skipped"),
-    );
+    await overlayCarries(worker, h1);
+    await isHealthy(worker);
+    const { code, stdout } = await attempt(worker, "agent doctor");
+    t.match(stdout, " 0 failed, 0 skipped");
     t.match({ code, stdout }, { code: 0, stdout: warning(worker) });
 
     t.notMatch(await run(worker, `agent reset && ${join} --advertise ${worker.ip} 2>&1`), /public address/);
@@ -154,16 +138,16 @@ test("agent doctor", { skip }, async (t) => {
   });
 
   steps.setup("a healthy cluster passes every check, on servers and workers", async (t) => {
+    // A busy machine must not cause an election, which the doctor would report.
+    for (const host of [h1, h3]) host.write("/etc/default/argosy", "AGENT_ELECTION_TIMEOUT=5000\n");
     await run(h1, "agent init; agent recovery-key >recovery.key");
     await run(worker, "agent join -", await run(h1, "agent token create --role worker"));
     await run(h3, "agent join -", await run(h1, "agent token create --role server"));
     await hostsAre(h1, { h1: "up", h2: "up", h3: "up" });
     await Promise.all([overlayCarries(h1, worker), overlayCarries(worker, h3), overlayCarries(h3, h1)]);
     for (const host of [h1, worker]) {
-      const { code, stdout } = await settled(
-        () => attempt(host, "agent doctor"),
-        ({ stdout }) => stdout.includes("16 passed"),
-      );
+      await isHealthy(host);
+      const { code, stdout } = await attempt(host, "agent doctor");
       t.comment(stdout);
       t.same([code, stdout.split("\n").at(-2)], [0, "16 passed, 0 failed, 0 skipped"], host.name);
     }
@@ -197,17 +181,21 @@ test("agent doctor", { skip }, async (t) => {
     );
     await run(h1, "agent deploy web.service");
     const samples = [/^argosy_health_checks_total\{result="passed"\} [1-9]/m, /^argosy_dns_up 1/m];
-    const local = await settled(
-      () => run(worker, `${curl} --unix-socket /run/argosy/agent.sock http://x/metrics`),
-      (text) => samples.every((sample) => sample.test(text)),
-    );
-    for (const sample of samples) t.match(local, sample);
+    await eventually(`the worker's metrics match ${samples}`, async () => {
+      const local = await run(worker, `${curl} --unix-socket /run/argosy/agent.sock http://x/metrics`);
+      return samples.every((sample) => sample.test(local));
+    });
   });
 
   steps.add("a firewall that drops traffic to virtual IPs, on a worker", { needs: [deployed] }, async (t) => {
+    await eventually("the worker's DNS server has saved all replicas", async () => {
+      const { stdout } = await attempt(worker, `cat ${dataDir}/dns/zones.json`);
+      return new Set(stdout.match(/web@[^"]+/g)).size === 3;
+    });
+    await isHealthy(worker);
     const chain = "type filter hook forward priority 0; ct status dnat drop;";
     await run(worker, `nft 'table inet block { chain forward { ${chain} }; }'`);
-    await finds(t, () => doctor(worker), {
+    finds(t, await doctor(worker), {
       replicas: /cannot connect to the virtual IP of web, 241\.[\d.]+:80/,
     });
     await run(worker, "nft delete table inet block");
@@ -227,11 +215,12 @@ ExecStart=${process.execPath} ${main} run --data-dir ${dataDir}
     await eventually("h1 lists the other version", async () =>
       (await run(h1, "agent status -o json")).includes("0.0.0-source"),
     );
+    await Promise.all([worker, h1].map(isHealthy));
     await run(
       h3,
       "nft 'table inet block { chain input { type filter hook input priority 0; tcp dport 2380 tcp flags == syn drop; }; }'",
     );
-    await finds(t, () => doctor(h1), {
+    finds(t, await doctor(h1), {
       clock: /behind h2 by (2\d|30) s/,
       connectivity: /peer port of h3 \([\d.]+:2380\): no response/,
       versions: /0\.0\.0-source runs on h2/,
@@ -242,18 +231,14 @@ ExecStart=${process.execPath} ${main} run --data-dir ${dataDir}
   steps.add("a lowered MTU on the switch", async (t) => {
     await lab.setMtu(2, 1300);
     const advice = new RegExp(`^${worker.ip}: packets larger than 12\\d\\d bytes are dropped.*"MTU"`);
-    const { findings } = await settled(
-      () => doctor(h1),
-      ({ findings }) => advice.test(findings.mtu),
-    );
-    t.match(findings.mtu, advice);
+    t.match((await doctor(h1)).findings.mtu, advice);
     await lab.setMtu(2, 1500);
   });
 
   steps.add("a certificate that is about to expire, while the agent is stopped", async (t) => {
     await run(worker, "systemctl stop argosy");
     await backdateCertificate(worker, 85, h1);
-    await finds(t, () => doctor(worker), {
+    finds(t, await doctor(worker), {
       agent: /systemctl start argosy/,
       certificates: /host\.pem expires in 5 days/,
     });

@@ -3,7 +3,7 @@ import tap, { type Test, test } from "tap";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, stockRootSkipReason, until } from "./hosts.ts";
 import { installImage } from "./podman.ts";
-import { attempt, dataDir, run } from "./secured-hosts.ts";
+import { attempt, dataDir, isHealthy, run } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
 tap.setTimeout(0);
@@ -24,7 +24,7 @@ MachineID=${host.machineId}
 `;
 const portOf = ({ name }: Host): string => `8${name.slice(1)}`;
 
-/** Repeats a command until its output matches. The doctor's and the clients' timeouts can expire on a busy machine. */
+/** Polls a read-only command until its output matches. */
 async function prints(t: Test, host: Host, command: string, expected: RegExp): Promise<void> {
   let output = "";
   await until(command, async () => {
@@ -57,7 +57,8 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
         await prints(t, host, `${get} http://127.0.0.1:${portOf(target)}`, page);
       }
       const passed = /reaches DNS, 2 virtual IPs and 2 published ports\s+\d+ passed, 0 failed, 0 skipped/;
-      await prints(t, host, "agent doctor", passed);
+      await isHealthy(host);
+      t.match((await attempt(host, "agent doctor")).stdout, passed);
     }
   }
 
@@ -106,15 +107,13 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
 
   steps.add("the doctor finds blocked DNS, and its fix works", async (t) => {
     await run(ufw, "ufw delete allow from 10.5.0.0/16 to 10.5.0.0/16 port 53");
-    await prints(
-      t,
-      ufw,
-      "agent doctor",
+    t.match(
+      (await attempt(ufw, "agent doctor")).stdout,
       /FAILED +replicas .* UDP and TCP port 53\n.*agent net firewall --apply/,
     );
     t.match(await run(ufw, "agent net firewall --ingress"), "ufw allow 443/tcp");
     await run(ufw, "agent net firewall --apply");
-    await prints(t, ufw, "agent doctor", /passed +replicas .* reaches DNS/);
+    t.match((await attempt(ufw, "agent doctor")).stdout, /passed +replicas .* reaches DNS/);
   });
 
   steps.add("a worker that joins is warned of a custom firewall and an old podman", async (t) => {

@@ -39,15 +39,20 @@ export async function shareMounts(host: Host): Promise<void> {
   await host.must("systemctl enable --now shared-mounts");
 }
 
-/** Calls the server's root socket from this process, because polling with `agent` commands would cost more than the procedures. */
+/**
+ * Calls the server's root socket from this process, because polling with `agent` commands would cost more than the procedures. A GET waits
+ * for a server that is starting. A POST is sent once.
+ */
 export async function call(server: Host, path: string, body?: object) {
   const socket = `unix://${server.root}/run/argosy/agent.sock`;
-  const { status, text } = await until(`${server.name} can serve ${path}`, async () => {
-    const response = await rawRequest(socket, body ? "POST" : "GET", path, JSON.stringify(body)).catch(
+  const read = () =>
+    rawRequest(socket, "GET", path).then(
+      (response) => response.status !== 503 && response,
       () => null,
     );
-    return response?.status !== 503 && response;
-  });
+  const { status, text } = await (body
+    ? rawRequest(socket, "POST", path, JSON.stringify(body))
+    : until(`${server.name} can serve ${path}`, read));
   assert.equal(status, 200, text);
   return JSON.parse(text);
 }
@@ -65,6 +70,14 @@ export function hostsAre(viewer: Host, expected: Record<string, string>) {
     const status = await statusOf(viewer);
     const listed = status?.hosts.map(({ name, state }) => [name, state]);
     return listed?.sort().join(" ") === wanted && status;
+  });
+}
+
+/** Waits until the host's agent has a leader and reports no problem, which `agent doctor` would list. */
+export function isHealthy(host: Host) {
+  return until(`${host.name} has a leader and no problems`, async () => {
+    const { cluster, problems } = await call(host, "/argosy/v1/status");
+    return cluster.leader !== null && problems.length === 0;
   });
 }
 
