@@ -1,4 +1,5 @@
 /** The npm library etcd3, unmodified, while its token dies under it: it logs in again and goes on. */
+
 import { Etcd3 } from "etcd3";
 import { test } from "tap";
 import { startCluster } from "../support/agents.ts";
@@ -28,11 +29,11 @@ test("etcd3 gets another token when its own is gone", async (t) => {
 
   // Right behind a change of auth a member that has not applied it refuses calls so, ours as etcd's; the library leaves that to its user.
   const settled = async <Answer>(call: () => Promise<Answer>): Promise<Answer> => {
-    for (;;) {
+    for (const end = performance.now() + 60_000; ; ) {
       try {
         return await call();
       } catch (error) {
-        if (!/revision of auth store is old/.test(String(error))) throw error;
+        if (!/revision of auth store is old/.test(String(error)) || performance.now() > end) throw error;
       }
     }
   };

@@ -128,14 +128,14 @@ async function elections(t: Test, client: Etcd3): Promise<void> {
   const observer = await election.observe();
   const first = election.campaign("one");
   await once(first, "elected");
-  while (observer.leader() !== "one") await once(observer, "change");
+  await until(() => observer.leader() === "one");
   await first.proclaim("eins");
-  while (observer.leader() !== "eins") await once(observer, "change");
+  await until(() => observer.leader() === "eins");
   const second = client.election("election", 10).campaign("two");
   const elected = once(second, "elected");
   await first.resign();
   await elected;
-  while (observer.leader() !== "two") await once(observer, "change");
+  await until(() => observer.leader() === "two");
   t.equal(observer.leader(), "two");
   await second.resign();
   await observer.cancel();

@@ -1,7 +1,9 @@
 /** Those checks of the acceptance checklist (checklist.test.ts) that are made for it alone. */
+
 import type { Test } from "tap";
 import { startCluster } from "../support/agents.ts";
 import { seededRandom } from "../support/random.ts";
+import { until } from "../support/until.ts";
 import { AgentProcess } from "./suite/agent-process.ts";
 import { SuiteClient } from "./suite/client.ts";
 
@@ -108,7 +110,7 @@ export async function killed(t: Test): Promise<void> {
     };
     const writers = Array.from({ length: 20 }, (_, i) => write(i));
     const goal = acknowledged.size + 200 + random.below(1000);
-    while (acknowledged.size < goal) await new Promise((resolve) => setImmediate(resolve));
+    await until(`${goal} writes are acknowledged`, () => acknowledged.size >= goal);
     await agent.kill();
     stopping = true;
     await Promise.all(writers);

@@ -1,4 +1,5 @@
 /** Lock and Election as a client sees them, told in lines: the same lines from etcd and from us (etcd.md 10). */
+
 import { silent } from "../../src/base/ports.ts";
 import { Connections } from "../../src/client/connections.ts";
 import { RemoteKv } from "../../src/client/remote-kv.ts";
@@ -18,6 +19,7 @@ import {
   UnlockResponse,
 } from "../../src/store/wire/concurrency-messages.ts";
 import type { Codec, Init } from "../../src/store/wire/protobuf.ts";
+import { until } from "../support/until.ts";
 import { systemClock } from "./clock.ts";
 
 const services = {
@@ -79,7 +81,10 @@ export class ConcurrencyClient {
     const range_end = Buffer.from(
       prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1),
     );
-    while ((await this.kv.range({ key, range_end, count_only: true })).count !== count);
+    await until(
+      `${prefix} has ${count} keys`,
+      async () => (await this.kv.range({ key, range_end, count_only: true })).count === count,
+    );
   }
 
   close(): void {
@@ -158,13 +163,9 @@ export async function concurrencyStory(endpoint: string): Promise<string[]> {
     // Elections.
     await attempt("leader of nobody", client.call("Leader", { name: b("e") }), kv);
     const seen: string[] = [];
-    let wake = (): void => {};
-    const told = async (count: number): Promise<void> => {
-      while (seen.length < count) await new Promise<void>((resolve) => (wake = resolve));
-    };
+    const told = (count: number) => until(`${count} leaders are observed`, () => seen.length >= count);
     const stop = await client.observe("e", (response) => {
       seen.push(kv(response));
-      wake();
     });
     const first = await attempt(
       "campaign e 10 one",

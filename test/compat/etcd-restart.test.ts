@@ -1,9 +1,11 @@
 /** A real etcd that is killed and comes back: the watch of RemoteKv neither loses nor repeats an event. */
+
 import { rmSync } from "node:fs";
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
 import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { freePort } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { systemClock } from "./clock.ts";
 import { etcdMissing, startEtcd } from "./etcd.ts";
 
@@ -15,11 +17,9 @@ test("a watch outlives a restart of etcd", { skip: etcdMissing }, async (t) => {
   const remote = new RemoteKv({ endpoints: [first.endpoint], requestTimeoutMs: 10_000 }, modules);
   t.teardown(() => remote.close());
   const seen: number[] = [];
-  let wake = (): void => {};
   const watch = remote.openWatch({
     deliver: (response) => {
       for (const event of response.events) seen.push(event.kv!.mod_revision);
-      wake();
       return true;
     },
     closed: (error) => t.fail(`closed: ${error}`),
@@ -29,12 +29,12 @@ test("a watch outlives a restart of etcd", { skip: etcdMissing }, async (t) => {
   const written = [await put()];
   watch.create({ key, start_revision: written[0]! });
   written.push(await put());
-  while (seen.length < 2) await new Promise<void>((resolve) => (wake = resolve));
+  await until(() => seen.length >= 2);
   await first.stop();
   const second = await startEtcd({ port, directory: first.directory, keep: true });
   t.teardown(() => second.stop());
   written.push(await put(), await put());
-  while (seen.length < 4) await new Promise<void>((resolve) => (wake = resolve));
+  await until(() => seen.length >= 4);
   t.strictSame(seen, written);
   watch.close();
 });

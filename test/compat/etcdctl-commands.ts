@@ -2,9 +2,11 @@
  * Every v3 command of etcdctl 3.4 that etcdctl-story.ts, auth-story.ts and the membership tests do not play, in each output
  * format: what each printed, with the names that differ from server to server replaced.
  */
+
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "../support/until.ts";
 import { type Client, debian, type Printed } from "./etcdctl.ts";
 import { idInHex } from "./ids.ts";
 
@@ -226,7 +228,10 @@ async function liveWatch({ endpoint, client }: Session): Promise<string> {
   const put = (key: string, value: string) => client.run(endpoint, ["put", key, value]);
   // A watch from now on says nothing when it begins: a key is put until it is seen.
   const live = client.start(endpoint, words("watch --prefix w"));
-  while (!live.printed.includes("begun")) await put("w1", "begun");
+  await until(
+    "the watch has begun",
+    () => live.printed.includes("begun") || put("w1", "begun").then(() => false),
+  );
   await put("w2", "marker");
   await put("w3", "last");
   const seen = await live.until((text) => text.endsWith("w3\nlast\n"));
@@ -236,16 +241,18 @@ async function liveWatch({ endpoint, client }: Session): Promise<string> {
 
 async function locksAndElections({ endpoint, client }: Session): Promise<string[]> {
   const story: string[] = [];
+  const hasTwoKeys = (prefix: string) =>
+    until(`${prefix} has two keys`, async () => {
+      const { stdout } = await client.run(endpoint, ["get", "--prefix", prefix, "--keys-only"]);
+      return stdout.trim().split(/\n+/).length === 2;
+    });
   story.push(await play({ endpoint, client }, "lock mutex echo locked"));
   story.push(await play({ endpoint, client }, "lock mutex false"));
   story.push(await play({ endpoint, client }, "lock mutex cat < not for the program"));
   const holder = client.start(endpoint, ["lock", "mutex"]);
   story.push(masked(await holder.until((text) => /^mutex\/[0-9a-f]+\n\n/.test(text))));
   const waiter = client.start(endpoint, ["lock", "mutex", "echo", "mine"]);
-  for (;;) {
-    const { stdout } = await client.run(endpoint, ["get", "--prefix", "mutex/", "--keys-only"]);
-    if (stdout.trim().split(/\n+/).length === 2) break;
-  }
+  await hasTwoKeys("mutex/");
   await holder.interrupt();
   story.push(masked(await waiter.end()));
   const leader = client.start(endpoint, ["elect", "post", "alpha"]);
@@ -253,10 +260,7 @@ async function locksAndElections({ endpoint, client }: Session): Promise<string[
   const listener = client.start(endpoint, ["elect", "--listen", "post"]);
   story.push(masked(await listener.until((text) => text.includes("alpha"))));
   const next = client.start(endpoint, ["elect", "post", "beta"]);
-  for (;;) {
-    const { stdout } = await client.run(endpoint, ["get", "--prefix", "post/", "--keys-only"]);
-    if (stdout.trim().split(/\n+/).length === 2) break;
-  }
+  await hasTwoKeys("post/");
   await leader.interrupt();
   story.push(masked(await next.until((text) => text.includes("beta"))));
   story.push(masked(await listener.until((text) => text.includes("beta"))));
@@ -324,10 +328,10 @@ async function mirror({ endpoint, client }: Session): Promise<string[]> {
   await client.run(endpoint, ["put", "src/old", "1"]);
   const running = client.start(endpoint, ["make-mirror", "--prefix=src/", "--dest-prefix=dst/", endpoint]);
   const read = (): Promise<Printed> => client.run(endpoint, ["get", "--prefix", "dst/"]);
-  while (!(await read()).stdout.includes("dst/old")) {}
+  await until(async () => (await read()).stdout.includes("dst/old"));
   await client.run(endpoint, ["put", "src/new", "2"]);
   await client.run(endpoint, ["del", "src/old"]);
-  while ((await read()).stdout !== "dst/new\n2\n") {}
+  await until(async () => (await read()).stdout === "dst/new\n2\n");
   await running.stop();
   return [(await read()).stdout];
 }

@@ -2,6 +2,7 @@
  * One network of our agents and of real flannelds, whose requests are replayed against a real server of ours: whatever
  * generation, each side sees the other's leases come, change and go (flannel.md 2 and 8). No kernel: that is test/lab.
  */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -47,11 +48,8 @@ function ours(last: number): NetworkModule {
 const nameOf = (network: NetworkModule): string | undefined => network.status().subnet?.replace("/", "-");
 
 /** The next news of that lease; what is said of others is let pass. */
-async function heard(next: () => Promise<LeaseNews>, name: string): Promise<LeaseNews> {
-  for (;;) {
-    const news = await next();
-    if (news.name === name) return news;
-  }
+function heard(next: () => Promise<LeaseNews>, name: string): Promise<LeaseNews> {
+  return until(`the lease ${name} changes`, () => next().then((news) => news.name === name && news));
 }
 
 async function story(t: Test, flanneld: Flanneld, last: number): Promise<void> {

@@ -1,4 +1,5 @@
 /** Agents among themselves over TLS: members, what they ask each other, and workers. */
+
 import { join } from "node:path";
 import { test } from "tap";
 import { startCluster, type TestAgent, testAgent } from "../support/agents.ts";
@@ -27,12 +28,8 @@ test("three members that know each other by certificates", async (t) => {
   const leader = cluster.agents.find(({ agent }) => agent.server!.identity.memberId === leaderId)!;
   const others = cluster.agents.filter((agent) => agent !== leader) as [TestAgent, TestAgent];
   await leader.stop();
-  await until("another leads", () =>
-    put(others[0], "again").then(
-      () => true,
-      () => false,
-    ),
-  );
+  await until("another leads", () => ![null, leaderId].includes(others[0].agent.server!.shell.leader));
+  await put(others[0], "again");
   await leader.start();
   t.equal(await value(leader), "again");
 });

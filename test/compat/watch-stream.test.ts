@@ -1,10 +1,12 @@
 /** The life of a watch stream on the wire: a client that closes its half goes on receiving; a server that stops says so. */
+
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { type Test, test } from "tap";
 import { GrpcDeframer, grpcFrame } from "../../src/store/wire/grpc-frame.ts";
 import { PutRequest, WatchRequest, WatchResponse } from "../../src/store/wire/messages.ts";
 import { startCluster } from "../support/agents.ts";
+import { inTime } from "../support/until.ts";
 import { etcdMissing, startEtcd } from "./etcd.ts";
 
 const key = Buffer.from("k");
@@ -26,7 +28,7 @@ function reader(stream: ClientHttp2Stream): () => Promise<WatchResponse> {
     for (;;) {
       const frame = deframer.next();
       if (frame) return WatchResponse.decode(frame.bytes);
-      const { value, done } = await chunks.next();
+      const { value, done } = await inTime("the watch responds", chunks.next());
       if (done) throw new Error("the stream has ended");
       deframer.push(value);
     }

@@ -1,4 +1,5 @@
 /** A whole worker in front of a whole server with auth: a client of the worker has the rights of its token, no more, no less. */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import { SystemRandom, systemClock } from "../../src/host/clock.ts";
 import { type Caller, KvError, type WatchResponse } from "../../src/store/kv.ts";
 import { startCluster } from "../support/agents.ts";
 import { freePorts } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { ConcurrencyClient, concurrencyStory } from "./concurrency-story.ts";
 import { startMemoryFront } from "./memory-front.ts";
 
@@ -142,6 +144,10 @@ test("a lock outlasts a server, and the place in its line too", async (t) => {
   await client.untilCount("lock/", 2);
   // The worker is connected to the first.
   await cluster.agents[0]!.stop();
-  while ((await refusal(client.call("Unlock", { key: held.key }))) !== "no error");
+  await until(
+    "the worker reads from another server",
+    async () => (await refusal(client.kv.range({ key: name }))) === "no error",
+  );
+  await client.call("Unlock", { key: held.key });
   t.equal(Buffer.from((await next).key).toString(), "lock/2");
 });

@@ -2,6 +2,7 @@
  * Membership as an operator sees it: agents are processes that are killed between the steps, `etcdctl` makes the changes
  * (etcd.md 17.4 to 17.6). What was acknowledged is there at the end, and a removed member's process ends by itself.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,9 +12,7 @@ import { etcdctlMissing } from "../compat/etcd.ts";
 import { etcdctl } from "../compat/etcdctl.ts";
 import { freePorts } from "../support/ports.ts";
 import { program } from "../support/program.ts";
-
-const tryAgainMs = 100;
-const triesMax = 300;
+import { inTime, until, whenMembersAreReady } from "../support/until.ts";
 
 /** One agent as a process; it may be started again after its end. */
 class AgentProcess {
@@ -41,7 +40,7 @@ class AgentProcess {
       "--initial-cluster-state",
       state,
       "--election-timeout",
-      "300",
+      "1000",
       "--heartbeat-interval",
       "50",
     );
@@ -55,7 +54,7 @@ class AgentProcess {
     this.#child = child;
     this.exitCode = null;
     child.once("exit", (code) => (this.exitCode = code));
-    await new Promise<void>((resolve) => {
+    const started = new Promise<void>((resolve) => {
       let said = "";
       child.stderr!.setEncoding("utf8").on("data", (chunk: string) => {
         said += chunk;
@@ -63,6 +62,7 @@ class AgentProcess {
       });
       child.once("exit", () => resolve());
     });
+    await inTime(`${this.name} logs ${says}`, started);
   }
 
   async kill(): Promise<void> {
@@ -75,26 +75,17 @@ class AgentProcess {
 
   async ended(): Promise<number | null> {
     const child = this.#child!;
-    if (child.exitCode === null && child.signalCode === null) {
-      await new Promise((resolve) => child.once("exit", resolve));
-    }
+    await until(`${this.name} exits`, () => child.exitCode ?? child.signalCode);
     return this.exitCode;
   }
 }
 
-/** What a change is answered that was made before, by a try whose answer was lost. */
-const isDone = /Peer URLs already exists|member not found|can only promote a learner member(?! which)/;
-
-/** Runs etcdctl until it succeeds: a cluster is healthy only after some seconds. */
-async function succeed(agent: AgentProcess, ...args: string[]): Promise<string> {
-  let last = "";
-  for (let tries = 0; tries < triesMax; tries++) {
-    const { stdout, stderr, exitCode } = await etcdctl(agent.endpoint, ["--command-timeout=10s", ...args]);
-    if (exitCode === 0 || (tries > 0 && isDone.test(stderr))) return stdout;
-    last = stderr;
-    await new Promise((resolve) => setTimeout(resolve, tryAgainMs));
-  }
-  throw new Error(`etcdctl ${args.join(" ")}: ${last}`);
+function succeed(agent: AgentProcess, ...args: string[]): Promise<string> {
+  return whenMembersAreReady(async () => {
+    const { stdout, stderr, exitCode } = await etcdctl(agent.endpoint, ["--command-timeout=60s", ...args]);
+    if (exitCode !== 0) throw new Error(`etcdctl ${args.join(" ")}: ${stderr}`);
+    return stdout;
+  });
 }
 
 async function startedMembers(agent: AgentProcess): Promise<string> {

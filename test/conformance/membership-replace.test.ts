@@ -1,8 +1,9 @@
 /** Members are replaced while clients write: one after the other, several at once, all restarted; nothing acknowledged is lost. */
+
 import { type Test, test } from "tap";
 import { MemberId } from "../../src/base/ids.ts";
 import { startCluster, type TestAgent, type TestCluster } from "../support/agents.ts";
-import { until } from "../support/until.ts";
+import { until, whenMembersAreReady } from "../support/until.ts";
 import {
   add,
   isRunning,
@@ -116,12 +117,7 @@ test("a learner that cannot catch up hurts nobody, and is not promoted", async (
   );
   await t.rejects(promote(), { code: "kv.learner-not-ready" }, "far behind");
   await newcomer.start();
-  await until("it is promoted once it has the log", () =>
-    promote().then(
-      () => true,
-      () => false,
-    ),
-  );
+  await whenMembersAreReady(promote);
   const acknowledged = await load.end();
   await voters(cluster, 2);
   await assertWhole(t, cluster, acknowledged);

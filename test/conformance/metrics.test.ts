@@ -1,8 +1,9 @@
 /** Metrics of what only several members do together (etcd.md section 16, rows 11, 21 and 39). */
+
 import { test } from "tap";
 import { hex } from "../../src/base/ids.ts";
 import { startCluster, type TestAgent } from "../support/agents.ts";
-import { until } from "../support/until.ts";
+import { until, whenMembersAreReady } from "../support/until.ts";
 
 const key = Buffer.from("k");
 
@@ -61,12 +62,7 @@ test("promotions of learners are counted, by reason where they fail", async (t) 
   const promote = (ID: bigint) => admin.call("MemberPromote", { ID });
   await t.rejects(promote(identity.memberId), { code: "kv.not-a-learner" });
   await t.rejects(promote(5n), { code: "kv.member-not-found" });
-  await until("promoted", () =>
-    promote(member!.ID).then(
-      () => true,
-      () => false,
-    ),
-  );
+  await whenMembersAreReady(() => promote(member!.ID));
   const value = await metrics(first);
   t.equal(value("etcd_server_learner_promote_successes"), 1);
   const failed = (reason: string): number =>

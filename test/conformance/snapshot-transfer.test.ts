@@ -1,4 +1,5 @@
 /** How far the log reaches for followers that were away, and what a transfer does when it is cut. */
+
 import fs from "node:fs";
 import { join } from "node:path";
 import { type Test, test } from "tap";
@@ -105,7 +106,7 @@ test("after a broken stream the leader sends a file, which a restarted receiver 
   for (const progress of [streamed, there]) {
     await away.start();
     // Looked at in every turn of the loop that all members share, so that no moment is missed.
-    while (progress() < 4_000_000) await new Promise((resolve) => setImmediate(resolve));
+    await until("4 MB are transferred", () => progress() >= 4_000_000, { everyMs: 0 });
     void away.agent.server!.transport.close();
     await away.stop();
     await until("the partial database is removed", () => !fs.existsSync(incoming));

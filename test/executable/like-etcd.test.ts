@@ -1,4 +1,5 @@
 /** Behaviour that tools written for etcd rely on, checked on the built executable. */
+
 import { createHmac } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import { BuiltAgent, base64, notBuilt } from "../support/built-agent.ts";
 import { post } from "../support/gateway-client.ts";
 import { freePorts } from "../support/ports.ts";
 import { serve } from "../support/secured.ts";
-import { until } from "../support/until.ts";
+import { until, whenMembersAreReady } from "../support/until.ts";
 
 async function started(t, flags = {}) {
   const agent = await BuiltAgent.create();
@@ -105,9 +106,7 @@ test("a learner is not ready until it is promoted", { skip: notBuilt }, async (t
   });
   t.match(await get(learner.endpoint, "/readyz?exclude=non_learner"), { status: 200 });
   t.match(await get(voter.endpoint, "/readyz/non_learner"), { status: 200 });
-  await until("it is promoted", () =>
-    voter.v3("cluster/member/promote", { ID: member.ID }).catch(() => null),
-  );
+  await whenMembersAreReady(() => voter.v3("cluster/member/promote", { ID: member.ID }));
   await until("it is ready", async () => (await get(learner.endpoint, "/readyz")).status === 200);
 });
 

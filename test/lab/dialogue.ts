@@ -1,6 +1,8 @@
 /** A program that is left running and answers every line with one line: a question costs no start of a process. */
+
 import type { ChildProcessByStdio } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
+import { inTime } from "../support/until.ts";
 import { killGroup } from "./command.ts";
 
 /** A child process that is spoken to. */
@@ -22,11 +24,12 @@ export class Dialogue implements Disposable {
 
   /** The next line of its output. Rejects if the program ends before. */
   ask(line: string): Promise<string> {
-    return new Promise((resolve, reject) => {
+    const reply = new Promise<string>((resolve, reject) => {
       if (this.#ended) return reject(this.#ended);
       this.#waiting.push({ resolve, reject });
       this.#child.stdin.write(`${line}\n`);
     });
+    return inTime(`the program replies to ${line}`, reply);
   }
 
   [Symbol.dispose](): void {

@@ -3,6 +3,7 @@
  * 1. `powerOff` kills everything at once; what was written to its disk stays for the next `boot`, including what only
  * the page cache held, so a lost fsync is the simulator's to find, not the lab's.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
@@ -16,7 +17,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { until } from "../support/until.ts";
+import { inTime, until } from "../support/until.ts";
 import { attempt, type CommandOptions, killGroup, type Outcome, patientEtcdctl } from "./command.ts";
 import { Dialogue } from "./dialogue.ts";
 import { hostScript, type Init, type System } from "./host-script.ts";
@@ -164,7 +165,7 @@ export class Host {
     const wait = (): Promise<number> => {
       // It does not keep a test alive by itself, but whoever waits for it does.
       child.ref();
-      return ended;
+      return inTime(`${command} exits on ${this.name}`, ended, 600_000);
     };
     return { ended: wait, kill: (signal) => killGroup(child, signal) };
   }

@@ -1,7 +1,7 @@
 /**
  * `node https-client.ts LOG NAME KINDS ADDRESS...`: sends requests for NAME to the addresses in turn, and logs them as traffic-client.ts
  * does. KINDS lists `h1`, `h2` and `ws`. Connections are kept alive, and no request is repeated, except one that crossed a GOAWAY
- * frame (RFC 9113, section 8.7). A WebSocket is never opened again.
+ * frame (RFC 9113, section 8.7), once. A WebSocket is never opened again.
  */
 import { once } from "node:events";
 import { appendFileSync } from "node:fs";
@@ -29,7 +29,7 @@ const senders = {
   },
   h2(host: string) {
     let session: ClientHttp2Session;
-    return async function send(method: string, path: string): Promise<string> {
+    return async function send(method: string, path: string, isRepeat = false): Promise<string> {
       if (!session || session.closed || session.destroyed)
         session = connect(`https://${host}`, { servername: name }).on("error", () => {});
       const headers = { ":method": method, ":path": path, ":authority": name };
@@ -42,14 +42,14 @@ const senders = {
         const [response] = await once(stream, "response", { signal });
         return checked(response[":status"], await text(stream));
       } catch (error) {
-        if (/REFUSED_STREAM/.test(error.message) && used.closed) return send(method, path);
+        if (/REFUSED_STREAM/.test(error.message) && used.closed && !isRepeat) return send(method, path, true);
         throw error;
       }
     };
   },
   ws(host: string) {
     const socket = new WebSocket(`wss://${host}/`, { servername: name, headers: { host: name } });
-    const opened = once(socket, "open");
+    const opened = once(socket, "open", { signal: AbortSignal.timeout(timeoutMs) });
     socket.setMaxListeners(0);
     return async () => {
       await opened;

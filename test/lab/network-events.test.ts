@@ -27,26 +27,18 @@ const backends: readonly Step[] = [
   { backend: "host-gw", mtu: 1500, families: [4, 6] },
 ];
 
-/** Repeated until it is accepted, since an election on a busy machine can lose a write. */
 async function configure(host: Host, { backend, families }: Step): Promise<void> {
   const ipv6 = families.includes(6) ? { EnableIPv6: true, IPv6Network: "fc00:5::/48" } : {};
   const config = JSON.stringify({ Network: "10.5.0.0/16", ...ipv6, Backend: { Type: backend } });
-  await until(
-    "the configuration is stored",
-    async () => (await host.exec([executable, "net", "config", "set", config])).code === 0,
-  );
+  await host.must([executable, "net", "config", "set", config]);
 }
 
-/** What a day without renewal does to a subnet lease. Repeated for the same reason. */
+/** What a day without renewal does to a subnet lease. */
 async function endLease(asker: Host, { base }: Subnet): Promise<void> {
   const etcdctl = (line: string) =>
-    asker.exec(`ETCDCTL_API=3 etcdctl --endpoints http://${asker.ip}:2379 ${line}`);
-  await until(`the lease of ${base} has ended`, async () => {
-    const { code, stdout } = await etcdctl(`get -w json --prefix /coreos.com/network/subnets/${base}-24`);
-    const lease = /"lease":(\d+)/.exec(stdout)?.[1];
-    if (lease) await etcdctl(`lease revoke ${BigInt(lease).toString(16)}`);
-    return code === 0 && !lease;
-  });
+    asker.must(`ETCDCTL_API=3 etcdctl --endpoints http://${asker.ip}:2379 ${line}`);
+  const stored = await etcdctl(`get -w json --prefix /coreos.com/network/subnets/${base}-24`);
+  await etcdctl(`lease revoke ${BigInt(/"lease":(\d+)/.exec(stored)![1]!).toString(16)}`);
 }
 
 /** udp has no route for each peer; its tunnel refuses packets to a subnet without a lease (flannel.md 4.3). */

@@ -26,7 +26,14 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
     new Promise((resolve, reject) => {
       const headers = body === undefined ? {} : { "content-type": type };
       request(
-        { socketPath: `${server.root}/run/argosy/agent.sock`, method, path, headers, agent: false },
+        {
+          socketPath: `${server.root}/run/argosy/agent.sock`,
+          method,
+          path,
+          headers,
+          agent: false,
+          signal: AbortSignal.timeout(240_000),
+        },
         async (response) =>
           resolve({ status: response.statusCode, headers: response.headers, text: await text(response) }),
       )

@@ -2,11 +2,13 @@
  * Runs a task of test/operator/tasks.md: one bash in a directory of its own, `etcd` and `etcdctl` found on PATH. The page's hosts 10.0.0.x are
  * loopback addresses that no other task has.
  */
+
 import { spawn, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { membersNotReady } from "../support/until.ts";
 import type { Task } from "./page.ts";
 
 /** `etcd` and `etcdctl`: the files that these names lead to. */
@@ -21,26 +23,26 @@ const patienceSeconds = 120;
 const taskMsMax = 1_000_000;
 
 /**
- * What stands before every task. Facts are awaited: the command is typed again until it succeeds (or fails) with all texts in what it
- * prints, or is told that a try before, whose answer was lost, has made the change. Who is told so at the first try has changed nothing (the
- * member has not said its name yet). When the test's process is gone, whatever it was, descriptor 3 ends, and with it all that the task
- * started.
+ * Precedes every task. A command is polled until it succeeds (or fails) with all texts in its output. A change that must succeed is repeated
+ * only while its server is not up or the members are not ready. Descriptor 3 closes when the test's process ends, which kills all that the
+ * task started.
  */
 const prelude = `
 set -eE
 { cat <&3 >/dev/null; kill -KILL 0; } 2>/dev/null &
 exec 3<&-
 trap 'echo "=== failed: $BASH_COMMAND"' ERR
-made='member ID is not provided|[Mm]ember .*not found|Peer URLs already exists|can only promote a learner member$'
+changes='^etcdctl.* (put|del|add|remove|promote|update|passwd|enable|disarm|compact|defrag|move-leader)( |$)'
+early='${membersNotReady.source}|connection refused|ECONNREFUSED'
 awaited() {
-  local wanted=$1 line=$2 text output code tried=no end=$((SECONDS + ${patienceSeconds})); shift 2
+  local wanted=$1 line=$2 text output code end=$((SECONDS + ${patienceSeconds})); shift 2
   while :; do
     code=0; output=$(set +eE; trap - ERR; eval "$line" 2>&1) || code=1
     if [ $code = $wanted ]; then
       for text; do [[ $output == *"$text"* ]] || code=unsaid; done
       [ $code = unsaid ] || return 0
     fi
-    if ! [[ $output =~ $made ]]; then tried=yes; elif [ $wanted = 0 ] && [ $tried = yes ]; then return 0; fi
+    if [[ $wanted = 0 && $line =~ $changes && ! $output =~ $early ]]; then end=0; fi
     if [ $SECONDS -ge $end ]; then
       echo "=== $line"; echo "=== must end with $wanted and say: $*"; echo "=== ended with $code, said: $output"
       exit 1

@@ -39,10 +39,11 @@ test("the image's default command publishes no open store", { skip }, async (t) 
   const start = async (name) => {
     await host.must(`podman run -d --name ${name} ${shared} -v ${name}:/data argosy`);
     await until(`${name} serves`, async () => {
-      const put = await host.exec(`podman exec ${name} agent put greeting hello`);
-      if (/state improper/.test(put.stderr)) throw new Error(await host.must(`podman logs ${name} 2>&1`));
-      return put.code === 0;
+      const get = await host.exec(`podman exec ${name} agent get greeting`);
+      if (/state improper/.test(get.stderr)) throw new Error(await host.must(`podman logs ${name} 2>&1`));
+      return get.code === 0;
     });
+    await host.must(`podman exec ${name} agent put greeting hello`);
   };
 
   await start("plain");

@@ -1,10 +1,12 @@
 /** Servers of one cluster as processes of their own, for what a test cannot do to itself: kill one without a word. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "./ports.ts";
 import { program } from "./program.ts";
+import { inTime } from "./until.ts";
 
 export interface ProcessCluster {
   /** `http://host:port` for clients, one a member. */
@@ -47,7 +49,7 @@ export async function startProcesses(
     await rm(directory, { recursive: true, force: true });
   };
   try {
-    await Promise.all(children.map(serving));
+    await inTime("the agents serve", Promise.all(children.map(serving)));
   } catch (error) {
     await close();
     throw error;

@@ -1,4 +1,5 @@
 /** A built executable as users run it: under its link names, from a shell, with a server on loopback. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
@@ -8,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { attempt, type Outcome } from "../lab/command.ts";
 import { post } from "./gateway-client.ts";
 import { freePorts } from "./ports.ts";
-import { until } from "./until.ts";
+import { inTime, until } from "./until.ts";
 
 export const builtExecutable = fileURLToPath(new URL("../../dist/agent", import.meta.url));
 export const notBuilt = existsSync(builtExecutable) ? false : "dist/agent is missing: run npm run build";
@@ -75,6 +76,16 @@ export class BuiltAgent {
       symlinkSync(executable, join(bin, name));
   }
 
+  async takeLeadership(members: readonly BuiltAgent[], token?: string): Promise<void> {
+    const statusOf = (member: BuiltAgent) => member.v3("maintenance/status", {}, token);
+    const leader = await until("the members agree on a leader", async () => {
+      const all = await Promise.all(members.map(statusOf));
+      return members.find((_, at) => all.every(({ leader }) => leader === all[at].header.member_id));
+    });
+    const targetID = (await statusOf(this)).header.member_id;
+    if (leader !== this) await leader.v3("maintenance/transfer-leadership", { targetID }, token);
+  }
+
   signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
   }
@@ -84,7 +95,7 @@ export class BuiltAgent {
     if (!child || child.exitCode !== null || child.signalCode !== null) return;
     const gone = once(child, "exit");
     child.kill(signal);
-    await gone;
+    await inTime(`${this.name} exits`, gone);
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,7 @@
 /** A client of the JSON gateway as curl is one: plain HTTP/1.1, one exchange a call, streams read line by line. */
+
 import { type Agent, type ClientRequest, type IncomingHttpHeaders, request } from "node:http";
+import { inTime, until } from "./until.ts";
 
 export interface GatewayAnswer {
   readonly status: number;
@@ -20,7 +22,7 @@ export function post(
   body: string | Buffer = "{}",
   { headers = {}, method = "POST", agent }: PostOptions = {},
 ): Promise<GatewayAnswer> {
-  return new Promise((resolve, reject) => {
+  const answer = new Promise<GatewayAnswer>((resolve, reject) => {
     const bytes = Buffer.from(body);
     const call = request(`http://${endpoint}${path}`, {
       method,
@@ -43,6 +45,7 @@ export function post(
     });
     call.end(bytes);
   });
+  return inTime(`${endpoint} responds to ${method} ${path}`, answer);
 }
 
 /** A stream whose request stays open until `end`. */
@@ -51,7 +54,6 @@ export class GatewayStream {
   readonly #lines: string[] = [];
   #rest = "";
   #over = false;
-  #wake: (() => void) | undefined;
   /** Resolves with the response's status when its head is there. */
   readonly status: Promise<number>;
 
@@ -86,11 +88,7 @@ export class GatewayStream {
 
   /** The next line, or null when the response has ended. */
   async next(): Promise<string | null> {
-    while (this.#lines.length === 0 && !this.#over) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    await until(`${this.#request.path} sends a line`, () => this.#lines.length > 0 || this.#over);
     return this.#lines.shift() ?? null;
   }
 
@@ -98,11 +96,9 @@ export class GatewayStream {
     const lines = (this.#rest + text).split("\n");
     this.#rest = lines.pop() ?? "";
     this.#lines.push(...lines.filter((line) => line !== ""));
-    this.#wake?.();
   }
 
   #end(): void {
     this.#over = true;
-    this.#wake?.();
   }
 }

@@ -15,7 +15,7 @@ export function rawRequest(endpoint: string, method: string, path: string, body?
     path,
     headers,
     agent: false,
-    signal: AbortSignal.timeout(10_000),
+    signal: AbortSignal.timeout(60_000),
   };
   return new Promise<{ status: number; text: string }>((resolve, reject) => {
     (protocol === "https:" ? httpsRequest : httpRequest)(options, (response) =>

@@ -1,4 +1,5 @@
 /** The program as real processes, around one server that requires client certificates. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import type { Test } from "tap";
 import { authority, loopback } from "./certificates.ts";
 import { freePorts } from "./ports.ts";
 import { program } from "./program.ts";
-import { until } from "./until.ts";
+import { inTime, until } from "./until.ts";
 
 export interface Outcome {
   readonly ok: boolean;
@@ -29,7 +30,7 @@ export async function run(
   const [out, errors, [code]] = await Promise.all([
     text(child.stdout),
     text(child.stderr),
-    once(child, "exit"),
+    inTime(`${child.spawnargs.join(" ")} exits`, once(child, "exit")),
   ]);
   return { ok: code === 0, text: out + errors };
 }

@@ -11,15 +11,13 @@ async function startCluster(t: Test, executables: string[], more = {}) {
   t.teardown(() => Promise.all(members.map((member) => member.close())));
   const flags = {
     "initial-cluster": members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(","),
+    // With one member down, a slow write on either of the others would end the leader's term.
+    "election-timeout": "4000",
     ...more,
   };
   await Promise.all(members.map((member, at) => member.start(flags, executables[at])));
   return { members, flags };
 }
-
-/** Elections on a busy machine can fail a request that may safely be repeated. */
-const eventually = <Result>(what: string, work: () => Promise<Result>) =>
-  until(what, () => work().catch(() => null));
 
 /** Writes each key once, through one member, until stopped. */
 function startWriter(member: BuiltAgent, round: number) {
@@ -67,22 +65,12 @@ test("a rolling upgrade loses nothing", { skip: noRelease }, async (t) => {
     await member.start(flags);
     await progress(writers, 10);
     // The other build has led so far, or has followed: swap the roles.
-    await eventually("the upgraded member leads", async () => {
-      const token = await rootToken(member);
-      const { leader, header } = await member.v3("maintenance/status", {}, token);
-      if (leader === header.member_id) return true;
-      const move = (each: BuiltAgent) =>
-        each.v3("maintenance/transfer-leadership", { targetID: header.member_id }, token);
-      await Promise.any(members.map(move));
-      return false;
-    });
+    await member.takeLeadership(members, await rootToken(member));
     await progress(writers, 10);
     await Promise.all(writers.map((writer) => writer.stop()));
     acknowledged.push(...writers.flatMap((writer) => writer.acknowledged));
 
-    const [first, ...others] = await eventually("all members answer", () =>
-      Promise.all(members.map(contents)),
-    );
+    const [first, ...others] = await Promise.all(members.map(contents));
     for (const other of others) t.strictSame(other, first, `members agree after ${at + 1} upgraded`);
     const load = first.kvs.filter(({ key, value }) => key === value);
     const stored = new Set(load.map(({ key }) => key));
@@ -104,9 +92,7 @@ for (const [direction, sender, receiver] of [
   ["new to old", builtExecutable, releasedExecutable],
 ]) {
   test(`a snapshot goes from ${direction}`, { skip: noRelease }, async (t) => {
-    // With one member down, a slow write on either of the others would end the leader's term.
-    const settings = { "snapshot-count": "5", "election-timeout": "4000" };
-    const { members, flags } = await startCluster(t, [sender, sender, receiver], settings);
+    const { members, flags } = await startCluster(t, [sender, sender, receiver], { "snapshot-count": "5" });
     const [first, second, behind] = members;
     await behind.stop();
     await fill(first);
@@ -139,7 +125,9 @@ test("auth enable keeps the auth revision only when every member can", { skip: n
     const raised = await Promise.all(members.map(async (each) => (await revision(each, token)) - before));
     await member.v3("auth/disable", {}, token);
     // Each member has applied it before the next call is checked.
-    await Promise.all(members.map((each) => eventually("auth is off", () => revision(each))));
+    await Promise.all(
+      members.map((each) => until(`auth is off on ${each.name}`, () => revision(each).catch(() => null))),
+    );
     return raised;
   };
   t.strictSame(await enableThrough(first), [1, 1, 1], "mixed, through a new member");

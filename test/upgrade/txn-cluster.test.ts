@@ -1,4 +1,5 @@
 /** Transactions with several members of a oneof, and a full store, in clusters that run commit 85aac275. */
+
 import { connect } from "node:http2";
 import { test } from "tap";
 import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
@@ -59,11 +60,7 @@ test("a cluster that is stuck on an entry comes back when it is upgraded", { ski
   await Promise.all(members.map((member) => member.stop("SIGKILL")));
   await Promise.all(members.map((member) => member.start(flags)));
   t.strictSame(await keysOf(members), [before, before, before]);
-  t.ok(
-    await until("a write succeeds", () =>
-      members[1].v3("kv/put", { key: base64("after") }).catch(() => null),
-    ),
-  );
+  t.ok(await members[1].v3("kv/put", { key: base64("after") }));
 });
 
 test("the fuzzer finds the role bypass and the crash in the release", {

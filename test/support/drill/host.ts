@@ -7,7 +7,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { until as within } from "../until.ts";
+import { inTime, membersNotReady, until as within } from "../until.ts";
 
 const executable = fileURLToPath(new URL("../../../dist/agent", import.meta.url));
 /** Why no drill can be run, or false. */
@@ -17,11 +17,6 @@ export const executableMissing: string | false =
 export const patienceMs = 240_000;
 /** Each attempt starts a process, and a membership change is rejected for five seconds after a member has connected. */
 const retryMs = 2500;
-/** Errors after which the page says to wait and retry. */
-const tryAgain =
-  /unhealthy cluster|is in sync with leader|leader changed|connection refused|cannot reach|timed out|no leader/;
-/** The answer to a change that was made by a try before, whose own answer was lost. */
-const isDone = /Peer URLs already exists|member not found|can only promote a learner member(?! which)/;
 
 /** The scripts that stand for programs of a host. */
 export function writePrograms(root: string): void {
@@ -110,8 +105,8 @@ export class DrillHost {
     let last = "";
     const attempt = async (): Promise<string | null> => {
       const { code, text } = await this.#shell(this.#local(line));
-      if (code === 0 || (last !== "" && isDone.test(text))) return `${text} `;
-      if (!tryAgain.test(text)) throw new Error(`on ${this.name}: ${line}: ${text}`);
+      if (code === 0) return `${text} `;
+      if (!membersNotReady.test(text)) throw new Error(`on ${this.name}: ${line}: ${text}`);
       last = text;
       await pause(retryMs);
       return null;
@@ -126,7 +121,7 @@ export class DrillHost {
     if (child === null || !this.isRunning) return;
     const gone = new Promise((resolve) => child.once("exit", resolve));
     child.kill(signal);
-    await gone;
+    await inTime(`the agent on ${this.name} exits`, gone);
   }
 
   /** Everything under /var/lib. */

@@ -1,4 +1,5 @@
 /** The line behind locks and elections: order, wake-ups, and what is left behind when a waiter goes. */
+
 import { type Test, test } from "tap";
 import { enter, leaseOf, untilFirst } from "../../../src/api/v3/concurrency/line.ts";
 import { observe } from "../../../src/api/v3/concurrency/observe.ts";
@@ -10,6 +11,7 @@ import { ConcurrencyClient } from "../../compat/concurrency-story.ts";
 import { startFront } from "../../compat/front.ts";
 import { startMemoryFront } from "../../compat/memory-front.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";
+import { until } from "../../support/until.ts";
 
 /** A turn of the loop later, when everything in memory has come to rest. */
 const quiet = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -42,7 +44,7 @@ test("a hundred waiters: in order, and a release wakes one", async (t) => {
     const before = kv.calls.length;
     await kv.deleteRange({ key: keys[i]! });
     if (i + 1 === keys.length) break;
-    while (granted.length < i + 2) await quiet();
+    await until(() => quiet().then(() => granted.length >= i + 2));
     // The release, and one look of the one that is next.
     t.equal(kv.calls.length - before, 2);
   }

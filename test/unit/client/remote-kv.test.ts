@@ -119,7 +119,7 @@ test("no server at all, a silent server, a closed client", async (t) => {
   const front = await startMemoryFront();
   t.teardown(() => front.stop());
   const remote = new RemoteKv({ endpoints: [front.endpoint], requestTimeoutMs: 100 }, modules);
-  while ((await codeOf(remote.range({ key }))) !== "no error");
+  await until(async () => (await codeOf(remote.range({ key }))) === "no error");
   const release = front.kv.hold();
   t.equal(await codeOf(remote.range({ key })), "kv.timeout");
   release();

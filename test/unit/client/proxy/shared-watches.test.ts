@@ -1,10 +1,12 @@
 /** Many clients' watches over few of the store's: each is shown what it would have been shown alone. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "tap";
 import { SharedWatches } from "../../../../src/client/proxy/shared-watches.ts";
 import type { Event, WatchResponse, WatchStream } from "../../../../src/store/kv.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
 import { type SeededRandom, seededRandom } from "../../../support/random.ts";
+import { until } from "../../../support/until.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ranges = [["a"], ["b"], ["a", "c"], ["a", "z"]] as const;
@@ -124,14 +126,14 @@ test("creations are answered in order, a second watcher of one id is refused", a
   stream.create({ key: bytes("b"), watch_id: 5 });
   stream.create({ key: bytes("c") });
   t.equal(got.length, 0, "nothing is told from within a call");
-  while (got.length < 3) await nextTurn();
+  await until(() => got.length >= 3);
   t.match(got, [
     { created: true, canceled: false, watch_id: 5 },
     { created: true, canceled: true, watch_id: -1, cancel_reason: /duplicate watch ID/ },
     { created: true, canceled: false, watch_id: 0 },
   ]);
   stream.requestProgress();
-  while (got.length < 4) await nextTurn();
+  await until(() => got.length >= 4);
   t.match(got[3], { watch_id: -1, events: [] });
   stream.close();
   t.equal(unused, 1);
@@ -148,7 +150,7 @@ test("nothing is kept for a client that takes no more, and it misses nothing", a
   };
   const stream = watches.open({ deliver, closed: () => {} });
   stream.create({ key: bytes("a") });
-  while (shown.length === 0) await nextTurn();
+  await until(() => shown.length > 0);
   takes = false;
   for (let i = 0; i < 5; i++) {
     await kv.put({ key: bytes("a") });
@@ -158,6 +160,6 @@ test("nothing is kept for a client that takes no more, and it misses nothing", a
   t.equal(watches.storeWatchers, 0);
   takes = true;
   stream.resume();
-  while (shown.length < 6) await nextTurn();
+  await until(() => shown.length >= 6);
   t.strictSame(shown, ["created", "2 a", "3 a", "4 a", "5 a", "6 a"]);
 });

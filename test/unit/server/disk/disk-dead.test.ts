@@ -2,6 +2,7 @@
  * A write of the log fails, in a real process: the member ends at once, tells nobody that the write was done, exits with 1 (what
  * systemd then sees and, with Restart=, starts again) and says why; what it had acknowledged is there at the next start.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -9,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { test } from "tap";
 import { freePorts } from "../../../support/ports.ts";
 import { testDirectory } from "../../../support/test-directory.ts";
+import { until } from "../../../support/until.ts";
 
 const main = fileURLToPath(new URL("../../../../src/main.ts", import.meta.url));
 const hook = fileURLToPath(new URL("../../../support/fail-writes.ts", import.meta.url));
@@ -75,11 +77,12 @@ test("a dead disk ends the process, and nothing acknowledged is lost", async (t)
   first.child.kill("SIGUSR2");
   // Some puts may still come before the signal is taken.
   let acknowledged = 0;
-  for (;;) {
+  await until("a put fails", async () => {
     const answer = await ask(client, "put", { key: base64(`n${acknowledged}`), value: base64("2") });
-    if (answer?.status !== 200) break;
+    if (answer?.status !== 200) return true;
     acknowledged++;
-  }
+    return false;
+  });
   t.equal(await first.exited, 1);
   const last = first
     .log()

@@ -1,9 +1,11 @@
 /** The two doors of one keyspace, on a running server: what one side does, the other sees. */
+
 import { type Test, test } from "tap";
 import { type KvClient, KvError, type WatchResponse } from "../../../../src/store/kv.ts";
 import type { V2Client, V2Event, V2WatchRequest } from "../../../../src/store/v2/v2-client.ts";
 import { AuthUserAddRequest } from "../../../../src/store/wire/admin-messages.ts";
 import { startCluster } from "../../../support/agents.ts";
+import { until } from "../../../support/until.ts";
 import { aChange, eventText } from "../../../support/v2-world.ts";
 
 const cluster = await startCluster(1, { "heartbeat-interval": "30", "election-timeout": "300" });
@@ -125,18 +127,16 @@ function wait(client: V2Client, request: Partial<V2WatchRequest>, options = {}):
 /** Each call gives the events of the next response. */
 function watchPrefix(client: KvClient, prefix: string): () => Promise<string[]> {
   const responses: WatchResponse[] = [];
-  let arrived = (): void => {};
   const stream = client.openWatch({
     deliver(response) {
       if (response.events.length > 0) responses.push(response);
-      arrived();
       return true;
     },
     closed() {},
   });
   stream.create({ key: bytes(prefix), range_end: bytes(`${prefix.slice(0, -1)}0`) });
   return async () => {
-    while (responses.length === 0) await new Promise<void>((resolve) => (arrived = resolve));
+    await until(`${prefix} changes`, () => responses.length > 0);
     return responses.shift()!.events.map(({ type, kv: pair }) => {
       const { key, value } = pair!;
       return type === 0 ? `PUT ${Buffer.from(key)}=${Buffer.from(value)}` : `DELETE ${Buffer.from(key)}`;

@@ -2,12 +2,14 @@
  * Stories and seeded chaos over the whole units module: never two copies of what has `Lost=stop`, nothing stopped that was not to be, and
  * everything runs, once, when faults have stopped.
  */
+
 import tap, { type Test, test } from "tap";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { registryKeys } from "../../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../../src/units/core/report.ts";
 import { seededRandom } from "../../../support/random.ts";
 import { UnitsWorld } from "../../../support/units-world.ts";
+import { until } from "../../../support/until.ts";
 
 tap.setTimeout(600_000);
 
@@ -263,7 +265,12 @@ test("a unit that takes another's place is launched when it has started, not whi
   await launch(world, "a.service");
   await world.pass(1_000);
   const stepsUntilLaunched = async (before: number): Promise<string[]> => {
-    while ((await module.unit("a.service"))?.currentState !== "launched") await world.pass(10);
+    await until(
+      "a.service is launched",
+      async () =>
+        (await module.unit("a.service"))?.currentState === "launched" || world.pass(10).then(() => false),
+      { everyMs: 0 },
+    );
     return host.steps.slice(before);
   };
   const anew = ["unload a.service", "load a.service", "start a.service"];
