@@ -9,7 +9,6 @@ import { chunkFunction } from "./chunks.ts";
 import { bundleDashboard } from "./dashboard.ts";
 import { libraryPatches } from "./library-patches.ts";
 import { type Arch, platform, root } from "./platform.ts";
-import { privateNamesPlugin } from "./private-names.ts";
 import { sha256 } from "./runtime/content-file.ts";
 
 export interface BundleOptions {
@@ -82,7 +81,7 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
       "import.meta.url": "__argosyFileUrl",
       __ARGOSY_BUILD__: JSON.stringify(`argosy-build ${options.version} ${options.commit ?? ""}`),
     },
-    plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk), privateNamesPlugin()],
+    plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk)],
   });
   const chunks = result.outputFiles.map(({ path, text }) => {
     const stranger = /[^\0-\x7f]/.exec(text)?.index;

@@ -15,40 +15,40 @@ export interface CancelSignal {
 
 /** A signal and the switch to it in one. Listeners run once, in the order in which they were added. */
 export class Cancellation implements CancelSignal {
-  #aborted = false;
+  private isAborted = false;
   /** Nearly always there is one, and a list would be three times as large. */
-  #first: CancelListener | null = null;
-  #others: CancelListener[] | null = null;
+  private first: CancelListener | null = null;
+  private others: CancelListener[] | null = null;
 
   get aborted(): boolean {
-    return this.#aborted;
+    return this.isAborted;
   }
 
   addEventListener(_type: "abort", listener: CancelListener): void {
-    if (this.#aborted) return;
-    if (this.#first === null && this.#others === null) this.#first = listener;
+    if (this.isAborted) return;
+    if (this.first === null && this.others === null) this.first = listener;
     else {
-      this.#others ??= [];
-      this.#others.push(listener);
+      this.others ??= [];
+      this.others.push(listener);
     }
   }
 
   removeEventListener(_type: "abort", listener: CancelListener): void {
-    if (this.#first === listener) {
-      this.#first = null;
+    if (this.first === listener) {
+      this.first = null;
       return;
     }
-    const at = this.#others?.indexOf(listener) ?? -1;
-    if (at >= 0) this.#others!.splice(at, 1);
+    const at = this.others?.indexOf(listener) ?? -1;
+    if (at >= 0) this.others!.splice(at, 1);
   }
 
   /** Fires the signal. Idempotent. */
   abort(): void {
-    if (this.#aborted) return;
-    this.#aborted = true;
-    const [first, others] = [this.#first, this.#others];
-    this.#first = null;
-    this.#others = null;
+    if (this.isAborted) return;
+    this.isAborted = true;
+    const [first, others] = [this.first, this.others];
+    this.first = null;
+    this.others = null;
     if (first !== null) tell(first);
     for (const listener of others ?? []) tell(listener);
   }

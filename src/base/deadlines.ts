@@ -17,35 +17,35 @@ export abstract class Deadline {
 }
 
 export class Deadlines {
-  readonly #clock: Clock;
-  readonly #lengthMs: number;
-  #first: Deadline | null = null;
-  #last: Deadline | null = null;
-  #timer: Timer | undefined;
+  private readonly clock: Clock;
+  private readonly lengthMs: number;
+  private first: Deadline | null = null;
+  private last: Deadline | null = null;
+  private timer: Timer | undefined;
 
   constructor(options: { lengthMs: number }, modules: { clock: Clock }) {
-    this.#clock = modules.clock;
-    this.#lengthMs = options.lengthMs;
+    this.clock = modules.clock;
+    this.lengthMs = options.lengthMs;
   }
 
   /** Expires a new deadline after the common length, unless it is removed first. */
   start(deadline: Deadline): void {
     // Rounded, because V8 allocates every non-integer field on the heap.
-    deadline.at = Math.ceil(this.#clock.now() + this.#lengthMs) as Instant;
-    deadline.before = this.#last;
-    if (this.#last === null) this.#first = deadline;
-    else this.#last.after = deadline;
-    this.#last = deadline;
-    if (!this.#timer) this.#arm(deadline);
+    deadline.at = Math.ceil(this.clock.now() + this.lengthMs) as Instant;
+    deadline.before = this.last;
+    if (this.last === null) this.first = deadline;
+    else this.last.after = deadline;
+    this.last = deadline;
+    if (!this.timer) this.arm(deadline);
   }
 
   /** Of these deadlines; a second time does nothing. */
   remove(deadline: Deadline): void {
     const { before, after } = deadline;
-    if (before === null && this.#first !== deadline) return;
-    if (before === null) this.#first = after;
+    if (before === null && this.first !== deadline) return;
+    if (before === null) this.first = after;
     else before.after = after;
-    if (after === null) this.#last = before;
+    if (after === null) this.last = before;
     else after.before = before;
     deadline.before = null;
     deadline.after = null;
@@ -53,22 +53,22 @@ export class Deadlines {
 
   /** Expires everything that is still open: nobody waits for ever on something that has ended. */
   close(): void {
-    this.#timer?.cancel();
-    while (this.#first !== null) this.#expire(this.#first);
+    this.timer?.cancel();
+    while (this.first !== null) this.expire(this.first);
   }
 
-  #expire(deadline: Deadline): void {
+  private expire(deadline: Deadline): void {
     this.remove(deadline);
     deadline.expire();
   }
 
-  #arm(first: Deadline): void {
-    this.#timer = this.#clock.at(first.at, () => {
-      const now = this.#clock.now();
-      while (this.#first !== null && this.#first.at <= now) this.#expire(this.#first);
+  private arm(first: Deadline): void {
+    this.timer = this.clock.at(first.at, () => {
+      const now = this.clock.now();
+      while (this.first !== null && this.first.at <= now) this.expire(this.first);
       // Only now: one that is added by who expires is not the next.
-      this.#timer = undefined;
-      if (this.#first !== null) this.#arm(this.#first);
+      this.timer = undefined;
+      if (this.first !== null) this.arm(this.first);
     });
   }
 }

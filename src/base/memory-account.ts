@@ -56,8 +56,8 @@ export class Account {
   transferred = 0;
   /** Since when the budget has seen data pending. Idle time before that is no stall. */
   pendingSinceMs: number | null = null;
-  #buffers: Map<Uint8Array, number> | null = null;
-  #isClosed = false;
+  private buffers: Map<Uint8Array, number> | null = null;
+  private isClosed = false;
 
   constructor(ledger: Ledger, holder: Holder) {
     this.ledger = ledger;
@@ -66,7 +66,7 @@ export class Account {
 
   /** Negative bytes are given back. Does nothing after `close`. */
   add(kind: MemoryKind, bytes: number): void {
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     this.bytes[kind]! += bytes;
     this.total += bytes;
     this.ledger.add(kind, bytes);
@@ -76,13 +76,13 @@ export class Account {
   addBuffer(buffer: Uint8Array, count: 1 | -1): void {
     const isShared = buffer.length >= sharedBytesMin;
     this.add(MemoryKind.responses, count * (bufferOverheadBytes + (isShared ? 0 : buffer.length)));
-    if (!isShared || this.#isClosed) return;
-    this.#buffers ??= new Map();
-    const before = this.#buffers.get(buffer) ?? 0;
+    if (!isShared || this.isClosed) return;
+    this.buffers ??= new Map();
+    const before = this.buffers.get(buffer) ?? 0;
     const after = before + count;
-    if (after === 0) this.#buffers.delete(buffer);
-    else this.#buffers.set(buffer, after);
-    if (before === 0 || after === 0) this.#share(buffer, count);
+    if (after === 0) this.buffers.delete(buffer);
+    else this.buffers.set(buffer, after);
+    if (before === 0 || after === 0) this.share(buffer, count);
   }
 
   /** True if the connection must stop reading until `holder.resume`. */
@@ -92,15 +92,15 @@ export class Account {
 
   /** Gives everything back. */
   close(): void {
-    if (this.#isClosed) return;
-    for (const buffer of this.#buffers?.keys() ?? []) this.#share(buffer, -1);
-    this.#buffers = null;
+    if (this.isClosed) return;
+    for (const buffer of this.buffers?.keys() ?? []) this.share(buffer, -1);
+    this.buffers = null;
     for (const kind of Object.values(MemoryKind)) this.add(kind, -this.bytes[kind]!);
-    this.#isClosed = true;
+    this.isClosed = true;
     this.ledger.closed(this);
   }
 
-  #share(buffer: Uint8Array, count: 1 | -1): void {
+  private share(buffer: Uint8Array, count: 1 | -1): void {
     this.bytes[MemoryKind.responses]! += count * buffer.length;
     this.total += count * buffer.length;
     this.ledger.share(buffer, count);
@@ -110,23 +110,23 @@ export class Account {
 /** Calls on hot paths extend this class, so that accounting allocates nothing. */
 export class Claim {
   readonly account: Account;
-  #streams = 0;
-  #requests = 0;
-  #responses = 0;
-  #unsent = 0;
-  #waiter: Waiter | null = null;
-  #isReleased = false;
+  private streams = 0;
+  private requests = 0;
+  private responses = 0;
+  private unsent = 0;
+  private waiter: Waiter | null = null;
+  private released = false;
 
   constructor(account: Account) {
     this.account = account;
   }
 
   get isReleased(): boolean {
-    return this.#isReleased;
+    return this.released;
   }
 
   get responseBytes(): number {
-    return this.#responses;
+    return this.responses;
   }
 
   /** See Ledger. */
@@ -136,35 +136,35 @@ export class Claim {
 
   /** Negative bytes are given back. Does nothing after `release`. */
   hold(kind: Exclude<MemoryKind, typeof MemoryKind.connections>, bytes: number): void {
-    if (this.#isReleased) return;
-    if (kind === MemoryKind.requests) this.#requests += bytes;
-    else if (kind === MemoryKind.responses) this.#responses += bytes;
-    else this.#streams += bytes;
+    if (this.released) return;
+    if (kind === MemoryKind.requests) this.requests += bytes;
+    else if (kind === MemoryKind.responses) this.responses += bytes;
+    else this.streams += bytes;
     this.account.add(kind, bytes);
   }
 
   /** Sets the bytes that wait in the socket. */
   holdUnsent(bytes: number): void {
-    if (bytes !== this.#unsent) this.hold(MemoryKind.responses, bytes - this.#unsent);
-    this.#unsent = bytes;
+    if (bytes !== this.unsent) this.hold(MemoryKind.responses, bytes - this.unsent);
+    this.unsent = bytes;
   }
 
   /** Holds memory for a response before it is built. Null if it is held already; else the promise says whether it was granted. */
   reserve(bytes: number): Promise<boolean> | null {
     const { account } = this;
-    if (this.#isReleased) return Promise.resolve(false);
+    if (this.released) return Promise.resolve(false);
     if (account.ledger.admits(account, bytes)) {
       this.hold(MemoryKind.responses, bytes);
       return null;
     }
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const settle = (isGranted: boolean): void => {
-      this.#waiter = null;
+      this.waiter = null;
       if (isGranted) this.hold(MemoryKind.responses, bytes);
       resolve(isGranted);
     };
-    this.#waiter = { account, bytes, sinceMs: null, settle };
-    account.ledger.wait(this.#waiter);
+    this.waiter = { account, bytes, sinceMs: null, settle };
+    account.ledger.wait(this.waiter);
     return promise;
   }
 
@@ -176,12 +176,12 @@ export class Claim {
 
   /** Gives everything back. */
   release(): void {
-    if (this.#isReleased) return;
-    this.#isReleased = true;
+    if (this.released) return;
+    this.released = true;
     const { account } = this;
-    if (this.#waiter) account.ledger.cancel(this.#waiter);
-    if (this.#streams !== 0) account.add(MemoryKind.streams, -this.#streams);
-    if (this.#requests !== 0) account.add(MemoryKind.requests, -this.#requests);
-    if (this.#responses !== 0) account.add(MemoryKind.responses, -this.#responses);
+    if (this.waiter) account.ledger.cancel(this.waiter);
+    if (this.streams !== 0) account.add(MemoryKind.streams, -this.streams);
+    if (this.requests !== 0) account.add(MemoryKind.requests, -this.requests);
+    if (this.responses !== 0) account.add(MemoryKind.responses, -this.responses);
   }
 }

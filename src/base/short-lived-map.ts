@@ -18,51 +18,51 @@ const chainLength = 2;
 
 /** Keys are counted up, so their lowest bits spread them. No order is kept. */
 export class ShortLivedMap<Key extends number | bigint, Value> {
-  #chains = emptyChains<Key, Value>(16);
-  #size = 0;
+  private chains = emptyChains<Key, Value>(16);
+  private entryCount = 0;
   /** Deleted entries, without their values, for the next `set`. Like the table, this list never shrinks. */
-  #free: Chain<Key, Value> = null;
+  private free: Chain<Key, Value> = null;
 
   get size(): number {
-    return this.#size;
+    return this.entryCount;
   }
 
   has(key: Key): boolean {
-    return this.#find(key) !== null;
+    return this.find(key) !== null;
   }
 
   get(key: Key): Value | undefined {
-    return this.#find(key)?.value;
+    return this.find(key)?.value;
   }
 
   set(key: Key, value: Value): void {
-    const found = this.#find(key);
+    const found = this.find(key);
     if (found !== null) {
       found.value = value;
       return;
     }
-    if (this.#size >= this.#chains.length * chainLength) this.#grow();
-    const at = this.#chainOf(key);
-    const entry = this.#free ?? { key, value, next: null };
-    this.#free = entry.next;
+    if (this.entryCount >= this.chains.length * chainLength) this.grow();
+    const at = this.chainOf(key);
+    const entry = this.free ?? { key, value, next: null };
+    this.free = entry.next;
     entry.key = key;
     entry.value = value;
-    entry.next = this.#chains[at] ?? null;
-    this.#chains[at] = entry;
-    this.#size++;
+    entry.next = this.chains[at] ?? null;
+    this.chains[at] = entry;
+    this.entryCount++;
   }
 
   delete(key: Key): boolean {
-    const at = this.#chainOf(key);
+    const at = this.chainOf(key);
     let before: Chain<Key, Value> = null;
-    for (let entry = this.#chains[at] ?? null; entry !== null; entry = entry.next) {
+    for (let entry = this.chains[at] ?? null; entry !== null; entry = entry.next) {
       if (entry.key === key) {
-        if (before === null) this.#chains[at] = entry.next;
+        if (before === null) this.chains[at] = entry.next;
         else before.next = entry.next;
         entry.value = undefined as Value;
-        entry.next = this.#free;
-        this.#free = entry;
-        this.#size--;
+        entry.next = this.free;
+        this.free = entry;
+        this.entryCount--;
         return true;
       }
       before = entry;
@@ -72,39 +72,39 @@ export class ShortLivedMap<Key extends number | bigint, Value> {
 
   /** As they are now; the map may change while they are looked at. */
   keys(): Key[] {
-    return this.#entries().map(({ key }) => key);
+    return this.entries().map(({ key }) => key);
   }
 
   values(): Value[] {
-    return this.#entries().map(({ value }) => value);
+    return this.entries().map(({ value }) => value);
   }
 
-  #entries(): Entry<Key, Value>[] {
+  private entries(): Entry<Key, Value>[] {
     const all: Entry<Key, Value>[] = [];
-    for (const first of this.#chains)
+    for (const first of this.chains)
       for (let entry = first; entry !== null; entry = entry.next) all.push(entry);
     return all;
   }
 
-  #find(key: Key): Entry<Key, Value> | null {
-    let entry = this.#chains[this.#chainOf(key)] ?? null;
+  private find(key: Key): Entry<Key, Value> | null {
+    let entry = this.chains[this.chainOf(key)] ?? null;
     while (entry !== null && entry.key !== key) entry = entry.next;
     return entry;
   }
 
-  #chainOf(key: Key): number {
+  private chainOf(key: Key): number {
     const low = typeof key === "number" ? key : lowHalf(key);
-    return low & (this.#chains.length - 1);
+    return low & (this.chains.length - 1);
   }
 
-  #grow(): void {
-    const entries = this.#entries();
-    this.#chains.fill(null);
-    this.#chains = emptyChains(this.#chains.length * 2);
+  private grow(): void {
+    const entries = this.entries();
+    this.chains.fill(null);
+    this.chains = emptyChains(this.chains.length * 2);
     for (const entry of entries) {
-      const at = this.#chainOf(entry.key);
-      entry.next = this.#chains[at] ?? null;
-      this.#chains[at] = entry;
+      const at = this.chainOf(entry.key);
+      entry.next = this.chains[at] ?? null;
+      this.chains[at] = entry;
     }
   }
 }

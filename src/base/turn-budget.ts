@@ -29,40 +29,40 @@ export interface TurnBudget {
 }
 
 export class SharedTurn implements TurnBudget {
-  readonly #now: () => Instant;
-  readonly #turn: () => number;
-  #current = Number.NaN;
-  #startedAt = 0;
-  #isQueued = false;
+  private readonly now: () => Instant;
+  private readonly turn: () => number;
+  private current = Number.NaN;
+  private startedAt = 0;
+  private isQueued = false;
   stretch = 1;
   /** Those who had their least in this turn. */
-  #served: object[] = [];
+  private served: object[] = [];
 
   /** `turn` is a number that differs from one turn of the loop to the next. */
   constructor(modules: { now: () => Instant; turn: () => number }) {
-    this.#now = modules.now;
-    this.#turn = modules.turn;
+    this.now = modules.now;
+    this.turn = modules.turn;
   }
 
   until(mostMs: number, leastMs: number, who?: object): Instant {
-    const now = this.#now();
-    const turn = this.#turn();
-    if (turn !== this.#current) {
-      this.#current = turn;
-      this.#startedAt = now;
-      if (!this.#isQueued) this.stretch = 1;
-      this.#isQueued = false;
-      if (this.#served.length > 0) this.#served = [];
+    const now = this.now();
+    const turn = this.turn();
+    if (turn !== this.current) {
+      this.current = turn;
+      this.startedAt = now;
+      if (!this.isQueued) this.stretch = 1;
+      this.isQueued = false;
+      if (this.served.length > 0) this.served = [];
     }
-    const until = Math.min(now + mostMs * this.stretch, this.#startedAt + turnMs * this.stretch);
+    const until = Math.min(now + mostMs * this.stretch, this.startedAt + turnMs * this.stretch);
     const least = now + leastMs * this.stretch;
-    if (until >= least || (who && this.#served.includes(who))) return Math.max(now, until) as Instant;
-    if (who) this.#served.push(who);
+    if (until >= least || (who && this.served.includes(who))) return Math.max(now, until) as Instant;
+    if (who) this.served.push(who);
     return least as Instant;
   }
 
   queued(waitedMs: number): void {
-    this.#isQueued = true;
+    this.isQueued = true;
     this.stretch = Math.min(stretchMax, Math.max(1, waitedMs / 2 / turnMs));
   }
 }

@@ -60,9 +60,9 @@ export function decodeBody<Value>(body: Uint8Array, read: (reader: ByteReader) =
 export class FrameSplitter {
   /** Frames longer than this are refused; small until the other side has said who it is. */
   bytesMax: number;
-  #parts: Buffer[] = [];
-  #have = 0;
-  #need = headBytes;
+  private parts: Buffer[] = [];
+  private have = 0;
+  private need = headBytes;
 
   constructor(bytesMax: number = frameBytesMax) {
     this.bytesMax = bytesMax;
@@ -70,24 +70,24 @@ export class FrameSplitter {
 
   /** The frames that `chunk` completes. Throws PeerCodecError for a length that no frame may have. */
   *push(chunk: Uint8Array): Generator<Frame> {
-    this.#parts.push(asBuffer(chunk));
-    this.#have += chunk.length;
-    if (this.#have < this.#need) return;
-    const bytes = this.#parts.length === 1 ? this.#parts[0]! : Buffer.concat(this.#parts);
+    this.parts.push(asBuffer(chunk));
+    this.have += chunk.length;
+    if (this.have < this.need) return;
+    const bytes = this.parts.length === 1 ? this.parts[0]! : Buffer.concat(this.parts);
     let at = 0;
-    let need = this.#needed(bytes, at);
+    let need = this.needed(bytes, at);
     while (bytes.length - at >= need) {
       yield { type: bytes[at + 4]!, body: bytes.subarray(at + headBytes, at + need) };
       at += need;
-      need = this.#needed(bytes, at);
+      need = this.needed(bytes, at);
     }
-    this.#have = bytes.length - at;
-    this.#parts = this.#have === 0 ? [] : [bytes.subarray(at)];
-    this.#need = need;
+    this.have = bytes.length - at;
+    this.parts = this.have === 0 ? [] : [bytes.subarray(at)];
+    this.need = need;
   }
 
   /** Size of the frame at `at`, or of a head while that is not whole. */
-  #needed(bytes: Buffer, at: number): number {
+  private needed(bytes: Buffer, at: number): number {
     if (bytes.length - at < headBytes) return headBytes;
     const length = bytes.readUInt32LE(at);
     if (length === 0 || length > this.bytesMax) throw new PeerCodecError(`invalid frame length ${length}`);

@@ -178,22 +178,22 @@ export class EntryCursor implements Entry {
   buffer!: Buffer;
   start = 0;
   end = 0;
-  readonly #blocks: readonly EntryBlock[];
-  #nextBlock = 0;
-  #blockEnd = 0;
+  private readonly blocks: readonly EntryBlock[];
+  private nextBlock = 0;
+  private blockEnd = 0;
 
   constructor(blocks: readonly EntryBlock[]) {
-    this.#blocks = blocks;
+    this.blocks = blocks;
   }
 
   /** False after the last entry. */
   next(): boolean {
     let at = this.end;
-    if (at === this.#blockEnd) {
-      if (this.#nextBlock === this.#blocks.length) return false;
-      const block = this.#blocks[this.#nextBlock++]!;
+    if (at === this.blockEnd) {
+      if (this.nextBlock === this.blocks.length) return false;
+      const block = this.blocks[this.nextBlock++]!;
       this.buffer = block.buffer;
-      this.#blockEnd = block.end;
+      this.blockEnd = block.end;
       at = block.start;
     }
     this.start = at + headerBytes;
@@ -238,18 +238,18 @@ const sharedBufferBytes = 64 * 1024;
 export class EntryWriter {
   /** Entries since the last `take`. */
   length = 0;
-  readonly #bufferBytes: number;
-  #blocks: EntryBlock[] = [];
-  #buffer: Buffer | null = null;
-  /** The open block of `#buffer`. */
-  #start = 0;
-  #last = 0;
-  #end = 0;
-  #open = 0;
+  private readonly bufferBytes: number;
+  private blocks: EntryBlock[] = [];
+  private buffer: Buffer | null = null;
+  /** The open block of `buffer`. */
+  private start = 0;
+  private last = 0;
+  private end = 0;
+  private open = 0;
 
   /** A smaller `bufferBytes` must hold each small entry. */
   constructor(bufferBytes: number = sharedBufferBytes) {
-    this.#bufferBytes = bufferBytes;
+    this.bufferBytes = bufferBytes;
   }
 
   add(type: Entry["type"], data: EntryData, index = 0, term = 0): void {
@@ -257,37 +257,37 @@ export class EntryWriter {
     if (size >= ownBufferBytesMin) {
       const buffer = Buffer.allocUnsafeSlow(size);
       writeEntry(buffer, 0, type, data, index, term);
-      this.#closeBlock();
-      this.#blocks.push({ buffer, start: 0, last: 0, end: size, length: 1 });
+      this.closeBlock();
+      this.blocks.push({ buffer, start: 0, last: 0, end: size, length: 1 });
     } else {
-      if (this.#buffer === null || this.#end + size > this.#buffer.length) {
-        this.#closeBlock();
+      if (this.buffer === null || this.end + size > this.buffer.length) {
+        this.closeBlock();
         // Not from Node's pool, whose other contents the log would keep in memory.
-        this.#buffer = Buffer.allocUnsafeSlow(this.#bufferBytes);
-        this.#start = this.#end = 0;
+        this.buffer = Buffer.allocUnsafeSlow(this.bufferBytes);
+        this.start = this.end = 0;
       }
-      writeEntry(this.#buffer, this.#end, type, data, index, term);
-      this.#last = this.#end;
-      this.#end += size;
-      this.#open++;
+      writeEntry(this.buffer, this.end, type, data, index, term);
+      this.last = this.end;
+      this.end += size;
+      this.open++;
     }
     this.length++;
   }
 
   take(): Entries {
-    this.#closeBlock();
-    const entries = new Entries(this.#blocks);
-    this.#blocks = [];
+    this.closeBlock();
+    const entries = new Entries(this.blocks);
+    this.blocks = [];
     this.length = 0;
     return entries;
   }
 
-  #closeBlock(): void {
-    if (this.#open === 0) return;
-    const buffer = this.#buffer!;
-    this.#blocks.push({ buffer, start: this.#start, last: this.#last, end: this.#end, length: this.#open });
-    this.#start = this.#end;
-    this.#open = 0;
+  private closeBlock(): void {
+    if (this.open === 0) return;
+    const buffer = this.buffer!;
+    this.blocks.push({ buffer, start: this.start, last: this.last, end: this.end, length: this.open });
+    this.start = this.end;
+    this.open = 0;
   }
 }
 

@@ -29,8 +29,8 @@ const shell: readonly OfAgent[] = [
     name: "proposed-again",
     what: "after a leader change, a member proposes entries that were already appended",
     file: "src/server/replication/pending.ts",
-    find: "this.#attemptedUpTo(term - 1)",
-    replace: "this.#attemptedUpTo(term)",
+    find: "this.attemptedUpTo(term - 1)",
+    replace: "this.attemptedUpTo(term)",
   },
 ];
 
@@ -99,8 +99,8 @@ const store: readonly OfAgent[] = [
     name: "watch-half-revision",
     what: "a watcher receives only one change of a revision",
     file: "src/store/watch/offer.ts",
-    find: "const batch = (this.#matched.get(group) ?? this.#start).with(event);",
-    replace: "const batch = this.#start.with(event);",
+    find: "const batch = (this.matched.get(group) ?? this.start).with(event);",
+    replace: "const batch = this.start.with(event);",
   },
   {
     name: "watch-gap-at-hand-over",

@@ -13,33 +13,33 @@ export interface Flushable {
 }
 
 export class Flusher {
-  readonly #now: () => number;
-  readonly #budget: TurnBudget;
-  #waiting: Flushable[] = [];
-  #turn: NodeJS.Immediate | undefined;
+  private readonly now: () => number;
+  private readonly budget: TurnBudget;
+  private waiting: Flushable[] = [];
+  private turn: NodeJS.Immediate | undefined;
 
   /** `now` is in milliseconds, with fractions. */
   constructor(modules: { now: () => number; turn: TurnBudget }) {
-    this.#budget = modules.turn;
-    this.#now = modules.now;
+    this.budget = modules.turn;
+    this.now = modules.now;
   }
 
   /** Calls `each.flush` at the end of this turn, or soon after. Call it once per turn and connection. */
   later(each: Flushable): void {
-    this.#waiting.push(each);
-    this.#turn ??= setImmediate(() => this.#flush());
+    this.waiting.push(each);
+    this.turn ??= setImmediate(() => this.flush());
   }
 
-  #flush(): void {
-    this.#turn = undefined;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    const end = this.#now() + mostMs * this.#budget.stretch;
+  private flush(): void {
+    this.turn = undefined;
+    const waiting = this.waiting;
+    this.waiting = [];
+    const end = this.now() + mostMs * this.budget.stretch;
     let flushed = 0;
     do waiting[flushed++]!.flush();
-    while (flushed < waiting.length && this.#now() < end);
+    while (flushed < waiting.length && this.now() < end);
     if (flushed === waiting.length) return;
-    this.#waiting = [...waiting.slice(flushed), ...this.#waiting];
-    this.#turn ??= setImmediate(() => this.#flush());
+    this.waiting = [...waiting.slice(flushed), ...this.waiting];
+    this.turn ??= setImmediate(() => this.flush());
   }
 }

@@ -77,16 +77,16 @@ export interface Client {
 class ClientMetadata implements Metadata {
   readonly certificateUser: string | undefined;
   readonly address: string | undefined;
-  readonly #headers: RequestHeaders;
+  private readonly headers: RequestHeaders;
 
   constructor(headers: RequestHeaders, { user, address }: Client) {
     this.certificateUser = user ?? undefined;
     this.address = address;
-    this.#headers = headers;
+    this.headers = headers;
   }
 
   get(name: string): string | undefined {
-    return this.#headers.get(name);
+    return this.headers.get(name);
   }
 }
 
@@ -97,29 +97,29 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   message: Uint8Array = emptyBytes;
   /** Set for a unary call, which has no handler that listens: functions for each call would outweigh it. */
   unary: UnaryMethod | null = null;
-  #served = false;
+  private served = false;
   /** A reply that comes at once waits for the frames behind the message, which usually end the request. */
-  #isHandling = false;
+  private isHandling = false;
   onMessage: (message: Uint8Array) => void = ignore;
   onHalfClose: () => void = ignore;
   onDrain: () => void = ignore;
   onDone: () => void = ignore;
-  readonly #stream: Http2Stream;
-  readonly #context: CallContext;
-  readonly #observer: GrpcObserver;
-  readonly #startedAt: number;
-  readonly #isBrief: boolean;
+  private readonly stream: Http2Stream;
+  private readonly context: CallContext;
+  private readonly observer: GrpcObserver;
+  private readonly startedAt: number;
+  private readonly isBrief: boolean;
   /** Null while the body may still be one whole message, and once the call is done. */
-  #messages: GrpcMessages | null = null;
+  private messages: GrpcMessages | null = null;
   /** Made when somebody asks for the signal: most calls end without one. */
-  #cancellation: Cancellation | undefined;
-  #aborted = false;
-  #deadline: Timer | undefined;
-  #responded = false;
-  #done = false;
-  #paused = false;
+  private cancellation: Cancellation | undefined;
+  private isAborted = false;
+  private deadline: Timer | undefined;
+  private responded = false;
+  private done = false;
+  private paused = false;
   /** The client has half-closed, and the handler does not know yet. */
-  #ended = false;
+  private ended = false;
 
   /** Without an options object, because there is one call per request. */
   constructor(
@@ -135,12 +135,12 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
         ? headers
         : new ClientMetadata(headers, client);
     this.path = headers.path;
-    this.#stream = stream;
-    this.#context = context;
-    this.#observer = observer;
-    this.#startedAt = this.#observer.started(this.path, this.metadata);
-    this.#isBrief = this.path.startsWith(kvService);
-    if (this.#isBrief) this.hold(MemoryKind.requests, kvCallBytes + headers.bytes);
+    this.stream = stream;
+    this.context = context;
+    this.observer = observer;
+    this.startedAt = this.observer.started(this.path, this.metadata);
+    this.isBrief = this.path.startsWith(kvService);
+    if (this.isBrief) this.hold(MemoryKind.requests, kvCallBytes + headers.bytes);
     else this.hold(MemoryKind.streams, otherCallBytes + headers.bytes);
   }
 
@@ -149,212 +149,212 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   }
 
   get signal(): CancelSignal {
-    if (this.#cancellation === undefined) {
-      this.#cancellation = new Cancellation();
-      if (this.#aborted) this.#cancellation.abort();
+    if (this.cancellation === undefined) {
+      this.cancellation = new Cancellation();
+      if (this.isAborted) this.cancellation.abort();
     }
-    return this.#cancellation;
+    return this.cancellation;
   }
 
   /** Ends the call with DeadlineExceeded after `timeoutMs` (grpc-timeout). */
   expireAfter(timeoutMs: number, clock: Clock): void {
-    this.#deadline = clock.at(Instant(clock.now() + timeoutMs), () => {
+    this.deadline = clock.at(Instant(clock.now() + timeoutMs), () => {
       this.end({ code: GrpcCode.DEADLINE_EXCEEDED, message: "context deadline exceeded" });
     });
   }
 
   write(message: Uint8Array): boolean {
-    if (this.#done) return true;
-    this.#respond();
-    return this.#stream.write(grpcFrame(message));
+    if (this.done) return true;
+    this.respond();
+    return this.stream.write(grpcFrame(message));
   }
 
   writePieces(pieces: readonly Uint8Array[]): boolean {
-    if (this.#done) return true;
-    this.#respond();
-    const { front, large } = grpcPieces(pieces, this.#context.scratch);
-    let ready = this.#stream.writeBorrowed(front);
-    for (const piece of large) ready = this.#stream.write(piece);
+    if (this.done) return true;
+    this.respond();
+    const { front, large } = grpcPieces(pieces, this.context.scratch);
+    let ready = this.stream.writeBorrowed(front);
+    for (const piece of large) ready = this.stream.write(piece);
     return ready;
   }
 
   /** A message goes out; before the first one, the headers. */
-  #respond(): void {
-    if (!this.#responded) {
-      this.#responded = true;
-      this.#stream.respond(answerHeaders);
+  private respond(): void {
+    if (!this.responded) {
+      this.responded = true;
+      this.stream.respond(answerHeaders);
     }
-    this.#observer.sent(this.path);
+    this.observer.sent(this.path);
   }
 
   pause(): void {
-    this.#paused = true;
-    this.#stream.pause();
+    this.paused = true;
+    this.stream.pause();
   }
 
   resume(): void {
-    if (!this.#paused || this.#done) return;
-    this.#paused = false;
-    this.#deliver();
-    if (!this.#paused) this.#stream.resume();
+    if (!this.paused || this.done) return;
+    this.paused = false;
+    this.deliver();
+    if (!this.paused) this.stream.resume();
   }
 
   resolve(response: Uint8Array | readonly Uint8Array[]): void {
-    if (this.#done) return;
-    if (this.#isHandling) this.#later(this.resolve, response);
-    else if (response instanceof Uint8Array) this.#answerWith(response);
-    else if (response.length <= 1) this.#answerWith(response[0] ?? emptyBytes);
-    else this.#answerInPieces(response);
+    if (this.done) return;
+    if (this.isHandling) this.later(this.resolve, response);
+    else if (response instanceof Uint8Array) this.answerWith(response);
+    else if (response.length <= 1) this.answerWith(response[0] ?? emptyBytes);
+    else this.answerInPieces(response);
   }
 
   send<Shape>(codec: Codec<Shape>, response: Init<Shape>): void {
-    if (this.#isHandling) this.resolve(codec.encode(response));
-    else if (!this.#done) {
-      const { writer } = this.#context;
+    if (this.isHandling) this.resolve(codec.encode(response));
+    else if (!this.done) {
+      const { writer } = this.context;
       writeGrpcFrame(writer, codec, response);
-      this.#answer(writer.buffer, writer.length);
+      this.answer(writer.buffer, writer.length);
       writer.reset();
     }
   }
 
   reject(error: unknown): void {
-    if (this.#isHandling) this.#later(this.reject, error);
-    else this.#context.fail(this, error);
+    if (this.isHandling) this.later(this.reject, error);
+    else this.context.fail(this, error);
   }
 
-  #later<Value>(settle: (value: Value) => void, value: Value): void {
+  private later<Value>(settle: (value: Value) => void, value: Value): void {
     queueMicrotask(() => settle.call(this, value));
   }
 
-  #answerWith(message: Uint8Array): void {
-    if (message.length > copyBytesMax) this.#answerInPieces([message]);
-    else this.#answer(grpcFrame(message), grpcPrefixBytes + message.length);
+  private answerWith(message: Uint8Array): void {
+    if (message.length > copyBytesMax) this.answerInPieces([message]);
+    else this.answer(grpcFrame(message), grpcPrefixBytes + message.length);
   }
 
   /** The answer of a unary call and its success in one. The frame is copied. */
-  #answer(frame: Buffer, length: number): void {
-    this.#observer.sent(this.path);
-    this.#stream.answer(answerHeaders, frame, okTrailers, length);
-    this.#finish(GrpcCode.OK, false);
+  private answer(frame: Buffer, length: number): void {
+    this.observer.sent(this.path);
+    this.stream.answer(answerHeaders, frame, okTrailers, length);
+    this.finish(GrpcCode.OK, false);
   }
 
   /** The same, of one message that is in pieces; they are not joined. */
-  #answerInPieces(pieces: readonly Uint8Array[]): void {
-    this.#observer.sent(this.path);
-    this.#stream.respond(answerHeaders);
-    this.#stream.write(grpcPrefix(pieces.reduce((sum, piece) => sum + piece.length, 0)));
-    for (const piece of pieces) this.#stream.write(piece);
-    this.#stream.end(okTrailers);
-    this.#finish(GrpcCode.OK, false);
+  private answerInPieces(pieces: readonly Uint8Array[]): void {
+    this.observer.sent(this.path);
+    this.stream.respond(answerHeaders);
+    this.stream.write(grpcPrefix(pieces.reduce((sum, piece) => sum + piece.length, 0)));
+    for (const piece of pieces) this.stream.write(piece);
+    this.stream.end(okTrailers);
+    this.finish(GrpcCode.OK, false);
   }
 
   end(status: GrpcStatus): void {
-    if (this.#done) return;
-    this.#stream.end(this.#responded ? trailersOf(status) : trailersOnly(status));
-    this.#finish(status.code, status.code !== GrpcCode.OK);
+    if (this.done) return;
+    this.stream.end(this.responded ? trailersOf(status) : trailersOnly(status));
+    this.finish(status.code, status.code !== GrpcCode.OK);
   }
 
   /** Body bytes of the client. */
   data(chunk: Uint8Array, start: number, end: number, ended: boolean): void {
-    if (this.#done) return;
-    this.#ended = ended;
-    if (this.#messages === null && ended && !this.#paused && this.#isOneMessage(chunk, start, end)) {
-      this.#take(chunk.subarray(start + grpcPrefixBytes, end));
-      this.#halfClose();
+    if (this.done) return;
+    this.ended = ended;
+    if (this.messages === null && ended && !this.paused && this.isOneMessage(chunk, start, end)) {
+      this.takeMessage(chunk.subarray(start + grpcPrefixBytes, end));
+      this.halfClose();
       return;
     }
-    this.#messages ??= this.#openMessages();
-    this.#messages.push(chunk.subarray(start, end));
-    this.#deliver();
+    this.messages ??= this.openMessages();
+    this.messages.push(chunk.subarray(start, end));
+    this.deliver();
   }
 
   drained(): void {
-    if (!this.#done) this.onDrain();
+    if (!this.done) this.onDrain();
   }
 
   aborted(): void {
-    if (!this.#done) this.#finish(GrpcCode.CANCELED, true);
+    if (!this.done) this.finish(GrpcCode.CANCELED, true);
   }
 
   /** The usual unary request: one whole uncompressed message, with nothing before or behind it. */
-  #isOneMessage(chunk: Uint8Array, start: number, end: number): boolean {
+  private isOneMessage(chunk: Uint8Array, start: number, end: number): boolean {
     const length = end - start - grpcPrefixBytes;
-    if (length < 0 || length > this.#context.receiveBytesMax) return false;
+    if (length < 0 || length > this.context.receiveBytesMax) return false;
     return chunk[start] === 0 && uint32BE(chunk, start + 1) === length;
   }
 
-  #openMessages(): GrpcMessages {
-    const { receiveBytesMax, inflater } = this.#context;
+  private openMessages(): GrpcMessages {
+    const { receiveBytesMax, inflater } = this.context;
     const inflated = (error: GrpcError | null): void => {
       if (error) this.end(statusOfFailure(error));
-      else this.#deliver();
+      else this.deliver();
     };
     const encoding = this.metadata.get("grpc-encoding");
     return new GrpcMessages({ receiveBytesMax, encoding }, { claim: this, inflater, inflated });
   }
 
-  #deliver(): void {
-    const messages = this.#messages;
+  private deliver(): void {
+    const messages = this.messages;
     try {
-      while (messages !== null && !this.#done && !this.#paused) {
+      while (messages !== null && !this.done && !this.paused) {
         const message = messages.next();
         if (message === null) break;
-        this.#take(message);
+        this.takeMessage(message);
       }
     } catch (error) {
       if (!(error instanceof GrpcFrameError) && !(error instanceof GrpcError)) throw error;
       this.end(statusOfFailure(error));
     }
-    this.#messages?.settle();
-    this.#halfClose();
+    this.messages?.settle();
+    this.halfClose();
   }
 
-  #take(message: Uint8Array): void {
-    this.#observer.received(this.path);
+  private takeMessage(message: Uint8Array): void {
+    this.observer.received(this.path);
     if (this.unary === null) this.onMessage(message);
-    else if (this.#served) this.end(moreMessages);
+    else if (this.served) this.end(moreMessages);
     else {
-      this.#served = true;
-      this.#stream.mayHaveWritten = this.path !== rangePath;
+      this.served = true;
+      this.stream.mayHaveWritten = this.path !== rangePath;
       // A call that may last must not keep the socket's whole chunk alive.
-      this.message = this.#isBrief ? message : new Uint8Array(message);
+      this.message = this.isBrief ? message : new Uint8Array(message);
       this.hold(MemoryKind.requests, message.length);
-      this.#handle(this.unary);
+      this.handle(this.unary);
     }
   }
 
-  #handle(method: UnaryMethod): void {
-    this.#isHandling = true;
+  private handle(method: UnaryMethod): void {
+    this.isHandling = true;
     try {
       method.handle(this, this);
     } catch (error) {
       this.reject(error);
     }
-    this.#isHandling = false;
+    this.isHandling = false;
   }
 
   /** Tells the handler that nothing more comes, once it has read everything. */
-  #halfClose(): void {
-    if (!this.#ended || this.#done || this.#paused || this.#messages?.isInflating) return;
-    this.#ended = false;
-    if (this.#messages === null || this.#messages.atBoundary) {
+  private halfClose(): void {
+    if (!this.ended || this.done || this.paused || this.messages?.isInflating) return;
+    this.ended = false;
+    if (this.messages === null || this.messages.atBoundary) {
       if (this.unary === null) this.onHalfClose();
-      else if (!this.#served) this.end(noMessage);
+      else if (!this.served) this.end(noMessage);
     } else this.end({ code: GrpcCode.INTERNAL, message: "unexpected EOF" });
   }
 
   /** The status is decided; nothing of the client is of interest any more. */
-  #finish(code: number, abort: boolean): void {
-    this.#done = true;
-    this.#deadline?.cancel();
+  private finish(code: number, abort: boolean): void {
+    this.done = true;
+    this.deadline?.cancel();
     this.release();
-    this.#messages?.close();
-    this.#messages = null;
-    this.#observer.handled(this.path, code, this.#startedAt);
-    if (this.#paused) this.#stream.resume();
-    this.#context.done(this);
+    this.messages?.close();
+    this.messages = null;
+    this.observer.handled(this.path, code, this.startedAt);
+    if (this.paused) this.stream.resume();
+    this.context.done(this);
     this.onDone();
-    this.#aborted = abort;
-    if (abort) this.#cancellation?.abort();
+    this.isAborted = abort;
+    if (abort) this.cancellation?.abort();
   }
 }

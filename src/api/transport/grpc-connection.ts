@@ -40,24 +40,24 @@ export class GrpcConnection implements Http2Sink, InputReader {
   readonly user: string | null;
   readonly address: string | undefined;
   readonly account: Account;
-  readonly #socket: Socket;
-  readonly #owner: GrpcConnectionOwner;
-  readonly #flusher: Flusher;
-  readonly #input: InputTurns;
-  readonly #clock: Clock;
-  readonly #logger: Logger;
-  readonly #http2: Http2Connection;
-  readonly #keepalive: KeepaliveOptions;
-  #over = false;
+  private readonly transport: Socket;
+  private readonly owner: GrpcConnectionOwner;
+  private readonly flusher: Flusher;
+  private readonly input: InputTurns;
+  private readonly clock: Clock;
+  private readonly logger: Logger;
+  private readonly http2: Http2Connection;
+  private readonly keepalive: KeepaliveOptions;
+  private isOver = false;
   /** What the account holds for an incomplete frame, and for the socket. */
-  #partialBytes = 0;
-  #unsentBytes = 0;
+  private partialBytes = 0;
+  private unsentBytes = 0;
   /** Pieces of input that wait for their turn (input-turns.ts). */
-  #keptChunks = 0;
-  #linger: Timer | undefined;
-  #lastRead: Instant;
-  #silence: Timer | undefined;
-  #pingAck: Timer | undefined;
+  private keptChunks = 0;
+  private linger: Timer | undefined;
+  private lastRead: Instant;
+  private silence: Timer | undefined;
+  private pingAck: Timer | undefined;
 
   constructor(
     options: { http2: Http2Options; keepalive: KeepaliveOptions; user?: string | null },
@@ -73,86 +73,86 @@ export class GrpcConnection implements Http2Sink, InputReader {
     this.user = options.user ?? null;
     this.address = modules.socket.remoteAddress;
     this.account = accountOf(modules.socket);
-    this.account.holder.resume = () => this.#readOn();
+    this.account.holder.resume = () => this.readOn();
     this.account.holder.drop = () => {
-      this.#http2.shed(droppedMessage);
+      this.http2.shed(droppedMessage);
       this.flush();
       this.destroy();
     };
-    this.#socket = modules.socket;
-    this.#owner = modules.owner;
-    this.#flusher = modules.flusher;
-    this.#input = modules.input;
-    this.#clock = modules.clock;
-    this.#logger = modules.logger;
-    this.#keepalive = options.keepalive;
-    this.#lastRead = this.#clock.now();
-    this.#http2 = new Http2Connection(options.http2, this);
+    this.transport = modules.socket;
+    this.owner = modules.owner;
+    this.flusher = modules.flusher;
+    this.input = modules.input;
+    this.clock = modules.clock;
+    this.logger = modules.logger;
+    this.keepalive = options.keepalive;
+    this.lastRead = this.clock.now();
+    this.http2 = new Http2Connection(options.http2, this);
   }
 
   /** Begins to read. */
   start(): void {
-    const socket = this.#socket;
+    const socket = this.transport;
     socket.on("data", (chunk: Buffer) => {
-      this.#lastRead = this.#clock.now();
+      this.lastRead = this.clock.now();
       this.account.add(MemoryKind.requests, chunk.length);
-      this.#input.read(this, chunk);
+      this.input.read(this, chunk);
       if (this.account.mustPause()) socket.pause();
     });
     socket.on("drain", () => {
-      this.#holdUnsent(0);
-      this.#readOn();
-      this.#http2.pump(true);
+      this.holdUnsent(0);
+      this.readOn();
+      this.http2.pump(true);
     });
     socket.on("error", (error) => {
-      this.#logger.debug({ error: error.message }, "gRPC connection failed");
+      this.logger.debug({ error: error.message }, "gRPC connection failed");
     });
     socket.on("close", () => {
-      this.#linger?.cancel();
-      this.#silence?.cancel();
-      this.#pingAck?.cancel();
-      this.#http2.lost();
-      this.#owner.closed(this);
+      this.linger?.cancel();
+      this.silence?.cancel();
+      this.pingAck?.cancel();
+      this.http2.lost();
+      this.owner.closed(this);
     });
     socket.resume();
-    this.#after(greetingTimeoutMs, () => {
-      if (this.#http2.greeted) this.#listen();
+    this.after(greetingTimeoutMs, () => {
+      if (this.http2.greeted) this.listen();
       else this.destroy();
     });
   }
 
   get socket(): Socket {
-    return this.#socket;
+    return this.transport;
   }
 
   get bytesRead(): number {
-    return this.#socket.bytesRead;
+    return this.transport.bytesRead;
   }
 
   get bytesWritten(): number {
-    return this.#socket.bytesWritten;
+    return this.transport.bytesWritten;
   }
 
   /** Lets the open calls finish, then closes. */
   shutdown(): void {
-    this.#http2.shutdown();
+    this.http2.shutdown();
   }
 
   destroy(): void {
-    this.#socket.destroy();
+    this.transport.destroy();
   }
 
   opened(stream: Http2Stream, headers: RequestHeaders, ended: boolean): void {
-    this.#owner.opened(this, stream, headers, ended);
+    this.owner.opened(this, stream, headers, ended);
   }
 
   outputReady(): void {
-    this.#flusher.later(this);
+    this.flusher.later(this);
   }
 
   pingDelayed(untilMs: number): void {
-    this.#pingAck?.cancel();
-    this.#pingAck = this.#clock.at(Instant(untilMs), () => this.#http2.acknowledgePing(this.#clock.now()));
+    this.pingAck?.cancel();
+    this.pingAck = this.clock.at(Instant(untilMs), () => this.http2.acknowledgePing(this.clock.now()));
   }
 
   buffered(buffer: Uint8Array, count: 1 | -1): void {
@@ -160,87 +160,87 @@ export class GrpcConnection implements Http2Sink, InputReader {
   }
 
   over(failure: Http2Error | null): void {
-    if (failure) this.#logger.debug({ error: failure.message }, "HTTP/2 protocol error on gRPC connection");
-    this.#over = true;
-    this.#flusher.later(this);
+    if (failure) this.logger.debug({ error: failure.message }, "HTTP/2 protocol error on gRPC connection");
+    this.isOver = true;
+    this.flusher.later(this);
   }
 
   /** One piece of input, now or kept from an earlier turn. */
   take(chunk: Buffer): void {
-    this.#http2.receive(chunk, this.#lastRead);
-    const { partialBytes } = this.#http2;
-    this.account.add(MemoryKind.requests, partialBytes - this.#partialBytes - chunk.length);
-    this.#partialBytes = partialBytes;
+    this.http2.receive(chunk, this.lastRead);
+    const { partialBytes } = this.http2;
+    this.account.add(MemoryKind.requests, partialBytes - this.partialBytes - chunk.length);
+    this.partialBytes = partialBytes;
   }
 
   get isClosed(): boolean {
-    return this.#socket.destroyed;
+    return this.transport.destroyed;
   }
 
   /** Input of this connection waits for its turn. Most clients then wait, too: to stop and start a socket costs more than to read it. */
   pause(): void {
-    if (++this.#keptChunks > 1) this.#socket.pause();
+    if (++this.keptChunks > 1) this.transport.pause();
   }
 
   /** A piece of input that waited is handled. */
   resume(): void {
-    this.#keptChunks--;
-    if (this.#socket.isPaused()) this.#readOn();
+    this.keptChunks--;
+    if (this.transport.isPaused()) this.readOn();
   }
 
-  #readOn(): void {
-    if (this.#keptChunks > 1 || this.#socket.writableLength >= unreadBytesMax) return;
-    if (!this.account.mustPause()) this.#socket.resume();
+  private readOn(): void {
+    if (this.keptChunks > 1 || this.transport.writableLength >= unreadBytesMax) return;
+    if (!this.account.mustPause()) this.transport.resume();
   }
 
-  #holdUnsent(bytes: number): void {
-    if (bytes !== this.#unsentBytes) this.account.add(MemoryKind.responses, bytes - this.#unsentBytes);
-    this.#unsentBytes = bytes;
+  private holdUnsent(bytes: number): void {
+    if (bytes !== this.unsentBytes) this.account.add(MemoryKind.responses, bytes - this.unsentBytes);
+    this.unsentBytes = bytes;
   }
 
   /** Hands the output to the socket. */
   flush(): void {
-    const socket = this.#socket;
+    const socket = this.transport;
     if (socket.destroyed) return;
-    const pieces = this.#http2.takeOutput();
+    const pieces = this.http2.takeOutput();
     if (pieces.length > 1) socket.cork();
     for (const piece of pieces) socket.write(piece);
     if (pieces.length > 1) socket.uncork();
-    if (this.#over) {
-      this.#close();
+    if (this.isOver) {
+      this.close();
       return;
     }
     const waiting = socket.writableLength;
-    this.#http2.recycleOutput(waiting === 0);
-    this.#holdUnsent(socket.writableNeedDrain ? waiting : 0);
+    this.http2.recycleOutput(waiting === 0);
+    this.holdUnsent(socket.writableNeedDrain ? waiting : 0);
     if (waiting >= unreadBytesMax) socket.pause();
-    this.#http2.pump(waiting < socketBytesMax || !socket.writableNeedDrain);
+    this.http2.pump(waiting < socketBytesMax || !socket.writableNeedDrain);
   }
 
   /** Waits for a silence of the keepalive interval, and then pings into it. */
-  #listen(): void {
-    const { intervalMs, timeoutMs } = this.#keepalive;
-    const heard = this.#lastRead;
-    const left = heard + intervalMs - this.#clock.now();
+  private listen(): void {
+    const { intervalMs, timeoutMs } = this.keepalive;
+    const heard = this.lastRead;
+    const left = heard + intervalMs - this.clock.now();
     if (left > 0) {
-      this.#after(left, () => this.#listen());
+      this.after(left, () => this.listen());
       return;
     }
-    this.#http2.ping();
-    this.#after(timeoutMs, () => {
-      if (this.#lastRead > heard) this.#listen();
+    this.http2.ping();
+    this.after(timeoutMs, () => {
+      if (this.lastRead > heard) this.listen();
       else this.destroy();
     });
   }
 
-  #after(ms: number, then: () => void): void {
-    this.#silence = this.#clock.at(Instant(this.#clock.now() + ms), then);
+  private after(ms: number, then: () => void): void {
+    this.silence = this.clock.at(Instant(this.clock.now() + ms), then);
   }
 
   /** Closes when the last bytes have left, or were not taken in time. */
-  #close(): void {
-    if (this.#linger) return;
-    this.#linger = this.#clock.at(Instant(this.#clock.now() + lingerMs), () => this.#socket.destroy());
-    this.#socket.destroySoon();
+  private close(): void {
+    if (this.linger) return;
+    this.linger = this.clock.at(Instant(this.clock.now() + lingerMs), () => this.transport.destroy());
+    this.transport.destroySoon();
   }
 }

@@ -63,28 +63,28 @@ export function unary<Request, Response>(
 
 /** The store may reply while it applies entries, so a failure to encode ends only this call. */
 class EncodingReply<Response> implements Reply<Response | Pieces> {
-  readonly #codec: Codec<Response>;
-  readonly #reply: UnaryReply;
+  private readonly codec: Codec<Response>;
+  private readonly reply: UnaryReply;
 
   constructor(codec: Codec<Response>, reply: UnaryReply) {
-    this.#codec = codec;
-    this.#reply = reply;
+    this.codec = codec;
+    this.reply = reply;
   }
 
   resolve(response: Response | Pieces): void {
     try {
       // A whole response is a valid subset of itself; the compiler cannot see that through a type parameter.
       const message = response as Init<Response>;
-      if (Array.isArray(response)) this.#reply.resolve(response);
-      else if (this.#reply.send) this.#reply.send(this.#codec, message);
-      else this.#reply.resolve(this.#codec.encode(message));
+      if (Array.isArray(response)) this.reply.resolve(response);
+      else if (this.reply.send) this.reply.send(this.codec, message);
+      else this.reply.resolve(this.codec.encode(message));
     } catch (error) {
       this.reject(error);
     }
   }
 
   reject(error: unknown): void {
-    this.#reply.reject(toGrpcError(error));
+    this.reply.reject(toGrpcError(error));
   }
 }
 

@@ -10,15 +10,15 @@ const entriesMax = 8;
 const blockBytesMax = 256;
 
 export class HeaderMemo {
-  #entries: { readonly block: Uint8Array; readonly headers: RequestHeaders }[] = [];
-  #next = 0;
+  private entries: { readonly block: Uint8Array; readonly headers: RequestHeaders }[] = [];
+  private next = 0;
   /** The state of the decoder's table that the entries belong to. */
-  #changes = 0;
+  private changes = 0;
 
   /** The request of the same bytes at the same state of the table, or null. */
   find(bytes: Uint8Array, start: number, end: number, changes: number): RequestHeaders | null {
-    if (changes !== this.#changes) return null;
-    for (const { block, headers } of this.#entries) {
+    if (changes !== this.changes) return null;
+    for (const { block, headers } of this.entries) {
       if (block.length === end - start && isEqual(block, bytes, start)) return headers;
     }
     return null;
@@ -27,14 +27,14 @@ export class HeaderMemo {
   /** `changes` is the decoder's state before and after this block, which therefore must not have changed it. */
   add(bytes: Uint8Array, start: number, end: number, changes: number, headers: RequestHeaders): void {
     if (end - start > blockBytesMax) return;
-    if (changes !== this.#changes) {
-      this.#changes = changes;
-      this.#entries = [];
-      this.#next = 0;
+    if (changes !== this.changes) {
+      this.changes = changes;
+      this.entries = [];
+      this.next = 0;
     }
     // Not `slice`: of a Buffer it is a view, which would keep the socket's chunk alive.
-    this.#entries[this.#next] = { block: new Uint8Array(bytes.subarray(start, end)), headers };
-    this.#next = (this.#next + 1) % entriesMax;
+    this.entries[this.next] = { block: new Uint8Array(bytes.subarray(start, end)), headers };
+    this.next = (this.next + 1) % entriesMax;
   }
 }
 

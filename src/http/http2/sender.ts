@@ -32,12 +32,12 @@ export class Sender {
   outboxBytes = 0;
   /** The next header block has to say that our compression table is empty. */
   tableUpdateDue = false;
-  readonly #buffered: (buffer: Uint8Array, count: 1 | -1) => void;
-  readonly #queue: BoundedQueue<Http2Stream>;
-  readonly #ended: (stream: Http2Stream) => void;
-  readonly #sentLater: () => void;
-  #transportReady = true;
-  #pumping = false;
+  private readonly buffered: (buffer: Uint8Array, count: 1 | -1) => void;
+  private readonly queue: BoundedQueue<Http2Stream>;
+  private readonly ended: (stream: Http2Stream) => void;
+  private readonly sentLater: () => void;
+  private isTransportReady = true;
+  private pumping = false;
 
   /**
    * `ended` is called when the last frame of an answer is in the output, `sentLater` when DATA leaves that had to wait: the peer
@@ -53,15 +53,15 @@ export class Sender {
     },
   ) {
     this.output = new Output(modules.outputReady, options.spareBlocks);
-    this.#buffered = modules.buffered;
-    this.#queue = new BoundedQueue(options.streamsMax * 2);
-    this.#ended = modules.ended;
-    this.#sentLater = modules.sentLater;
+    this.buffered = modules.buffered;
+    this.queue = new BoundedQueue(options.streamsMax * 2);
+    this.ended = modules.ended;
+    this.sentLater = modules.sentLater;
   }
 
   /** Whether the transport takes more; while it does not, DATA waits. */
   set transportReady(ready: boolean) {
-    this.#transportReady = ready;
+    this.isTransportReady = ready;
   }
 
   /** A frame without flow control. */
@@ -97,28 +97,28 @@ export class Sender {
 
   /** Body bytes: into the output if they may leave now, else into the outbox. */
   write(stream: Http2Stream, bytes: Uint8Array): void {
-    if (this.#fits(stream, bytes.length)) {
-      this.#data(stream, bytes, 0, bytes.length);
+    if (this.fits(stream, bytes.length)) {
+      this.data(stream, bytes, 0, bytes.length);
       return;
     }
     if (stream.outbox.length === 0) stream.outbox = [bytes];
     else stream.outbox.push(bytes);
-    this.#buffered(bytes, 1);
-    this.#hold(stream, bytes.length);
-    this.#enqueue(stream);
+    this.buffered(bytes, 1);
+    this.hold(stream, bytes.length);
+    this.enqueue(stream);
     this.pump();
   }
 
   /** True if `write` would copy these bytes at once, and keep no reference to them. */
   copies(stream: Http2Stream, bytes: number): boolean {
-    return bytes <= copyBytesMax && this.#fits(stream, bytes);
+    return bytes <= copyBytesMax && this.fits(stream, bytes);
   }
 
   /** The block that ends the answer, behind the outbox. */
   end(stream: Http2Stream, trailers: Uint8Array): void {
     stream.ending = true;
     stream.trailers = trailers;
-    if (stream.outbox.length === 0) this.#finish(stream);
+    if (stream.outbox.length === 0) this.finish(stream);
   }
 
   /** A whole answer in one go where windows allow: the way of nearly every unary call. */
@@ -143,97 +143,97 @@ export class Sender {
     this.window -= length;
     stream.sendWindow -= length;
     stream.ending = true;
-    this.#ended(stream);
+    this.ended(stream);
   }
 
   /** The stream sends no more. It leaves the queue when its turn comes. */
   drop(stream: Http2Stream): void {
     if (stream.outbox.length === 0) return;
-    this.#hold(stream, -stream.outboxBytes);
-    for (const buffer of stream.outbox) this.#buffered(buffer, -1);
+    this.hold(stream, -stream.outboxBytes);
+    for (const buffer of stream.outbox) this.buffered(buffer, -1);
     stream.outbox = [];
   }
 
   /** The peer takes `bytes` more on `stream`. False: the window is larger than HTTP/2 allows. */
   widen(stream: Http2Stream, bytes: number): boolean {
     stream.sendWindow += bytes;
-    if (stream.outbox.length > 0) this.#enqueue(stream);
+    if (stream.outbox.length > 0) this.enqueue(stream);
     return stream.sendWindow <= int31Max;
   }
 
   /** Sends what windows and transport allow, then tells those whose outbox has emptied. */
   pump(): void {
-    if (this.#pumping || this.#queue.length === 0) return;
-    this.#pumping = true;
+    if (this.pumping || this.queue.length === 0) return;
+    this.pumping = true;
     const drained: Http2Stream[] = [];
-    while (this.#open()) {
-      const stream = this.#queue.shift();
+    while (this.open()) {
+      const stream = this.queue.shift();
       if (stream === undefined) break;
       stream.queued = false;
       if (stream.closed || stream.outbox.length === 0) continue;
-      this.#sendFirst(stream);
+      this.sendFirst(stream);
       if (stream.outbox.length > 0) {
-        if (stream.sendWindow > 0) this.#enqueue(stream);
+        if (stream.sendWindow > 0) this.enqueue(stream);
       } else if (stream.ending) {
-        this.#finish(stream);
+        this.finish(stream);
       } else if (stream.wantsDrain) {
         stream.wantsDrain = false;
         drained.push(stream);
       }
     }
-    this.#pumping = false;
+    this.pumping = false;
     for (const stream of drained) {
       if (!stream.closed && !stream.ending) stream.listener.drained();
     }
   }
 
   /** Whether any DATA may leave now. */
-  #open(): boolean {
-    return this.#transportReady && this.window > 0 && this.output.length < outputBytesMax;
+  private open(): boolean {
+    return this.isTransportReady && this.window > 0 && this.output.length < outputBytesMax;
   }
 
-  #fits(stream: Http2Stream, bytes: number): boolean {
+  private fits(stream: Http2Stream, bytes: number): boolean {
     return (
       bytes <= framePayloadBytesMax &&
       bytes <= this.window &&
       bytes <= stream.sendWindow &&
       stream.outbox.length === 0 &&
-      this.#transportReady &&
+      this.isTransportReady &&
       this.output.length < outputBytesMax
     );
   }
 
-  #hold(stream: Http2Stream, bytes: number): void {
+  private hold(stream: Http2Stream, bytes: number): void {
     stream.outboxBytes += bytes;
     this.outboxBytes += bytes;
   }
 
-  #enqueue(stream: Http2Stream): void {
+  private enqueue(stream: Http2Stream): void {
     if (stream.queued) return;
     stream.queued = true;
-    if (this.#queue.push(stream)) return;
+    if (this.queue.push(stream)) return;
     // Full of streams that closed while they waited. The open ones are at most half.
-    for (const each of this.#queue.drain()) if (!each.closed) this.#queue.push(each);
-    this.#queue.push(stream);
+    for (const each of this.queue.drain()) if (!each.closed) this.queue.push(each);
+    this.queue.push(stream);
   }
 
   /** One frame from the front of the outbox. */
-  #sendFirst(stream: Http2Stream): void {
+  private sendFirst(stream: Http2Stream): void {
     const first = stream.outbox[0]!;
     const left = first.length - stream.outboxAt;
     const bytes = Math.min(left, this.window, stream.sendWindow, framePayloadBytesMax);
     if (bytes <= 0 && left > 0) return;
-    this.#data(stream, first, stream.outboxAt, stream.outboxAt + bytes);
+    this.data(stream, first, stream.outboxAt, stream.outboxAt + bytes);
     stream.outboxAt += bytes;
-    this.#hold(stream, -bytes);
-    this.#sentLater();
+    this.hold(stream, -bytes);
+    this.sentLater();
     if (bytes < left) return;
     stream.outbox.shift();
-    this.#buffered(first, -1);
+    this.buffered(first, -1);
     stream.outboxAt = 0;
   }
 
-  #data(stream: Http2Stream, from: Uint8Array, start: number, end: number): void {
+  private data(stream: Http2Stream, from: Uint8Array, start: number, end: number): void {
     const bytes = end - start;
     const at = this.output.reserve(frameHeaderBytes);
     writeFrameHeader(this.output.block, at, bytes, FrameType.DATA, 0, stream.id);
@@ -242,9 +242,9 @@ export class Sender {
     stream.sendWindow -= bytes;
   }
 
-  #finish(stream: Http2Stream): void {
+  private finish(stream: Http2Stream): void {
     if (stream.trailers.length > 0) this.headers(stream.id, stream.trailers, Flag.END_STREAM);
     else this.frame(FrameType.DATA, Flag.END_STREAM, stream.id, stream.trailers);
-    this.#ended(stream);
+    this.ended(stream);
   }
 }

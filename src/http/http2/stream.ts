@@ -61,43 +61,43 @@ export class Http2Stream {
   paused = false;
   /** Of the body's announced length, what has not come yet; null where none was announced. */
   bodyLeft: number | null = null;
-  readonly #owner: StreamOwner;
+  private readonly owner: StreamOwner;
 
   constructor(options: { id: number; sendWindow: number; receiveWindow: number }, owner: StreamOwner) {
     this.id = options.id;
     this.sendWindow = options.sendWindow;
     this.receiveWindow = options.receiveWindow;
-    this.#owner = owner;
+    this.owner = owner;
   }
 
   /** Sends the header block of the answer. */
   respond(block: Uint8Array): void {
-    if (!this.closed && !this.ending) this.#owner.respond(this, block);
+    if (!this.closed && !this.ending) this.owner.respond(this, block);
   }
 
   /** Sends a piece of the body. False: it is in the outbox, which is at its maximum; `drained` will follow. */
   write(bytes: Uint8Array): boolean {
-    return this.closed || this.ending || this.#owner.write(this, bytes);
+    return this.closed || this.ending || this.owner.write(this, bytes);
   }
 
   /** As `write`, for bytes that the caller overwrites afterwards. */
   writeBorrowed(bytes: Uint8Array): boolean {
-    return this.write(this.#owner.copies(this, bytes.length) ? bytes : Buffer.from(bytes));
+    return this.write(this.owner.copies(this, bytes.length) ? bytes : Buffer.from(bytes));
   }
 
   /** Ends the answer with a header block: trailers, or the only one. An empty block ends it without trailers. */
   end(block: Uint8Array): void {
-    if (!this.closed && !this.ending) this.#owner.end(this, block);
+    if (!this.closed && !this.ending) this.owner.end(this, block);
   }
 
   /** respond, write and end in one. Sends the first `length` bytes of `body`, which the caller may overwrite afterwards. */
   answer(headers: Uint8Array, body: Buffer, trailers: Uint8Array, length: number = body.length): void {
-    if (!this.closed && !this.ending) this.#owner.answer(this, headers, body, trailers, length);
+    if (!this.closed && !this.ending) this.owner.answer(this, headers, body, trailers, length);
   }
 
   /** Ends the stream at once. */
   reset(errorCode: number): void {
-    if (!this.closed) this.#owner.reset(this, errorCode);
+    if (!this.closed) this.owner.reset(this, errorCode);
   }
 
   /** From now on the peer is granted no more than its window; what it has sent still arrives. */
@@ -108,6 +108,6 @@ export class Http2Stream {
   resume(): void {
     if (!this.paused) return;
     this.paused = false;
-    if (!this.closed) this.#owner.credit(this);
+    if (!this.closed) this.owner.credit(this);
   }
 }

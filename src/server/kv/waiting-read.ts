@@ -5,11 +5,11 @@ import type { CallOptions } from "../../store/kv.ts";
 type Read<Request, Response> = (request: Request, options: CallOptions, reply: Reply<Response>) => void;
 
 export class WaitingRead<Request, Response> implements Reply<void> {
-  readonly #request: Request;
-  readonly #options: CallOptions;
-  readonly #reply: Reply<Response>;
-  readonly #read: Read<Request, Response>;
-  readonly #installing: () => Promise<void> | null;
+  private readonly request: Request;
+  private readonly options: CallOptions;
+  private readonly reply: Reply<Response>;
+  private readonly read: Read<Request, Response>;
+  private readonly installing: () => Promise<void> | null;
 
   constructor(
     request: Request,
@@ -18,27 +18,27 @@ export class WaitingRead<Request, Response> implements Reply<void> {
     read: Read<Request, Response>,
     installing: () => Promise<void> | null,
   ) {
-    this.#request = request;
-    this.#options = options;
-    this.#reply = reply;
-    this.#read = read;
-    this.#installing = installing;
+    this.request = request;
+    this.options = options;
+    this.reply = reply;
+    this.read = read;
+    this.installing = installing;
   }
 
   /** Never throws for a failed read, because the Raft loop calls it. */
   resolve(): void {
-    const installing = this.#installing();
-    if (installing === null) this.#serve();
-    else installing.then(this.#serve.bind(this), this.reject.bind(this));
+    const installing = this.installing();
+    if (installing === null) this.serve();
+    else installing.then(this.serve.bind(this), this.reject.bind(this));
   }
 
   reject(error: unknown): void {
-    this.#reply.reject(error);
+    this.reply.reject(error);
   }
 
-  #serve(): void {
+  private serve(): void {
     try {
-      this.#read(this.#request, this.#options, this.#reply);
+      this.read(this.request, this.options, this.reply);
     } catch (error) {
       this.reject(error);
     }

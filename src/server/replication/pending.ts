@@ -49,11 +49,11 @@ class PendingProposal extends Deadline implements EntryData {
   readonly reply: Reply<unknown>;
   /** Null while it is held, and when the fate of the last attempt cannot be known. */
   attempt: Attempt | null = null;
-  readonly #requestId: bigint;
-  readonly #owner: PendingProposals;
+  private readonly requestId: bigint;
+  private readonly owner: PendingProposals;
   /** The given command, until it is copied into a batch. Then the batch's buffer, so that the request's buffer can be freed. */
-  #data: EntryData;
-  #start: number | null = null;
+  private data: EntryData;
+  private start: number | null = null;
 
   constructor(
     requestId: bigint,
@@ -64,40 +64,40 @@ class PendingProposal extends Deadline implements EntryData {
   ) {
     super();
     this.length = data.length;
-    this.#data = data;
+    this.data = data;
     this.signal = signal;
     this.reply = reply;
-    this.#requestId = requestId;
-    this.#owner = owner;
+    this.requestId = requestId;
+    this.owner = owner;
   }
 
   copy(target: Buffer, at: number): void {
-    if (this.#start === null) this.#data.copy(target, at);
-    else (this.#data as Buffer).copy(target, at, this.#start, this.#start + this.length);
-    this.#data = target;
-    this.#start = at;
+    if (this.start === null) this.data.copy(target, at);
+    else (this.data as Buffer).copy(target, at, this.start, this.start + this.length);
+    this.data = target;
+    this.start = at;
   }
 
   expire(): void {
-    this.#owner.abandon(this.#requestId, null);
+    this.owner.abandon(this.requestId, null);
   }
 
   /** The signal has fired. */
   handleEvent(): void {
-    this.#owner.abandon(this.#requestId, new KvError("kv.canceled"));
+    this.owner.abandon(this.requestId, new KvError("kv.canceled"));
   }
 }
 
 export class PendingProposals {
-  readonly #max: number;
-  readonly #deadlines: Deadlines;
-  readonly #propose: Propose;
-  readonly #timeoutError: () => KvError;
-  readonly #open = new ShortLivedMap<bigint, PendingProposal>();
-  #held = new Set<bigint>();
-  #nextId: bigint;
-  readonly #bytesMax: number;
-  #bytes = 0;
+  private readonly max: number;
+  private readonly deadlines: Deadlines;
+  private readonly propose: Propose;
+  private readonly timeoutError: () => KvError;
+  private readonly open = new ShortLivedMap<bigint, PendingProposal>();
+  private held = new Set<bigint>();
+  private idCounter: bigint;
+  private readonly bytesMax: number;
+  private bytes = 0;
   /** Proposals whose owner got an error instead of an applied entry. */
   failed = 0;
 
@@ -105,27 +105,27 @@ export class PendingProposals {
     options: { memberId: MemberId; proposalsPendingMax: number; bytesMax?: number; timeoutMs: number },
     modules: { clock: Clock; propose: Propose; timeoutError: () => KvError },
   ) {
-    this.#max = options.proposalsPendingMax;
-    this.#bytesMax = options.bytesMax ?? proposalBytesPendingMax;
-    this.#deadlines = new Deadlines({ lengthMs: options.timeoutMs }, { clock: modules.clock });
-    this.#propose = modules.propose;
-    this.#timeoutError = modules.timeoutError;
+    this.max = options.proposalsPendingMax;
+    this.bytesMax = options.bytesMax ?? proposalBytesPendingMax;
+    this.deadlines = new Deadlines({ lengthMs: options.timeoutMs }, { clock: modules.clock });
+    this.propose = modules.propose;
+    this.timeoutError = modules.timeoutError;
     const startMs = BigInt(Math.floor(modules.clock.wallMs()));
-    this.#nextId = ((options.memberId & 0xffffn) << 48n) | ((startMs & 0xff_ffff_ffffn) << 8n);
+    this.idCounter = ((options.memberId & 0xffffn) << 48n) | ((startMs & 0xff_ffff_ffffn) << 8n);
   }
 
   /** Whether one more of `bytes` would be too much. */
-  #isFull(bytes: number): boolean {
-    return this.#open.size >= this.#max || this.#bytes + bytes > this.#bytesMax;
+  private isFull(bytes: number): boolean {
+    return this.open.size >= this.max || this.bytes + bytes > this.bytesMax;
   }
 
   get size(): number {
-    return this.#open.size;
+    return this.open.size;
   }
 
   /** The request id for the next command. */
   nextId(): bigint {
-    return this.#nextId++;
+    return this.idCounter++;
   }
 
   /**
@@ -137,37 +137,37 @@ export class PendingProposals {
     data: EntryData,
     reply: Reply<Response>,
     signal?: CancelSignal,
-    propose: Propose = this.#propose,
+    propose: Propose = this.propose,
   ): void {
     if (signal?.aborted) throw new KvError("kv.canceled");
-    if (this.#isFull(data.length)) throw new KvError("kv.too-many-requests");
-    this.#bytes += data.length;
+    if (this.isFull(data.length)) throw new KvError("kv.too-many-requests");
+    this.bytes += data.length;
     const pending = new PendingProposal(requestId, data, signal, reply, this);
-    this.#deadlines.start(pending);
+    this.deadlines.start(pending);
     signal?.addEventListener("abort", pending, once);
-    this.#open.set(requestId, pending);
+    this.open.set(requestId, pending);
     pending.attempt = propose(pending);
   }
 
   /** Its owner stops waiting for it; null: for too long. */
   abandon(requestId: bigint, error: KvError | null): void {
     this.failed++;
-    this.settle(requestId, { error: error ?? this.#timeoutError() });
+    this.settle(requestId, { error: error ?? this.timeoutError() });
   }
 
   has(requestId: bigint): boolean {
-    return this.#open.get(requestId) !== undefined;
+    return this.open.get(requestId) !== undefined;
   }
 
   /** The entry with this request id was applied, or its owner stopped waiting. Unknown ids are somebody else's. */
   settle(requestId: bigint, outcome: Outcome): void {
-    const pending = this.#open.get(requestId);
+    const pending = this.open.get(requestId);
     if (!pending) return;
-    this.#open.delete(requestId);
-    this.#bytes -= pending.length;
+    this.open.delete(requestId);
+    this.bytes -= pending.length;
     // Hashing a bigint is a call into the runtime.
-    if (this.#held.size > 0) this.#held.delete(requestId);
-    this.#deadlines.remove(pending);
+    if (this.held.size > 0) this.held.delete(requestId);
+    this.deadlines.remove(pending);
     pending.signal?.removeEventListener("abort", pending);
     if (outcome.error) pending.reply.reject(outcome.error);
     else pending.reply.resolve(outcome.response);
@@ -175,45 +175,45 @@ export class PendingProposals {
 
   /** The proposal was not appended and may be proposed again later. */
   hold(requestId: bigint): void {
-    const pending = this.#open.get(requestId);
+    const pending = this.open.get(requestId);
     if (!pending) return;
     pending.attempt = null;
-    this.#held.add(requestId);
+    this.held.add(requestId);
   }
 
   /** Proposes what was held, in order. */
   retryHeld(): void {
-    const held = this.#held;
+    const held = this.held;
     if (held.size === 0) return;
-    this.#held = new Set();
+    this.held = new Set();
     for (const requestId of held) {
-      const pending = this.#open.get(requestId);
-      if (pending) pending.attempt = this.#propose(pending);
+      const pending = this.open.get(requestId);
+      if (pending) pending.attempt = this.propose(pending);
     }
   }
 
   /** An entry of `term` was applied, and all before it are settled: repeats the proposals of earlier terms. */
   retryBefore(term: Term): void {
-    for (const pending of this.#attemptedUpTo(term - 1)) pending.attempt = this.#propose(pending);
+    for (const pending of this.attemptedUpTo(term - 1)) pending.attempt = this.propose(pending);
   }
 
   /** A snapshot that ends in `term` was installed. It may contain proposals of that term or before, so they are left to time out. */
   forgetAttemptsUpTo(term: Term): void {
-    for (const pending of this.#attemptedUpTo(term)) pending.attempt = null;
+    for (const pending of this.attemptedUpTo(term)) pending.attempt = null;
   }
 
   /** In the order of submission. */
-  #attemptedUpTo(term: number): PendingProposal[] {
-    return [...this.#open.keys()]
+  private attemptedUpTo(term: number): PendingProposal[] {
+    return [...this.open.keys()]
       .sort((left, right) => (left < right ? -1 : 1))
-      .map((requestId) => this.#open.get(requestId)!)
+      .map((requestId) => this.open.get(requestId)!)
       .filter(({ attempt }) => (attempt?.term ?? Number.POSITIVE_INFINITY) <= term);
   }
 
   /** Ends all with `kv.stopped`. */
   close(): void {
-    for (const requestId of [...this.#open.keys()])
+    for (const requestId of [...this.open.keys()])
       this.settle(requestId, { error: new KvError("kv.stopped") });
-    this.#deadlines.close();
+    this.deadlines.close();
   }
 }

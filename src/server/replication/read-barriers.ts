@@ -26,72 +26,72 @@ class Barrier extends Deadline implements Read {
   isOver = false;
   readonly signal: CancelSignal | undefined;
   readonly reply: Reply<void>;
-  readonly #owner: ReadBarriers;
+  private readonly owner: ReadBarriers;
 
   constructor(signal: CancelSignal | undefined, reply: Reply<void>, owner: ReadBarriers) {
     super();
     this.signal = signal;
     this.reply = reply;
-    this.#owner = owner;
+    this.owner = owner;
   }
 
   serve(): void {
-    this.#owner.end(this, null);
+    this.owner.end(this, null);
   }
 
   expire(): void {
-    this.#owner.expired(this);
+    this.owner.expired(this);
   }
 
   /** The signal has fired. */
   handleEvent(): void {
-    this.#owner.end(this, new KvError("kv.canceled"));
+    this.owner.end(this, new KvError("kv.canceled"));
   }
 }
 
 export class ReadBarriers {
-  readonly #deadlines: Deadlines;
-  readonly #queue: ReadQueue;
-  readonly #timeoutError: () => KvError;
-  #closed = false;
+  private readonly deadlines: Deadlines;
+  private readonly queue: ReadQueue;
+  private readonly timeoutError: () => KvError;
+  private closed = false;
   timedOut = 0;
 
   constructor(
     options: { timeoutMs: number },
     modules: { queue: ReadQueue; clock: Clock; timeoutError: () => KvError },
   ) {
-    this.#deadlines = new Deadlines({ lengthMs: options.timeoutMs }, { clock: modules.clock });
-    this.#queue = modules.queue;
-    this.#timeoutError = modules.timeoutError;
+    this.deadlines = new Deadlines({ lengthMs: options.timeoutMs }, { clock: modules.clock });
+    this.queue = modules.queue;
+    this.timeoutError = modules.timeoutError;
   }
 
   /** Fails with KvError: `kv.timeout` when that cannot be had, `kv.canceled` by `signal`, `kv.stopped`. */
   wait(reply: Reply<void>, signal?: CancelSignal): void {
-    if (this.#closed) throw new KvError("kv.stopped");
+    if (this.closed) throw new KvError("kv.stopped");
     if (signal?.aborted) throw new KvError("kv.canceled");
-    if (this.#queue.readsWaiting >= readsWaitingMax) throw new KvError("kv.too-many-requests");
+    if (this.queue.readsWaiting >= readsWaitingMax) throw new KvError("kv.too-many-requests");
     const barrier = new Barrier(signal, reply, this);
-    this.#deadlines.start(barrier);
+    this.deadlines.start(barrier);
     signal?.addEventListener("abort", barrier, once);
-    this.#queue.read(barrier);
+    this.queue.read(barrier);
   }
 
   expired(barrier: Barrier): void {
     this.timedOut++;
-    this.end(barrier, this.#closed ? new KvError("kv.stopped") : this.#timeoutError());
+    this.end(barrier, this.closed ? new KvError("kv.stopped") : this.timeoutError());
   }
 
   /** Null: it may be served. */
   end(barrier: Barrier, error: KvError | null): void {
-    this.#queue.giveUp(barrier);
-    this.#deadlines.remove(barrier);
+    this.queue.giveUp(barrier);
+    this.deadlines.remove(barrier);
     barrier.signal?.removeEventListener("abort", barrier);
     if (error === null) barrier.reply.resolve();
     else barrier.reply.reject(error);
   }
 
   close(): void {
-    this.#closed = true;
-    this.#deadlines.close();
+    this.closed = true;
+    this.deadlines.close();
   }
 }

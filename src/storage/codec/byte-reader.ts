@@ -17,46 +17,46 @@ export class ByteReaderError extends Error {
 }
 
 export class ByteReader {
-  readonly #bytes: Buffer;
-  #at = 0;
+  private readonly data: Buffer;
+  private at = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = asBuffer(bytes);
+    this.data = asBuffer(bytes);
   }
 
   get remaining(): number {
-    return this.#bytes.length - this.#at;
+    return this.data.length - this.at;
   }
 
   u8(): number {
-    return this.#bytes[this.#take(1)]!;
+    return this.data[this.take(1)]!;
   }
 
   u16(): number {
-    return this.#bytes.readUInt16LE(this.#take(2));
+    return this.data.readUInt16LE(this.take(2));
   }
 
   u32(): number {
-    return uint32LE(this.#bytes, this.#take(4));
+    return uint32LE(this.data, this.take(4));
   }
 
   /** A count: refuses what is not a safe integer. */
   u64(): number {
-    const at = this.#take(8);
-    const value = countLE(this.#bytes, at);
+    const at = this.take(8);
+    const value = countLE(this.data, at);
     if (value > Number.MAX_SAFE_INTEGER) this.fail("count is too large");
     return value;
   }
 
   id(): bigint {
-    const at = this.#take(8);
-    return ofHalves(uint32LE(this.#bytes, at + 4), uint32LE(this.#bytes, at));
+    const at = this.take(8);
+    return ofHalves(uint32LE(this.data, at + 4), uint32LE(this.data, at));
   }
 
   /** The next `length` bytes: a view, not a copy. */
   raw(length: number): Buffer {
-    const at = this.#take(length);
-    return this.#bytes.subarray(at, at + length);
+    const at = this.take(length);
+    return this.data.subarray(at, at + length);
   }
 
   /** A 32-bit length and that many bytes: a view, not a copy. */
@@ -92,13 +92,13 @@ export class ByteReader {
   }
 
   fail(message: string): never {
-    throw new ByteReaderError(message, this.#at);
+    throw new ByteReaderError(message, this.at);
   }
 
-  #take(count: number): number {
+  private take(count: number): number {
     if (count > this.remaining) this.fail("unexpected end of data");
-    const at = this.#at;
-    this.#at += count;
+    const at = this.at;
+    this.at += count;
     return at;
   }
 }

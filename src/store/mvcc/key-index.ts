@@ -31,21 +31,21 @@ export const rowAccountBytes: number = revisionKeyBytes + 32;
 const allLeaves = Number.MAX_SAFE_INTEGER;
 
 export class KeyIndex {
-  readonly #tree = new KeyTree();
-  #bytes = 0;
-  #rows = 0;
-  #nameBytes = 0;
+  private readonly tree = new KeyTree();
+  private byteCount = 0;
+  private rowCount = 0;
+  private nameByteCount = 0;
   /** What `restore` has made: not in the tree yet. */
-  #leaves: Leaf[] = [];
+  private leaves: Leaf[] = [];
 
   /** Keys with any history, deleted ones included. */
   get size(): number {
-    return this.#tree.size;
+    return this.tree.size;
   }
 
   /** Keys that exist at present. */
   get liveKeys(): number {
-    return this.#tree.live;
+    return this.tree.live;
   }
 
   /**
@@ -53,39 +53,39 @@ export class KeyIndex {
    * key's name, the value and a fixed overhead. Compaction lowers it.
    */
   get bytes(): number {
-    return this.#bytes;
+    return this.byteCount;
   }
 
   /** Changes that the index knows. */
   get rows(): number {
-    return this.#rows;
+    return this.rowCount;
   }
 
   /** The length of all names together. */
   get nameBytes(): number {
-    return this.#nameBytes;
+    return this.nameByteCount;
   }
 
   clear(): void {
-    this.#tree.clear();
-    this.#bytes = 0;
-    this.#rows = 0;
-    this.#nameBytes = 0;
-    this.#leaves = [];
+    this.tree.clear();
+    this.byteCount = 0;
+    this.rowCount = 0;
+    this.nameByteCount = 0;
+    this.leaves = [];
   }
 
   /** Records a put that just happened, and sets its `created` and `version`. */
   put(name: string, mark: Mark & { created: number; version: number }): void {
-    this.#bytes += rowBytes(name, mark.valueBytes);
-    this.#rows++;
-    const leaf = this.#tree.leafOf(name);
+    this.byteCount += rowBytes(name, mark.valueBytes);
+    this.rowCount++;
+    const leaf = this.tree.leafOf(name);
     const at = leaf.names.search(name);
     const { main } = mark;
     if (at < 0) {
-      this.#nameBytes += name.length;
+      this.nameByteCount += name.length;
       leaf.insert(~at, name, mark, main, 1);
-      this.#tree.noted(leaf, main, 1);
-      this.#tree.inserted(leaf, ~at);
+      this.tree.noted(leaf, main, 1);
+      this.tree.inserted(leaf, ~at);
       mark.created = main;
       mark.version = 1;
       return;
@@ -93,7 +93,7 @@ export class KeyIndex {
     const isNew = !leaf.isLive(at);
     if (isNew) leaf.begin(at, mark, { created: main, version: 1, ended: false });
     else leaf.extend(at, mark);
-    this.#tree.noted(leaf, main, isNew ? 1 : 0);
+    this.tree.noted(leaf, main, isNew ? 1 : 0);
     ({ created: mark.created, version: mark.version } = leaf.liveOf(at));
   }
 
@@ -108,7 +108,7 @@ export class KeyIndex {
    */
   tombstones(names: readonly string[], { main, sub }: Position): void {
     for (let i = 0; i < names.length; ) {
-      const leaf = this.#tree.leafOf(names[i]!);
+      const leaf = this.tree.leafOf(names[i]!);
       let at = leaf.find(names[i]!);
       assert(at >= 0, "only an existing key may be deleted");
       const first = i;
@@ -117,11 +117,11 @@ export class KeyIndex {
         // A name that is the same string is found equal at once; comparing looks at all of it.
         while (at < leaf.size && leaf.names.at(at) !== name && leaf.names.at(at) < name) at++;
         if (!leaf.holds(at, name)) break;
-        this.#bytes += rowBytes(name, 0);
+        this.byteCount += rowBytes(name, 0);
         leaf.end(at, { main, sub: sub + i, valueBytes: 0 });
       }
-      this.#rows += i - first;
-      this.#tree.noted(leaf, main, first - i);
+      this.rowCount += i - first;
+      this.tree.noted(leaf, main, first - i);
     }
   }
 
@@ -130,17 +130,17 @@ export class KeyIndex {
    * be seen after `restored`.
    */
   restore(name: string, mark: Mark, change: Restored): void {
-    this.#bytes += rowBytes(name, mark.valueBytes);
-    this.#rows++;
-    let leaf = this.#leaves[this.#leaves.length - 1];
+    this.byteCount += rowBytes(name, mark.valueBytes);
+    this.rowCount++;
+    let leaf = this.leaves[this.leaves.length - 1];
     if (leaf?.holds(leaf.size - 1, name)) {
       restoreNext(leaf, mark, change);
       return;
     }
-    this.#nameBytes += name.length;
+    this.nameByteCount += name.length;
     if (leaf === undefined || leaf.size === leafKeysMax) {
       leaf = new Leaf();
-      this.#leaves.push(leaf);
+      this.leaves.push(leaf);
     }
     // A tombstone whose puts are gone already: compaction kept it, or was interrupted before it.
     if (change.deleted) leaf.insertEnded(leaf.size, name, mark);
@@ -150,29 +150,29 @@ export class KeyIndex {
 
   /** All stored changes were given to `restore`; idempotent. */
   restored(): void {
-    if (this.#leaves.length === 0) return;
-    assert(this.#tree.size === 0, "stored changes must be restored into an empty index");
-    this.#tree.build(this.#leaves);
-    this.#leaves = [];
+    if (this.leaves.length === 0) return;
+    assert(this.tree.size === 0, "stored changes must be restored into an empty index");
+    this.tree.build(this.leaves);
+    this.leaves = [];
   }
 
   /** What the key is at present, or null. */
   live(name: string): Live | null {
-    const leaf = this.#tree.leafOf(name);
+    const leaf = this.tree.leafOf(name);
     const at = leaf.find(name);
     return at >= 0 && leaf.isLive(at) ? leaf.liveOf(at) : null;
   }
 
   /** What the key was at `revision`, or null if it was absent. */
   at(name: string, revision: number): Live | null {
-    const leaf = this.#tree.leafOf(name);
+    const leaf = this.tree.leafOf(name);
     const at = leaf.find(name);
     return at < 0 ? null : leaf.liveAt(at, revision);
   }
 
   /** The same, and the name behind it, of a key that may be deleted. Also null if that would take another search. */
   withNext(name: string, revision: number): { readonly at: Live; readonly next: string } | null {
-    const leaf = this.#tree.leafOf(name);
+    const leaf = this.tree.leafOf(name);
     const place = leaf.find(name);
     const at = place < 0 || place + 1 === leaf.size ? null : leaf.liveAt(place, revision);
     return at === null ? null : { at, next: leaf.names.at(place + 1) };
@@ -180,7 +180,7 @@ export class KeyIndex {
 
   /** The size of the value that the key had at `revision`; 0 if it was absent. */
   valueBytes(name: string, revision: number): number {
-    const leaf = this.#tree.leafOf(name);
+    const leaf = this.tree.leafOf(name);
     const at = leaf.find(name);
     return at < 0 ? 0 : leaf.valueBytesAt(at, revision);
   }
@@ -198,7 +198,7 @@ export class KeyIndex {
   ): string | null {
     let left = keysMax;
     let resume: string | null = null;
-    this.#tree.walk(interval, (leaf, at) => {
+    this.tree.walk(interval, (leaf, at) => {
       if (left-- === 0) {
         resume = leaf.names.at(at);
         return false;
@@ -214,12 +214,12 @@ export class KeyIndex {
 
   /** The first key in the interval that existed at `revision`, or null. */
   first(interval: Interval, revision: number): string | null {
-    return this.#tree.first(interval, revision);
+    return this.tree.first(interval, revision);
   }
 
   /** Number of keys in the interval that existed at `revision`. */
   count(interval: Interval, revision: number): number {
-    return this.#tree.count(interval, revision, allLeaves).count;
+    return this.tree.count(interval, revision, allLeaves).count;
   }
 
   /** The same in parts: `resume` is where the rest begins, null at the end. Looks at about `keysMax` keys. */
@@ -228,7 +228,7 @@ export class KeyIndex {
     revision: number,
     keysMax: number,
   ): { readonly count: number; readonly resume: string | null } {
-    return this.#tree.count(interval, revision, Math.ceil(keysMax / keysPerLeaf));
+    return this.tree.count(interval, revision, Math.ceil(keysMax / keysPerLeaf));
   }
 
   /**
@@ -243,33 +243,33 @@ export class KeyIndex {
   ): string | null {
     let cursor = from;
     for (let left = keysMax; left > 0; ) {
-      const next = this.#tree.nextAfter(cursor);
+      const next = this.tree.nextAfter(cursor);
       if (next === null) return null;
-      const leaf = this.#tree.leafOf(next);
+      const leaf = this.tree.leafOf(next);
       const before = leaf.size;
       let at = leaf.find(next);
       for (; at < leaf.size && left > 0; left--) {
         const name = leaf.names.at(at);
         cursor = name;
         const kept = leaf.compact(at, revision, (main, sub, valueBytes) => {
-          this.#bytes -= rowBytes(name, valueBytes);
-          this.#rows--;
+          this.byteCount -= rowBytes(name, valueBytes);
+          this.rowCount--;
           drop(main, sub);
         });
         if (kept) at += 1;
         else {
           leaf.remove(at);
-          this.#nameBytes -= name.length;
+          this.nameByteCount -= name.length;
         }
       }
-      if (leaf.size < before) this.#tree.removed(leaf, before - leaf.size);
+      if (leaf.size < before) this.tree.removed(leaf, before - leaf.size);
     }
     return cursor;
   }
 
   /** Visits, per key, the changes that a finished compaction at `revision` would keep, whether or not it ran. */
   forEachKept(revision: number, visit: (name: string, main: number, sub: number) => void): void {
-    this.#tree.walk({ low: "", high: null }, (leaf, at) => {
+    this.tree.walk({ low: "", high: null }, (leaf, at) => {
       leaf.forEachKept(at, revision, (main, sub) => visit(leaf.names.at(at), main, sub));
       return true;
     });

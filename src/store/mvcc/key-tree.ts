@@ -49,25 +49,25 @@ interface Counting {
 export type LeafVisitor = (leaf: Leaf, at: number) => boolean;
 
 export class KeyTree {
-  #root: Node = new Leaf();
-  #size = 0;
+  private root: Node = new Leaf();
+  private entryCount = 0;
   /** From the root to the parent of the leaf that `leafOf` found, and which child was taken in each. */
-  readonly #path: Branch[] = [];
-  readonly #steps: number[] = [];
+  private readonly path: Branch[] = [];
+  private readonly steps: number[] = [];
 
   /** All keys, deleted ones included. */
   get size(): number {
-    return this.#size;
+    return this.entryCount;
   }
 
   /** Keys that exist at present. */
   get live(): number {
-    return this.#root.live;
+    return this.root.live;
   }
 
   clear(): void {
-    this.#root = new Leaf();
-    this.#size = 0;
+    this.root = new Leaf();
+    this.entryCount = 0;
   }
 
   /** Makes an empty tree of leaves that hold keys in order. */
@@ -84,29 +84,29 @@ export class KeyTree {
       lows = lows.filter((_, i) => i % branchChildrenMax === 0);
       nodes = branches;
     }
-    this.#root = nodes[0] ?? new Leaf();
-    for (const leaf of leaves) this.#size += leaf.size;
+    this.root = nodes[0] ?? new Leaf();
+    for (const leaf of leaves) this.entryCount += leaf.size;
   }
 
   /** The leaf that holds the key or is to hold it. What changes in it is then told by `noted`, `inserted` or `removed`. */
   leafOf(name: string): Leaf {
-    let node = this.#root;
+    let node = this.root;
     let depth = 0;
     while (node.type === "branch") {
       const step = node.childOf(name);
-      this.#path[depth] = node;
-      this.#steps[depth++] = step;
+      this.path[depth] = node;
+      this.steps[depth++] = step;
       node = node.children[step]!;
     }
     // Emptied and filled again, both would get new memory for each key that is looked up.
-    if (this.#path.length > depth) this.#path.length = this.#steps.length = depth;
+    if (this.path.length > depth) this.path.length = this.steps.length = depth;
     return node;
   }
 
   /** Something changed in the leaf last found, at revision `main`: `live` more keys exist. A start restores changes by key, not by revision. */
   noted(leaf: Leaf, main: number, live: number): void {
     leaf.noted(main, live);
-    for (const branch of this.#path) {
+    for (const branch of this.path) {
       branch.live += live;
       branch.newest = Math.max(branch.newest, main);
     }
@@ -114,31 +114,31 @@ export class KeyTree {
 
   /** A key was inserted into the leaf last found, at its index `at`. Call it after `noted`. */
   inserted(leaf: Leaf, at: number): void {
-    this.#size += 1;
+    this.entryCount += 1;
     if (leaf.size <= leafKeysMax) return;
     // Keys that come in order leave full leaves behind.
-    const cut = at === leaf.size - 1 && this.#isLast() ? leaf.size - 1 : leaf.size >>> 1;
+    const cut = at === leaf.size - 1 && this.isLast() ? leaf.size - 1 : leaf.size >>> 1;
     const right = leaf.splitAt(cut);
-    this.#grow(right.names.at(0), right);
+    this.grow(right.names.at(0), right);
   }
 
   /** Keys were removed from the leaf last found. Small neighbours become one, so that deleting gives memory back. */
   removed(leaf: Leaf, keys: number): void {
-    this.#size -= keys;
-    const parent = this.#path[this.#path.length - 1];
+    this.entryCount -= keys;
+    const parent = this.path[this.path.length - 1];
     if (parent === undefined) return;
-    const step = this.#steps[this.#steps.length - 1]!;
+    const step = this.steps[this.steps.length - 1]!;
     const right = parent.children[step + 1];
-    if (leaf.size === 0) this.#cut(this.#path.length - 1, step);
+    if (leaf.size === 0) this.cut(this.path.length - 1, step);
     else if (right?.type === "leaf" && leaf.size + right.size <= leafKeysMax / 2) {
       leaf.append(right);
-      this.#cut(this.#path.length - 1, step + 1);
+      this.cut(this.path.length - 1, step + 1);
     }
   }
 
   /** Visits keys in order, until `visit` returns false. Nothing may be inserted or removed meanwhile. */
   walk(interval: Interval, visit: LeafVisitor): void {
-    walkNode(this.#root, interval.low, interval.high, visit);
+    walkNode(this.root, interval.low, interval.high, visit);
   }
 
   /** The first key after `name` (null: the first of all), or null. */
@@ -154,7 +154,7 @@ export class KeyTree {
 
   /** The first key in the interval that existed at `revision`, or null. Parts of the tree without a key are passed over. */
   first({ low, high }: Interval, revision: number): string | null {
-    return firstIn(this.#root, low, high, revision);
+    return firstIn(this.root, low, high, revision);
   }
 
   /**
@@ -167,20 +167,20 @@ export class KeyTree {
     leavesMax: number,
   ): { readonly count: number; readonly resume: string | null } {
     const counting: Counting = { revision, leavesLeft: leavesMax, resume: null };
-    const count = countNode(this.#root, interval.low, interval.high, counting);
+    const count = countNode(this.root, interval.low, interval.high, counting);
     return { count, resume: counting.resume };
   }
 
-  #isLast(): boolean {
-    return this.#path.every((branch, level) => this.#steps[level] === branch.children.length - 1);
+  private isLast(): boolean {
+    return this.path.every((branch, level) => this.steps[level] === branch.children.length - 1);
   }
 
   /** Puts `right`, the new neighbour of the node at the end of the path, into its parents. */
-  #grow(low: string, right: Node): void {
+  private grow(low: string, right: Node): void {
     let [name, node] = [low, right];
-    for (let level = this.#path.length - 1; level >= 0; level--) {
-      const branch = this.#path[level]!;
-      const step = this.#steps[level]! + 1;
+    for (let level = this.path.length - 1; level >= 0; level--) {
+      const branch = this.path[level]!;
+      const step = this.steps[level]! + 1;
       branch.bounds.insert(step - 1, name);
       branch.children.splice(step, 0, node);
       if (branch.children.length <= branchChildrenMax) return;
@@ -193,17 +193,17 @@ export class KeyTree {
     }
     const bounds = new NameList();
     bounds.insert(0, name);
-    this.#root = new Branch(bounds, [this.#root, node]);
+    this.root = new Branch(bounds, [this.root, node]);
   }
 
   /** Takes a child out of the branch at `level` of the path; a branch that is empty then goes as well. */
-  #cut(level: number, step: number): void {
-    const branch = this.#path[level]!;
+  private cut(level: number, step: number): void {
+    const branch = this.path[level]!;
     branch.children.splice(step, 1);
     if (branch.bounds.length > 0) branch.bounds.remove(Math.max(0, step - 1));
     if (level > 0) {
-      if (branch.children.length === 0) this.#cut(level - 1, this.#steps[level - 1]!);
-    } else if (branch.children.length <= 1) this.#root = branch.children[0] ?? new Leaf();
+      if (branch.children.length === 0) this.cut(level - 1, this.steps[level - 1]!);
+    } else if (branch.children.length <= 1) this.root = branch.children[0] ?? new Leaf();
   }
 }
 

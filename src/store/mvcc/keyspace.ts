@@ -56,13 +56,13 @@ export interface KeyspaceOptions extends RecentOptions {
 export class Keyspace {
   readonly index: KeyIndex = new KeyIndex();
   readonly keysPerStep: number;
-  readonly #records: StoreRecords;
-  readonly #recent: Recent;
-  #rows = new RowWriter();
+  private readonly records: StoreRecords;
+  private readonly recent: Recent;
+  private rows = new RowWriter();
   /** Of the latest revisions, by number modulo their count: the keys that it changed, or null for many. */
-  readonly #notedNames = new Array<string | string[] | null>(notedRevisions).fill(null);
-  readonly #scan = new RowScan();
-  readonly #loaded = new LoadedChanges();
+  private readonly notedNames = new Array<string | string[] | null>(notedRevisions).fill(null);
+  private readonly scan = new RowScan();
+  private readonly loadedChanges = new LoadedChanges();
   /** Revisions that are being read in steps. */
   readonly pins: Pins;
   /** The newest revision; the header of every answer. */
@@ -74,10 +74,10 @@ export class Keyspace {
   /** Reads below are refused. 0: never compacted. */
   compactRevision = 0;
   /** The batch that apply is filling, and the first revision in it: not yet readable through records. */
-  #batch: readonly StoreWrite[] | null = null;
-  #batchFrom: number = firstRevision + 1;
+  private batch: readonly StoreWrite[] | null = null;
+  private batchFrom: number = firstRevision + 1;
   /** While an entry is applied in steps: what it has made, which nobody reads yet, and figures from before it. */
-  #hidden: Hidden | null = null;
+  private hidden: Hidden | null = null;
 
   /** `unpinned` is called when a reader in steps has finished: compaction may go on. */
   constructor(
@@ -85,50 +85,50 @@ export class Keyspace {
     modules: { records: StoreRecords; unpinned?: (() => void) | undefined },
   ) {
     this.keysPerStep = options.keysPerStep;
-    this.#records = modules.records;
+    this.records = modules.records;
     this.pins = new Pins({ ended: modules.unpinned ?? (() => {}) });
-    this.#recent = new Recent(options);
-    this.#recent.reset(firstRevision + 1);
+    this.recent = new Recent(options);
+    this.recent.reset(firstRevision + 1);
   }
 
   /** Forgets everything, before other rows are loaded. */
   reset(): void {
     this.index.clear();
-    this.#loaded.reset();
+    this.loadedChanges.reset();
     this.pins.reset();
     this.revision = firstRevision;
     this.eventIndex = firstRevision;
     this.events.reset(0);
     this.compactRevision = 0;
-    this.#batch = null;
-    this.#hidden = null;
-    this.#rows = new RowWriter();
-    this.#recent.reset(firstRevision + 1);
+    this.batch = null;
+    this.hidden = null;
+    this.rows = new RowWriter();
+    this.recent.reset(firstRevision + 1);
   }
 
   /** The newest revision that was made. Only who applies an entry asks; to everybody else it is `revision`. */
   get newest(): number {
-    return this.#hidden?.newest ?? this.revision;
+    return this.hidden?.newest ?? this.revision;
   }
 
   /** The same of v2's index. */
   get newestEventIndex(): number {
-    return this.#hidden?.eventIndex ?? this.eventIndex;
+    return this.hidden?.eventIndex ?? this.eventIndex;
   }
 
   /** The index of an event that no change of a key stands for. */
   nextEventIndex(): number {
-    return this.#hidden === null ? ++this.eventIndex : ++this.#hidden.eventIndex;
+    return this.hidden === null ? ++this.eventIndex : ++this.hidden.eventIndex;
   }
 
   /** What its rows take (KeyIndex.bytes). */
   get bytes(): number {
-    return this.#hidden?.bytes ?? this.index.bytes;
+    return this.hidden?.bytes ?? this.index.bytes;
   }
 
   /** Keys that exist. */
   get liveKeys(): number {
-    return this.#hidden?.liveKeys ?? this.index.liveKeys;
+    return this.hidden?.liveKeys ?? this.index.liveKeys;
   }
 
   /**
@@ -137,7 +137,7 @@ export class Keyspace {
    */
   hide(): void {
     const { revision: newest, eventIndex, liveKeys } = this;
-    this.#hidden = { newest, eventIndex, bytes: this.index.bytes, liveKeys };
+    this.hidden = { newest, eventIndex, bytes: this.index.bytes, liveKeys };
     this.events.hide();
   }
 
@@ -145,7 +145,7 @@ export class Keyspace {
   show(): void {
     this.revision = this.newest;
     this.eventIndex = this.newestEventIndex;
-    this.#hidden = null;
+    this.hidden = null;
     this.events.show();
   }
 
@@ -156,25 +156,25 @@ export class Keyspace {
     isBrief: boolean,
   ): { readonly name: string; readonly lease: LeaseId | 0n } {
     const { main, sub } = revisionOf(key);
-    const scan = this.#scan;
+    const scan = this.scan;
     scan.scan(row, isBrief);
     const name = asBuffer(row).toString("latin1", scan.keyFrom, scan.keyTo);
-    this.#loaded.add(name, { main, sub, valueBytes: scan.valueBytes }, scan);
+    this.loadedChanges.add(name, { main, sub, valueBytes: scan.valueBytes }, scan);
     this.revision = Math.max(this.revision, main);
-    this.#loadEvent(name, main, sub, row);
+    this.loadEvent(name, main, sub, row);
     return { name, lease: scan.lease as LeaseId | 0n };
   }
 
   /** What is older than a compaction has gaps. */
-  #loadEvent(name: string, main: number, sub: number, row: Uint8Array): void {
-    const { index, action } = this.#scan.own(row);
+  private loadEvent(name: string, main: number, sub: number, row: Uint8Array): void {
+    const { index, action } = this.scan.own(row);
     this.eventIndex = Math.max(this.eventIndex, index || main);
     if (main > this.compactRevision && isPath(name)) this.events.load(index || main, main, sub, name, action);
   }
 
   /** All rows are in: puts some of the changes into the index. True: there are more. */
   settle(changes: number): boolean {
-    return this.#loaded.merge(this.index, changes);
+    return this.loadedChanges.merge(this.index, changes);
   }
 
   /** All rows are in. A store that was restored with its revision bumped has no row of its newest one (etcd-file/restored-rows.ts). */
@@ -183,8 +183,8 @@ export class Keyspace {
     this.revision = Math.max(this.revision, this.compactRevision);
     this.eventIndex = Math.max(this.eventIndex, this.revision);
     if (this.compactRevision > 0) this.events.beginsAt(this.eventIndex + 1);
-    this.#batchFrom = this.revision + 1;
-    this.#recent.reset(this.revision + 1);
+    this.batchFrom = this.revision + 1;
+    this.recent.reset(this.revision + 1);
   }
 
   /**
@@ -192,59 +192,59 @@ export class Keyspace {
    * until then their changes are kept here.
    */
   useBatch(writes: readonly StoreWrite[]): void {
-    if (this.#batch === writes && writes.length > 0) return;
-    this.#batch = writes;
-    this.#batchFrom = this.revision + 1;
+    if (this.batch === writes && writes.length > 0) return;
+    this.batch = writes;
+    this.batchFrom = this.revision + 1;
   }
 
   /** Opens the next revision. Its changes are visible to `read` at once. */
   open(revision: NewRevision): void {
-    this.#recent.open(revision);
+    this.recent.open(revision);
   }
 
   /** Ends the opened revision: becomes history if something changed, else it never was. */
   close(revision: NewRevision, writes: StoreWrite[]): void {
     if (revision.changes.length === 0) {
-      this.#recent.discard();
+      this.recent.discard();
       return;
     }
     const eventIndex = Math.max(revision.eventIndex, revision.main);
-    if (this.#hidden === null) {
+    if (this.hidden === null) {
       this.revision = revision.main;
       this.eventIndex = eventIndex;
     } else {
-      this.#hidden.newest = revision.main;
-      this.#hidden.eventIndex = eventIndex;
+      this.hidden.newest = revision.main;
+      this.hidden.eventIndex = eventIndex;
     }
     const { main, changes } = revision;
-    this.#notedNames[main % notedRevisions] = namesToNote(changes);
+    this.notedNames[main % notedRevisions] = namesToNote(changes);
     this.events.addChanges(main, changes);
-    this.#recent.close(this.#rows.append(revision, writes), revision.bytes, this.#batchFrom);
+    this.recent.close(this.rows.append(revision, writes), revision.bytes, this.batchFrom);
   }
 
   /** One change. It must exist: the index named it. Who knows the `name` of its key saves making that again. */
   read(main: number, sub: number, name?: string): Change {
-    return changeOf(this.#find(main, sub), name);
+    return changeOf(this.find(main, sub), name);
   }
 
   /** Adds the key-value of one change, which must be a put, to `kvs`. Returns the bytes of its key and value. */
   collect(main: number, sub: number, keysOnly: boolean, kvs: KeyValue[]): number {
-    const { kv } = changeOf(keysOnly ? this.#peek(main, sub) : this.#find(main, sub));
+    const { kv } = changeOf(keysOnly ? this.peek(main, sub) : this.find(main, sub));
     kvs.push(keysOnly ? withoutValue(kv) : kv);
     return kv.key.length + kv.value.length;
   }
 
-  /** Like `#find`, for a caller that keeps no view of the row. */
-  #peek(main: number, sub: number): Kept {
-    return this.#recent.peek(main, sub) ?? this.#stored(main, sub);
+  /** Like `find`, for a caller that keeps no view of the row. */
+  private peek(main: number, sub: number): Kept {
+    return this.recent.peek(main, sub) ?? this.stored(main, sub);
   }
 
-  #find(main: number, sub: number): Kept {
-    return this.#recent.get(main, sub) ?? this.#stored(main, sub);
+  private find(main: number, sub: number): Kept {
+    return this.recent.get(main, sub) ?? this.stored(main, sub);
   }
 
-  #stored(main: number, sub: number): Uint8Array {
-    const found = this.#records.get(revisionKey(main, sub));
+  private stored(main: number, sub: number): Uint8Array {
+    const found = this.records.get(revisionKey(main, sub));
     assert(found !== undefined, "every revision in the key index must have a record");
     return found;
   }
@@ -252,22 +252,22 @@ export class Keyspace {
   /** What a put says beside its key and where it is; zeros, if the row is not to be read. */
   facts(main: number, sub: number, fromRow: boolean): Facts {
     if (!fromRow) return noFacts;
-    const found = this.#find(main, sub);
+    const found = this.find(main, sub);
     if (!(found instanceof Uint8Array)) {
       const { create_revision, version, value } = found.kv;
       return { created: create_revision, version, value };
     }
-    this.#scan.scan(found);
-    const { created, version, valueFrom, valueTo } = this.#scan;
+    this.scan.scan(found);
+    const { created, version, valueFrom, valueTo } = this.scan;
     return { created, version, value: found.subarray(valueFrom, valueTo) };
   }
 
   /** Adds the key-value of one change, which must be a put, to an answer. Returns its bytes. */
   encode(main: number, sub: number, keysOnly: boolean, pieces: KvPieces): number {
-    const found = this.#peek(main, sub);
+    const found = this.peek(main, sub);
     if (!(found instanceof Uint8Array)) return pieces.add(keysOnly ? withoutValue(found.kv) : found.kv);
-    this.#scan.scan(found);
-    return pieces.addRow(this.#scan, keysOnly);
+    this.scan.scan(found);
+    return pieces.addRow(this.scan, keysOnly);
   }
 
   /** Keeps what can be read at `revision` until the pin ends. */
@@ -286,31 +286,31 @@ export class Keyspace {
 
   /** Whether the changes of a revision are in memory. */
   remembers(main: number): boolean {
-    return main >= this.#recent.first;
+    return main >= this.recent.first;
   }
 
   /** Whether a revision may have changed a watched key; true if it is not in memory or changed many. Most concern no watcher. */
   mayConcern(main: number, watchers: { watch(name: string): boolean }): boolean {
     const isNoted = this.remembers(main) && main <= this.newest && this.newest - main < notedRevisions;
-    const names = (isNoted && this.#notedNames[main % notedRevisions]) || this.#namesInRows(main);
+    const names = (isNoted && this.notedNames[main % notedRevisions]) || this.namesInRows(main);
     if (names === undefined) return true;
     if (typeof names === "string") return watchers.watch(names);
     for (const name of names) if (watchers.watch(name)) return true;
     return false;
   }
 
-  #namesInRows(main: number): string[] | undefined {
-    return this.#recent.peekRows(main)?.map((row) => this.#nameIn(row));
+  private namesInRows(main: number): string[] | undefined {
+    return this.recent.peekRows(main)?.map((row) => this.nameIn(row));
   }
 
-  #nameIn(row: Uint8Array): string {
-    this.#scan.scan(row);
-    return asBuffer(row).toString("latin1", this.#scan.keyFrom, this.#scan.keyTo);
+  private nameIn(row: Uint8Array): string {
+    this.scan.scan(row);
+    return asBuffer(row).toString("latin1", this.scan.keyFrom, this.scan.keyTo);
   }
 
   /** All changes of a revision in order, if they are in memory. */
   remembered(main: number): readonly Change[] | undefined {
-    return this.#recent.all(main);
+    return this.recent.all(main);
   }
 
   /**
@@ -323,7 +323,7 @@ export class Keyspace {
     let pin: Pin | null = null;
     try {
       for (let sub = 0; ; sub++) {
-        const row = this.#records.get(revisionKey(main, sub));
+        const row = this.records.get(revisionKey(main, sub));
         if (row === undefined && sub === 0 && main === this.compactRevision) return changes;
         assert(row !== undefined, "history after the compact revision must have no gaps");
         const { change, last } = decodeChange(row);

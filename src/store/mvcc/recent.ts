@@ -32,44 +32,44 @@ export function changeOf(kept: Kept, name?: string): Change {
 }
 
 export class Recent {
-  readonly #options: RecentOptions;
-  /** A ring of the revisions from #first to before #next, by number modulo its length. It doubles when it is full. */
-  #slots: (RevisionRows | null)[] = [null];
+  private readonly options: RecentOptions;
+  /** A ring of the revisions from #firstRevision to before #next, by number modulo its length. It doubles when it is full. */
+  private slots: (RevisionRows | null)[] = [null];
   /** The memory of each slot. */
-  #sizes: number[] = [0];
-  #first = 0;
-  #next = 0;
-  #bytes = 0;
+  private sizes: number[] = [0];
+  private firstRevision = 0;
+  private next = 0;
+  private bytes = 0;
   /** Of the revision behind the last slot, while it is being made. */
-  #opened: NewRevision | null = null;
+  private opened: NewRevision | null = null;
 
   constructor(options: RecentOptions) {
-    this.#options = options;
+    this.options = options;
   }
 
   /** Oldest revision held; the one after the newest if nothing is held. */
   get first(): number {
-    return this.#first;
+    return this.firstRevision;
   }
 
   /** Empty, to be continued by revision `next`. */
   reset(next: number): void {
-    this.#slots = [null];
-    this.#sizes = [0];
-    this.#first = this.#next = next;
-    this.#bytes = 0;
-    this.#opened = null;
+    this.slots = [null];
+    this.sizes = [0];
+    this.firstRevision = this.next = next;
+    this.bytes = 0;
+    this.opened = null;
   }
 
   /** Opens the next revision. The caller adds its changes, then calls `close` or `discard`. */
   open(revision: NewRevision): void {
-    assert(revision.main === this.#next, "revisions must be consecutive");
-    this.#opened = revision;
+    assert(revision.main === this.next, "revisions must be consecutive");
+    this.opened = revision;
   }
 
   /** Takes back an opened revision in which nothing changed. */
   discard(): void {
-    this.#opened = null;
+    this.opened = null;
   }
 
   /**
@@ -77,19 +77,19 @@ export class Recent {
    * but none from `keepFrom` on.
    */
   close(rows: RevisionRows, bytes: number, keepFrom: number): void {
-    this.#opened = null;
-    if (this.#next - this.#first === this.#slots.length) this.#grow();
-    const at = this.#next++ % this.#slots.length;
+    this.opened = null;
+    if (this.next - this.firstRevision === this.slots.length) this.grow();
+    const at = this.next++ % this.slots.length;
     if (rows instanceof RowBlock) rows.retain();
-    this.#slots[at] = rows;
-    this.#sizes[at] = bytes;
-    this.#bytes += bytes;
-    while (this.#first < keepFrom && this.#tooMuch()) {
-      const oldest = this.#first++ % this.#slots.length;
-      this.#bytes -= this.#sizes[oldest]!;
-      const dropped = this.#slots[oldest];
+    this.slots[at] = rows;
+    this.sizes[at] = bytes;
+    this.bytes += bytes;
+    while (this.firstRevision < keepFrom && this.tooMuch()) {
+      const oldest = this.firstRevision++ % this.slots.length;
+      this.bytes -= this.sizes[oldest]!;
+      const dropped = this.slots[oldest];
       if (dropped instanceof RowBlock) dropped.release();
-      this.#slots[oldest] = null;
+      this.slots[oldest] = null;
     }
   }
 
@@ -101,40 +101,40 @@ export class Recent {
 
   /** Like `get`, without a copy: a row is valid only until the next revision is closed. */
   peek(main: number, sub: number): Kept | undefined {
-    const slot = main === this.#next ? this.#opened : this.#slot(main);
+    const slot = main === this.next ? this.opened : this.slot(main);
     return slot instanceof RowBlock ? slot.find(main, sub) : slot?.changes[sub];
   }
 
   /** The rows of a revision, or null if it is not held or has none yet. Valid for as long as a row of `peek`. */
   peekRows(main: number): readonly Uint8Array[] | null {
-    const slot = this.#slot(main);
+    const slot = this.slot(main);
     return slot instanceof RowBlock ? slot.rowsOf(main) : null;
   }
 
   /** The changes of a revision in order, or undefined if it is not held. */
   all(main: number): readonly Change[] | undefined {
-    const slot = this.#slot(main);
+    const slot = this.slot(main);
     return slot instanceof RowBlock
       ? slot.rowsOf(main).map((row) => changeOf(Buffer.from(row)))
       : slot?.changes;
   }
 
-  #slot(main: number): RevisionRows | null {
-    return main >= this.#first && main < this.#next ? this.#slots[main % this.#slots.length]! : null;
+  private slot(main: number): RevisionRows | null {
+    return main >= this.firstRevision && main < this.next ? this.slots[main % this.slots.length]! : null;
   }
 
-  #grow(): void {
-    const [slots, sizes] = [this.#slots, this.#sizes];
-    this.#slots = new Array<RevisionRows | null>(2 * slots.length).fill(null);
-    this.#sizes = new Array<number>(2 * slots.length).fill(0);
-    for (let main = this.#first; main < this.#next; main++) {
-      this.#slots[main % this.#slots.length] = slots[main % slots.length]!;
-      this.#sizes[main % this.#slots.length] = sizes[main % slots.length]!;
+  private grow(): void {
+    const [slots, sizes] = [this.slots, this.sizes];
+    this.slots = new Array<RevisionRows | null>(2 * slots.length).fill(null);
+    this.sizes = new Array<number>(2 * slots.length).fill(0);
+    for (let main = this.firstRevision; main < this.next; main++) {
+      this.slots[main % this.slots.length] = slots[main % slots.length]!;
+      this.sizes[main % this.slots.length] = sizes[main % slots.length]!;
     }
   }
 
-  #tooMuch(): boolean {
-    const { recentBytesMax, recentRevisionsMax } = this.#options;
-    return this.#bytes > recentBytesMax || this.#next - this.#first > recentRevisionsMax;
+  private tooMuch(): boolean {
+    const { recentBytesMax, recentRevisionsMax } = this.options;
+    return this.bytes > recentBytesMax || this.next - this.firstRevision > recentRevisionsMax;
   }
 }

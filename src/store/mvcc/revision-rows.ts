@@ -26,8 +26,8 @@ export interface NewRevision {
 export type RevisionRows = RowBlock | ChangeRun;
 
 export class RowWriter {
-  readonly #pool = new BlockPool();
-  #block: RowBlock | null = null;
+  private readonly pool = new BlockPool();
+  private block: RowBlock | null = null;
 
   /** Revisions must ascend. */
   append(revision: NewRevision, writes: StoreWrite[]): RevisionRows {
@@ -37,14 +37,14 @@ export class RowWriter {
       writes.push(run);
       return run;
     }
-    if (this.#block === null || this.#block.freeBytes < bytes) {
-      this.#block?.release();
-      this.#block = new RowBlock(main, bytes, this.#pool);
+    if (this.block === null || this.block.freeBytes < bytes) {
+      this.block?.release();
+      this.block = new RowBlock(main, bytes, this.pool);
     }
-    const run = openRun(this.#block, writes);
-    this.#block.add(main, changes);
+    const run = openRun(this.block, writes);
+    this.block.add(main, changes);
     run.length += changes.length;
-    return this.#block;
+    return this.block;
   }
 }
 
@@ -74,12 +74,12 @@ export class ChangeRun implements RowRun {
   readonly type = "run";
   readonly bytes: number;
   readonly changes: readonly NewChange[];
-  readonly #main: number;
+  private readonly mainRevision: number;
 
   constructor({ main, changes, bytes }: NewRevision) {
     this.bytes = bytes;
     this.changes = changes;
-    this.#main = main;
+    this.mainRevision = main;
   }
 
   get length(): number {
@@ -87,7 +87,7 @@ export class ChangeRun implements RowRun {
   }
 
   main(): number {
-    return this.#main;
+    return this.mainRevision;
   }
 
   sub(at: number): number {

@@ -21,17 +21,17 @@ const slotBytes = 8;
 
 /** Free buffers of `blockBytes`. They are held weakly, so an idle store gives them back at the next full collection. */
 export class BlockPool {
-  #free = new WeakRef<Buffer[]>([]);
+  private free = new WeakRef<Buffer[]>([]);
 
   take(bytesMin: number): Buffer {
     if (bytesMin > blockBytes) return Buffer.allocUnsafeSlow(bytesMin);
-    return this.#free.deref()?.pop() ?? Buffer.allocUnsafeSlow(blockBytes);
+    return this.free.deref()?.pop() ?? Buffer.allocUnsafeSlow(blockBytes);
   }
 
   put(buffer: Buffer): void {
     if (buffer.length !== blockBytes) return;
-    const free = this.#free.deref();
-    if (free === undefined) this.#free = new WeakRef([buffer]);
+    const free = this.free.deref();
+    if (free === undefined) this.free = new WeakRef([buffer]);
     else free.push(buffer);
   }
 }
@@ -39,45 +39,45 @@ export class BlockPool {
 export class RowBlock {
   /** Rows so far. Changed by this class only. */
   length = 0;
-  readonly #bytes: Buffer;
-  #references = 1;
-  readonly #pool: BlockPool;
-  readonly #firstMain: number;
+  private readonly bytes: Buffer;
+  private references = 1;
+  private readonly pool: BlockPool;
+  private readonly firstMain: number;
 
   /** `bytesMin` includes the slots. The caller holds the first reference. */
   constructor(firstMain: number, bytesMin: number, pool: BlockPool) {
-    this.#firstMain = firstMain;
-    this.#pool = pool;
-    this.#bytes = pool.take(bytesMin);
+    this.firstMain = firstMain;
+    this.pool = pool;
+    this.bytes = pool.take(bytesMin);
   }
 
   retain(): void {
-    this.#references++;
+    this.references++;
   }
 
   release(): void {
-    if (--this.#references === 0) this.#pool.put(this.#bytes);
+    if (--this.references === 0) this.pool.put(this.bytes);
   }
 
   /** For rows and their slots. */
   get freeBytes(): number {
-    return this.#slot(this.length - 1) - this.start(this.length);
+    return this.slot(this.length - 1) - this.start(this.length);
   }
 
   /** Appends the rows of a later revision, which must fit. */
   add(main: number, changes: readonly NewChange[]): void {
     let end = this.start(this.length);
     for (let sub = 0; sub < changes.length; sub++) {
-      end = encodeChangeInto(changes[sub]!, sub === changes.length - 1, this.#bytes, end);
-      const slot = this.#slot(this.length++);
+      end = encodeChangeInto(changes[sub]!, sub === changes.length - 1, this.bytes, end);
+      const slot = this.slot(this.length++);
       assert(end <= slot, "the rows of a block must end before its slots");
-      setUint32LE(this.#bytes, slot, end);
-      setUint32LE(this.#bytes, slot + 4, main - this.#firstMain);
+      setUint32LE(this.bytes, slot, end);
+      setUint32LE(this.bytes, slot + 4, main - this.firstMain);
     }
   }
 
   main(at: number): number {
-    return this.#firstMain + uint32LE(this.#bytes, this.#slot(at) + 4);
+    return this.firstMain + uint32LE(this.bytes, this.slot(at) + 4);
   }
 
   sub(at: number): number {
@@ -89,35 +89,35 @@ export class RowBlock {
 
   /** The offset of a row, or of the end. */
   start(at: number): number {
-    return at === 0 ? 0 : uint32LE(this.#bytes, this.#slot(at - 1));
+    return at === 0 ? 0 : uint32LE(this.bytes, this.slot(at - 1));
   }
 
   row(at: number): Uint8Array {
-    return this.#bytes.subarray(this.start(at), this.start(at + 1));
+    return this.bytes.subarray(this.start(at), this.start(at + 1));
   }
 
   find(main: number, sub: number): Uint8Array | undefined {
-    const at = this.#firstOf(main) + sub;
-    return this.#holds(at, main) ? this.row(at) : undefined;
+    const at = this.firstOf(main) + sub;
+    return this.holds(at, main) ? this.row(at) : undefined;
   }
 
   rowsOf(main: number): Uint8Array[] {
     const rows: Uint8Array[] = [];
-    for (let at = this.#firstOf(main); this.#holds(at, main); at++) rows.push(this.row(at));
+    for (let at = this.firstOf(main); this.holds(at, main); at++) rows.push(this.row(at));
     return rows;
   }
 
-  #firstOf(main: number): number {
+  private firstOf(main: number): number {
     return bisect(this.length, (at) => this.main(at) >= main);
   }
 
-  #holds(at: number, main: number): boolean {
+  private holds(at: number, main: number): boolean {
     return at < this.length && this.main(at) === main;
   }
 
-  #slot(at: number): number {
-    assert(this.#references > 0, "a released block must not be used");
-    return this.#bytes.length - (at + 1) * slotBytes;
+  private slot(at: number): number {
+    assert(this.references > 0, "a released block must not be used");
+    return this.bytes.length - (at + 1) * slotBytes;
   }
 }
 

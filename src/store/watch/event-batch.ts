@@ -10,7 +10,7 @@ import { type Event, WatchResponse } from "../wire/messages.ts";
 /** One event as it is shown to watchers of one kind. Not to be altered. */
 export class SharedEvent {
   readonly event: Event;
-  #encoded: Uint8Array | null = null;
+  private cachedEncoding: Uint8Array | null = null;
 
   constructor(event: Event) {
     this.event = event;
@@ -18,8 +18,8 @@ export class SharedEvent {
 
   /** The event as it stands in an encoded WatchResponse, its tag included. */
   get encoded(): Uint8Array {
-    this.#encoded ??= WatchResponse.encode({ events: [this.event] });
-    return this.#encoded;
+    this.cachedEncoding ??= WatchResponse.encode({ events: [this.event] });
+    return this.cachedEncoding;
   }
 }
 
@@ -32,20 +32,20 @@ const joinedBytesMax = 64 * 1024;
 /** The events of one response. Not to be altered. */
 export class EventBatch {
   readonly length: number;
-  readonly #before: EventBatch | null;
-  readonly #last: SharedEvent | null;
+  private readonly before: EventBatch | null;
+  private readonly last: SharedEvent | null;
   /** Nearly all batches grow in one way only; the map is for the others. */
-  #grown: EventBatch | null = null;
-  #otherwise: Map<SharedEvent, EventBatch> | null = null;
-  #events: Event[] | null = null;
-  /** Its events behind those of `#beginning`, which is encoded, too; all of them once it was delivered. */
-  #encoded: readonly Uint8Array[] | null = null;
-  #beginning: EventBatch | null = null;
-  #pieces: EventBatch[] | null = null;
+  private grown: EventBatch | null = null;
+  private otherwise: Map<SharedEvent, EventBatch> | null = null;
+  private cachedEvents: Event[] | null = null;
+  /** Its events behind those of `beginning`, which is encoded, too; all of them once it was delivered. */
+  private cachedEncoding: readonly Uint8Array[] | null = null;
+  private beginning: EventBatch | null = null;
+  private cachedPieces: EventBatch[] | null = null;
 
   private constructor(before: EventBatch | null, last: SharedEvent | null) {
-    this.#before = before;
-    this.#last = last;
+    this.before = before;
+    this.last = last;
     this.length = before === null ? 0 : before.length + 1;
   }
 
@@ -56,36 +56,36 @@ export class EventBatch {
 
   /** This batch and `event` behind it. */
   with(event: SharedEvent): EventBatch {
-    if (this.#grown === null) {
-      this.#grown = new EventBatch(this, event);
-      return this.#grown;
+    if (this.grown === null) {
+      this.grown = new EventBatch(this, event);
+      return this.grown;
     }
-    if (this.#grown.#last === event) return this.#grown;
-    this.#otherwise ??= new Map();
-    let grown = this.#otherwise.get(event);
+    if (this.grown.last === event) return this.grown;
+    this.otherwise ??= new Map();
+    let grown = this.otherwise.get(event);
     if (grown === undefined) {
       grown = new EventBatch(this, event);
-      this.#otherwise.set(event, grown);
+      this.otherwise.set(event, grown);
     }
     return grown;
   }
 
   get events(): Event[] {
-    this.#events ??= this.#shared().map((shared) => shared.event);
-    return this.#events;
+    this.cachedEvents ??= this.shared().map((shared) => shared.event);
+    return this.cachedEvents;
   }
 
   /** As EncodedEvents has them. */
   get encoded(): readonly Uint8Array[] {
     this.encode();
-    if (this.#beginning !== null) {
-      const parts = [this.#encoded!];
-      for (let at: EventBatch | null = this.#beginning; at !== null; at = at.#beginning)
-        parts.push(at.#encoded!);
-      this.#encoded = parts.reverse().flat();
-      this.#beginning = null;
+    if (this.beginning !== null) {
+      const parts = [this.cachedEncoding!];
+      for (let at: EventBatch | null = this.beginning; at !== null; at = at.beginning)
+        parts.push(at.cachedEncoding!);
+      this.cachedEncoding = parts.reverse().flat();
+      this.beginning = null;
     }
-    return this.#encoded!;
+    return this.cachedEncoding!;
   }
 
   /**
@@ -93,11 +93,11 @@ export class EventBatch {
    * to do at the end.
    */
   encode(): void {
-    if (this.#encoded !== null) return;
-    let beginning = this.#before;
-    while (beginning !== null && beginning.#encoded === null) beginning = beginning.#before;
-    this.#encoded = joined(this.#shared(beginning?.length).map((shared) => shared.encoded));
-    this.#beginning = beginning;
+    if (this.cachedEncoding !== null) return;
+    let beginning = this.before;
+    while (beginning !== null && beginning.cachedEncoding === null) beginning = beginning.before;
+    this.cachedEncoding = joined(this.shared(beginning?.length).map((shared) => shared.encoded));
+    this.beginning = beginning;
   }
 
   /**
@@ -105,15 +105,15 @@ export class EventBatch {
    * `bytesMax` is the same at every call.
    */
   pieces(bytesMax: number): readonly EventBatch[] {
-    this.#pieces ??= this.#cut(bytesMax - responseBytes);
-    return this.#pieces;
+    this.cachedPieces ??= this.cut(bytesMax - responseBytes);
+    return this.cachedPieces;
   }
 
-  #cut(bytesMax: number): EventBatch[] {
+  private cut(bytesMax: number): EventBatch[] {
     const pieces: EventBatch[] = [];
     let piece = EventBatch.empty();
     let bytes = 0;
-    for (const shared of this.#shared()) {
+    for (const shared of this.shared()) {
       const more = shared.encoded.length;
       if (piece.length > 0 && bytes + more > bytesMax) {
         pieces.push(piece);
@@ -129,12 +129,12 @@ export class EventBatch {
   }
 
   /** Those behind the first `from`. */
-  #shared(from = 0): SharedEvent[] {
+  private shared(from = 0): SharedEvent[] {
     const list: SharedEvent[] = new Array(this.length - from);
     let at: EventBatch = this;
     while (at.length > from) {
-      list[at.length - 1 - from] = at.#last!;
-      at = at.#before!;
+      list[at.length - 1 - from] = at.last!;
+      at = at.before!;
     }
     return list;
   }

@@ -26,20 +26,20 @@ export class Offer {
   readonly main: number;
   /** Everybody had a turn. */
   isOver = false;
-  readonly #revision: RevisionEvents;
-  readonly #watchers: WatcherGroups;
+  private readonly revision: RevisionEvents;
+  private readonly watchers: WatcherGroups;
   /** The change to match next. */
-  #sub = 0;
-  readonly #start: EventBatch = EventBatch.empty();
-  readonly #matched = new Map<WatcherGroup, EventBatch>();
-  #groups: Iterator<[WatcherGroup, EventBatch]> | null = null;
-  #members: Iterator<[Watcher, Stream]> | null = null;
-  #batch: EventBatch = this.#start;
+  private sub = 0;
+  private readonly start: EventBatch = EventBatch.empty();
+  private readonly matched = new Map<WatcherGroup, EventBatch>();
+  private groups: Iterator<[WatcherGroup, EventBatch]> | null = null;
+  private members: Iterator<[Watcher, Stream]> | null = null;
+  private batch: EventBatch = this.start;
 
   constructor(revision: RevisionEvents, modules: { readonly watchers: WatcherGroups }) {
     this.main = revision.main;
-    this.#revision = revision;
-    this.#watchers = modules.watchers;
+    this.revision = revision;
+    this.watchers = modules.watchers;
   }
 
   /**
@@ -49,54 +49,54 @@ export class Offer {
   advance(budget: number, fallBehind: FallBehind): number {
     const limit = Math.max(1, budget);
     let work = 0;
-    while (!this.#revision.readOn()) {
+    while (!this.revision.readOn()) {
       work += rowsPerStep;
       if (work >= limit) return work;
     }
-    while (work < limit && this.#sub < this.#revision.changes.length) work += this.#match(this.#sub++);
-    if (this.#sub < this.#revision.changes.length) return work;
-    while (work < limit && !this.isOver) work += this.#turn(fallBehind);
+    while (work < limit && this.sub < this.revision.changes.length) work += this.match(this.sub++);
+    if (this.sub < this.revision.changes.length) return work;
+    while (work < limit && !this.isOver) work += this.turn(fallBehind);
     return work;
   }
 
-  #match(sub: number): number {
-    const { name, deleted } = this.#revision.changes[sub]!;
-    const large = this.#revision.changes.length >= largeChanges;
+  private match(sub: number): number {
+    const { name, deleted } = this.revision.changes[sub]!;
+    const large = this.revision.changes.length >= largeChanges;
     let work = 1;
-    this.#watchers.stab(name, (group) => {
+    this.watchers.stab(name, (group) => {
       work += 1;
       if (deleted ? !group.wantDeletes : !group.wantPuts) return;
-      const event = this.#revision.event(sub, group.prevKv);
-      const batch = (this.#matched.get(group) ?? this.#start).with(event);
+      const event = this.revision.event(sub, group.prevKv);
+      const batch = (this.matched.get(group) ?? this.start).with(event);
       if (large && batch.length % encodedAtOnce === 0) batch.encode();
-      this.#matched.set(group, batch);
+      this.matched.set(group, batch);
     });
     return work;
   }
 
-  #turn(fallBehind: FallBehind): number {
-    const next = this.#members?.next();
-    if (next === undefined || next.done) return this.#nextGroup();
+  private turn(fallBehind: FallBehind): number {
+    const next = this.members?.next();
+    if (next === undefined || next.done) return this.nextGroup();
     const [watcher, stream] = next.value;
     if (watcher.gone || watcher.next > this.main) return 1;
     if (stream.flush()) {
       // Before the delivery, during which anything may be asked: this revision is its own business no more.
       watcher.next = this.main + 1;
-      stream.deliver(watcher, this.#batch, this.main);
+      stream.deliver(watcher, this.batch, this.main);
     } else if (!watcher.gone) fallBehind(stream, watcher);
-    return 1 + Math.floor(this.#batch.length / eventsPerUnit);
+    return 1 + Math.floor(this.batch.length / eventsPerUnit);
   }
 
-  #nextGroup(): number {
-    this.#groups ??= this.#matched.entries();
-    const next = this.#groups.next();
+  private nextGroup(): number {
+    this.groups ??= this.matched.entries();
+    const next = this.groups.next();
     if (next.done) {
       this.isOver = true;
       return 0;
     }
     const [group, batch] = next.value;
-    this.#members = group.members.entries();
-    this.#batch = batch;
+    this.members = group.members.entries();
+    this.batch = batch;
     return 0;
   }
 }

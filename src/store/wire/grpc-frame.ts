@@ -32,37 +32,37 @@ export class GrpcFrameError extends AgentError<
 
 /** Takes chunks, gives frames. Holds at most `maxBytes` + one chunk: a length beyond the maximum throws before it is read. */
 export class GrpcDeframer {
-  readonly #maxBytes: number;
-  readonly #chunks: Uint8Array[] = [];
-  #length = 0;
+  private readonly maxBytes: number;
+  private readonly chunks: Uint8Array[] = [];
+  private length = 0;
   /** Of the frame whose prefix has been read; -1 while the prefix is awaited. */
-  #frameBytes = -1;
-  #compressed = false;
+  private frameBytes = -1;
+  private compressed = false;
   /** The final buffer of a frame that is at least half complete. The only chunk is a view of its beginning. */
-  #whole: Buffer | null = null;
+  private whole: Buffer | null = null;
 
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+    this.maxBytes = maxBytes;
   }
 
   /** Whether the stream may end here: not inside a frame. */
   get atBoundary(): boolean {
-    return this.#length === 0 && this.#frameBytes === -1;
+    return this.length === 0 && this.frameBytes === -1;
   }
 
   /** The length of the incomplete frame, or 0 if none has begun. */
   get awaitedBytes(): number {
-    return Math.max(0, this.#frameBytes);
+    return Math.max(0, this.frameBytes);
   }
 
   /** Bytes that were pushed and not yet given as frames. */
   get bufferedBytes(): number {
-    return this.#length;
+    return this.length;
   }
 
   /** The memory that they keep alive, about: they may be small views of large buffers. */
   get keptBytes(): number {
-    return this.#chunks.reduce((sum, chunk) => sum + chunk.buffer.byteLength + chunkOverheadBytes, 0);
+    return this.chunks.reduce((sum, chunk) => sum + chunk.buffer.byteLength + chunkOverheadBytes, 0);
   }
 
   /**
@@ -70,13 +70,13 @@ export class GrpcDeframer {
    * Pieces double in length up to `wholeBytes`, so that few are kept and few bytes are copied twice.
    */
   settle(): void {
-    const chunks = this.#chunks;
+    const chunks = this.chunks;
     let from = chunks.length - 1;
     const last = chunks[from];
-    if (last === undefined || this.#whole !== null) return;
-    if (this.#length < this.#frameBytes && 2 * this.#length >= this.#frameBytes) {
-      this.#whole = Buffer.allocUnsafeSlow(this.#frameBytes);
-      this.#length = 0;
+    if (last === undefined || this.whole !== null) return;
+    if (this.length < this.frameBytes && 2 * this.length >= this.frameBytes) {
+      this.whole = Buffer.allocUnsafeSlow(this.frameBytes);
+      this.length = 0;
       for (const chunk of chunks.splice(0)) this.push(chunk);
       return;
     }
@@ -96,27 +96,27 @@ export class GrpcDeframer {
 
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
-    const whole = this.#whole;
-    if (whole === null) this.#chunks.push(chunk);
+    const whole = this.whole;
+    if (whole === null) this.chunks.push(chunk);
     else {
-      const part = Math.min(chunk.length, whole.length - this.#length);
-      whole.set(part === chunk.length ? chunk : chunk.subarray(0, part), this.#length);
-      this.#chunks[0] = whole.subarray(0, this.#length + part);
-      if (this.#length + part === whole.length) this.#whole = null;
-      if (part < chunk.length) this.#chunks.push(chunk.subarray(part));
+      const part = Math.min(chunk.length, whole.length - this.length);
+      whole.set(part === chunk.length ? chunk : chunk.subarray(0, part), this.length);
+      this.chunks[0] = whole.subarray(0, this.length + part);
+      if (this.length + part === whole.length) this.whole = null;
+      if (part < chunk.length) this.chunks.push(chunk.subarray(part));
     }
-    this.#length += chunk.length;
+    this.length += chunk.length;
   }
 
   /** The next whole frame, or null until more is pushed. Throws GrpcFrameError. */
   next(): GrpcFrame | null {
-    if (this.#frameBytes === -1) {
-      if (this.#length < grpcPrefixBytes) return null;
-      const prefix = this.#take(grpcPrefixBytes);
+    if (this.frameBytes === -1) {
+      if (this.length < grpcPrefixBytes) return null;
+      const prefix = this.take(grpcPrefixBytes);
       const flag = prefix[0]!;
       const length = ((prefix[1]! << 24) | (prefix[2]! << 16) | (prefix[3]! << 8) | prefix[4]!) >>> 0;
-      if (length > this.#maxBytes) {
-        const max = this.#maxBytes;
+      if (length > this.maxBytes) {
+        const max = this.maxBytes;
         throw new GrpcFrameError(`received message larger than max (${length} vs. ${max})`, {
           code: "grpc.frame-oversize",
           length,
@@ -128,40 +128,40 @@ export class GrpcDeframer {
           code: "grpc.frame-malformed",
           flag,
         });
-      this.#compressed = flag === 1;
-      this.#frameBytes = length;
+      this.compressed = flag === 1;
+      this.frameBytes = length;
     }
-    if (this.#length < this.#frameBytes) return null;
-    const bytes = this.#take(this.#frameBytes);
-    this.#frameBytes = -1;
-    return { compressed: this.#compressed, bytes };
+    if (this.length < this.frameBytes) return null;
+    const bytes = this.take(this.frameBytes);
+    this.frameBytes = -1;
+    return { compressed: this.compressed, bytes };
   }
 
   /** `count` bytes from the front; copied only where they lie in several chunks. */
-  #take(count: number): Uint8Array {
+  private take(count: number): Uint8Array {
     if (count === 0) return emptyBytes;
-    this.#length -= count;
-    const first = this.#chunks[0]!;
+    this.length -= count;
+    const first = this.chunks[0]!;
     if (first.length > count) {
-      this.#chunks[0] = first.subarray(count);
+      this.chunks[0] = first.subarray(count);
       return first.subarray(0, count);
     }
     if (first.length === count) {
-      this.#chunks.shift();
+      this.chunks.shift();
       return first;
     }
     const joined = Buffer.allocUnsafe(count);
     let at = 0;
     let used = 0;
     while (at < count) {
-      const chunk = this.#chunks[used]!;
+      const chunk = this.chunks[used]!;
       const part = Math.min(chunk.length, count - at);
       joined.set(part === chunk.length ? chunk : chunk.subarray(0, part), at);
       at += part;
       if (part === chunk.length) used++;
-      else this.#chunks[used] = chunk.subarray(part);
+      else this.chunks[used] = chunk.subarray(part);
     }
-    this.#chunks.splice(0, used);
+    this.chunks.splice(0, used);
     return joined;
   }
 }
