@@ -68,18 +68,31 @@ if [ ! -d /var/lib/mysql/mysql ]; then
     cat /usr/share/mysql/mysql_system_tables.sql /usr/share/mysql/mysql_system_tables_data.sql
     echo "FLUSH PRIVILEGES;"
     echo "CREATE DATABASE $MARIADB_DATABASE;"
-    echo "GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '$MARIADB_ROOT_PASSWORD';"
+    echo "GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '\${MARIADB_ROOT_PASSWORD:-$(cat "$MARIADB_ROOT_PASSWORD_FILE")}';"
+    if [ -n "$MARIADB_USER" ]; then
+      echo "GRANT ALL ON $MARIADB_DATABASE.* TO $MARIADB_USER@'%' IDENTIFIED BY '$(cat "$MARIADB_PASSWORD_FILE")';"
+    fi
   } | mariadbd --bootstrap
 fi
 exec "$@"
 `;
 
 const wordpressConfig = `<?php
-foreach (['HOST', 'NAME', 'USER', 'PASSWORD'] as $key) define("DB_$key", getenv("WORDPRESS_DB_$key"));
+foreach (['HOST', 'NAME', 'USER', 'PASSWORD'] as $key)
+  define("DB_$key", getenv("WORDPRESS_DB_$key") ?: rtrim(file_get_contents(getenv("WORDPRESS_DB_{$key}_FILE"))));
+if (($_SERVER['HTTP_X_FORWARDED_PROTO'] ?? '') === 'https') $_SERVER['HTTPS'] = 'on';
 define('WP_HTTP_BLOCK_EXTERNAL', true);
 define('DISABLE_WP_CRON', true);
 $table_prefix = 'wp_';
 require_once ABSPATH . 'wp-settings.php';
+`;
+
+/** The lab reaches no package index, so `pip install` only checks that the image has the packages. */
+const pip = `#!/usr/bin/python3
+import sys
+for name in sys.argv[2:]:
+    if not name.startswith("-"):
+        __import__(name.removesuffix("-binary").replace("-", "_"))
 `;
 
 export const recipes = {
@@ -192,8 +205,28 @@ export const recipes = {
       User: "www-data",
       Env: ["PHPRC=/etc"],
       WorkingDir: "/var/www/html",
-      Cmd: ["php", "-S", "0.0.0.0:8000"],
+      Cmd: ["php", "-S", "0.0.0.0:80"],
       StopSignal: "SIGINT",
+    },
+  },
+  python: {
+    tag: "docker.io/library/python:3.11-slim",
+    packages: ["gunicorn", "python3-flask", "python3-prometheus-client", "python3-psycopg2"],
+    paths: ["usr/bin/{python3*,gunicorn}", "usr/lib/python3*"],
+    files: { "usr/local/bin/pip": pip },
+    script: "ln -s python3 usr/bin/python",
+    config: { Cmd: ["python3"] },
+  },
+  prometheus: {
+    tag: "docker.io/prom/prometheus:v2.42.0",
+    packages: ["prometheus"],
+    paths: ["usr/bin/prometheus"],
+    script: "install -d -o 65534 -g 65534 prometheus etc/prometheus",
+    config: {
+      User: "nobody",
+      Entrypoint: ["prometheus"],
+      Cmd: ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"],
+      Volumes: { "/prometheus": {} },
     },
   },
   haproxy: {

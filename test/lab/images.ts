@@ -80,7 +80,8 @@ async function download(work: string): Promise<string | undefined> {
   ]);
   if (plan.code !== 0) return plan.stderr.trim();
   const isNeeded = (name: string): boolean =>
-    wanted.includes(name) || /^(lib(?!llvm|z3|.*perl|apache)|zlib|php\d|postgresql-(client-)?\d)/.test(name);
+    wanted.includes(name) ||
+    /^(lib(?!llvm|z3|.*perl|apache)|zlib|php\d|python3|postgresql-(client-)?\d)/.test(name);
   const names = [...plan.stdout.matchAll(/^Inst (\S+)/gm)].map(([, name]) => name!).filter(isNeeded);
   const fetched = await attempt(["env", "-C", work, "apt-get", "-qq", "download", ...names]);
   if (fetched.code !== 0) return fetched.stderr.trim();
@@ -123,11 +124,14 @@ async function build(name: string, recipe: Recipe, work: string): Promise<void> 
     writeFileSync(join(root, path), text, { mode: 0o755 });
   }
   const sum = await bash(`${script}\ntar --numeric-owner -c . | tee ../layer.tar | sha256sum`, root);
+  const created = new Date().toISOString();
   const image = {
     architecture: process.arch === "x64" ? "amd64" : process.arch,
     os: "linux",
-    created: new Date().toISOString(),
+    created,
     config: { ...config, Env: ["PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin", ...(config.Env ?? [])] },
+    // podman cannot build several steps on an image whose layer has no history.
+    history: [{ created }],
     rootfs: { type: "layers", diff_ids: [`sha256:${sum.slice(0, 64)}`] },
   };
   const manifest = [{ Config: "config.json", RepoTags: [tag], Layers: ["layer.tar"] }];

@@ -27,7 +27,7 @@ services:
   web:
     <<: *wordpress
     scale: ${replicas}
-    x-argosy: {${quick}, Health: tcp 8000}
+    x-argosy: {${quick}, Health: tcp 80}
 ${more}`;
 
 const shared = "x-argosy: {Sharing: shared}";
@@ -98,11 +98,7 @@ test("slots", { skip }, async (t) => {
     path: string,
     body = "",
   ): Promise<string> {
-    return run(
-      host === h1.name ? h1 : h2,
-      `${curl} ${body && "-d @-"} 'http://${address}:8000${path}'`,
-      body,
-    );
+    return run(host === h1.name ? h1 : h2, `${curl} ${body && "-d @-"} 'http://${address}${path}'`, body);
   }
 
   /** Uploads a file through each replica, and then fetches all files so far from each. */

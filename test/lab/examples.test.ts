@@ -1,0 +1,96 @@
+/** Deploys each application in examples/ with the commands of its README, uses it, and deploys an edit. */
+import { cpSync, existsSync, globSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import tap, { test } from "tap";
+import { skipReason } from "./cluster.ts";
+import { Lab, until } from "./hosts.ts";
+import { imagesSkipReason, installImages } from "./images.ts";
+import { run } from "./secured-hosts.ts";
+import { Steps } from "./steps.ts";
+
+tap.setTimeout(1_200_000);
+
+const page = fileURLToPath(new URL("../../examples/README.md", import.meta.url));
+const [preparation, ...scripts] = readFileSync(page, "utf8").match(/(?<=```sh\n).*?(?=```)/gs)!;
+const examples = ["notes", "prometheus", "wordpress"] as const;
+type Example = (typeof examples)[number];
+
+const scriptOf = (name: Example): string => scripts.find((text) => text.includes(` ${name}/compose.yaml`))!;
+
+test("every example is covered", async (t) => {
+  t.same([...new Set(globSync("*/*", { cwd: dirname(page) }).map(dirname))].sort(), examples);
+  t.same(scripts, examples.map(scriptOf));
+});
+
+const skip = existsSync("/usr/sbin/haproxy")
+  ? ((await skipReason()) ?? (await imagesSkipReason()) ?? false)
+  : "needs /usr/sbin/haproxy (package haproxy)";
+
+test("examples", { skip }, async (t) => {
+  await using lab = await Lab.up(1);
+  const [h1] = lab.hosts;
+  const steps = new Steps();
+
+  // A lab host has no cgroups to give to the containers of a build.
+  const shell = (script: string) => run(h1, `export BUILDAH_ISOLATION=chroot no_proxy='*'\n${script}`);
+  const curl = (words: string) => shell(`curl -sS --max-time 120 --cacert ca.pem ${words}`);
+  const redeploy = (name: Example) => shell(/^agent deploy .*/m.exec(scriptOf(name))![0]);
+  const edit = (path: string, from: string, to: string) =>
+    h1.write(`/root/${path}`, h1.read(`/root/${path}`).replace(from, to));
+
+  steps.setup("the cluster forms", async () => {
+    await h1.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
+    h1.write(
+      "/etc/containers/registries.conf.d/lab.conf",
+      '[[registry]]\nlocation = "docker.io"\nblocked = true\n',
+    );
+    await installImages([h1], ["python", "postgres", "prometheus", "mariadb", "wordpress"]);
+    cpSync(dirname(page), `${h1.root}/root`, { recursive: true });
+    await shell(`agent init\n${preparation}`);
+  });
+
+  const notes = steps.add("notes keeps its rows through a migration and new code", async (t) => {
+    t.match(await shell(scriptOf("notes")), 'added\n[{"id":1,"text":"hello"}]');
+    h1.write("/root/notes/app/migrations/002-done.sql", "alter table notes add done boolean default false;");
+    edit("notes/app/web.py", '"added', '"stored');
+    await redeploy("notes");
+    t.same(JSON.parse(await curl("https://notes.internal")), [{ id: 1, text: "hello", done: false }]);
+    await until("the old replicas have stopped", async () => {
+      const { replicas } = JSON.parse(await shell("agent service status web -o json"));
+      return replicas.length === 2;
+    });
+    t.equal(await curl("https://notes.internal -d text=again"), "stored");
+  });
+
+  steps.add("Prometheus scrapes each replica, and keeps its data", { needs: [notes] }, async (t) => {
+    const url = "https://prometheus.internal/api/v1/query";
+    const query = async (text: string) =>
+      JSON.parse(await curl(`-u "$(cat login.txt)" ${url} -d 'query=${text}'`)).data.result[0]?.value[1];
+    const scraped = (job: string) =>
+      until(`${job} has two targets`, async () => (await query(`sum(up{job="${job}"})`)) === "2");
+
+    await shell(scriptOf("prometheus"));
+    t.match(await curl(`-i ${url}`), /^HTTP\S+ 401/);
+    await scraped("notes");
+    t.equal(await query("sum(notes_added_total)"), "1");
+    edit("prometheus/prometheus.yml", "job_name: notes", "job_name: renamed");
+    await redeploy("prometheus");
+    await scraped("renamed");
+    t.equal(await query('sum(max_over_time(up{job="notes"}[1h]))'), "2");
+  });
+
+  steps.add("WordPress installs, and a second replica has the same site", async (t) => {
+    await shell(scriptOf("wordpress"));
+    const form = "weblog_title=Harbour&user_name=a&admin_password=b&admin_password2=b&admin_email=a@b.test";
+    t.match(await curl(`'https://blog.internal/wp-admin/install.php?step=2' -d '${form}'`), "Success!");
+    await shell("agent exec -n wordpress -- sh -c 'echo kept >wp-content/uploads/file.txt'");
+    edit("wordpress/compose.yaml", "    depends_on:", "    scale: 2\n    depends_on:");
+    await redeploy("wordpress");
+    t.match(await curl("https://blog.internal/wp-login.php"), /<title>.*Harbour/);
+    const second = "http://wordpress-2/wp-content/uploads/file.txt";
+    t.equal(await shell(`agent exec -n db.blog -- wget -qO- ${second}`), "kept");
+  });
+
+  await steps.run(t);
+});
