@@ -6,7 +6,7 @@ import { root } from "../build/platform.ts";
 
 const read = (file) => readFileSync(root + file, "utf8");
 const exists = (path) => existsSync(root + path);
-const pages = globSync(["*.md", "{docs,src}/**/*.md"], { cwd: root });
+const pages = globSync(["*.md", "{docs,examples,src}/**/*.md"], { cwd: root });
 const code = globSync(["{src,test,build}/**/*.{ts,mjs,story}", "Dockerfile", ".ci/run"], {
   cwd: root,
 }).filter((file) => file !== "test/docs.test.ts");

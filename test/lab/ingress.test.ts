@@ -2,9 +2,10 @@
  * HTTPS routes, with HAProxy and with Pebble as the CA. The README's commands make h1 to h3 a cluster, of which h2 runs Debian 13. h4 is
  * the CA and the clients. h5 joins later as a worker, and has no haproxy but its image.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import tap, { type Test, test } from "tap";
+import { readQuickStart } from "../support/drill/page.ts";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, type Spawned, stockRootSkipReason, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
@@ -13,10 +14,6 @@ import { Steps } from "./steps.ts";
 import { clearLog, requestsOn } from "./traffic.ts";
 
 tap.setTimeout(1_200_000);
-
-const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
-const readmeScript = /```sh\n(h1# agent init.*?)```/s.exec(readme)[1];
-const readmeCommands = readmeScript.split(/^(?=h\d# )/m).map((text) => text.split(/# (.*)/s));
 
 const program = (name: string) => `${process.execPath} ${join(import.meta.dirname, name)}`;
 const names = ["shop", "app", "new", "late", "short"].map((name) => `${name}.example.com`);
@@ -119,7 +116,7 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
     return [...new Set(requests.map(({ body }) => body?.split(" ")[0]))];
   }
 
-  steps.setup("the README leads from three hosts to a Compose application on HTTPS", async (t) => {
+  steps.setup("the README leads from one host to three that serve HTTPS", async (t) => {
     await Promise.all([installImages([h1, h3], ["nginx"]), installImages([h2], ["nginx"])]);
     const lines = names.flatMap((name) => servers.map(({ ip }) => `${ip} ${name}\n`));
     for (const host of lab.hosts) {
@@ -143,18 +140,18 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
     h1.write("/root/pebble.pem", outside.read("/root/ca.pem"));
     h1.write(roots, outside.read(roots));
 
-    t.ok(readmeCommands.length <= 8, `${readmeCommands.length} commands`);
     const tokens: string[] = [];
     const outputs: string[] = [];
-    for (const [name, command] of readmeCommands) {
+    for (const { host, command } of readQuickStart()) {
       // Pebble takes the place of Let's Encrypt.
-      if (command.startsWith("agent deploy"))
+      if (command.includes("Route:"))
         await agent(`ingress set --acme-directory https://${outside.ip}:8443/dir --acme-roots pebble.pem`);
-      if (command.startsWith("curl")) await served(servers, "https://shop.example.com");
+      if (command.startsWith("curl https")) await served(servers, "https://shop.example.com");
       const typed = command.replace(/(?<=join )TOKEN(\d)/, (_, number) => tokens[number - 1]);
-      outputs.push(await run(lab.host(Number(name.slice(1))), `export CURL_CA_BUNDLE=${roots}\n${typed}`));
-      tokens.push(...(/argosy1_\S+/.exec(outputs.at(-1)) ?? []));
+      outputs.push(await run(lab.host(host), `export CURL_CA_BUNDLE=${roots}\n${typed}`));
+      if (command.startsWith("agent token")) tokens.push(outputs.at(-1));
     }
+    t.match(outputs[3], "Welcome to nginx!", "one host serves the fourth command");
     t.match(outputs.at(-2), /^web: https:\/\/shop\.example\.com, certificate /m);
     t.match(outputs.at(-1), "Welcome to nginx!");
     t.equal(pebbleCount(/Issued certificate/g), 1, "the cluster orders once");

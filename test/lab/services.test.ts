@@ -16,7 +16,7 @@ tap.setTimeout(900_000);
 
 const guide = readFileSync(new URL("../../docs/guide/services.md", import.meta.url), "utf8");
 const guideScript = /```sh\n(.*?)```/s.exec(guide)[1];
-const guideImage = /^Image=(.*)$/m.exec(guideScript)[1];
+const guideImage = /^ +image: (.*)$/m.exec(guideScript)[1];
 
 const curl = "curl --silent --show-error --fail --max-time 5 --noproxy '*'";
 

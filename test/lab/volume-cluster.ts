@@ -18,10 +18,18 @@ import { type Step as LabStep, type StepOptions, Steps } from "./steps.ts";
 const guide = new URL("../../docs/guide/volumes.md", import.meta.url);
 export const drills = readDrills(guide);
 
-/** The guide's file, with further lines for `[Container]` and `[X-Deploy]`. Each health check starts podman, so they are rare. */
-export const dbFile = (container = "", deploy = ""): string =>
-  `${/```ini\n(.*?)```/s.exec(readFileSync(guide, "utf8"))![1]}PublishPort=5432:5432\nStopTimeout=120\nHealthInterval=30s\n${container}
-[X-Deploy]\nHealthyFor=200ms\nDrainFor=0\n${deploy}\n`;
+/** The guide's file, with a further line for the service and for `x-argosy`. Each health check starts podman, so they are rare. */
+export const dbFile = (service = "", settings = ""): string =>
+  `${/```yaml\n(.*?)```/s.exec(readFileSync(guide, "utf8"))![1]}
+      interval: 30s
+    ports: ["5432:5432"]
+    stop_grace_period: 120s
+    ${service}
+    x-argosy:
+      HealthyFor: 200ms
+      DrainFor: 0
+      ${settings}
+`;
 
 export const password = "correct horse";
 export const resticPassword = "battery staple";
@@ -75,7 +83,7 @@ export class VolumeCluster {
       await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
       await shareMounts(host);
     }
-    const files = { "db.container": dbFile(), "password.txt": password, "restic.txt": resticPassword };
+    const files = { "compose.yaml": dbFile(), "password.txt": password, "restic.txt": resticPassword };
     for (const [name, text] of Object.entries(files)) h1.write(`/root/${name}`, text);
     const container = `podman run --rm -i --network=none -v /srv/postgres:/var/lib/postgresql/data -e POSTGRES_HOST_AUTH_METHOD=trust`;
     await run(
@@ -95,7 +103,7 @@ export class VolumeCluster {
     await this.create();
     await this.agent("volume import db/data /srv/postgres --to h2");
     await this.agent("secret create db-password --file password.txt");
-    await this.agent("deploy db.container");
+    await this.agent("deploy compose.yaml");
     this.rows.start(this.hosts);
     await this.rows.awaitMore();
   }
@@ -147,8 +155,8 @@ export class VolumeCluster {
   }
 
   deploy(file: string, flags = ""): Promise<Outcome> {
-    this.server.write("/root/db.container", file);
-    return attempt(this.server, `agent deploy db.container ${flags}`);
+    this.server.write("/root/compose.yaml", file);
+    return attempt(this.server, `agent deploy compose.yaml ${flags}`);
   }
 
   async allAreUp(): Promise<void> {

@@ -120,7 +120,9 @@ test("volume moves", { skip }, async (t) => {
     await host.must("systemctl restart argosy");
     await cluster.allAreUp();
     const victims = [...new Set([host, await leader()])];
-    t.match(await cluster.deploy(dbFile("Environment=ROUND=3"), "--detach"), { code: 0 });
+    t.match(await cluster.deploy(dbFile("command: postgres -c cluster_name=round3"), "--detach"), {
+      code: 0,
+    });
     await Promise.all(victims.map(killAgent));
     await cluster.allAreUp();
   });

@@ -43,11 +43,11 @@ test("volumes", { skip }, async (t) => {
   });
 
   cluster.step("an update", async (t) => {
-    t.match(await cluster.deploy(dbFile("Environment=ROUND=1")), { code: 0 });
+    t.match(await cluster.deploy(dbFile("command: postgres -c cluster_name=round1")), { code: 0 });
   });
 
   cluster.step("a failed update", async (t) => {
-    const outcome = await cluster.deploy(dbFile("Exec=postgres -c no_such_setting=1", "Deadline=3s"));
+    const outcome = await cluster.deploy(dbFile("command: postgres -c no_such_setting=1", "Deadline: 3s"));
     t.match(outcome, { code: 1, stderr: "rolled back" });
   });
 
@@ -64,7 +64,9 @@ test("volumes", { skip }, async (t) => {
   cluster.step("a partition, with an update meanwhile", async (t) => {
     await lab.cut(1, 2);
     await cluster.givenUp(h2);
-    t.match(await cluster.deploy(dbFile("Environment=ROUND=2"), "--detach"), { code: 0 });
+    t.match(await cluster.deploy(dbFile("command: postgres -c cluster_name=round2"), "--detach"), {
+      code: 0,
+    });
     await rows.awaitMore();
     t.same(await cluster.databaseHosts(), ["h2"]);
     await lab.heal();
@@ -90,8 +92,8 @@ test("volumes", { skip }, async (t) => {
         return code === 0 && stdout;
       });
     const hostOf = async (name: string) => (await cluster.service(name)).replicas[0].host;
-    h1.write("/root/compose.yaml", compose);
-    t.match(await cluster.agent("deploy compose.yaml"), /cache: warning: .*\/data/);
+    h1.write("/root/shop/compose.yaml", compose);
+    t.match(await cluster.agent("deploy shop/compose.yaml"), /cache: warning: .*\/data/);
     t.equal(await get("8080/welcome"), "from the image\n");
     await get("8000/cgi-bin/visits");
     t.equal(

@@ -1,4 +1,4 @@
-/** Decides the results of `agent doctor`. docs/guide/monitoring.md lists the checks and their thresholds. */
+/** Decides the results of `agent doctor`. docs/reference/monitoring.md lists the checks and their thresholds. */
 
 import { programProblem } from "../../apps/runtime/core/programs.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";

@@ -75,7 +75,7 @@ cp root/boot/vmlinuz-* vmlinuz
 mkfs.ext4 -q -E lazy_itable_init=0 -d root disk.img 16G
 rm -rf --one-file-system root`;
 
-const guide = readFileSync(new URL("../../../docs/guide/installation.md", import.meta.url), "utf8");
+const guide = readFileSync(new URL("../../../docs/reference/platforms.md", import.meta.url), "utf8");
 const policyCommands = /### SELinux on Debian.*?```sh\n(.*?)```/s.exec(guide)[1];
 
 /** Runs the guide's commands on a copy of the disk, because an emulated CPU would compile the policy for many minutes. */

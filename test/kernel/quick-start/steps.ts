@@ -1,9 +1,9 @@
 /** What the operator does in scenario.ts, and what must hold on the guest afterwards. */
-import { readFileSync } from "node:fs";
 import type { Test } from "tap";
 import { type Host, until } from "../../lab/hosts.ts";
 import { recipes } from "../../lab/image-recipes.ts";
 import { Steps } from "../../lab/steps.ts";
+import { readQuickStart } from "../../support/drill/page.ts";
 import { cheapKeyFile } from "../../support/restic-key.ts";
 import { type SecurityModule, sudoUser } from "./disk.ts";
 import { visit, visitDuring } from "./internet.ts";
@@ -22,12 +22,10 @@ export interface World {
 
 export const siteNames = { shop: "shop.example.com", notes: "notes.example.com" };
 
-const readme = readFileSync(new URL("../../../README.md", import.meta.url), "utf8");
-const readmeScript = /```sh\n(h1# agent init.*?)```/s.exec(readme)[1];
-/** "To try this on one host, skip the token and the joins." */
-const [initCommand, ...deployCommands] = readmeScript
-  .split(/^h\d# /m)
-  .filter((command) => command !== "" && !/^agent (token|join)/.test(command));
+/** The guest stays the only host. */
+const [initCommand, ...deployCommands] = readQuickStart()
+  .map(({ command }) => command)
+  .filter((command) => !/^agent (token|join|service rebalance)/.test(command));
 
 /** A profile that is stacked on crun's does not match. */
 const containerLabels = {
@@ -135,7 +133,7 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
     await agent(`ingress set --acme-directory ${acmeDirectory} --acme-roots pebble.pem`);
     let output = "";
     for (const command of deployCommands) {
-      if (command.startsWith("curl")) await served(shop, welcome);
+      if (command.startsWith("curl https")) await served(shop, welcome);
       output = await guest.run(`export CURL_CA_BUNDLE=site-root.pem\n${command}`);
     }
     t.equal(output, welcome);

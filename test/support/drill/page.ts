@@ -40,3 +40,12 @@ export function readDrills(path: URL): Drill[] {
     }))
     .filter((drill) => drill.steps.length > 0);
 }
+
+/** The README's commands, each of which follows a prompt such as `h1# `. */
+export function readQuickStart(): { host: number; command: string }[] {
+  const readme = readFileSync(new URL("../../../README.md", import.meta.url), "utf8");
+  return [...readme.matchAll(/^h(\d)# (.*?)(?=^h\d# |^```)/gms)].map(([, host, command]) => ({
+    host: Number(host),
+    command: command!,
+  }));
+}
