@@ -24,14 +24,19 @@ export async function imagesSkipReason(): Promise<string | undefined> {
   const reason = podmanSkipReason();
   if (reason || existsSync(cache)) return reason;
   mkdirSync(dirname(cache), { recursive: true });
+  // Concurrent tests wait for one build.
+  return (await must(["flock", `${cache}.lock`, process.execPath, import.meta.filename])) || undefined;
+}
+
+/** Returns why the images cannot be built, or undefined. */
+async function buildAll(): Promise<string | undefined> {
   const work = mkdtempSync(`${cache}.part-`);
   try {
     const problem = await download(work);
     if (problem) return `cannot download the packages of the lab's images (try apt-get update): ${problem}`;
     mkdirSync(join(work, "images"));
     for (const [name, recipe] of Object.entries(recipes)) await build(name, recipe, work);
-    // Another test may have built them meanwhile.
-    if (!existsSync(cache)) renameSync(join(work, "images"), cache);
+    renameSync(join(work, "images"), cache);
     return undefined;
   } finally {
     rmSync(work, { recursive: true, force: true });
@@ -139,3 +144,5 @@ async function build(name: string, recipe: Recipe, work: string): Promise<void> 
   writeFileSync(join(directory, "manifest.json"), JSON.stringify(manifest));
   await bash(`tar -cf ../images/${name}.tar manifest.json config.json layer.tar`, directory);
 }
+
+if (import.meta.main && !existsSync(cache)) process.stdout.write((await buildAll()) ?? "");
