@@ -10,7 +10,7 @@ import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { s3SkipReason, startS3, useCheapKeysInBucket } from "./s3.ts";
-import { attempt, run } from "./secured-hosts.ts";
+import { attempt, call, run } from "./secured-hosts.ts";
 import { allowSsh, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
 import { clearLog, requestsOn } from "./traffic.ts";
@@ -46,6 +46,10 @@ volumes:
   alerts: "",
 };
 
+/** A command that waits for `condition`, and fails after four minutes. */
+const shellUntil = (condition: string): string =>
+  `sh -c 'for i in $(seq 800); do ${condition} && exit; sleep 0.3; done; exit 1'`;
+
 async function missingRequirement() {
   if (!existsSync("/usr/sbin/haproxy")) return "needs /usr/sbin/haproxy (package haproxy)";
   return sshdSkipReason ?? s3SkipReason() ?? (await skipReason()) ?? (await imagesSkipReason()) ?? false;
@@ -73,16 +77,19 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   const alerts = () => laptop.read("/root/alerts").split("\n").slice(0, -1);
   const alerted = (pattern: RegExp) =>
     until(`an alert matches ${pattern}`, () => alerts().find((line) => pattern.test(line)), { everyMs: 500 });
+  const service = (name: string) => call(h1, `/argosy/v1/services/${name}`);
   const healthy = (name: string) =>
-    until(`${name} is healthy`, async () => (await json(`service status ${name}`)).status === "healthy", {
-      everyMs: 1000,
-    });
+    until(`${name} is healthy`, async () => (await service(name)).status === "healthy", { everyMs: 500 });
+  const printed = (file: string, text: string) =>
+    until(
+      `${file} contains ${text}`,
+      () => existsSync(`${laptop.root}/root/${file}`) && laptop.read(`/root/${file}`).includes(text),
+    );
 
   /** PostgreSQL opens its port before it accepts connections, and after a restore it first replays its log. */
   const ready = async (name: string) => {
     await healthy(name);
-    const accepts = async () => (await attempt(laptop, `agent exec ${name} -- pg_isready`)).code === 0;
-    await until(`${name} accepts connections`, accepts, { everyMs: 500 });
+    await sh(`agent exec ${name} -- ${shellUntil("pg_isready")}`);
   };
 
   steps.setup("create the cluster, and add hosts", async (t) => {
@@ -113,10 +120,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
 
   steps.setup("deploy a built application on HTTPS", async (t) => {
     t.match(await sh("agent deploy --build -p shop shop/compose.yaml"), "https://shop.internal");
-    await until(
-      "the private CA exists",
-      async () => (await attempt(laptop, "agent certificate ca >ca.pem")).code === 0,
-    );
+    await sh("agent certificate ca >ca.pem");
     await served("shop", "open\n");
   });
 
@@ -131,8 +135,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     });
     t.match(await sh(`agent service run db --no-volumes -- ${psql}`, migration), "INSERT 0 1");
     t.equal(await orders(), "anchor");
-    if ((await json("volume status db.shop/data")).host !== "h4")
-      await sh("agent volume move db.shop/data --to h4");
+    if ((await json("volume status db.shop/data")).host === "h4") return;
+    await sh("agent volume move db.shop/data --to h4");
     await ready("db.shop");
   });
 
@@ -140,7 +144,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     const typed = "select item from orders;\n\\! stty size\n\\q\n";
     const onTerminal = `script -qec 'stty rows 31 cols 97; agent exec db -- psql -P pager=off' /dev/null`;
     const session = `mkfifo keys; ${onTerminal} <>keys >screen &
-      until grep -q 'postgres=#' screen; do sleep 0.1; done; cat >keys; wait $!; cat screen`;
+      ${shellUntil("grep -q postgres=# screen")}; cat >keys; wait $!; cat screen`;
     t.match(await sh(session, typed), /anchor.*31 97\r\n/s);
     await sh("agent exec db -- pg_dump -Fc >dump");
     t.match(await sh("agent exec db -- pg_restore -f - <dump"), /COPY public.orders.*\nanchor/);
@@ -152,24 +156,30 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     const local =
       "podman run --rm --network=host -e PGPASSWORD='correct horse' docker.io/library/postgres:15";
     const forward = `agent port-forward db 5432 >forward & trap "kill $!" EXIT
-      until grep -q Forwarding forward; do sleep 0.1; done
+      ${shellUntil("grep -q Forwarding forward")}
       ${local} psql -h 127.0.0.1 -U postgres -Atc 'select * from orders'`;
     t.equal(await sh(forward), "anchor");
-    const onLoopback = `agent exec db -- timeout 60 sh -c 'echo inside | nc -l -p 7 127.0.0.1' >/dev/null 2>&1 &
-      agent port-forward db 7007:7 >forward 2>&1 & trap "kill $!" EXIT
-      until busybox nc 127.0.0.1 7007 </dev/null | grep .; do sleep 0.5; done`;
+    const listen = `echo inside | nc -l -p 7 127.0.0.1 & ${shellUntil("netstat -ltn | grep -w 7")}; wait $!`;
+    const listener = attempt(laptop, "agent exec db -- sh >listener", listen);
+    await printed("listener", "LISTEN");
+    const onLoopback = `agent port-forward db 7007:7 >loopback & trap "kill $!" EXIT
+      ${shellUntil("grep -q Forwarding loopback")}
+      timeout 240 bash -c 'head -n 1 </dev/tcp/127.0.0.1/7007'`;
     t.equal(await sh(onLoopback), "inside");
+    t.match(await listener, { code: 0 });
   });
 
   steps.add("a session ends with its credentials", async (t) => {
     await sh("for role in viewer operator; do agent credentials create $role --role $role; done");
     t.match(await attempt(laptop, "agent exec db --credentials viewer.credentials -- true"), { code: 125 });
-    const session = attempt(laptop, "agent exec db --credentials operator.credentials -- sleep 4242");
-    const sleeps = async () => /sleep 4242/.test(await sh("agent exec db -- ps"));
-    await until("the command runs", sleeps);
+    const session = attempt(
+      laptop,
+      "agent exec db --credentials operator.credentials -- sh -c 'echo $$; exec sleep 4242' >pid",
+    );
+    await printed("pid", "\n");
     await sh("agent credentials revoke operator");
     t.match(await session, { code: 125, stderr: /revoked/ });
-    await until("the command has ended", async () => !(await sleeps()));
+    await sh(`agent exec db -- ${shellUntil(`test ! -e /proc/${laptop.read("/root/pid").trim()}/exe`)}`);
     t.match(await run(h1, "journalctl -u argosy -o cat | grep 4242"), /operator.*session exec.*db\.shop@/);
   });
 
@@ -204,7 +214,9 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   const repair = steps.add("break it, receive the alert, and repair it", { needs: [staging] }, async (t) => {
     t.same(alerts(), [], "deploys, moves and one-off replicas send none");
     const config = "/var/lib/postgresql/data/postgresql.conf";
-    await attempt(laptop, `agent exec db.staging -- sh -c 'echo "typo = 1" >>${config}; kill -INT 1'`);
+    // The container's end takes the command with it.
+    const broken = `agent exec db.staging -- sh -c 'echo "typo = 1" >>${config} && kill -INT 1 && sleep 240'`;
+    t.match(String((await attempt(laptop, broken)).code), /^(125|137)$/);
     await alerted(/"firing":\[[^\]]*db\.staging/);
     t.match(await sh("agent status"), /db\.staging .*(down|crash)/);
     await sh("agent service scale db.staging 0");
@@ -223,7 +235,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   });
 
   steps.add("drain a host", async (t) => {
-    const hosts = async () => (await json("service status web.shop")).replicas.map(({ host }) => host);
+    const hosts = async () => (await service("web.shop")).replicas.map(({ host }) => host);
     // A volume would stay, and the drain would report it.
     const withVolumes = (await json("volume list")).map(({ host }) => host);
     const free = servers.map(({ name }) => name).filter((name) => !withVolumes.includes(name));
@@ -239,8 +251,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   });
 
   const loss = steps.add("lose the database's host, and restore", { needs: [backup] }, async (t) => {
-    const session = attempt(laptop, "agent exec db.shop -- sleep 4343");
-    await until("the command runs", async () => /sleep 4343/.test(await sh("agent exec db.shop -- ps")));
+    const session = attempt(laptop, "agent exec db.shop -- sh -c 'echo runs; exec sleep 4343' >session");
+    await printed("session", "runs");
     const before = alerts().length;
     await h4.powerOff();
     t.match(await session, { code: 125, stderr: /lost the connection to h4/ });
