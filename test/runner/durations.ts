@@ -16,10 +16,7 @@ export function secondsOf(file: string): number {
 /** Replaces the figures of the files that ran and passed, and drops those of files that are not in `existing`. */
 export function recordDurations(outcomes: readonly FileOutcome[], existing: readonly string[]): void {
   const passed = outcomes.filter(({ passed, failures }) => passed > 0 && failures.length === 0);
-  // A background test lasts for as long as other tests keep the CPUs busy.
-  const measured = new Map(
-    passed.map(({ file, seconds, cpuSeconds }) => [file, groupOf(file).isBackground ? cpuSeconds : seconds]),
-  );
+  const measured = new Map(passed.map(({ file, seconds }) => [file, seconds]));
   const entries = existing
     .toSorted()
     .map((file) => [file, measured.get(file) ?? secondsOf(file)] as const)

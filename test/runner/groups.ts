@@ -11,8 +11,6 @@ export interface Group {
   readonly needsExecutable: boolean;
   /** Whether its tests mostly wait, for hosts, leases and timeouts, and so can run beside tests that keep the CPUs busy. */
   readonly mostlyWaits: boolean;
-  /** Whether its tests run at a low priority, in the CPU time that the lab leaves. They must have no real-time deadlines. */
-  readonly isBackground: boolean;
 }
 
 export const groups: readonly Group[] = [
@@ -46,7 +44,7 @@ export const groups: readonly Group[] = [
     filesPerProcess: 4,
     needsExecutable: true,
   }),
-  group("mutation", "source mutants that the simulations must detect", { isBackground: true }),
+  group("mutation", "source mutants that the simulations must detect"),
   group("conformance", "suites that every implementation of a port must pass", { filesPerProcess: 4 }),
   group("fuzz", "seeded fuzzing with malformed input", { filesPerProcess: 5, needsExecutable: true }),
   group("unit", "unit tests and import rules", {
@@ -62,7 +60,6 @@ function group(name: string, about: string, options: Partial<Omit<Group, "name" 
     filesPerProcess: 1,
     needsExecutable: false,
     mostlyWaits: false,
-    isBackground: false,
     ...options,
   };
 }

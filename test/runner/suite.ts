@@ -27,8 +27,7 @@ export async function runFiles(files: readonly string[]): Promise<FileOutcome[]>
     .flatMap(([group, own]) => tasksOf(group, own))
     .sort((a, b) => b.seconds - a.seconds);
   const waiting = tasks.filter(({ group }) => group.mostlyWaits);
-  const background = tasks.filter(({ group }) => group.isBackground);
-  const busy = tasks.filter(({ group }) => !group.mostlyWaits && !group.isBackground);
+  const busy = tasks.filter(({ group }) => !group.mostlyWaits);
   const spareCpu = new SpareCpu();
   const work = async (queues: readonly Task[][], { needsSpareCpu = false } = {}): Promise<void> => {
     const next = () => queues.find((queue) => queue.length > 0);
@@ -36,7 +35,7 @@ export async function runFiles(files: readonly string[]): Promise<FileOutcome[]>
       if (needsSpareCpu) await spareCpu.claim(() => next() !== undefined);
       const task = next()?.shift();
       if (!task) return;
-      await runTogether(task.files.sort(), task.group, (outcome) => {
+      await runTogether(task.files.sort(), (outcome) => {
         outcomes.push(outcome);
         console.log(line(outcome));
         // The full report follows only at the end of the run.
@@ -51,7 +50,6 @@ export async function runFiles(files: readonly string[]): Promise<FileOutcome[]>
     // At most two of them per CPU: clusters that are idle at one moment may all be busy at the next.
     ...processes(availableParallelism(), () => work([busy, waiting], { needsSpareCpu: true })),
     work([busy], { needsSpareCpu: true }),
-    ...processes(availableParallelism(), () => work([background])),
   ]);
   return outcomes;
 }

@@ -1,7 +1,5 @@
 /** Runs test files in a process of their own (test-process.ts): their TAP read as it comes, what became of each told when it ends. */
 import { spawn } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { setPriority } from "node:os";
 import process from "node:process";
 import { type FinalResults, Parser, type Result } from "tap-parser";
 import { root } from "../../build/platform.ts";
@@ -37,7 +35,6 @@ const stderrCharsMax = 20_000;
 const fileSecondsMax = 3600;
 /** ... unless it does not even notice the time. */
 const noticeSeconds = 60;
-const backgroundNice = 15;
 
 let processes = 0;
 let childrenSecondsSeen = 0;
@@ -45,7 +42,6 @@ let childrenSecondsSeen = 0;
 /** Runs `files` one after the other, calls `onEnd` at the end of each. */
 export async function runTogether(
   files: readonly string[],
-  { isBackground }: { readonly isBackground: boolean },
   onEnd: (outcome: FileOutcome) => void,
 ): Promise<void> {
   const reader = new TapReader(files, onEnd);
@@ -65,7 +61,6 @@ export async function runTogether(
       NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled`,
     },
   });
-  if (isBackground && child.pid) lowerPriority(child.pid);
   const patience = setTimeout(
     () => child.kill("SIGKILL"),
     (fileSecondsMax * files.length + noticeSeconds) * 1000,
@@ -86,16 +81,6 @@ export async function runTogether(
   });
   clearTimeout(patience);
   reader.end({ end, results: await results, used });
-}
-
-function lowerPriority(pid: number): void {
-  try {
-    setPriority(pid, backgroundNice);
-    // With autogroups, a process's nice value only counts within its session; see sched(7).
-    writeFileSync(`/proc/${pid}/autogroup`, String(backgroundNice));
-  } catch {
-    // Not every kernel has autogroups, and the priority only affects the duration of the run.
-  }
 }
 
 /** What a process has used since it began. */
