@@ -40,3 +40,8 @@ export function errnoOf(error: unknown): string | undefined {
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Null if the file of the operation does not exist. */
+export function unlessMissing<Result>(operation: Promise<Result>): Promise<Result | null> {
+  return operation.catch((error: unknown) => (errnoOf(error) === "ENOENT" ? null : Promise.reject(error)));
+}

@@ -37,3 +37,16 @@ export function parseLimitedJson(text: string): ReturnType<typeof JSON.parse> {
   if (excess) throw new SyntaxError(excess);
   return JSON.parse(text);
 }
+
+/** Null if the text is absent or is not JSON. */
+export function jsonOrNull(text: string | null | undefined): ReturnType<typeof JSON.parse> {
+  try {
+    return JSON.parse(text ?? "null");
+  } catch {
+    return null;
+  }
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

@@ -4,6 +4,7 @@ import { accessSync, constants, existsSync, readFileSync, statSync } from "node:
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import { defaultAdminSocket } from "../config/admin-socket.ts";
+import { readOrEmpty } from "../host/read-file.ts";
 import { serviceMark } from "../setup/core/service-unit.ts";
 import type { Issued } from "../trust/core/messages.ts";
 import type { Arguments } from "./command.ts";
@@ -64,11 +65,7 @@ export function withDefaultConnection(given: Arguments, environment: Terminal["e
 
 /** A hand-written service of that name runs plain `agent run`, which has no socket. */
 function isServiceOurs(): boolean {
-  try {
-    return readFileSync(enabledService, "utf8").startsWith(serviceMark);
-  } catch {
-    return false;
-  }
+  return readOrEmpty(enabledService).startsWith(serviceMark);
 }
 
 function isWritable(path: string): boolean {

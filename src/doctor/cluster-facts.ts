@@ -5,6 +5,7 @@ import { agentVersion } from "../base/version.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
 import { placeOf } from "../config/urls.ts";
 import { readInterfaces } from "../host/primary-address.ts";
+import { readOrEmpty } from "../host/read-file.ts";
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
 import type { PeerCheck } from "../network/api/network.ts";
 import { peersPerCheckMax } from "../network/api/network-request.ts";
@@ -22,7 +23,6 @@ import { ingressFacts } from "./ingress-facts.ts";
 import type { LocalAgent } from "./local-agent.ts";
 import type { AgentApi, DoctorOptions, DoctorPorts } from "./ports.ts";
 import { type LinkTarget, probeLink } from "./probe-link.ts";
-import { readOrEmpty } from "./proc.ts";
 
 /** Null without an overlay. */
 export type OverlaySettings = Maybe<{ readonly backend: string; readonly network: string | null } | null>;

@@ -12,6 +12,7 @@ import { Commands } from "../host/command/commands.ts";
 import type { MemoryStatus } from "../host/memory-guard.ts";
 import { cgroupLimit } from "../host/memory-limit.ts";
 import { assertListenable } from "../host/port-probe.ts";
+import { readOrEmpty } from "../host/read-file.ts";
 import { dropsTheRest, foreignChains, obstacleIn } from "../network/core/firewall/obstacle.ts";
 import { missingKind } from "../network/host/change-kernel.ts";
 import { openLibc } from "../network/host/netlink/libc.ts";
@@ -28,7 +29,7 @@ import {
   type PortFacts,
 } from "./core/facts.ts";
 import type { LocalAgent } from "./local-agent.ts";
-import { holderOf, holdsAny, listenersOn, readOrEmpty } from "./proc.ts";
+import { holderOf, holdsAny, listenersOn } from "./proc.ts";
 
 const fsyncLimits = { samples: 31, totalMs: 500, stalledMs: 3000 } as const;
 const needsRoot = { unknown: "only root can inspect the kernel's network features" };

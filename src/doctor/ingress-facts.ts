@@ -3,10 +3,11 @@ import { isPrivateName, isWildcard } from "../apps/certificates/core/names.ts";
 import { checkName } from "../apps/certificates/shell/name-check.ts";
 import type { RouteList } from "../apps/ingress/core/views.ts";
 import { Commands } from "../host/command/commands.ts";
+import { readOrEmpty } from "../host/read-file.ts";
 import type { IngressFacts } from "./core/facts.ts";
 import { firewalldAllows, ufwAllows } from "./core/host-firewall.ts";
 import type { AgentApi } from "./ports.ts";
-import { holderOf, listenersOn, readOrEmpty } from "./proc.ts";
+import { holderOf, listenersOn } from "./proc.ts";
 
 const namesMax = 20;
 const ports = [80, 443];

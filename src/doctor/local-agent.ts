@@ -5,13 +5,14 @@ import { isUsageError, messageOf } from "../base/errors.ts";
 import { type AgentConfig, parseConfig } from "../config/config.ts";
 import { type RunFlags, read } from "../config/flags.ts";
 import { primaryAddress } from "../host/primary-address.ts";
+import { readOrEmpty } from "../host/read-file.ts";
 import { storedPeerUrls, withPeerUrls } from "../server/membership/later-start.ts";
 import { parseEnvironmentFile } from "../supervisor/core/directives/environment-file.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { securedFlags } from "../trust/host/run-flags.ts";
 import { failure, usageError } from "./errors.ts";
 import type { DoctorOptions, DoctorPorts, Invocation } from "./ports.ts";
-import { processIds, readOrEmpty } from "./proc.ts";
+import { processIds } from "./proc.ts";
 
 export interface LocalAgent {
   readonly state: "running" | "stopped" | "new";

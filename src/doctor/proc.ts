@@ -1,13 +1,6 @@
 /** Reads processes and their sockets from /proc; see proc(5). Processes may exit at any moment. */
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-
-export function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
-}
+import { readdirSync, readlinkSync } from "node:fs";
+import { readOrEmpty } from "../host/read-file.ts";
 
 export function processIds(): number[] {
   return readdirSync("/proc").map(Number).filter(Number.isInteger);

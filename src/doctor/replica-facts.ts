@@ -6,18 +6,18 @@ import { join } from "node:path";
 import { nameserversOf } from "../apps/replicas/core/resolver.ts";
 import { runFilesOf } from "../apps/replicas/core/unit.ts";
 import { replicaOptions } from "../apps/replicas/host/open-driver.ts";
-import { Records, unlessMissing } from "../apps/replicas/host/records.ts";
+import { Records } from "../apps/replicas/host/records.ts";
 import { type Endpoints, isEndpoints, serviceDomain } from "../apps/spec/endpoints.ts";
-import { errnoOf, messageOf } from "../base/errors.ts";
+import { errnoOf, messageOf, unlessMissing } from "../base/errors.ts";
 import { errnoName } from "../host/errno.ts";
 import { primaryAddress } from "../host/primary-address.ts";
+import { readOrEmpty } from "../host/read-file.ts";
 import { openNamespaceCalls } from "../network/host/netns/calls.ts";
 import { tcpConnect } from "../network/host/probe/tcp-connect.ts";
 import type { Facts, ReplicaFacts } from "./core/facts.ts";
 import { serviceTargets } from "./core/service-targets.ts";
 import { failure } from "./errors.ts";
 import type { LocalAgent } from "./local-agent.ts";
-import { readOrEmpty } from "./proc.ts";
 
 const timeoutMs = 2000;
 /** CLONE_NEWNET */

@@ -1,8 +1,7 @@
-/** The memory limit of this process, and how it is divided (docs/reference/memory.md). */
-import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { getHeapStatistics } from "node:v8";
+import { readOrEmpty } from "./read-file.ts";
 
 const mib = 2 ** 20;
 /** For the runtime, LevelDB and the Raft log. */
@@ -75,12 +74,4 @@ export function cgroupLimit(read: (path: string) => string): number {
     }
   }
   return limit;
-}
-
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return "";
-  }
 }

@@ -1,7 +1,6 @@
-/** The address of this host that others would use, as far as the interfaces and the routes tell. */
-import { readFileSync } from "node:fs";
 import { isIPv4 } from "node:net";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
+import { readOrEmpty } from "./read-file.ts";
 
 /** By what others reach this host, whose clients are told `advertised`: a name, or loopback where only this host's clients are served, will not do. */
 export function addressForOthers(advertised: string): string {
@@ -10,7 +9,7 @@ export function addressForOthers(advertised: string): string {
 
 /** An IPv4 address of the interface of the default route, else one that has neighbours, else any that is not loopback, or 127.0.0.1. */
 export function primaryAddress(): string {
-  return primaryOf(readInterfaces(), routes());
+  return primaryOf(readInterfaces(), readOrEmpty("/proc/net/route"));
 }
 
 /**
@@ -41,13 +40,5 @@ export function readInterfaces(): ReturnType<typeof networkInterfaces> {
     return networkInterfaces();
   } catch {
     return {};
-  }
-}
-
-function routes(): string {
-  try {
-    return readFileSync("/proc/net/route", "utf8");
-  } catch {
-    return "";
   }
 }

@@ -2,10 +2,11 @@
  * Who this process is: member and cluster ids computed as etcd does (etcd.md 1), and the machine id of the host.
  */
 import { createHash, randomBytes } from "node:crypto";
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ClusterId, MemberId } from "../base/ids.ts";
 import type { InitialMember } from "../config/config.ts";
+import { readOrEmpty } from "../host/read-file.ts";
 
 function firstEightBytes(digest: Buffer): bigint {
   return digest.readBigUInt64BE(0);
@@ -78,9 +79,5 @@ export function machineIdOf(dataDir: string): string {
 }
 
 function readTrimmed(path: string): string {
-  try {
-    return readFileSync(path, "utf8").trim();
-  } catch {
-    return "";
-  }
+  return readOrEmpty(path).trim();
 }

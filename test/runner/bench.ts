@@ -38,65 +38,17 @@ npm run bench -- images [--mb 500]
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
     Benchmark the overlay network on lab hosts, and with 1,000 hosts in one process (docs/performance.md). Requires root.
 `;
+const [name = "", variant] = process.argv.slice(2);
+/** These run the sources, and need no executable. */
+const inProcess = ["scale", "dns", "usage"];
+const ownFile = [
+  ...inProcess,
+  ..."dashboard exec secured balancer projects ingress volumes images".split(" "),
+];
+
 await runTask(usage, async () => {
-  if (process.argv[2] === "scale") {
-    await (process.argv[3] === "services"
-      ? import("../bench/scale-services.ts")
-      : import("../bench/scale.ts"));
-    return;
-  }
-  if (process.argv[2] === "dns") {
-    await import("../bench/dns.ts");
-    return;
-  }
-  if (process.argv[2] === "usage") {
-    await import("../bench/usage.ts");
-    return;
-  }
-  await bringUpToDate();
-  if (process.argv[2] === "etcd") {
-    await import("../bench/etcd/main.ts");
-    return;
-  }
-  if (process.argv[2] === "rivals") {
-    await import("../bench/rivals/main.ts");
-    return;
-  }
-  if (process.argv[2] === "dashboard") {
-    await import("../bench/dashboard.ts");
-    return;
-  }
-  if (process.argv[2] === "exec") {
-    await import("../bench/exec.ts");
-    return;
-  }
-  if (process.argv[2] === "secured") {
-    await import("../bench/secured.ts");
-    return;
-  }
-  if (process.argv[2] === "balancer") {
-    await import("../bench/balancer.ts");
-    return;
-  }
-  if (process.argv[2] === "projects") {
-    await import("../bench/projects.ts");
-    return;
-  }
-  if (process.argv[2] === "ingress") {
-    await import("../bench/ingress.ts");
-    return;
-  }
-  if (process.argv[2] === "volumes") {
-    await import("../bench/volumes.ts");
-    return;
-  }
-  if (process.argv[2] === "images") {
-    await import("../bench/images.ts");
-    return;
-  }
-  if (process.argv[2] === "network") {
-    await import("../bench/network/main.ts");
-    return;
-  }
-  await import("../bench/main.ts");
+  if (!inProcess.includes(name)) await bringUpToDate();
+  if (name === "scale" && variant === "services") await import("../bench/scale-services.ts");
+  else if (["etcd", "rivals", "network"].includes(name)) await import(`../bench/${name}/main.ts`);
+  else await import(`../bench/${ownFile.includes(name) ? name : "main"}.ts`);
 });

@@ -1,6 +1,6 @@
 /** What one event may and must do at one member, seen from its effects. */
 import type { RaftEffect, RaftEvent } from "../../src/raft/event.ts";
-import type { Footprint } from "../../src/raft/invariants.ts";
+import type { Footprint } from "../support/raft-invariants.ts";
 
 /** Sentences that do not hold after this step; empty when all is well. */
 export function checkStep(

@@ -20,7 +20,6 @@ import { nameOf } from "../../src/raft/effects.ts";
 import { Entries } from "../../src/raft/entries.ts";
 import type { Configuration, Entry, SnapshotMeta } from "../../src/raft/entry.ts";
 import type { RaftEffect, RaftEvent } from "../../src/raft/event.ts";
-import { violations } from "../../src/raft/invariants.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { createRaft, type Raft } from "../../src/raft/raft.ts";
 import { installSnapshot, isSnapshotNeeded } from "../../src/raft/snapshot.ts";
@@ -29,6 +28,7 @@ import { SimulatedDisk } from "../simulation/disk.ts";
 import { Agenda } from "./agenda.ts";
 import { describeEntry, describeMessage } from "./describe.ts";
 import type { UnstampedEvent } from "./raft-event.ts";
+import { violations } from "./raft-invariants.ts";
 
 /** The same file with the output that the commands give now. */
 export function retell(file: string): string {

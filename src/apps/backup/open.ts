@@ -9,7 +9,7 @@ import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
 import { Catalog } from "../services/core/catalog.ts";
 import { NotWrittenError } from "../services/shell/controller.ts";
-import { ServiceError } from "../spec/errors.ts";
+import { unavailable } from "../spec/errors.ts";
 import type { OpenVolumes } from "../volumes/open.ts";
 import { backupHostRoutes } from "./api/host-routes.ts";
 import { backupRoutes } from "./api/routes.ts";
@@ -67,8 +67,7 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
       await hostBackups();
       const volumeLeader = (await volumes.local())?.leader;
       if (!volumeLeader || controller.isClosed) throw new NotWrittenError();
-      if (!server)
-        throw new ServiceError("services.unavailable", "the leader is not a server; check agent status");
+      if (!server) throw unavailable("the leader is not a server; check agent status");
       return new BackupOperations(volumeLeader, {
         ...repositoryModules,
         clock,

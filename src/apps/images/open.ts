@@ -13,7 +13,7 @@ import { hostArchitecture } from "../replicas/host/offer.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { ImageLookup } from "../services/core/image-choice.ts";
 import type { DeployExtensions } from "../services/open.ts";
-import { ServiceError } from "../spec/errors.ts";
+import { conflict } from "../spec/errors.ts";
 import type { HostBuild, LocalBuild } from "../spec/image.ts";
 import { hostImageRoutes, hostImageUploadRoutes } from "./api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "./api/routes.ts";
@@ -48,10 +48,7 @@ export function openImages(context: Context): { images: OpenImages } {
   const images = lazy(() => load(directory, context, serverModules));
   const server = async (): Promise<ImageServer> => {
     if (context.server) return (await images()).server!;
-    throw new ServiceError(
-      "services.conflict",
-      "this host is not a server; run the command on one, or pass --credentials or --endpoint",
-    );
+    throw conflict("this host is not a server; run the command on one, or pass --credentials or --endpoint");
   };
   if (existsSync(directory)) void images();
   // Every server keeps copies, and any may have to pin a version.

@@ -20,7 +20,7 @@ import type { KvClient } from "../../store/kv.ts";
 import { serviceErrors } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";
 import { storeKey } from "../services/core/records.ts";
-import { ServiceError } from "../spec/errors.ts";
+import { conflict, ServiceError } from "../spec/errors.ts";
 import { ingressSettingsIn, ingressSettingsKey } from "../spec/ingress.ts";
 import { parseUsers } from "../spec/users.ts";
 import {
@@ -97,7 +97,7 @@ export const secretRoutes = {
         const services = (await users.usersOf(name)).map(({ service }) => service);
         if (services.length > 0) {
           const problem = `the secret ${name} is used by ${services.join(", ")}`;
-          throw new ServiceError("services.conflict", `${problem}; remove it from these services first`);
+          throw conflict(`${problem}; remove it from these services first`);
         }
         await assertNotForRenewals(name, kv);
         await secrets.remove(name);
@@ -131,8 +131,7 @@ async function assertNotForRenewals(name: string, kv: KvClient): Promise<void> {
   );
   if (name !== settings?.dnsSecret && name !== settings?.eabSecret) return;
   const flag = name === settings.dnsSecret ? "--dns-secret" : "--eab-secret";
-  throw new ServiceError(
-    "services.conflict",
+  throw conflict(
     `the secret ${name} is used to order certificates; change ${flag} with agent ingress set first`,
   );
 }

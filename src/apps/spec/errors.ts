@@ -30,3 +30,11 @@ export class ServiceError extends AgentError<{ code: ServiceErrorCode; at?: Spec
 export function invalid(service: string, field: string, problem: string): ServiceError {
   return new ServiceError("services.invalid", `service ${service}: ${problem}`, { service, field });
 }
+
+export function conflict(message: string): ServiceError {
+  return new ServiceError("services.conflict", message);
+}
+
+export function unavailable(message: string): ServiceError {
+  return new ServiceError("services.unavailable", message);
+}

@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { createGzip } from "node:zlib";
-import { errnoOf } from "../../base/errors.ts";
+import { errnoOf, unlessMissing } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { replaceFile } from "../../host/replace-file.ts";
@@ -83,9 +83,7 @@ async function writerFor(path: string, terminal: Terminal): Promise<(archive: Ar
     throw usageError(
       `cannot export to "${path}"; name a directory or a .tar, .tar.gz or .tgz file, or pass -`,
     );
-  const entries = await readdir(path).catch((error) =>
-    errnoOf(error) === "ENOENT" ? null : Promise.reject(error),
-  );
+  const entries = await unlessMissing(readdir(path));
   if (entries?.length) throw failure(`${path} is not empty; export to a new or empty directory`);
   if (process.geteuid?.() !== 0)
     terminal.complain(

@@ -3,10 +3,10 @@
  * `end` point into the chunk. One that is spread over chunks is gathered first, so that what happens next never depends on
  * how the network cut the stream. Holds at most one frame.
  */
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, uint32BE } from "../../base/bytes.ts";
 import { ErrorCode } from "./error-code.ts";
 import { Http2Error } from "./errors.ts";
-import { frameHeaderBytes, framePayloadBytesMax, preface, readUint32 } from "./frame.ts";
+import { frameHeaderBytes, framePayloadBytesMax, preface } from "./frame.ts";
 
 export class FrameReader {
   /** The current frame; valid after `next` returned true, until it is called again. */
@@ -118,7 +118,7 @@ export class FrameReader {
   private take(bytes: Uint8Array, at: number, length: number): void {
     this.type = bytes[at + 3]!;
     this.flags = bytes[at + 4]!;
-    this.streamId = readUint32(bytes, at + 5) & 0x7fff_ffff;
+    this.streamId = uint32BE(bytes, at + 5) & 0x7fff_ffff;
     this.bytes = bytes;
     this.start = at + frameHeaderBytes;
     this.end = at + length;

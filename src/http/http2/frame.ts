@@ -1,5 +1,3 @@
-/** The frame layer's numbers (RFC 9113, 4.1 and 6), and the nine bytes in front of every frame. */
-
 export const FrameType = {
   DATA: 0,
   HEADERS: 1,
@@ -58,9 +56,4 @@ export function writeUint32(into: Uint8Array, at: number, value: number): number
   into[at + 2] = value >>> 8;
   into[at + 3] = value;
   return at + 4;
-}
-
-/** Four bytes, big-endian. The caller has checked that they are there. */
-export function readUint32(bytes: Uint8Array, at: number): number {
-  return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
 }

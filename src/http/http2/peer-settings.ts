@@ -1,7 +1,9 @@
 /** The SETTINGS of the peer (RFC 9113, 6.5.2): each value is checked, three of them concern a server's sending side. */
+
+import { uint32BE } from "../../base/bytes.ts";
 import { ErrorCode } from "./error-code.ts";
 import { Http2Error } from "./errors.ts";
-import { framePayloadBytesMax, int31Max, readUint32, Setting } from "./frame.ts";
+import { framePayloadBytesMax, int31Max, Setting } from "./frame.ts";
 
 export interface PeerSettings {
   /** Absent: not mentioned. */
@@ -20,7 +22,7 @@ export function readSettings(bytes: Uint8Array, start: number, end: number): Pee
   const settings: PeerSettings = {};
   for (let at = start; at < end; at += settingBytes) {
     const id = (bytes[at]! << 8) | bytes[at + 1]!;
-    const value = readUint32(bytes, at + 2);
+    const value = uint32BE(bytes, at + 2);
     if (id === Setting.INITIAL_WINDOW_SIZE) {
       if (value > int31Max) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "initial window too large");
       settings.streamWindow = value;

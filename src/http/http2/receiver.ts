@@ -2,10 +2,12 @@
  * The receiving half of a connection: what each frame means and what it may not do (RFC 9113, 5 and 6). Errors of one stream
  * are answered here; errors of the connection are thrown.
  */
+
+import { uint32BE } from "../../base/bytes.ts";
 import { Allowance } from "./allowance.ts";
 import { ErrorCode } from "./error-code.ts";
 import { calm, flowControlError, frameSizeError, Http2Error, protocolError } from "./errors.ts";
-import { Flag, FrameType, int31Max, readUint32 } from "./frame.ts";
+import { Flag, FrameType, int31Max } from "./frame.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { HeaderBlock } from "./header-block.ts";
 import { HeaderMemo } from "./header-memo.ts";
@@ -370,7 +372,7 @@ export class Receiver {
 
   private onWindowUpdate(frame: FrameReader): void {
     if (frame.end - frame.start !== 4) throw frameSizeError("WINDOW_UPDATE");
-    const increment = readUint32(frame.bytes, frame.start) & int31Max;
+    const increment = uint32BE(frame.bytes, frame.start) & int31Max;
     if (frame.streamId === 0) {
       if (increment === 0) throw protocolError("WINDOW_UPDATE with a zero increment");
       this.sender.window += increment;

@@ -1,8 +1,9 @@
 /** What clients send to /argosy/v1/network, checked. Throws AgentApiError `agent-api.invalid-request`. */
 
 import { AgentApiError } from "../../api/argosy-errors.ts";
+import { isObject } from "../../base/json.ts";
 import { type AddressText, addressBytes, addressText } from "../core/address.ts";
-import { fieldOf, isObject, parseJson } from "../core/json.ts";
+import { fieldOf, parseJson } from "../core/json.ts";
 
 /** Peers in one request: all are probed at once, and the answer is there within ten seconds. */
 export const peersPerCheckMax = 64;

@@ -6,6 +6,7 @@
  * default is udp, although its documentation says vxlan), and backends that are missing in the table are refused.
  */
 
+import { isObject } from "../../base/json.ts";
 import { addressBytes, addressText, hostPrefix, isAligned, type PrefixText, prefixParts } from "./address.ts";
 import { type BackendConfig, backendNamed, backendTypes } from "./backends/table.ts";
 import {
@@ -21,7 +22,7 @@ import {
   parsePrefix,
 } from "./ipv4.ts";
 import { type Ipv6Range, readIpv6Range } from "./ipv6-range.ts";
-import { isObject, parseJson } from "./json.ts";
+import { parseJson } from "./json.ts";
 import { type IgnoredField, Options, Refusal, refuse } from "./options.ts";
 
 /** A valid configuration. `subnetMin` and `subnetMax` are the first and last subnet that may be leased, both aligned. */

@@ -25,10 +25,6 @@ function encodingProblem(text: string): string | null {
   return null;
 }
 
-export function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** The value of a field, undefined if it is absent or null. Of several spellings the last one wins. */
 export function fieldOf(json: object, name: string): unknown {
   const lower = name.toLowerCase();

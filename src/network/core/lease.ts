@@ -4,9 +4,10 @@
  * any flannel version has written.
  */
 import type { LeaseId } from "../../base/ids.ts";
+import { isObject } from "../../base/json.ts";
 import { formatIpv4, Ipv4, type Prefix, parseIpv4 } from "./ipv4.ts";
 import { formatIpv6, type Prefix6, parseIpv6 } from "./ipv6.ts";
-import { fieldOf, isObject, parseJson } from "./json.ts";
+import { fieldOf, parseJson } from "./json.ts";
 
 /** What the owner tells its peers. `backendData` is the backend's own JSON, passed through as it came. */
 export interface LeaseAttributes {

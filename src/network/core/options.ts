@@ -2,7 +2,9 @@
  * Reads the fields of a configuration's JSON and refuses what cannot be used by the field's name. A refusal is thrown by
  * the readers and turned into a value by parseNetworkConfig, which alone catches it.
  */
-import { fieldOf, isObject } from "./json.ts";
+
+import { isObject } from "../../base/json.ts";
+import { fieldOf } from "./json.ts";
 
 export class Refusal extends Error {}
 

@@ -3,10 +3,12 @@
  * hosts behind one address take the lease from each other without noticing. We notice: who writes says by its store lease
  * that it is not us, and most backends' data differ from host to host.
  */
+
+import { isObject } from "../../base/json.ts";
 import { isCompatible } from "./allocate.ts";
 import type { NetworkConfig } from "./config.ts";
 import { formatIpv4, formatPrefix, samePrefix } from "./ipv4.ts";
-import { fieldOf, isObject } from "./json.ts";
+import { fieldOf } from "./json.ts";
 import { type LeaseAttributes, type SubnetLease, type Subnets, sameAttributes } from "./lease.ts";
 
 /** What this host is known by. */

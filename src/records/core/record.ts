@@ -3,6 +3,7 @@
  * interpreted, overwritten or deleted, because only the release that wrote it knows what would be lost.
  */
 import { ServiceError } from "../../apps/spec/errors.ts";
+import { jsonOrNull } from "../../base/json.ts";
 import type { Compare, Init, RequestOp } from "../../store/kv.ts";
 import { recordsPrefix, type StoredRecord } from "../../units/core/registry.ts";
 import { put, remove, unchanged } from "../../units/core/registry-writes.ts";
@@ -24,7 +25,7 @@ export function decodeRecord<Value>(
   key: RecordKey<Value>,
   stored: StoredRecord | undefined,
 ): Versioned<Value> {
-  const json = (stored && parseRecord(stored)) ?? undefined;
+  const json = stored && parseRecord(stored);
   const isNewer = hasLaterFormat(json);
   return {
     key,
@@ -49,11 +50,7 @@ export function recordIn<Value>(
 }
 
 export function parseRecord({ value }: StoredRecord): unknown {
-  try {
-    return JSON.parse(value);
-  } catch {
-    return undefined;
-  }
+  return jsonOrNull(value) ?? undefined;
 }
 
 function hasLaterFormat(json: unknown): boolean {

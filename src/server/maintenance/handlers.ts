@@ -5,6 +5,7 @@
 
 import type { CancelSignal } from "../../base/cancel.ts";
 import type { AdminHandlers } from "../../store/admin.ts";
+import { headerOf } from "../../store/header.ts";
 import { type CallOptions, KvError } from "../../store/kv.ts";
 import {
   AlarmAction,
@@ -12,7 +13,6 @@ import {
   type AlarmResponse,
   AlarmType,
 } from "../../store/wire/admin-messages.ts";
-import type { ResponseHeader } from "../../store/wire/messages.ts";
 import type { CompactionHashes } from "./compaction-hashes.ts";
 import { downgrade } from "./downgrade.ts";
 import type { Hasher } from "./hasher.ts";
@@ -51,13 +51,13 @@ export function maintenanceHandlers(
     },
     Hash: async () => {
       const { hash, revision } = await hasher.hash(0);
-      return { header: atRevision(revision), hash };
+      return { header: headerOf(revision), hash };
     },
     HashKV: async ({ revision }) => {
       const kept = await modules.compactionHashes.at(revision);
       const hash = kept ?? (await hasher.hash(revision));
       return {
-        header: atRevision(kept ? modules.revision() : hash.revision),
+        header: headerOf(kept ? modules.revision() : hash.revision),
         hash: hash.hash,
         compact_revision: hash.compactRevision,
         hash_revision: hash.hashRevision,
@@ -81,8 +81,4 @@ const alarmKinds = new Set<number>(Object.values(AlarmType));
 function checkAlarm({ action, alarm }: AlarmRequest): void {
   if (!alarmActions.has(action)) throw new KvError("kv.unimplemented", "etcdserver: unknown alarm action");
   if (!alarmKinds.has(alarm)) throw new KvError("kv.unimplemented", "etcdserver: unknown alarm type");
-}
-
-function atRevision(revision: number): ResponseHeader {
-  return { cluster_id: 0n, member_id: 0n, revision, raft_term: 0n };
 }

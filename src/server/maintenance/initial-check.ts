@@ -3,8 +3,9 @@
  * what each peer has at the same revision. Peers answer it before they take part themselves, so that a whole cluster can start.
  */
 import { messageOf } from "../../base/errors.ts";
-import { hex, Instant, type MemberId } from "../../base/ids.ts";
+import { hex, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import { PeerError } from "../../peer/errors.ts";
 import { ServerError } from "../disk/server-storage.ts";
 import { differsFromPeers, type MemberHash } from "./corruption.ts";
@@ -54,7 +55,7 @@ async function askWhenConnected(
     } catch (error) {
       const mayConnect = error instanceof PeerError && error.code === "peer.disconnected";
       if (mayConnect && clock.now() < until) {
-        await new Promise<void>((resolve) => clock.at(Instant(clock.now() + connectStepMs), resolve));
+        await sleep(clock, connectStepMs);
         continue;
       }
       logger.warn({ peer: hex(member), error: messageOf(error) }, "failed to get hash from member");

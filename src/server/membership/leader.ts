@@ -9,6 +9,7 @@ import { hex, type Instant, MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { promised } from "../../base/reply.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
+import { sleep } from "../../base/sleep.ts";
 import type { MembershipConfig } from "../../config/membership.ts";
 import { encodeConfiguration, membersPerListMax } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -182,9 +183,7 @@ export class MembershipLeader {
       if (this.#closed || clock.now() >= deadline) throw new KvError("kv.timeout");
       const { inForce, inForceSince } = raft.configurations;
       if (inForce.votersOutgoing.length === 0 && inForceSince <= store.appliedIndex) return;
-      await new Promise<void>((resolve) => {
-        clock.at((clock.now() + settledLookMs) as Instant, resolve);
-      });
+      await sleep(clock, settledLookMs);
     }
   }
 

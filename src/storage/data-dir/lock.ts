@@ -10,7 +10,7 @@
 import { open, unlink } from "node:fs/promises";
 import { createConnection, createServer, type Server } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { errnoOf } from "../../base/errors.ts";
+import { errnoOf, unlessMissing } from "../../base/errors.ts";
 import { DataDirError } from "./errors.ts";
 
 /** Somebody else who removes a dead lock is through within some milliseconds. */
@@ -54,9 +54,7 @@ async function takeDead(path: string, name: string): Promise<Server | null> {
   try {
     // Who was at it before us may hold the lock by now.
     if (await isListening(path)) return null;
-    await unlink(path).catch((error) => {
-      if (errnoOf(error) !== "ENOENT") throw error;
-    });
+    await unlessMissing(unlink(path));
     // In the same turn: between its bind and its listen a live socket refuses as a dead one does.
     return await tryListen(path);
   } finally {

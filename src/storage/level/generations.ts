@@ -7,7 +7,7 @@
  */
 import { mkdir, open, readdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { errnoOf } from "../../base/errors.ts";
+import { errnoOf, unlessMissing } from "../../base/errors.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import { LevelError } from "./errors.ts";
 
@@ -110,9 +110,7 @@ export class Generations {
       if (asideName.test(name)) await rm(join(this.#directory, name), { recursive: true, force: true });
     }
     const path = this.#pathOf(this.#current);
-    await rename(path, `${path}.damaged`).catch((error) => {
-      if (errnoOf(error) !== "ENOENT") throw error;
-    });
+    await unlessMissing(rename(path, `${path}.damaged`));
     await syncDirectory(this.#directory);
   }
 

@@ -1,9 +1,5 @@
-/**
- * Work on a snapshot file of gigabytes, beside a member that serves. It takes the loop and the disk in bursts of a few milliseconds,
- * and leaves both alone for as long after each, while there are clients that write: what they wait for comes through in between.
- */
-import { Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 
 /** Work in front of a pause, about. */
 const burstMs = 3;
@@ -21,13 +17,7 @@ export async function* halfTime<Item>(
     yield item;
     const took = clock.now() - started;
     if (took < burstMs) continue;
-    if (isBusy()) await pause(clock, Math.min(took, pauseMsMax));
+    if (isBusy()) await sleep(clock, Math.min(took, pauseMsMax));
     started = clock.now();
   }
-}
-
-function pause(clock: Clock, ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    clock.at(Instant(clock.now() + ms), resolve);
-  });
 }

@@ -1,5 +1,6 @@
 /** The only transaction on the overlay's keys that a worker may make: taking, renewing or replacing its own subnet lease. */
 import { equalBytes, prefixEnd, utf8 } from "../../base/bytes.ts";
+import { isObject } from "../../base/json.ts";
 import { isWithin } from "../../network/core/address.ts";
 import { isCompatible } from "../../network/core/allocate.ts";
 import { peerMac } from "../../network/core/backends/vxlan.ts";
@@ -7,7 +8,7 @@ import type { NetworkConfig } from "../../network/core/config.ts";
 import { formatIpv4, overlaps } from "../../network/core/ipv4.ts";
 import { addressCount6, parseIpv6 } from "../../network/core/ipv6.ts";
 import type { Ipv6Range } from "../../network/core/ipv6-range.ts";
-import { fieldOf, isObject } from "../../network/core/json.ts";
+import { fieldOf } from "../../network/core/json.ts";
 import { formatLeaseName, parseLeaseName, parseLeaseValue, type Subnets } from "../../network/core/lease.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { networkPrefix } from "./records.ts";

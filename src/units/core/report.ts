@@ -3,6 +3,8 @@
  * Sent by POST every `reportPeriodMs` and at once on change; the answer says whether the fence may be moved on. A report says
  * only what changed since one that an engine has taken (units/core/report-delta); a new engine asks for everything.
  */
+
+import { isObject } from "../../base/json.ts";
 import type { HostOffer } from "./replica.ts";
 import type { SystemdState } from "./state.ts";
 
@@ -158,7 +160,7 @@ export function fenceStepMs(ttlMs: number): number {
 
 /** Checks only the shape of a report; undefined if it is malformed. units/core/report-validation checks the contents. */
 export function readReport(json: unknown): MachineReport | undefined {
-  if (!isRecord(json) || !isRecord(json.machine)) return undefined;
+  if (!isObject(json) || !isObject(json.machine)) return undefined;
   const { machine, incarnation, revision, ttlMs, units } = json;
   const { challenged = false, session = 0, sequence = 0, since = 0, gone = [] } = json;
   const { draining = false, version = "", memberId = "", clientUrl = "" } = machine;
@@ -176,11 +178,11 @@ export function readReport(json: unknown): MachineReport | undefined {
   if (!hasTexts(machine, ["id", "name", "primaryIp"]) || !/^[ -~]{1,128}$/.test(machine.id as string))
     return undefined;
   if (typeof draining !== "boolean") return undefined;
-  if (!isRecord(machine.metadata) || !Object.values(machine.metadata).every((v) => typeof v === "string")) {
+  if (!isObject(machine.metadata) || !Object.values(machine.metadata).every((v) => typeof v === "string")) {
     return undefined;
   }
   for (const unit of units as unknown[]) {
-    if (!isRecord(unit) || typeof unit.launched !== "boolean") return undefined;
+    if (!isObject(unit) || typeof unit.launched !== "boolean") return undefined;
     if (!hasTexts(unit, ["name", "hash", "load", "active", "sub"])) return undefined;
     if (![unit.restarts ?? 0, unit.exitStatus ?? 0, unit.pulledBytes ?? 0].every(isCount)) return undefined;
     if (
@@ -199,7 +201,7 @@ export function readReport(json: unknown): MachineReport | undefined {
 }
 
 function isBalancerReport(report: unknown): boolean {
-  if (!isRecord(report) || !isCount(report.revision) || !Array.isArray(report.busyPorts)) return false;
+  if (!isObject(report) || !isCount(report.revision) || !Array.isArray(report.busyPorts)) return false;
   return [...report.busyPorts, report.problem ?? ""].every((text) => typeof text === "string");
 }
 
@@ -207,7 +209,7 @@ function isIngressReport(report: unknown): boolean {
   const isTexts = (list: unknown): boolean =>
     Array.isArray(list) && list.every((each) => typeof each === "string");
   return (
-    isRecord(report) &&
+    isObject(report) &&
     isCount(report.revision) &&
     isTexts(report.requests) &&
     isTexts(report.connections) &&
@@ -218,25 +220,21 @@ function isIngressReport(report: unknown): boolean {
 function isDiskList(disks: unknown): boolean {
   return (
     Array.isArray(disks) &&
-    disks.every((disk) => isRecord(disk) && hasTexts(disk, ["path"]) && isCount(disk.percent))
+    disks.every((disk) => isObject(disk) && hasTexts(disk, ["path"]) && isCount(disk.percent))
   );
 }
 
 function isOffer(offer: unknown): boolean {
-  if (!isRecord(offer) || !Array.isArray(offer.features)) return false;
+  if (!isObject(offer) || !Array.isArray(offer.features)) return false;
   const { missing = [] } = offer;
   if (
     !Array.isArray(missing) ||
-    !missing.every((each) => isRecord(each) && hasTexts(each, ["feature", "reason"]))
+    !missing.every((each) => isObject(each) && hasTexts(each, ["feature", "reason"]))
   )
     return false;
   return (
     [offer.cpuMillis, offer.memoryBytes].every(isCount) && offer.features.every((f) => typeof f === "string")
   );
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function isCount(value: unknown): value is number {

@@ -3,8 +3,9 @@
  * elected, or has only begun to hear of the machines, waits for a moment instead of being told that nothing runs.
  */
 import { messageOf } from "../../base/errors.ts";
-import { Instant } from "../../base/ids.ts";
+import type { Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import { UnitsError } from "../core/errors.ts";
 import type { UnitExplanation } from "../core/explain.ts";
 import { type MachineReport, type ReportAnswer, reportRetryMs } from "../core/report.ts";
@@ -175,7 +176,7 @@ export class EngineAccess {
         this.#absentSince ??= clock.now();
         since ??= this.#absentSince;
         if (clock.now() >= since + absenceMs) throw error;
-        await new Promise<void>((resolve) => void clock.at(Instant(clock.now() + lookAgainMs), resolve));
+        await sleep(clock, lookAgainMs);
       }
     }
   }

@@ -6,6 +6,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import { type KvClient, KvError, type KvErrorCode } from "../../store/kv.ts";
 import type { Decision } from "../core/engine.ts";
 import { writeDecisions } from "../core/registry-writes.ts";
@@ -100,7 +101,7 @@ export class EngineWrites {
         );
         if (!(error instanceof KvError && unanswered.has(error.code))) return "refused";
       }
-      await new Promise<void>((resolve) => void clock.at(Instant(clock.now() + retryMs), resolve));
+      await sleep(clock, retryMs);
     }
     return "refused";
   }

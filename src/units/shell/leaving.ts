@@ -4,6 +4,7 @@
  */
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { giveUpUnit } from "../core/registry-writes.ts";
 import type { MachineLoop } from "./machine-loop.ts";
@@ -88,7 +89,7 @@ function earlier(end: Instant, ms: number, clock: Clock): Instant {
 /** Looks again and again until it holds, or time is up; whether it holds. */
 async function isThrough(holds: () => boolean, end: Instant, clock: Clock): Promise<boolean> {
   while (!holds() && clock.now() < end) {
-    await new Promise<void>((resolve) => void clock.at(Instant(clock.now() + lookMs), resolve));
+    await sleep(clock, lookMs);
   }
   return holds();
 }

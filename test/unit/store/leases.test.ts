@@ -1,9 +1,9 @@
 /** Leases: what is replicated, and what only the leader's clock knows. */
 import { test } from "tap";
 import { Instant, LeaseId } from "../../../src/base/ids.ts";
-import { hashStore } from "../../../src/store/hash.ts";
 import type { Leases } from "../../../src/store/lease/lease-clock.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
+import { hashStore } from "../../support/store-hash.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 import { change } from "../../support/v2-world.ts";
 

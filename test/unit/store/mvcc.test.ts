@@ -1,9 +1,9 @@
 /** The keyspace against its model: every readable revision reads the same, whatever was compacted, restarted or flushed. */
 import fc from "fast-check";
 import { test } from "tap";
-import { hashStore } from "../../../src/store/hash.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import { repetitions } from "../../support/repetitions.ts";
+import { hashStore } from "../../support/store-hash.ts";
 import { modelStep, requestOf, StoreModel, stepModel } from "../../support/store-model.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 

@@ -5,9 +5,9 @@
  */
 import fc from "fast-check";
 import { test } from "tap";
-import { hashStore } from "../../../src/store/hash.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import { repetitions } from "../../support/repetitions.ts";
+import { hashStore } from "../../support/store-hash.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 
 const names = ["a", "b", "c"];

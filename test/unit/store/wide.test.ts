@@ -7,9 +7,9 @@ import { test } from "tap";
 import { Instant } from "../../../src/base/ids.ts";
 import { finish } from "../../../src/base/steps.ts";
 import type { CommandKind, CommandRequests } from "../../../src/store/command.ts";
-import { hashStore } from "../../../src/store/hash.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import { repetitions } from "../../support/repetitions.ts";
+import { hashStore } from "../../support/store-hash.ts";
 import { StoreWorld } from "../../support/store-world.ts";
 
 const options = { keysPerStep: 1, recentBytesMax: 900, recentRevisionsMax: 4 };

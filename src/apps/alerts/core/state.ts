@@ -1,7 +1,7 @@
 /** What the store holds of alerts, and its changes (docs/internals/format-alerts.md). */
 
 import { assertKnownFormat, type RecordKey, type Versioned } from "../../../records/core/record.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { labelPattern } from "../../spec/names.ts";
 import type { Change } from "./tracker.ts";
 import { type AlertFormat, type AlertView, alertFormats, type ClusterProblem } from "./views.ts";
@@ -55,10 +55,7 @@ export function stateOf(record: Versioned<AlertState>): AlertState {
   } catch {
     // Reported below, like any other shape.
   }
-  throw new ServiceError(
-    "services.conflict",
-    `the alert settings are damaged; run agent del ${alertsKey} and add the alerts again`,
-  );
+  throw conflict(`the alert settings are damaged; run agent del ${alertsKey} and add the alerts again`);
 }
 
 function isProblem({ id, severity, subject, message, command, since }: ClusterProblem): boolean {
@@ -91,15 +88,9 @@ export function freeName({ targets }: AlertState, given: string | undefined, for
       'the name of an alert has up to 63 lowercase letters, digits, "-" and "_"',
     );
   if (given !== undefined && isTaken(given))
-    throw new ServiceError(
-      "services.conflict",
-      `the alert ${given} already exists; remove it first, or choose another name`,
-    );
+    throw conflict(`the alert ${given} already exists; remove it first, or choose another name`);
   if (targets.length >= alertLimits.targets)
-    throw new ServiceError(
-      "services.conflict",
-      `there are already ${targets.length} alerts; remove one with agent alert remove`,
-    );
+    throw conflict(`there are already ${targets.length} alerts; remove one with agent alert remove`);
   let name: string = given ?? format;
   for (let number = 2; isTaken(name); number++) name = `${format}-${number}`;
   return name;

@@ -6,7 +6,7 @@ import { runSliced } from "../../../base/time-slice.ts";
 import type { KvClient } from "../../../store/kv.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import type { Controller } from "../../services/shell/controller.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type Facts, observe } from "../core/problems.ts";
 import { RestartLog } from "../core/restarts.ts";
 import {
@@ -90,10 +90,7 @@ export class AlertOperations {
     for (const { name, secretVersion } of state.targets.filter(({ origin }) => origin === url.origin)) {
       const stored = await secrets.readInternal(secretOf(name), secretVersion).catch(() => null);
       if (stored && utf8.decode(stored) === url.href)
-        throw new ServiceError(
-          "services.conflict",
-          `the alert ${name} already has this URL; see agent alert list`,
-        );
+        throw conflict(`the alert ${name} already has this URL; see agent alert list`);
     }
     const secretVersion = await secrets.writeInternal(secretOf(name), utf8.encode(url.href));
     const createdAt = Math.floor(clock.wallMs());

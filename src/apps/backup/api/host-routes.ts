@@ -3,7 +3,7 @@ import { admins, unlessFromHost } from "../../../api/core/access.ts";
 import { undescribed } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import type { HostBackups, HostCall } from "../host/host-backups.ts";
 
 interface Modules {
@@ -27,10 +27,7 @@ export const backupHostRoutes = {
       response: undescribed<unknown>(),
       async handle({ query, body }, { machineId, backups }, reply) {
         if (query.machine !== machineId)
-          throw new ServiceError(
-            "services.conflict",
-            "another machine has its address now; see agent machine list",
-          );
+          throw conflict("another machine has its address now; see agent machine list");
         const { respond } = await import("../../volumes/host/respond.ts");
         return respond(reply, async ({ signal, progress }) =>
           (await backups()).perform(body as HostCall, { signal, progress }),

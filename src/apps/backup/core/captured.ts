@@ -1,5 +1,4 @@
-/** What a host reports of a backup. The leader passes it to restic and stores it, so it is validated like any input. */
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import type { Method, Pause } from "./records.ts";
 
 export interface Captured extends Pause {
@@ -23,9 +22,6 @@ export function checkedCapture(
   const isId = (id: unknown): boolean => typeof id === "string" && /^[0-9a-f]{8,64}$/.test(id);
   const hasIds = Array.isArray(snapshots) && snapshots.length === count && snapshots.every(isId);
   if (!hasIds || !method || !methods.includes(method) || !Number.isFinite(time) || !Number.isFinite(pauseMs))
-    throw new ServiceError(
-      "services.unavailable",
-      "its host sent a malformed result; upgrade all hosts to the same release",
-    );
+    throw unavailable("its host sent a malformed result; upgrade all hosts to the same release");
   return { time: Math.min(Math.max(Math.floor(time), startedAt), endedAt), snapshots, method, pauseMs };
 }

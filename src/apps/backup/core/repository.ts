@@ -1,5 +1,5 @@
 /** A repository's location and credentials, and the meaning of restic's errors. */
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 
 export interface Credentials {
   readonly password: string;
@@ -72,7 +72,7 @@ export function resticError(errors: string, { repository, credentials }: Access)
   const detail = [...new Set([cause, fatal ?? lines.at(-1)])]
     .flatMap((line) => line?.replace(/^Fatal: |^.*, retrying after \S+ /, "").slice(0, 250) ?? [])
     .join(": ");
-  const failed = (message: string) => new ServiceError("services.unavailable", message);
+  const failed = (message: string) => unavailable(message);
   const holder = /already locked (?:exclusively )?by (PID \d+ on \S+)/.exec(text)?.[1];
   if (holder)
     return new ServiceError(

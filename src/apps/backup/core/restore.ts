@@ -1,14 +1,9 @@
 /** Decides what a restore replaces, from which backup and on which host, or why it is refused. */
 import type { Cluster } from "../../services/core/observe.ts";
+import { conflict } from "../../spec/errors.ts";
 import { isHostPath, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
-import {
-  conflict,
-  findVolume,
-  groupOf,
-  isLive,
-  matchingVolume,
-  placeFor,
-} from "../../volumes/core/groups.ts";
+import { findVolume, groupOf, isLive, matchingVolume, placeFor } from "../../volumes/core/groups.ts";
+import { idsOf } from "../../volumes/core/tasks.ts";
 import { type Backup, backupOf, chooseBackups, isoTime } from "./snapshots.ts";
 import type { RestoreRequest } from "./views.ts";
 
@@ -60,8 +55,4 @@ export function planRestore(
       `${idsOf(lost)} cannot be restored along with ${id}; agent volume restore ${id} --only starts the replica's other volumes empty`,
     );
   return { volumes: group, to, backups, others };
-}
-
-export function idsOf(volumes: readonly Volume[]): string {
-  return volumes.map(volumeId).join(", ");
 }

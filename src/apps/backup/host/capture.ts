@@ -7,10 +7,10 @@ import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Commands } from "../../../host/command/commands.ts";
 import { startThread } from "../../../host/thread/start-thread.ts";
+import { unavailable } from "../../spec/errors.ts";
 import type { Captured } from "../core/captured.ts";
 import { type Freeze, type FreezerHost, whileFrozen } from "./freezer.ts";
 import type { Restic } from "./restic.ts";
-import { unavailable } from "./restic-process.ts";
 
 export interface Source {
   readonly path: string;

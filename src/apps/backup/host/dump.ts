@@ -5,7 +5,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
 import { killChecks } from "../../replicas/host/checks.ts";
 import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
-import { unavailable } from "./restic-process.ts";
+import { unavailable } from "../../spec/errors.ts";
 
 export interface DumpHost {
   readonly runDirectory: string;

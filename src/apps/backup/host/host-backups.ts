@@ -5,7 +5,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { killChecks } from "../../replicas/host/checks.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";
 import type { Captured } from "../core/captured.ts";
@@ -16,7 +16,7 @@ import { Capture } from "./capture.ts";
 import { type DumpHost, dumpOf } from "./dump.ts";
 import { thawAll } from "./freezer.ts";
 import { Restic } from "./restic.ts";
-import { type ResticHost, unavailable } from "./restic-process.ts";
+import type { ResticHost } from "./restic-process.ts";
 
 export type BackupHost = ResticHost & DumpHost & { readonly name: string; readonly replicas: LocalReplicas };
 

@@ -8,7 +8,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import type { Program } from "../../../host/command/program.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
 import type { FetchTool } from "../../images/core/tools.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type Access, locationOf, resticError } from "../core/repository.ts";
 
 export interface ResticHost {
@@ -187,8 +187,4 @@ async function commandLine(
     ...Object.entries(variables).map(([name, value]) => `--env=${name}=${value}`),
   ];
   return { words: [...words, "--", localName, ...flags, ...args], environment };
-}
-
-export function unavailable(message: string): ServiceError {
-  return new ServiceError("services.unavailable", message);
 }

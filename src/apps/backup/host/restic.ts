@@ -2,10 +2,12 @@
 import { glob, rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { jsonOrNull } from "../../../base/json.ts";
 import { DiskReserveError, guardSpace } from "../../../host/disk-reserve.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type Access, locationOf } from "../core/repository.ts";
 import { pendingTag, type Snapshot } from "../core/snapshots.ts";
-import { type Invocation, type ResticHost, runRestic, unavailable } from "./restic-process.ts";
+import { type Invocation, type ResticHost, runRestic } from "./restic-process.ts";
 
 export interface SaveOptions {
   readonly tags: readonly string[];
@@ -201,9 +203,5 @@ async function removePartialPacks(repository: string): Promise<void> {
 }
 
 function jsonOf(text: string): ReturnType<typeof JSON.parse> {
-  try {
-    return JSON.parse(text.slice(Math.max(0, text.search(/[[{]/))));
-  } catch {
-    return undefined;
-  }
+  return jsonOrNull(text.slice(Math.max(0, text.search(/[[{]/)))) ?? undefined;
 }

@@ -2,12 +2,12 @@
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { runningPushedImages } from "../../images/core/records.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
-import { assertReachable, conflict, groupOf, isLive } from "../../volumes/core/groups.ts";
+import { assertReachable, groupOf, isLive } from "../../volumes/core/groups.ts";
+import { idsOf } from "../../volumes/core/tasks.ts";
 import { type Captured, checkedCapture } from "../core/captured.ts";
 import { stateIn } from "../core/records.ts";
-import { idsOf } from "../core/restore.ts";
 import {
   type Backup,
   backupsOf,

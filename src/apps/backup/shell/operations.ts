@@ -1,6 +1,7 @@
 import { TaskLoop } from "../../../base/task-loop.ts";
+import { conflict } from "../../spec/errors.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
-import { conflict, findVolume, matchingVolume } from "../../volumes/core/groups.ts";
+import { findVolume, matchingVolume } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { backupKeys, settingsIn, stateIn } from "../core/records.ts";
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";

@@ -6,7 +6,7 @@ import { utf8 } from "../../../base/bytes.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import type { ImageBackup } from "../../images/shell/restores.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";
 import { type Settings, settingsIn } from "../core/records.ts";
 import { type Access, damageIn } from "../core/repository.ts";
@@ -49,7 +49,7 @@ export class Repository {
 export function requireSettings(registry: Registry): Settings {
   const settings = settingsIn(registry);
   if (settings) return settings;
-  throw new ServiceError("services.conflict", "backups are not set up; run agent backup setup");
+  throw conflict("backups are not set up; run agent backup setup");
 }
 
 export async function openRepository(registry: Registry, modules: RepositoryModules): Promise<Repository> {
@@ -57,10 +57,7 @@ export async function openRepository(registry: Registry, modules: RepositoryModu
   const { repository, image, secretVersion } = settings;
   const stored = await modules.secrets.readInternal(secretName, secretVersion).catch((error: unknown) => {
     if (!(error instanceof ServiceError)) throw error;
-    throw new ServiceError(
-      "services.conflict",
-      "cannot read the repository's credentials; run agent backup setup again",
-    );
+    throw conflict("cannot read the repository's credentials; run agent backup setup again");
   });
   return new Repository(
     settings,

@@ -6,8 +6,8 @@ import { messageOf } from "../../../base/errors.ts";
 import { nextTick } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
-import { ServiceError } from "../../spec/errors.ts";
-import { conflict, isLive } from "../../volumes/core/groups.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { isLive } from "../../volumes/core/groups.ts";
 import {
   backupKeys,
   defaults,

@@ -1,6 +1,6 @@
 /** The certificate commands. They run on the leader, and creating them starts its loop. */
 import { printable } from "../../../base/printable.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { certificateKeys, nameRecordIn } from "../core/records.ts";
 import { type CertificateView, certificateOfHost, certificateViews } from "../core/views.ts";
 import { CertificateManager } from "./manager.ts";
@@ -50,8 +50,7 @@ export class CertificateOperations {
     if (!view) throw notFound(name);
     if (view.source === "uploaded") await this.#uploads.remove(view.names[0]!);
     else if (view.state !== "unused")
-      throw new ServiceError(
-        "services.conflict",
+      throw conflict(
         `a route uses the certificate of ${name}; remove the route first, or replace the certificate with agent certificate renew`,
       );
     else await this.#store.changeName(name, (record) => ({ ...record, issued: undefined }));
@@ -62,17 +61,13 @@ export class CertificateOperations {
   async renew(name: string): Promise<CertificateView> {
     const facts = this.#manager.facts();
     if (!facts)
-      throw new ServiceError(
-        "services.conflict",
-        "cannot read the ingress settings; upgrade all servers or run agent ingress set",
-      );
+      throw conflict("cannot read the ingress settings; upgrade all servers or run agent ingress set");
     const view = (): CertificateView =>
       certificateOfHost(this.#store.records(), name, this.#modules.clock.wallMs());
     const { source, state, names } = view();
     const isUploaded = source === "uploaded" && state === "valid";
     if (isUploaded && !nameRecordIn(facts.records, name)?.error)
-      throw new ServiceError(
-        "services.conflict",
+      throw conflict(
         `the certificate of ${name} was uploaded; replace it with agent certificate upload, or remove it to get one automatically`,
       );
     // A name that is served with a wildcard's certificate renews that one.

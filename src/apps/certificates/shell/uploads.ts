@@ -1,7 +1,7 @@
 /** Uploaded certificates. They share one record, so that a host finds the one for a name without a scan. */
 import { AgentError } from "../../../base/errors.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { certificateKeys, secretNames, type Upload, uploadsIn } from "../core/records.ts";
 import type { CertificateModules } from "./ports.ts";
 import type { CertificateStore } from "./store.ts";
@@ -37,10 +37,7 @@ export class Uploads {
     await this.#replace(names[0]!, (before) => {
       // The concurrent upload may already have pruned this one's secret.
       if (before && before.version > version)
-        throw new ServiceError(
-          "services.conflict",
-          `another certificate for ${names[0]} was uploaded meanwhile; try again`,
-        );
+        throw conflict(`another certificate for ${names[0]} was uploaded meanwhile; try again`);
       return { ...upload, previous: before?.lost ? undefined : before?.version };
     });
     return upload;
@@ -59,10 +56,7 @@ export class Uploads {
       if (after === before) return {};
       const uploads = [...all.filter((each) => each !== before), ...(after ? [after] : [])];
       if (after?.version !== before?.version && after && JSON.stringify(uploads).length > recordBytesMax)
-        throw new ServiceError(
-          "services.conflict",
-          "there are too many uploaded certificates; remove some with agent certificate remove",
-        );
+        throw conflict("there are too many uploaded certificates; remove some with agent certificate remove");
       return { [certificateKeys.uploads]: uploads.length > 0 ? { format: 1, uploads } : null };
     });
     await this.#store.prune(secretNames.upload(name), before, after);

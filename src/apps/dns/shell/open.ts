@@ -1,9 +1,10 @@
 /** Starts this host's DNS server once the cluster has a service or a SkyDNS key. Until then it is not loaded, and port 53 stays free. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { followPrefix } from "../../../client/follow-prefix.ts";
+import { readOrEmpty } from "../../../host/read-file.ts";
 import { addressBytes, addressText, baseOf } from "../../../network/core/address.ts";
 import { skydnsPrefix } from "../../../network/core/skydns-prefix.ts";
 import { type OverlayAttacher, readOverlayAddresses } from "../../../network/shell/cni/attacher.ts";
@@ -155,11 +156,7 @@ export class DnsOfAgent implements ClusterDns {
 }
 
 function hostSearchDomains(): string[] {
-  try {
-    return domainsOf(searchDomainsOf(readFileSync(resolverFile, "utf8")).join(" "));
-  } catch {
-    return [];
-  }
+  return domainsOf(searchDomainsOf(readOrEmpty(resolverFile)).join(" "));
 }
 
 /** The first address of a subnet. */

@@ -1,7 +1,7 @@
 /** Chooses the replica for a session. It needs only this server's copy of the registry, so sessions work without a leader. */
 import type { Catalog } from "../../services/core/catalog.ts";
 import { stateOf } from "../../services/core/commands.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import { resolveName } from "../../spec/names.ts";
 
 export interface Target {
@@ -30,5 +30,5 @@ export function targetOf(name: string, catalog: Catalog): Target {
     serial === undefined
       ? `${service} has no running replica; see agent service status ${service}, or start one with agent service run ${service} -- COMMAND`
       : `${service}@${serial} is not running; see agent service status ${service}`;
-  throw new ServiceError("services.conflict", problem);
+  throw conflict(problem);
 }

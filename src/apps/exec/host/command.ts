@@ -4,7 +4,7 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { setTimeout as delay, setImmediate as nextIteration } from "node:timers/promises";
 import type { ChildCalls } from "../../../host/command/child-calls.ts";
 import type { ReplicaUnit } from "../../replicas/core/unit.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type CommandStart, type Message, Stream } from "../core/protocol.ts";
 import type { Link } from "../shell/link.ts";
 import { receive, Sender } from "../shell/streams.ts";
@@ -35,7 +35,7 @@ export async function runCommand(
   host: CommandHost,
 ): Promise<number | null> {
   const setsid = host.commands.find("setsid");
-  if (!setsid) throw new ServiceError("services.unavailable", "the host lacks setsid; install util-linux");
+  if (!setsid) throw unavailable("the host lacks setsid; install util-linux");
   const id = randomUUID();
   const files = { process: `${host.directory}/${id}.json`, pid: `${host.directory}/${id}.pid` };
   await mkdir(host.directory, { recursive: true, mode: 0o700 });

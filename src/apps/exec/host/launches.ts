@@ -6,7 +6,7 @@ import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
 import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
 import { podman, podmanEnvironment } from "../../replicas/host/programs.ts";
 import { memberFinder } from "../../replicas/host/unit-processes.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type AccountFiles, accountOf, execProcess, runtimeOf } from "../core/container-process.ts";
 import type { CommandStart } from "../core/protocol.ts";
 import type { Launch } from "./child.ts";
@@ -101,7 +101,7 @@ async function throughEntrypoint(
   const inspect = async (kind: string, format: string, id: string): Promise<string> => {
     const { status, output } = await podman(commands, [kind, "inspect", `--format=${format}`, id], inspectMs);
     if (status === 0) return output.trim();
-    throw new ServiceError("services.unavailable", `podman cannot inspect the ${kind} of ${name}; try again`);
+    throw unavailable(`podman cannot inspect the ${kind} of ${name}; try again`);
   };
   const image = await inspect("container", "{{.Image}}", containerNameOf(name));
   const { Entrypoint, Cmd } = JSON.parse(await inspect("image", "{{json .Config}}", image)) ?? {};

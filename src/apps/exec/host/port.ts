@@ -5,7 +5,7 @@ import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { startThread } from "../../../host/thread/start-thread.ts";
 import type { ReplicaUnit } from "../../replicas/core/unit.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type Message, Stream } from "../core/protocol.ts";
 import type { Link } from "../shell/link.ts";
 import { receive, Sender } from "../shell/streams.ts";
@@ -45,10 +45,7 @@ async function connectTo({ unit, address, port, sockets }: PortRequest): Promise
     });
   } catch (error) {
     const problem = errnoOf(error) === "ECONNREFUSED" ? "nothing listens there" : messageOf(error);
-    throw new ServiceError(
-      "services.unavailable",
-      `cannot connect to port ${port} of ${unit.name}: ${problem}`,
-    );
+    throw unavailable(`cannot connect to port ${port} of ${unit.name}: ${problem}`);
   }
 }
 

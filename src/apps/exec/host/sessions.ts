@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { findInit } from "../../replicas/host/host-facts.ts";
 import type { LocalReplica, LocalReplicas } from "../../replicas/host/local-replicas.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { type CommandStart, type Message, type Start, sessionLimits } from "../core/protocol.ts";
 import type { Link } from "../shell/link.ts";
 import { type CommandHost, runCommand } from "./command.ts";
@@ -51,7 +51,7 @@ async function serveOneOff(link: Link, start: CommandStart, ready: Ready, host: 
   replicas.attached.add(replica);
   try {
     if (replica.unit.settings.container && !findInit(commands)?.endsWith("/catatonit"))
-      throw new ServiceError("services.unavailable", `${host.name} lacks catatonit; install that package`);
+      throw unavailable(`${host.name} lacks catatonit; install that package`);
     let [noted, isWatched] = ["", false];
     const quietUntil = performance.now() + quietMs;
     for (; !link.ended.aborted; await delay(pollMs)) {

@@ -4,7 +4,7 @@ import { type Readable, Writable } from "node:stream";
 import { ReadStream } from "node:tty";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { libc } from "../../../host/libc.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import type { Size } from "../core/protocol.ts";
 import { O_PATH } from "./processes.ts";
 
@@ -83,6 +83,6 @@ function openPair(): { master: number; peer: number } {
     return { master, peer };
   } catch (error) {
     if (master >= 0) closeSync(master);
-    throw new ServiceError("services.unavailable", `cannot open a terminal (${messageOf(error)}); pass -T`);
+    throw unavailable(`cannot open a terminal (${messageOf(error)}); pass -T`);
   }
 }

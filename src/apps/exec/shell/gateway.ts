@@ -7,7 +7,7 @@ import type { Dialing } from "../../../host/tls/dialing.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { Catalog } from "../../services/core/catalog.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { type ServiceError, unavailable } from "../../spec/errors.ts";
 import type { Start } from "../core/protocol.ts";
 import { type Target, targetOf } from "../core/target.ts";
 import { dial, type Rejection } from "./dial.ts";
@@ -65,13 +65,13 @@ async function machineOf(unit: string, { registry, clock }: GatewayModules): Pro
     const machine = (await registry()).units.get(unit)?.target;
     if (machine) return machine;
   }
-  throw new ServiceError("services.unavailable", `${unit} was not placed on a host; see agent events`);
+  throw unavailable(`${unit} was not placed on a host; see agent events`);
 }
 
 async function passOn(link: Link, start: Start, target: Target, modules: GatewayModules): Promise<void> {
   if (target.machine === modules.machineId) return modules.serveHere(link, start, target.unit);
   const host = (await modules.hosts()).find(({ machineId }) => machineId === target.machine);
-  if (!host) throw new ServiceError("services.unavailable", `the host of ${target.unit} is down`);
+  if (!host) throw unavailable(`the host of ${target.unit} is down`);
   const upstream = await dialHost(host, target.unit, modules.pass);
   relay(link, upstream, (reason) => `lost the connection to ${host.name} (${reason}); see agent status`);
   upstream.send(start);
@@ -80,7 +80,7 @@ async function passOn(link: Link, start: Start, target: Target, modules: Gateway
 
 async function dialHost(host: Host, unit: string, pass: PassHolder): Promise<Link> {
   const failure = (problem: string): ServiceError =>
-    new ServiceError("services.unavailable", `${unit} is on ${host.name}, which ${problem}`);
+    unavailable(`${unit} is on ${host.name}, which ${problem}`);
   if (!/^https?:\/\//.test(host.url ?? "")) throw failure("advertises no http or https client URL");
   const attempt = async (): Promise<Link | Rejection> => {
     try {

@@ -2,6 +2,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parse as parseToml } from "smol-toml";
+import { jsonOrNull } from "../../../base/json.ts";
 import type { ImageName } from "../../spec/image.ts";
 import { ImageError } from "../core/errors.ts";
 import {
@@ -37,11 +38,7 @@ async function filesIn(directory: string, extension: string): Promise<string[]> 
 }
 
 async function jsonOf<Value>(path: string): Promise<Value | null> {
-  try {
-    return JSON.parse((await textOf(path)) ?? "null");
-  } catch {
-    return null;
-  }
+  return textOf(path).then(jsonOrNull, () => null);
 }
 
 export class HostSettings {

@@ -1,7 +1,7 @@
 /** The cluster's registry logins. They are one internal secret, and a record holds its version. */
 import { utf8 } from "../../../base/bytes.ts";
 import { recordIn } from "../../../records/core/record.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { imageLimits } from "../core/manifest.ts";
 import { imageKeys } from "../core/records.ts";
 import { closestScope, type Endpoint, type Login } from "../core/registry-settings.ts";
@@ -53,10 +53,7 @@ export class Logins {
     return this.#change((logins) => {
       const others = logins.filter(({ registry }) => registry !== login.registry);
       if (others.length < imageLimits.logins) return [...others, login];
-      throw new ServiceError(
-        "services.conflict",
-        `there are already ${others.length} logins; run agent registry logout`,
-      );
+      throw conflict(`there are already ${others.length} logins; run agent registry logout`);
     });
   }
 

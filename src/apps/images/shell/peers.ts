@@ -2,6 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { jsonOrNull } from "../../../base/json.ts";
 import { printable } from "../../../base/printable.ts";
 import {
   type AgentRequest,
@@ -177,9 +178,5 @@ export class Peers {
 async function jsonOf(
   response: IncomingMessage,
 ): Promise<{ result?: unknown; error?: Record<string, unknown> } | null> {
-  try {
-    return JSON.parse(await readText(response, responseBytesMax));
-  } catch {
-    return null;
-  }
+  return readText(response, responseBytesMax).then(jsonOrNull, () => null);
 }

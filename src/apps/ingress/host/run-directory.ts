@@ -1,7 +1,7 @@
 /** The proxy's files. They belong to root, and HAProxy's group can read them. Names are relative to the directory. */
 import { chmod, chown, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf } from "../../../base/errors.ts";
+import { unlessMissing } from "../../../base/errors.ts";
 import { makeReachable } from "../../replicas/host/run-parent.ts";
 import { proxyFiles } from "../core/names.ts";
 import { proxyUid } from "../core/unit.ts";
@@ -31,12 +31,7 @@ export class RunDirectory {
   }
 
   async read(name: string): Promise<string | null> {
-    try {
-      return await readFile(join(this.path, name), "utf8");
-    } catch (error) {
-      if (errnoOf(error) === "ENOENT") return null;
-      throw error;
-    }
+    return unlessMissing(readFile(join(this.path, name), "utf8"));
   }
 
   /** Atomic, because HAProxy may be restarted at any time. */

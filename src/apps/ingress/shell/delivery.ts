@@ -4,7 +4,7 @@ import type { Registry } from "../../../units/core/registry.ts";
 import { isServedSecret } from "../../certificates/core/served.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import type { SecretRef } from "../core/state.ts";
 import { type RouteTable, runsProxy } from "../core/table.ts";
@@ -40,7 +40,7 @@ export function readDeliveryRequest(json: unknown): DeliveryRequest {
 export function assertRunsProxy(machineId: string | null, cluster: Cluster | null): void {
   const machine = cluster?.table.machines.get(machineId ?? "")?.report.machine;
   if (machineId !== null && !(cluster && machine))
-    throw new ServiceError("services.unavailable", "the leader has not heard from the calling host yet");
+    throw unavailable("the leader has not heard from the calling host yet");
   const settings = cluster && ingressSettingsIn(cluster.catalog.registry.records);
   if (!machine || !settings || !runsProxy(settings, cluster.catalog.registry.metadataOf(machine)))
     throw new ServiceError("services.forbidden", "only a host that runs the proxy may read its secrets");

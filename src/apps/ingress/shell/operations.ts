@@ -4,7 +4,7 @@ import { certificateOfHost } from "../../certificates/core/views.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import { routesFeature } from "../../services/core/routes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import {
   type IngressSettings,
   ingressSettingsIn,
@@ -52,8 +52,7 @@ export class IngressOperations {
   #settings(): IngressSettings {
     const settings = ingressSettingsIn(this.#controller.cluster.catalog.registry.records);
     if (settings) return settings;
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       "the ingress settings are damaged or from a later release; upgrade all servers, or run agent ingress set --reset",
     );
   }

@@ -11,7 +11,7 @@ import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { NetworkModule } from "../../../network/shell/module.ts";
 import type { Admission } from "../../replicas/host/replica-host.ts";
 import type { Directory } from "../../services/shell/directory.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import type { FilterHost } from "../core/table.ts";
 import type { Filter } from "./filter.ts";
 
@@ -59,14 +59,12 @@ export class IsolationOfAgent implements Admission {
         .get(service)
         ?.replicas.some((member) => member.unit === unit && member.addresses.includes(address));
     for (const end = clock.now() + admission.waitMs; !isListed(); await sleep(clock, admission.pollMs))
-      if (clock.now() > end)
-        throw new ServiceError("services.unavailable", "waiting for the leader to record its address");
+      if (clock.now() > end) throw unavailable("waiting for the leader to record its address");
     if (!isIsolated) return;
     this.#isNeeded = true;
     await this.#starts.run();
     await this.#filter?.update([]);
-    if (this.#filter?.problem !== null)
-      throw new ServiceError("services.unavailable", "this host cannot isolate it; see the agent's log");
+    if (this.#filter?.problem !== null) throw unavailable("this host cannot isolate it; see the agent's log");
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,6 @@
 /** The log routes respond with one JSON record per line. An empty line is a heartbeat. */
 import { parseLimitedJson } from "../../../base/json.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 
 export const logLimits = {
   /** Of the lines that a request returns before it follows. */
@@ -96,8 +96,7 @@ export class LineSplitter {
   push(chunk: string): string[] {
     const lines = (this.#rest + chunk).split("\n");
     this.#rest = lines.pop()!;
-    if (this.#rest.length > recordCharactersMax)
-      throw new ServiceError("services.unavailable", "the response is not a log stream");
+    if (this.#rest.length > recordCharactersMax) throw unavailable("the response is not a log stream");
     return lines.filter((line) => line !== "");
   }
 }

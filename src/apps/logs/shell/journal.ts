@@ -8,7 +8,7 @@ import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type JournalEntry, journalFields, parseJournalEntry } from "../core/journal-entry.ts";
 import { journalWaitMs, type LogLine } from "../core/records.ts";
 import type { LogTarget } from "../core/target.ts";
@@ -150,7 +150,7 @@ export class JournalReader implements LogReader {
     });
     // A pattern that matches no unit is ENODATA.
     if (output === "" && errors !== "" && !errors.includes("No data available"))
-      throw new ServiceError("services.unavailable", `journalctl failed: ${errors.trim().slice(0, 200)}`);
+      throw unavailable(`journalctl failed: ${errors.trim().slice(0, 200)}`);
     return output;
   }
 

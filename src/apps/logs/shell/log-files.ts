@@ -7,7 +7,7 @@ import {
   LineDecoder,
   wholeFrameBytes,
 } from "../../../supervisor/host/log-frame.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type LogLine, shortened } from "../core/records.ts";
 import { Tail } from "../core/tail.ts";
 import { covers, type LogTarget } from "../core/target.ts";
@@ -47,10 +47,7 @@ export class LogFilesReader implements LogReader {
       }
     } catch (error) {
       if (errnoOf(error) === undefined) throw error;
-      throw new ServiceError(
-        "services.unavailable",
-        `cannot read the logs in ${directory}: ${messageOf(error)}`,
-      );
+      throw unavailable(`cannot read the logs in ${directory}: ${messageOf(error)}`);
     }
     const lines = tail.lines();
     return { lines, isCut: hasSkipped || count > lines.length };

@@ -3,7 +3,7 @@ import { AgentError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { type HostRecord, type LogLine, type LogQuery, type LogRecord, logLimits } from "../core/records.ts";
 import { Tail } from "../core/tail.ts";
 import { covers, type LogTarget } from "../core/target.ts";
@@ -121,8 +121,7 @@ export class LogMerge {
       used.characters +=
         "text" in record ? record.text.length : "warning" in record ? record.warning.length : 0;
       if (used.records <= hostAllowance.records && used.characters <= hostAllowance.characters) return;
-      if (!isLive || !query.follow)
-        throw new ServiceError("services.unavailable", "it sent more lines than a request may return");
+      if (!isLive || !query.follow) throw unavailable("it sent more lines than a request may return");
       await sleep(clock, Math.max(0, used.since + 1000 - clock.now()));
       used = { records: 0, characters: 0, since: clock.now() };
     };

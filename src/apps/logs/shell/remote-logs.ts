@@ -1,7 +1,7 @@
 /** The log stream of another host. */
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { type PassHolder, TokenClient, TransportError } from "../../../host/agent-client.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import {
   type HostRecord,
   jsonObjectOf,
@@ -75,8 +75,4 @@ function rejection(status: number | undefined, body: string): ServiceError {
   return unavailable(
     typeof message === "string" ? message.slice(0, 512) : `it responded with status ${status}`,
   );
-}
-
-function unavailable(message: string): ServiceError {
-  return new ServiceError("services.unavailable", message);
 }

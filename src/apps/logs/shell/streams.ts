@@ -3,7 +3,7 @@ import { setMaxListeners } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
 import { repeat } from "../../../base/repeat.ts";
 import type { PassHolder } from "../../../units/shell/ports.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { ingressUnit } from "../../spec/ingress.ts";
 import { resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
@@ -54,10 +54,7 @@ export class LogStreams {
   async ofHost(name: string, given: Query): Promise<Readable> {
     // A host that advertises a loopback address would otherwise duplicate the caller's own lines.
     if (given.machine !== undefined && given.machine !== this.#machineId)
-      throw new ServiceError(
-        "services.conflict",
-        "its client URL leads to another host; set --advertise-client-urls on it",
-      );
+      throw conflict("its client URL leads to another host; set --advertise-client-urls on it");
     const request = { query: parseLogQuery(given), target: await this.#resolve(name) };
     return this.#serve("host", (emit, signal) => streamHostLogs({ ...request, signal }, emit, this.#modules));
   }

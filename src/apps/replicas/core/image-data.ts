@@ -5,6 +5,8 @@
  * 2. The next unit of that version and slot inherits it. Another version starts with its own image's files.
  * 3. It seeds a named volume that another version in the slot mounts on the path or above it.
  */
+
+import { jsonOrNull } from "../../../base/json.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { asPrefix } from "../../spec/volumes.ts";
@@ -37,11 +39,7 @@ interface Stored {
 }
 
 function stored({ registry }: ClusterView, key: string): Stored {
-  try {
-    return JSON.parse(registry.records.get(key)?.value ?? "{}") ?? {};
-  } catch {
-    return {};
-  }
+  return jsonOrNull(registry.records.get(key)?.value) ?? {};
 }
 
 /** Null for a job, whose runs neither leave nor inherit data. */

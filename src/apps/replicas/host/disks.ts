@@ -6,11 +6,12 @@ import { access, opendir, readFile, readlink, stat } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { errnoOf } from "../../../base/errors.ts";
+import { errnoOf, unlessMissing } from "../../../base/errors.ts";
+import { jsonOrNull } from "../../../base/json.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import {
   absentDisks,
   type DiskFacts,
@@ -19,7 +20,6 @@ import {
   newRecord,
   recordsAfterUse,
 } from "../core/disks.ts";
-import { unlessMissing } from "./records.ts";
 
 /** As in path_resolution(7). */
 const linksMax = 40;
@@ -39,8 +39,7 @@ export class Disks {
   async assertMounted(path: string, { hasData = false } = {}): Promise<void> {
     const facts = await this.#inspect(path);
     if (hasData && isBlankDisk(facts))
-      throw new ServiceError(
-        "services.conflict",
+      throw conflict(
         `a new, empty disk is mounted on ${path} on ${hostname()}; copy the data to it, or create any file in it to go on without the data`,
       );
     const point = absentDisks(facts)[0]?.point;
@@ -49,8 +48,7 @@ export class Disks {
     const problem = facts.mounted.has(point)
       ? `an earlier disk is mounted on ${point} on ${hostname()}; mount the one that replaced it`
       : `the disk of ${point} is not mounted on ${hostname()}; mount it again`;
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       `${problem}. To use the files that are there now, which may be out of date, run on that host: rm ${files.filter(existsSync).join(" ")}`,
     );
   }
@@ -120,11 +118,7 @@ export class Disks {
 
 /** A damaged record still shows that a disk belongs there. */
 function parseRecord(point: string, text: string): DiskRecord {
-  try {
-    return { ...newRecord(point), ...JSON.parse(text) };
-  } catch {
-    return newRecord(point);
-  }
+  return { ...newRecord(point), ...jsonOrNull(text) };
 }
 
 function sha256(text: string): string {

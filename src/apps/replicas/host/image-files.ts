@@ -2,12 +2,11 @@
 
 import { chmod, chown, lstat, opendir, readFile, readlink, rename, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { errnoOf } from "../../../base/errors.ts";
+import { errnoOf, unlessMissing } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { podman, runToEnd } from "./programs.ts";
-import { unlessMissing } from "./records.ts";
 import { isEmpty, type VolumeDirectories } from "./volume-directories.ts";
 
 const mountTimeoutMs = 300_000;

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { chmod, lstat, mkdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
+import { unlessMissing } from "../../../base/errors.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import type { VolumeSpec } from "../../spec/spec.ts";
@@ -12,7 +13,6 @@ import { seedMarkerPath } from "../core/volume-layout.ts";
 import { hasFiles } from "./disks.ts";
 import { copyTree, directoryInRoot, type Filling, moveEntries, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf, withPredecessors } from "./image-volumes.ts";
-import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 export interface Seeding {

@@ -6,13 +6,13 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readdir, readFile, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { messageOf } from "../../../base/errors.ts";
+import { messageOf, unlessMissing } from "../../../base/errors.ts";
+import { jsonOrNull } from "../../../base/json.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { type ImageData, isAwaited, isSameSlot } from "../core/image-data.ts";
 import type { ImageVolume } from "../core/unit.ts";
-import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 type Host = Pick<ReplicaHost, "local" | "cluster" | "logger" | "runDirectory">;
@@ -42,11 +42,7 @@ function hasDirectory(unit: string, host: Host): boolean {
 
 async function readImageData(unit: string, host: Host): Promise<ImageData | null> {
   const text = serviceOfName(unit) && (await unlessMissing(readFile(descriptionOf(unit, host), "utf8")));
-  try {
-    return JSON.parse(text ?? "null") as ImageData | null;
-  } catch {
-    return null;
-  }
+  return jsonOrNull(text);
 }
 
 /** Describes the directories of the unit `own.origin` for its successor. */

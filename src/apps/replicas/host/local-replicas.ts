@@ -1,6 +1,6 @@
 /** The replicas of this host and their volumes, as other subsystems see them. It outlasts a driver that is lost and opened again. */
 import type { FoundUnit } from "../../../units/core/driver.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../../spec/volumes.ts";
 import type { ImageData } from "../core/image-data.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
@@ -47,8 +47,7 @@ export class LocalReplicas {
   /** Throws `services.unavailable` while no driver has said what runs on this host. */
   all(): LocalReplica[] {
     if (this.#replicas) return [...this.#replicas.values()];
-    throw new ServiceError(
-      "services.unavailable",
+    throw unavailable(
       "the agent is not connected to a service manager and cannot tell which replicas run; see agent doctor",
     );
   }

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { podMountPoint } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, type Volume, type VolumeName, volumeId, waysOut } from "../../spec/volumes.ts";
@@ -111,7 +111,7 @@ export async function rememberDisks({ settings }: ReplicaUnit, { local }: Replic
 /** Throws `services.unavailable` if the owner's record cannot be read. */
 export function knownVolumes({ registry }: ClusterView, owner: string): readonly Volume[] {
   const volumes = recordsOf(registry, owner);
-  if (typeof volumes === "string") throw new ServiceError("services.unavailable", volumes);
+  if (typeof volumes === "string") throw unavailable(volumes);
   return volumes;
 }
 

@@ -3,10 +3,12 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "n
 import { mkdir, readdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
+import { unlessMissing } from "../../../base/errors.ts";
+import { readOrEmpty } from "../../../host/read-file.ts";
 import { isWithin } from "../../../network/core/address.ts";
 import { fixedLinkName } from "../../../network/host/netns/link-name.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
 import { hostsFile } from "../core/hosts-file.ts";
 import { clusterResolver, reachableResolver, withOwnSettings } from "../core/resolver.ts";
@@ -19,7 +21,6 @@ import {
   type ReplicaUnit,
 } from "../core/unit.ts";
 import { mustRun } from "./programs.ts";
-import { unlessMissing } from "./records.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { prepareEtcDirectory } from "./run-files.ts";
 
@@ -65,8 +66,7 @@ function inPod<Result>(
 async function attachAs(id: string, unit: ReplicaUnit, host: ReplicaHost): Promise<readonly string[]> {
   const { files, settings } = unit;
   const overlay = await host.overlay;
-  if (!overlay?.hasSubnet())
-    throw new ServiceError("services.unavailable", "this host has no overlay subnet; see `agent net status`");
+  if (!overlay?.hasSubnet()) throw unavailable("this host has no overlay subnet; see `agent net status`");
   if (!(await hasNamespace(unit))) {
     writeFileSync(files.namespace, "");
     await mustRun(host.commands, "unshare", [`--net=${files.namespace}`, "sh", "-c", namespaceSetup]);
@@ -105,7 +105,7 @@ chain postrouting { type nat hook postrouting priority 100; ip saddr 127.0.0.0/8
 export async function hasLink(unit: ReplicaUnit, host: ReplicaHost): Promise<boolean> {
   const hostEnd = fixedLinkName(podIdOf(unit.settings) ?? containerNameOf(unit.name));
   // An earlier release may have given the host's end another name.
-  if (readText("/proc/net/dev").includes(`${hostEnd}:`)) return true;
+  if (readOrEmpty("/proc/net/dev").includes(`${hostEnd}:`)) return true;
   return /^\s*eth0:/m.test(await readInside(unit, "/proc/net/dev", host));
 }
 
@@ -144,7 +144,7 @@ export async function writeEtcFiles(
   const owner = host.local.podOf(unit).find((each) => each.isReady && configuresNetwork(each.unit.settings));
   const resolver = owner
     ? await readFile(owner.unit.files.containerResolver, "utf8").catch(() => "")
-    : readText(files.resolver);
+    : readOrEmpty(files.resolver);
   const addresses = await readAddresses(unit);
   const hosts =
     addresses.length === 0
@@ -155,7 +155,7 @@ export async function writeEtcFiles(
           ownNames: ownNames(settings),
           extraHosts: settings.container.extraHosts,
           gateway: (await host.overlay)?.addresses()?.gateways[0],
-          hostText: readText("/etc/hosts"),
+          hostText: readOrEmpty("/etc/hosts"),
           isService: (name) =>
             [name, fullName(name, projectOf(settings.service))].some((each) =>
               host.cluster.registry.records.has(`state/${each}`),
@@ -175,7 +175,7 @@ export async function writeResolver({ files, settings }: ReplicaUnit, host: Repl
   // The server recognizes a replica by its address, which one on the host's network does not have.
   const servers = !isOverlay && container?.dnsServers ? [] : ((await host.dns?.nameservers()) ?? []);
   if (servers.length === 0 && !isOverlay && !settings.container) return;
-  const texts = resolverFiles.map(readText);
+  const texts = resolverFiles.map(readOrEmpty);
   const fallback = isOverlay ? reachableResolver(texts) : texts[0]!;
   const text =
     servers.length > 0
@@ -225,12 +225,4 @@ export function resolverServices(): string[] {
 async function writeReadable(path: string, text: string): Promise<void> {
   await writeFile(path, text);
   chmodSync(path, 0o644);
-}
-
-function readText(path: string): string {
-  try {
-    return existsSync(path) ? readFileSync(path, "utf8") : "";
-  } catch {
-    return "";
-  }
 }

@@ -1,9 +1,9 @@
 /** Runs the host's programs for replicas. */
 import { readFile, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { unlessMissing } from "../../../base/errors.ts";
 import type { CommandResult, Commands } from "../../../host/command/commands.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
-import { unlessMissing } from "./records.ts";
 
 /** podman gets the agent's proxy and registry settings, but not the rest of its environment. */
 const podmanVariables = /^(?:(?:https?|no)_proxy|REGISTRY_AUTH_FILE|HOME)$/i;

@@ -1,7 +1,8 @@
 /** What the host remembers of its replicas across reboots, as JSON files in DATA/replicas. */
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf } from "../../../base/errors.ts";
+import { unlessMissing } from "../../../base/errors.ts";
+import { jsonOrNull } from "../../../base/json.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import type { JobResult } from "../core/job-result.ts";
 import type { LaunchFacts } from "../core/unit.ts";
@@ -39,11 +40,7 @@ export class Records<Value> {
   /** Null also for a file that a power failure has left incomplete. */
   async read(unit: string): Promise<Value | null> {
     const text = await unlessMissing(readFile(join(this.#directory, unit), "utf8"));
-    try {
-      return JSON.parse(text ?? "null") as Value | null;
-    } catch {
-      return null;
-    }
+    return jsonOrNull(text);
   }
 
   async write(unit: string, value: Value): Promise<void> {
@@ -71,14 +68,5 @@ export class Records<Value> {
       const { mtimeMs } = await stat(join(this.#directory, unit));
       if (mtimeMs < wallMs && !isInUse(unit)) await this.remove(unit);
     }
-  }
-}
-
-export async function unlessMissing<Result>(reading: Promise<Result>): Promise<Result | null> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") return null;
-    throw error;
   }
 }

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { unavailable } from "../../spec/errors.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
 import { isHostPath } from "../../spec/volumes.ts";
 import { type ImageData, imageDataOf } from "../core/image-data.ts";
@@ -114,7 +114,7 @@ export class ReplicaResources {
         .podOf(this.#unit)
         .some(({ unit, isReady }) => unit.settings.service === pod && isReady)
     )
-      throw new ServiceError("services.unavailable", `waiting for ${pod}, whose network it shares`);
+      throw unavailable(`waiting for ${pod}, whose network it shares`);
     if (configuresNetwork(this.#unit.settings)) await dropNamespace(this.#unit, this.#host);
     this.#relaunchPod();
   }

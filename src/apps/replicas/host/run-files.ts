@@ -1,10 +1,11 @@
 /** A replica's run directory and secrets. */
 
-import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statfsSync } from "node:fs";
 import { chmod, chown, mkdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { readOrEmpty } from "../../../host/read-file.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import type { SecretUse } from "../../spec/spec.ts";
 import { hostTmpfsMounts, isInSecretsDirectory, separateSecretsPath } from "../core/podman-command.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
@@ -27,10 +28,9 @@ export async function fetchSecrets(
     (!settings.files || existsSync(files.stored))
   )
     return new Map();
-  if (!host.fetchSecrets)
-    throw new ServiceError("services.unavailable", "secrets require a cluster created by `agent init`");
+  if (!host.fetchSecrets) throw unavailable("secrets require a cluster created by `agent init`");
   const values = await host.fetchSecrets(name).catch((cause: unknown) => {
-    throw new ServiceError("services.unavailable", `failed to fetch secrets: ${messageOf(cause)}`);
+    throw unavailable(`failed to fetch secrets: ${messageOf(cause)}`);
   });
   const missing = settings.secrets.find((secret) => !values.has(secret.name));
   if (missing) throw new ServiceError("services.not-found", `secret ${missing.name} not found`);
@@ -50,7 +50,7 @@ export async function prepareFiles(
   );
   const { container, volumes } = settings;
   if (settings.secrets.length > secrets.size && !existsSync(files.secrets))
-    throw new ServiceError("services.unavailable", "fetching the secrets again");
+    throw unavailable("fetching the secrets again");
   if (!container && settings.network === "host" && secrets.size + volumes.length === 0) return null;
   if (container?.userNamespace && !(await hasSubordinateIds()))
     return 'an automatic user namespace needs a range of IDs; add "containers:2147483647:2147483648" to /etc/subuid and /etc/subgid';
@@ -98,11 +98,7 @@ async function hasSubordinateIds(): Promise<boolean> {
 
 /** Whether the kernel killed a process in the last run of a container. systemd does not count that as the result of a delegated unit. */
 export function ranOutOfMemory({ files }: ReplicaUnit): boolean {
-  try {
-    return /^oom_kill [1-9]/m.test(readFileSync(files.memoryEvents, "utf8"));
-  } catch {
-    return false;
-  }
+  return /^oom_kill [1-9]/m.test(readOrEmpty(files.memoryEvents));
 }
 
 /** Whether podman created a container in the unit's last run. */

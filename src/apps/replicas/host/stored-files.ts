@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { fileLimits, isArchive } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { isMountPoint, mustRun } from "./programs.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -26,7 +26,7 @@ export async function unpackFiles(
   await mkdir(partial);
   for (const [index, { target }] of settings.files.entries()) {
     const archive = archives.get(target);
-    if (!archive) throw new ServiceError("services.unavailable", "fetching the files again");
+    if (!archive) throw unavailable("fetching the files again");
     await unpack(archive, join(partial, `${index}`));
   }
   await rename(partial, files.stored);

@@ -2,12 +2,13 @@
 
 import { chmod, mkdir, opendir, readdir, readFile, realpath, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { unlessMissing } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type Volume, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import {
   activePath,
@@ -24,7 +25,6 @@ import {
 } from "../core/volume-layout.ts";
 import { Disks, mountTable } from "./disks.ts";
 import { runToEnd } from "./programs.ts";
-import { unlessMissing } from "./records.ts";
 
 export interface SettleRequest {
   readonly machine: string;
@@ -66,10 +66,7 @@ export class VolumeDirectories {
     const path = markerPath(this.root, volume);
     const marker = (await unlessMissing(readFile(path, "utf8"))) ?? "0";
     if (!/^\d{1,15}\n?$/.test(marker))
-      throw new ServiceError(
-        "services.conflict",
-        `${path} is damaged; write the generation of volume ${volumeId(volume)} into it`,
-      );
+      throw conflict(`${path} is damaged; write the generation of volume ${volumeId(volume)} into it`);
     const sides = entries
       .flatMap((entry) => parseSide(entry) ?? [])
       .filter(({ name }) => name === volume.name);
@@ -176,10 +173,7 @@ export class VolumeDirectories {
     }
     const side = this.sidePath(volume, { kind: type === "keep" ? "kept" : "staged", generation });
     if (type === "keep" && hasSide(disk, "kept", generation))
-      throw new ServiceError(
-        "services.conflict",
-        `cannot rename ${active}, because ${side} exists; move one of them away`,
-      );
+      throw conflict(`cannot rename ${active}, because ${side} exists; move one of them away`);
     if (type === "keep") await this.assertRenamable(volume);
     else await this.disks.remember(active);
     await (type === "keep" ? rename(active, side) : rename(side, active));
@@ -189,8 +183,7 @@ export class VolumeDirectories {
   async assertRenamable(volume: VolumeName): Promise<void> {
     const active = this.activePath(volume);
     if (!(await mountsIn(active)).includes("")) return;
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       `${active} is a mount point, and cannot be renamed; mount that disk on ${dirname(active)} or ${this.root} instead`,
     );
   }
@@ -266,18 +259,14 @@ async function mountsIn(path: string): Promise<string[]> {
 /** `rm --one-file-system` would descend into a bind mount of the same file system. */
 async function refuseIfMounted(path: string): Promise<void> {
   if ((await mountsIn(path)).length > 0)
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       `cannot delete ${path}, because something is mounted in it; unmount that first (see findmnt)`,
     );
 }
 
 export function refuseIfUsed(volume: VolumeName, users: readonly string[]): void {
   if (users.length > 0)
-    throw new ServiceError(
-      "services.conflict",
-      `volume ${volumeId(volume)} is in use by ${users[0]}; try again when it has stopped`,
-    );
+    throw conflict(`volume ${volumeId(volume)} is in use by ${users[0]}; try again when it has stopped`);
 }
 
 function checked(volume: VolumeName): VolumeName {

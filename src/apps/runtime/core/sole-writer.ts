@@ -1,15 +1,12 @@
 /** Whether the records allow only one replica of a service to write to a host path. */
 
-import { parseRecord } from "../../../records/core/record.ts";
+import { jsonOrNull } from "../../../base/json.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { goalOf, isState, recordKeys, type ServiceState, type Version } from "../../services/core/records.ts";
 import { asPrefix } from "../../spec/volumes.ts";
 
 export function isSoleWriter({ records }: Registry, service: string, version: number, path: string): boolean {
-  const read = (key: string): unknown => {
-    const record = records.get(key);
-    return (record && parseRecord(record)) ?? null;
-  };
+  const read = (key: string): unknown => jsonOrNull(records.get(key)?.value);
   const state = read(recordKeys.state(service)) as ServiceState;
   if (!isState(state, service)) return false;
   const { replicas } = goalOf(state) ?? state.target;

@@ -5,7 +5,7 @@ import type { RecordKey } from "../../../records/core/record.ts";
 import { readRecord, recordOf, updateRecords, writerTo } from "../../../records/update.ts";
 import type { Init, KeyValue, KvClient, RequestOp } from "../../../store/kv.ts";
 import { put } from "../../../units/core/registry-writes.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { checkedSecretName, checkSecretSize, type SecretView, secretLimits } from "../core/model.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 
@@ -136,16 +136,9 @@ export class Secrets {
 
   create(name: string, value: Uint8Array): Promise<SecretView> {
     return this.#write(name, value, ({ current, count }) => {
-      if (current)
-        throw new ServiceError(
-          "services.conflict",
-          `the secret ${name} already exists; change it with agent secret update`,
-        );
+      if (current) throw conflict(`the secret ${name} already exists; change it with agent secret update`);
       if (count >= secretLimits.secrets)
-        throw new ServiceError(
-          "services.conflict",
-          `there are already ${count} secrets; remove some with agent secret remove`,
-        );
+        throw conflict(`there are already ${count} secrets; remove some with agent secret remove`);
     });
   }
 

@@ -1,7 +1,7 @@
 /** Decides what scale, rollback, remove and rebalance change. */
 
 import { diffOf, secretChanges } from "../../spec/diff.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
@@ -42,13 +42,12 @@ export function deployedSpec(name: string, cluster: Cluster): ServiceSpec {
   const state = stateOf(name, cluster.catalog);
   assertIdle(state, cluster);
   if (state.rollout.phase === "paused")
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       `the rollout of ${name} is paused; deploy a fixed version, or run agent service rollback ${name}`,
     );
   const version = cluster.catalog.version(name, state.stable?.version);
   if (version) return { ...version.spec, replicas: state.stable!.replicas };
-  throw new ServiceError("services.conflict", `${name} has no deployed version; deploy it again`);
+  throw conflict(`${name} has no deployed version; deploy it again`);
 }
 
 /** Scaling is not a rollout: replicas that do not fit stay pending, and nothing rolls back. */
@@ -152,10 +151,7 @@ export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog)
   const { previous, versions } = stateOf(name, catalog);
   const number = wanted ?? previous;
   if (number === undefined || number === null)
-    throw new ServiceError(
-      "services.conflict",
-      `${name} has no earlier deployed version; to stop it, run agent service remove ${name}`,
-    );
+    throw conflict(`${name} has no earlier deployed version; to stop it, run agent service remove ${name}`);
   const version = typeof number === "number" ? catalog.version(name, number) : undefined;
   if (version) return version;
   throw new ServiceError(
@@ -171,10 +167,7 @@ export function decideRollback(version: Version, serverNames: readonly string[],
   const { stable } = before;
   const running = cluster.catalog.version(name, goalOf(before)?.version);
   if (running && running.spec.mode !== mode)
-    throw new ServiceError(
-      "services.conflict",
-      `version ${version.version} of ${name} is a ${mode}; deploy its file instead`,
-    );
+    throw conflict(`version ${version.version} of ${name} is a ${mode}; deploy its file instead`);
   assertIdle(before, cluster);
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;

@@ -1,7 +1,7 @@
 /** Decides what a deploy changes, or why it is refused. The rollout itself is rollout.ts. */
 
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
@@ -214,10 +214,7 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draf
   const { name, replicas } = spec;
   const before = catalog.state(name);
   if (!before && catalog.revisionOf(name) > 0)
-    throw new ServiceError(
-      "services.conflict",
-      `${name} has a record that this release cannot read; upgrade all servers`,
-    );
+    throw conflict(`${name} has a record that this release cannot read; upgrade all servers`);
   // While a rollout waits for its dependencies, its target is what a repeated deploy should find.
   const goal =
     before && (before.rollout.phase === "waiting" && !before.removing ? before.target : goalOf(before));

@@ -1,5 +1,5 @@
 import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { imagesFeature } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
@@ -24,8 +24,7 @@ export function invalid(
 
 /** The other services of its last deploy count too: they may still have to roll back because of this one. */
 export function assertIdle({ name, rollout, removing }: ServiceState, { catalog }: Cluster): void {
-  if (removing)
-    throw new ServiceError("services.conflict", `${name} is being removed; try again in a moment`);
+  if (removing) throw conflict(`${name} is being removed; try again in a moment`);
   const isBusy = (other: string): boolean => {
     const theirs = catalog.state(other)?.rollout;
     return theirs?.id === rollout.id && isInProgress(theirs.phase);
@@ -33,8 +32,7 @@ export function assertIdle({ name, rollout, removing }: ServiceState, { catalog 
   const busy = [name, ...rollout.peers].find(isBusy);
   if (busy === undefined) return;
   const subject = busy === name ? name : `${busy}, which was deployed together with ${name},`;
-  throw new ServiceError(
-    "services.conflict",
+  throw conflict(
     `${subject} has a rollout in progress; wait for it (agent service status ${busy}), or cancel it with agent service rollback ${busy}`,
   );
 }
@@ -52,8 +50,7 @@ export function assertNotDraining(version: Version, cluster: Cluster): void {
   const stuck = replicasOf(name, cluster).find(({ draining, health }) => draining && health !== "draining");
   if (!stuck) return;
   const host = hostName(stuck.machine!, cluster);
-  throw new ServiceError(
-    "services.conflict",
+  throw conflict(
     `${name} has a replica on ${host}, which is draining and could not start its replacement; wait until it has moved, or run agent machine undrain ${host}`,
   );
 }
@@ -68,10 +65,7 @@ export function assertReplaceable(version: Version, cluster: Cluster): void {
     const missing = featureObstacle(needs, cluster.table.machines.get(machine ?? "")?.report.machine.offer);
     if (!missing || condition === "gone") continue;
     if (wanted !== "all" && cluster.engine.tryPlacing(trial)[0]!.machine !== null) return;
-    throw new ServiceError(
-      "services.conflict",
-      `cannot replace the replica of ${name} on ${hostName(machine!, cluster)}: ${missing}`,
-    );
+    throw conflict(`cannot replace the replica of ${name} on ${hostName(machine!, cluster)}: ${missing}`);
   }
 }
 
@@ -93,10 +87,7 @@ export function assertServersUpgraded(serverNames: readonly string[], cluster: C
   );
   if (!old) return;
   const host = hostName(old.report.machine.id, cluster);
-  throw new ServiceError(
-    "services.conflict",
-    `the server ${host} runs a release without services; upgrade all servers first`,
-  );
+  throw conflict(`the server ${host} runs a release without services; upgrade all servers first`);
 }
 
 /** Any server may become the leader, and a replica cannot leave the host that has its volume. */
@@ -119,15 +110,10 @@ export function assertSettingsSupported(
       : settingObstacle(needs, offer);
     const missing = volumeHosts.includes(id) && featureObstacle(needs, offer);
     if (missing)
-      throw new ServiceError(
-        "services.conflict",
+      throw conflict(
         `cannot deploy ${spec.name} on ${hostName(id, cluster)}, which has its volume: ${missing}`,
       );
-    if (obstacle)
-      throw new ServiceError(
-        "services.conflict",
-        `cannot deploy ${spec.name}: ${hostName(id, cluster)} ${obstacle}`,
-      );
+    if (obstacle) throw conflict(`cannot deploy ${spec.name}: ${hostName(id, cluster)} ${obstacle}`);
   }
 }
 

@@ -10,7 +10,7 @@ import { shortDurationText } from "../../../base/duration.ts";
 import { parseCalendar } from "../../../supervisor/core/directives/calendar.ts";
 import { nextElapse } from "../../../supervisor/core/directives/calendar-next.ts";
 import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { avoidHost, isCrashing } from "./moves.ts";
@@ -85,7 +85,7 @@ export function runJobNow(plan: Plan): string {
   const { name, runs, rollout } = plan.state;
   const version = plan.cluster.catalog.goalVersion(plan.state);
   const refuse = (problem: string): never => {
-    throw new ServiceError("services.conflict", `cannot run ${name} now: ${problem}`);
+    throw conflict(`cannot run ${name} now: ${problem}`);
   };
   if (version?.spec.mode !== "job") return refuse("it is not a deployed job");
   if (isInProgress(rollout.phase) || rollout.phase === "paused") refuse("its rollout has not finished");

@@ -3,7 +3,7 @@
  * process only waits, and the session runs the command in it. Its host ends it with the session, and the controller then removes it.
  */
 import type { UnitOption } from "../../../units/core/unit-file.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import { sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { oneOffFeature } from "../../spec/replica-unit.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
@@ -153,7 +153,3 @@ function oneOffSpec(spec: ServiceSpec, withoutVolumes: boolean): ServiceSpec {
 
 const servingOptions =
   /^(Exec(Condition|Start|Stop|Reload).*|Type|PIDFile|BusName|WatchdogSec|Sockets|Conflicts|On(Failure|Success))$/;
-
-function conflict(message: string): ServiceError {
-  return new ServiceError("services.conflict", message);
-}

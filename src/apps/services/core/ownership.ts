@@ -2,7 +2,7 @@
 import type { KnownMachine } from "../../../units/core/machine-table.ts";
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
@@ -34,16 +34,14 @@ export function chooseProject(
   const own = application.otherNames?.find(
     (name) => name !== defaultProject && overlapsOf(specs, name, cluster.catalog).length > 0,
   );
-  if (own)
-    throw new ServiceError("services.conflict", `${own} is a project of its own; deploy its file alone`);
+  if (own) throw conflict(`${own} is a project of its own; deploy its file alone`);
   const project =
     named === defaultProject || staysInDefault(specs, application, cluster) ? defaultProject : named;
   const overlaps = overlapsOf(specs, project, cluster.catalog);
   const [twin] =
     overlaps.length === 0 && !replace ? otherProjectsOf(application, project, cluster.catalog) : [];
   if (twin)
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       `this file is deployed as the project ${twin}; pass -p ${twin} to update that, or -p ${project} for a separate copy`,
     );
   for (const overlap of replace ? [] : overlaps) {
@@ -55,8 +53,7 @@ export function chooseProject(
       ? `it was deployed without the name ${named}`
       : doubtAbout(overlap, overlaps, application);
     if (doubt === null) continue;
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       `${overlap.running ? "the service" : "the volume of"} ${fullName(overlap.spec.name, project)} may belong to another application: ${doubt}; pass -p NAME to deploy a separate project, or --replace to take it over with its data`,
     );
   }

@@ -1,6 +1,6 @@
 /** Stores the files and secrets that come with a deploy. Files are versions of an internal secret, so they are encrypted too. */
 import { type Application, fileLimits } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict } from "../../spec/errors.ts";
 import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import type { Catalog } from "../core/catalog.ts";
@@ -144,8 +144,7 @@ export class DeployContents {
         ? users.length > 0 && users.every((user) => [...services, ...orphans].includes(user))
         : users.every((user) => projectOf(user) === project);
     if (isOwn) return;
-    throw new ServiceError(
-      "services.conflict",
+    throw conflict(
       `the secret ${name} exists with another value, and may belong to another application; pass -p NAME to deploy a separate project, or --replace to overwrite it`,
     );
   }

@@ -11,7 +11,7 @@ import { repeat } from "../../../base/repeat.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
 import { PeerHttpError } from "../../../units/shell/peer-http.ts";
 import type { LeaderLocator, PeerHttp } from "../../../units/shell/ports.ts";
-import { ServiceError, type ServiceErrorCode, type SpecLocation } from "../../spec/errors.ts";
+import { ServiceError, type ServiceErrorCode, type SpecLocation, unavailable } from "../../spec/errors.ts";
 import { type Controller, NotWrittenError } from "./controller.ts";
 
 type Method = (...args: never[]) => Promise<unknown>;
@@ -140,11 +140,7 @@ export class LeaderCommands<Operations extends object> {
       const prototype = Object.getPrototypeOf(operations) as object;
       const method =
         operation !== "constructor" && Object.getOwnPropertyDescriptor(prototype, operation)?.value;
-      if (!method)
-        throw new ServiceError(
-          "services.unavailable",
-          "the leader does not know this command; upgrade all servers",
-        );
+      if (!method) throw unavailable("the leader does not know this command; upgrade all servers");
       return { result: await Reflect.apply(method, operations, args) };
     } catch (error) {
       if (error instanceof NotWrittenError) return { elsewhere: true, problem: error.message };

@@ -5,7 +5,7 @@ import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import { readApplication } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { fullName, resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
@@ -229,7 +229,7 @@ export class Operations {
     for (const [secret, version] of Object.entries(secretVersions)) {
       if (await this.#ports.hasSecret(secret, version)) continue;
       const problem = `that version of ${name} uses a value of the secret ${secret} that has been deleted`;
-      throw new ServiceError("services.conflict", `${problem}; deploy its file again instead`);
+      throw conflict(`${problem}; deploy its file again instead`);
     }
     const { changes } = await this.#change((cluster): Outcome => {
       const version = rollbackVersion(name, wanted, cluster.catalog);
@@ -245,10 +245,7 @@ export class Operations {
     const { changes } = await this.#change(({ catalog }) => {
       const outcome = decideCancel(name, catalog);
       if (outcome && catalog.state(name)?.target.version === version) return outcome;
-      throw new ServiceError(
-        "services.conflict",
-        `the rollout of version ${version} of ${name} has ended; nothing was changed`,
-      );
+      throw conflict(`the rollout of version ${version} of ${name} has ended; nothing was changed`);
     }, freesSpace);
     return { changes };
   }

@@ -16,7 +16,7 @@ import {
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { Series } from "../core/history.ts";
 import type { HostReport } from "../core/samples.ts";
 import {
@@ -136,10 +136,7 @@ function ownHost(
   { machineId, own }: UsageModules,
 ): Promise<HostUsageSource> {
   if (machineId === null || (query.machine ?? machineId) === machineId) return own();
-  throw new ServiceError(
-    "services.conflict",
-    "the request is for another host; check --advertise-client-urls",
-  );
+  throw conflict("the request is for another host; check --advertise-client-urls");
 }
 
 export const usageRoutes = {

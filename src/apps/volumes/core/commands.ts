@@ -4,13 +4,12 @@ import { assertIdle } from "../../services/core/guards.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { latestSpec, Placement } from "../../services/core/slots/placement.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
 import { isHostPath, type KeptCopy, type Place, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import {
   activeUsersOf,
   assertReachable,
-  conflict,
   findVolume,
   groupOf,
   isLive,

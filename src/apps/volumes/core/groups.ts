@@ -6,7 +6,7 @@ import { type Cluster, hostName, obstacleText, replicasOf } from "../../services
 import type { ServiceState } from "../../services/core/records.ts";
 import { followsRecords, latestSpec } from "../../services/core/slots/placement.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { sharesVolume, sharingOf } from "../../spec/mounts.ts";
 import { localName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
@@ -20,10 +20,6 @@ import {
   type VolumeName,
   volumeId,
 } from "../../spec/volumes.ts";
-
-export function conflict(message: string): ServiceError {
-  return new ServiceError("services.conflict", message);
-}
 
 /** `text` is an ID, or the name of a service or volume that has one match. Undefined if nothing matches. */
 export function matchingVolume(text: string, catalog: Catalog): Volume | undefined {

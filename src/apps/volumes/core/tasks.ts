@@ -9,6 +9,7 @@
 import { type Cluster, hostName, observe, replicasOf } from "../../services/core/observe.ts";
 import type { VolumeRecords } from "../../services/core/volume-records.ts";
 import type { Write } from "../../services/core/writes.ts";
+import { conflict } from "../../spec/errors.ts";
 import {
   isHostPath,
   isRunning,
@@ -21,7 +22,7 @@ import {
   type VolumeName,
   volumeId,
 } from "../../spec/volumes.ts";
-import { conflict, mounts, usersOfAll } from "./groups.ts";
+import { mounts, usersOfAll } from "./groups.ts";
 
 export const volumeLimits = { copies: 20, volumesPerTask: 64, runningTasks: 100 } as const;
 
@@ -83,7 +84,7 @@ export function begin(
   return volumes.map((volume) => records.put({ ...volume, task }));
 }
 
-function idsOf(volumes: readonly Volume[]): string {
+export function idsOf(volumes: readonly Volume[]): string {
   return volumes.map(volumeId).join(", ");
 }
 

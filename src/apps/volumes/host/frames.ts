@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
 import { GarbageMeter } from "../../../host/garbage-meter.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { type ServiceError, unavailable } from "../../spec/errors.ts";
 
 export const frameType = { heartbeat: 0, data: 1, progress: 2, result: 3, error: 4 } as const;
 
@@ -42,7 +42,7 @@ export class FrameWriter {
     this.stream.on("error", () => {});
     this.stream.on("close", () => {
       clearInterval(timer);
-      this.#closed.abort(new ServiceError("services.unavailable", "the connection was closed"));
+      this.#closed.abort(unavailable("the connection was closed"));
     });
     // The first write sends the headers.
     beat();
@@ -155,7 +155,7 @@ class ByteReader {
     const problem = this.#isClosed
       ? "the connection was lost"
       : `no response for ${this.#silenceMs / 1000} s`;
-    throw new ServiceError("services.unavailable", `${problem}; check the host with agent status`);
+    throw unavailable(`${problem}; check the host with agent status`);
   }
 }
 
@@ -177,8 +177,5 @@ function parse(payload: Buffer): unknown {
 }
 
 export function malformed(): ServiceError {
-  return new ServiceError(
-    "services.unavailable",
-    "the agent sent a malformed message; upgrade all hosts to the same release",
-  );
+  return unavailable("the agent sent a malformed message; upgrade all hosts to the same release");
 }

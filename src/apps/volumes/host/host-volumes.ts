@@ -1,15 +1,14 @@
 /** Performs the operations of requests.ts on this host. */
 import { readdir } from "node:fs/promises";
-import { messageOf } from "../../../base/errors.ts";
+import { messageOf, unlessMissing } from "../../../base/errors.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
 import { hasFiles } from "../../replicas/host/disks.ts";
 import { imageProblem, imageSourceOf } from "../../replicas/host/images.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
-import { unlessMissing } from "../../replicas/host/records.ts";
 import type { Failure, PinnedImages } from "../../replicas/host/replica-host.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError, unavailable } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
 import { digestStaged, importArchive, receiveChanged, receiveRemoved } from "./receiver.ts";
@@ -104,8 +103,7 @@ export class HostVolumes {
     try {
       return await this.#handlers[name](request, { ...call, signal }, modules);
     } catch (error) {
-      if (modules.signal.aborted)
-        throw new ServiceError("services.unavailable", "the agent is stopping; try again");
+      if (modules.signal.aborted) throw unavailable("the agent is stopping; try again");
       if (!(error instanceof ServiceError) && !signal.aborted)
         modules.logger.warn({ problem: messageOf(error) }, "volume operation failed");
       throw asServiceError(error);
@@ -118,9 +116,7 @@ export class HostVolumes {
   #write(staged: Staged, call: Call, work: (call: Call) => Promise<undefined>): Promise<undefined> {
     const key = `${volumeId(staged)} ${staged.generation}`;
     const previous = this.#writers.get(key);
-    previous?.abort.abort(
-      new ServiceError("services.conflict", `another operation on ${volumeId(staged)} has started`),
-    );
+    previous?.abort.abort(conflict(`another operation on ${volumeId(staged)} has started`));
     const abort = new AbortController();
     const signal = AbortSignal.any([call.signal, abort.signal]);
     const result = Promise.resolve(previous?.ended).then(() => work({ ...call, signal }));
@@ -167,10 +163,7 @@ export class HostVolumes {
     const failure = await unlessAborted(pull, signal);
     if (failure === null) return;
     if (failure.output) logger.warn({ problem: failure.output }, "volume operation failed");
-    throw new ServiceError(
-      "services.unavailable",
-      `${failure.problem}${failure.output ? "; see the agent's log on that host" : ""}`,
-    );
+    throw unavailable(`${failure.problem}${failure.output ? "; see the agent's log on that host" : ""}`);
   }
 
   async #settle({ volume, revision }: RequestOf<"settle">, signal: AbortSignal): Promise<undefined> {

@@ -4,7 +4,7 @@ import type { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
 import { errnoOf } from "../../../base/errors.ts";
 import { DiskReserveError } from "../../../host/disk-reserve.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { defaultTiming, FrameWriter, readUpload, type Timing } from "./frames.ts";
 
 /** The same for an operation and for its caller, so a call to the own host needs no HTTP. */
@@ -70,14 +70,13 @@ export function respond(
 /** Errors are stored and shown to viewers, and only the text of a ServiceError is known not to quote a file. */
 export function asServiceError(error: unknown): ServiceError {
   if (error instanceof ServiceError) return error;
-  if (error instanceof DiskReserveError)
-    return new ServiceError("services.unavailable", `${diskFull} (${error.sizes})`);
+  if (error instanceof DiskReserveError) return unavailable(`${diskFull} (${error.sizes})`);
   const code = errnoOf(error);
   const problem =
     code === "ENOSPC" || code === "EDQUOT"
       ? diskFull
       : `the operation failed${typeof code === "string" ? ` (${code})` : ""}; see the agent's log on that host`;
-  return new ServiceError("services.unavailable", problem);
+  return unavailable(problem);
 }
 
 export const diskFull = "the disk of the volumes is full; free some space and try again";

@@ -4,7 +4,7 @@ import type { Logger } from "../../../base/ports.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
 import { GarbageMeter } from "../../../host/garbage-meter.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { type Call, diskFull } from "./respond.ts";
 
 export interface ScriptModules {
@@ -55,7 +55,7 @@ export async function runScript(
     .start("unshare", words, { signal: either })
     .catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
-      throw new ServiceError("services.unavailable", `${error.message}; ${installAdvice}`);
+      throw unavailable(`${error.message}; ${installAdvice}`);
     });
   // The abort precedes the end of the input, so the script never takes a part for the whole.
   async function* guarded(): AsyncGenerator<Buffer> {

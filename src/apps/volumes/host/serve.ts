@@ -1,6 +1,7 @@
 /** Handles the route of api/host-routes.ts. */
 import type { FastifyReply } from "fastify";
-import { ServiceError } from "../../spec/errors.ts";
+import { jsonOrNull } from "../../../base/json.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { HostRequest } from "../api/host-routes.ts";
 import type { RemoteVolumeHosts } from "../shell/remote-hosts.ts";
 import { defaultTiming, type Timing } from "./frames.ts";
@@ -18,19 +19,12 @@ export function serveOperation(
 ): FastifyReply {
   // A host that advertises a loopback address would otherwise have the caller work on its own volumes.
   if (query.machine !== machineId)
-    throw new ServiceError(
-      "services.conflict",
-      "its client URL leads to another host; set --advertise-client-urls on it",
-    );
+    throw conflict("its client URL leads to another host; set --advertise-client-urls on it");
   if (!isOperation(operation))
     throw new ServiceError("services.not-found", "unknown operation; upgrade this host");
   return respond(reply, (call) => hosts.serve(operation, parse(query.request), call), { body, timing });
 }
 
 function parse(json: unknown): unknown {
-  try {
-    return JSON.parse(String(json));
-  } catch {
-    return null;
-  }
+  return jsonOrNull(String(json));
 }

@@ -8,7 +8,7 @@ import { callLeader } from "../../../units/shell/call-leader.ts";
 import { recordKeys } from "../../services/core/records.ts";
 import type { LeaderAccess, LeaderTask } from "../../services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
-import { ServiceError, type ServiceErrorCode, statusOfServiceError } from "../../spec/errors.ts";
+import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
 import type { Archives, DownloadRequest } from "./archives.ts";
 import type { VolumeOperations } from "./operations.ts";
 import type { VolumeHosts } from "./ports.ts";
@@ -72,8 +72,7 @@ export class VolumeAccess {
       const response = await new TokenClient(pass)
         .send(new URL(url).origin, { ...request, tls, signal })
         .catch((error: unknown) => {
-          throw new ServiceError(
-            "services.unavailable",
+          throw unavailable(
             `the connection to the leader failed (${messageOf(error)}); see agent volume status`,
           );
         });
@@ -87,10 +86,7 @@ export class VolumeAccess {
           operations &&
           locally(operations.archives).catch((error: unknown) => {
             if (!operations.leader.signal.aborted) throw error;
-            throw new ServiceError(
-              "services.unavailable",
-              "the leader changed during the transfer; try again",
-            );
+            throw unavailable("the leader changed during the transfer; try again");
           })
         );
       },
@@ -98,7 +94,7 @@ export class VolumeAccess {
       clock,
     });
     if (stream) return stream;
-    throw new ServiceError("services.unavailable", "the cluster has no leader; check agent status");
+    throw unavailable("the cluster has no leader; check agent status");
   }
 }
 
@@ -108,8 +104,7 @@ async function errorOf(response: IncomingMessage): Promise<ServiceError> {
     .catch(() => null);
   const { code, message } = (body?.error ?? {}) as { code?: ServiceErrorCode; message?: unknown };
   if (code && Object.hasOwn(statusOfServiceError, code)) return new ServiceError(code, `${message}`);
-  return new ServiceError(
-    "services.unavailable",
+  return unavailable(
     `the leader responded with status ${response.statusCode}; upgrade all servers, or try again`,
   );
 }

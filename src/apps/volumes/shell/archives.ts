@@ -3,9 +3,10 @@ import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { Instant } from "../../../base/ids.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { conflict } from "../../spec/errors.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { directoryOf } from "../core/commands.ts";
-import { assertReachable, conflict, findVolume } from "../core/groups.ts";
+import { assertReachable, findVolume } from "../core/groups.ts";
 import { advance, directoryAt } from "../core/tasks.ts";
 import type { RunningTask, TaskRequest, VolumeLeader } from "./leader.ts";
 

@@ -5,7 +5,7 @@ import { errnoOf } from "../../../base/errors.ts";
 import { printable } from "../../../base/printable.ts";
 import { type PassHolder, readText, TokenClient, TransportError } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
-import { ServiceError, type ServiceErrorCode, statusOfServiceError } from "../../spec/errors.ts";
+import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
 import { defaultTiming, FrameWriter, malformed, readFrames, type Timing } from "../host/frames.ts";
 import type { Call } from "../host/respond.ts";
 
@@ -138,8 +138,4 @@ function rejection(status: number | undefined, text: string): ServiceError {
   } catch {
     return unavailable(`it responded with status ${status}`);
   }
-}
-
-function unavailable(message: string): ServiceError {
-  return new ServiceError("services.unavailable", message);
 }

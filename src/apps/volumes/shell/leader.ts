@@ -12,6 +12,7 @@ import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
 import { type Controller, freesSpace, type WriteOptions } from "../../services/shell/controller.ts";
+import { conflict } from "../../spec/errors.ts";
 import {
   isHostPath,
   isRunning,
@@ -23,7 +24,6 @@ import {
 import {
   activeUsersOf,
   assertReachable,
-  conflict,
   imageDataWarnings,
   isLive,
   LateHostError,

@@ -1,6 +1,7 @@
 /** The volume commands as the leader performs them. The routes have checked the types of their arguments. */
 import { sleep } from "../../../base/sleep.ts";
 import type { Controller } from "../../services/shell/controller.ts";
+import { conflict } from "../../spec/errors.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import {
   chooseImport,
@@ -13,7 +14,7 @@ import {
   type RemoveRequest,
 } from "../core/commands.ts";
 import { viewOf } from "../core/describe.ts";
-import { conflict, findVolume, isLive } from "../core/groups.ts";
+import { findVolume, isLive } from "../core/groups.ts";
 import { directoryAt, forget } from "../core/tasks.ts";
 import type { MoveRequest, TaskStart, VolumeView } from "../core/views.ts";
 import { Archives } from "./archives.ts";

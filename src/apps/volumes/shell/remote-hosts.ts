@@ -1,7 +1,7 @@
 /** VolumeHosts over the agents' client ports. Workers accept calls only from servers, so a server relays the data between two of them. */
 import { once } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError, unavailable } from "../../spec/errors.ts";
 import { type VolumeName, volumeId } from "../../spec/volumes.ts";
 import { malformed } from "../host/frames.ts";
 import type { HostVolumes } from "../host/host-volumes.ts";
@@ -101,10 +101,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
         }
       } catch (error) {
         if (error instanceof ServiceError) throw error;
-        throw new ServiceError(
-          "services.unavailable",
-          "the upload of the archive was interrupted; send it again",
-        );
+        throw unavailable("the upload of the archive was interrupted; send it again");
       }
     }
     await this.#call(to.machine, "import", bare(to), { signal, input: input() });
@@ -156,8 +153,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
       if (!isFinal) return void this.#passes.set(key, { copy, pass });
       if (await this.#isEqual(from, to, call.signal)) return;
       if (isFull)
-        throw new ServiceError(
-          "services.conflict",
+        throw conflict(
           `the copy of volume ${volumeId(from)} differs from its source; check that no other program writes to it, and try again`,
         );
       base = null;

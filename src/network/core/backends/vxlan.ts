@@ -3,8 +3,10 @@
  * and an onlink route. The peer's base address is both gateway and the host's own address on the device, so no broadcast
  * ever crosses the underlay.
  */
+
+import { isObject } from "../../../base/json.ts";
 import { type AddressText, baseOf, type Family, families, hostPrefix, type PerFamily } from "../address.ts";
-import { fieldOf, isObject } from "../json.ts";
+import { fieldOf } from "../json.ts";
 import type { ExternalInterface } from "../kernel-port.ts";
 import {
   type Forwarding,

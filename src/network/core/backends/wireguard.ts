@@ -3,6 +3,8 @@
  * which knows by itself whose packets are whose. With `separate` each family has a device of its own; with the other modes one carries
  * both, over the family that the mode names or, with `auto`, that suits the peer.
  */
+
+import { isObject } from "../../../base/json.ts";
 import {
   type AddressText,
   baseOf,
@@ -13,7 +15,7 @@ import {
   type PrefixText,
 } from "../address.ts";
 import { formatIpv4 } from "../ipv4.ts";
-import { fieldOf, isObject } from "../json.ts";
+import { fieldOf } from "../json.ts";
 import { noEntries, type WireguardDevice, type WireguardPeer } from "../kernel-state.ts";
 import type { SubnetLease } from "../lease.ts";
 import type { Options } from "../options.ts";

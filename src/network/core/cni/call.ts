@@ -2,9 +2,11 @@
  * A call to the plugin as the runtime makes it: variables of the environment and a configuration on standard input (flannel.md 6.1).
  * Everything that does not depend on the kind of plugin is judged here.
  */
+
+import { isObject } from "../../../base/json.ts";
 import { fieldOf, parseJson } from "../json.ts";
 import { cniError } from "./errors.ts";
-import { type Fields, isFields, isInterfaceName } from "./fields.ts";
+import { type Fields, isInterfaceName } from "./fields.ts";
 import { type CniVersion, isSince, versionOf } from "./version.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -89,7 +91,7 @@ export function parseConfig(input: string): Fields {
       input.trim() === "" ? "no configuration on standard input" : "the configuration is not valid JSON";
     throw cniError("decoding", problem, parsed.problem);
   }
-  if (isFields(parsed.value)) return parsed.value;
+  if (isObject(parsed.value)) return parsed.value;
   throw cniError("decoding", "the configuration is not a JSON object");
 }
 

@@ -1,17 +1,15 @@
 /** Reading a plugin's configuration: each field by its type, with an error that names it. */
+
+import { isObject } from "../../../base/json.ts";
 import { cniError } from "./errors.ts";
 
 /** A JSON object. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** `value` as an object; nothing at all is an empty one. `path` names it in errors. Throws CniError, as all of these do. */
 export function fieldsOf(value: unknown, path: string): Fields {
   if (value === undefined || value === null) return {};
-  if (isFields(value)) return value;
+  if (isObject(value)) return value;
   throw wrong(path, "an object");
 }
 

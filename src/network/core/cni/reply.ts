@@ -1,8 +1,8 @@
 /** What the runtime gets back: text for standard output and an exit status (flannel.md 6.1). */
 import { messageOf } from "../../../base/errors.ts";
+import { isObject } from "../../../base/json.ts";
 import { fieldOf } from "../json.ts";
 import { CniError, cniCode } from "./errors.ts";
-import { isFields } from "./fields.ts";
 import { cniVersions, newestVersion } from "./version.ts";
 
 export interface CniReply {
@@ -38,7 +38,7 @@ export function versions(input: string): CniReply {
 function versionAsked(input: string): string {
   try {
     const config: unknown = JSON.parse(input);
-    const version = isFields(config) && fieldOf(config, "cniVersion");
+    const version = isObject(config) && fieldOf(config, "cniVersion");
     if (typeof version === "string" && version !== "") return version;
   } catch {
     // What is wrong with it is said elsewhere.
@@ -50,7 +50,7 @@ function versionAsked(input: string): string {
 export function problemOf(output: string): string {
   try {
     const body: unknown = JSON.parse(output);
-    if (isFields(body) && typeof body.msg === "string") return body.msg;
+    if (isObject(body) && typeof body.msg === "string") return body.msg;
   } catch {
     // Then all of it has to do.
   }

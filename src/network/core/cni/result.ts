@@ -1,9 +1,11 @@
 /** What ADD answers (flannel.md 6.1), in the form of each version, and how CHECK reads it back. */
+
+import { isObject } from "../../../base/json.ts";
 import type { AddressText, PrefixText } from "../address.ts";
 import { familyOf } from "../address.ts";
 import { fieldOf } from "../json.ts";
 import type { ContainerRoute } from "./bridge-network.ts";
-import { type Fields, isFields } from "./fields.ts";
+import type { Fields } from "./fields.ts";
 import { type CniVersion, isSince } from "./version.ts";
 
 export interface ResultInterface {
@@ -71,7 +73,7 @@ function formatRoute({ destination, gateway }: ContainerRoute): object {
 
 /** Of an earlier result, what can be compared with the container. What does not have its form is left out. */
 export function containerOf(result: Fields, ifname: string): { mac: string | null; addresses: PrefixText[] } {
-  const list = (value: unknown): Fields[] => (Array.isArray(value) ? value.filter(isFields) : []);
+  const list = (value: unknown): Fields[] => (Array.isArray(value) ? value.filter(isObject) : []);
   const inside = list(fieldOf(result, "interfaces")).find(
     (entry) => fieldOf(entry, "name") === ifname && fieldOf(entry, "sandbox"),
   );

@@ -1,6 +1,7 @@
 /** Rules as nft's JSON (libnftables-json(5)), and what is read of its listings. */
 import { assertNever } from "../../../base/assert.ts";
-import { fieldOf, isObject } from "../json.ts";
+import { isObject } from "../../../base/json.ts";
+import { fieldOf } from "../json.ts";
 import { type Family, familyOf, foreignMark, type Rule, type Side } from "./rules.ts";
 
 /** One command of a transaction. */

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf } from "../../../base/errors.ts";
+import { errnoOf, unlessMissing } from "../../../base/errors.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import type { Attachment } from "../../core/cni/call.ts";
 import { type NatRecord, natTable, natTransaction } from "../../core/cni/nat.ts";
@@ -140,12 +140,7 @@ export class ContainerNat {
   }
 
   async #files(): Promise<string[]> {
-    try {
-      return (await readdir(this.#directory)).filter((name) => !name.endsWith(draft));
-    } catch (error) {
-      if (errnoOf(error) === "ENOENT") return [];
-      throw error;
-    }
+    return (await unlessMissing(readdir(this.#directory)))?.filter((name) => !name.endsWith(draft)) ?? [];
   }
 }
 

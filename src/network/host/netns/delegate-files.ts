@@ -4,7 +4,7 @@
  */
 import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf } from "../../../base/errors.ts";
+import { unlessMissing } from "../../../base/errors.ts";
 
 export class DelegateFiles {
   readonly #directory: string;
@@ -29,12 +29,7 @@ export class DelegateFiles {
 
   /** Null if there is none: the container is gone, or was never there. */
   async read(containerId: string): Promise<string | null> {
-    try {
-      return await readFile(join(this.#directory, containerId), "utf8");
-    } catch (error) {
-      if (errnoOf(error) === "ENOENT") return null;
-      throw error;
-    }
+    return unlessMissing(readFile(join(this.#directory, containerId), "utf8"));
   }
 
   async remove(containerId: string): Promise<void> {

@@ -221,6 +221,6 @@ export class Unmarshaller {
   }
 }
 
-function malformed(what: string): DbusError {
+export function malformed(what: string): DbusError {
   return new DbusError(`malformed D-Bus message: ${what}`, { code: "dbus.malformed" });
 }

@@ -1,6 +1,4 @@
-/** D-Bus messages: header and body (D-Bus specification, "Message Format"). */
-import { DbusError } from "./errors.ts";
-import { Marshaller, Unmarshaller } from "./marshal.ts";
+import { Marshaller, malformed, Unmarshaller } from "./marshal.ts";
 import { type DbusValue, parseSignature, typesOf, Variant } from "./type.ts";
 
 export type MessageKind = "call" | "return" | "error" | "signal";
@@ -105,8 +103,4 @@ function isLittle(bytes: Buffer): boolean {
   if (bytes[0] === 0x6c) return true;
   if (bytes[0] === 0x42) return false;
   throw malformed("unknown byte order");
-}
-
-function malformed(what: string): DbusError {
-  return new DbusError(`malformed D-Bus message: ${what}`, { code: "dbus.malformed" });
 }

@@ -8,11 +8,11 @@ import { auditDatabase } from "../../../../src/storage/level/audit.ts";
 import { LevelStorage } from "../../../../src/storage/level/level-storage.ts";
 import { type Row, StreamEncoder } from "../../../../src/storage/level/stream-format.ts";
 import type { Command } from "../../../../src/store/command.ts";
-import { hashStore } from "../../../../src/store/hash.ts";
 import type { StoreWrite } from "../../../../src/store/storage.ts";
 import { Store } from "../../../../src/store/store.ts";
 import * as wire from "../../../../src/store/wire/messages.ts";
 import { type SeededRandom, seededRandom } from "../../../support/random.ts";
+import { hashStore } from "../../../support/store-hash.ts";
 import { meta, put } from "./support.ts";
 
 const entriesPerStart = 400;

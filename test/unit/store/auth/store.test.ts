@@ -2,11 +2,11 @@
 import { test } from "tap";
 import { Index } from "../../../../src/base/ids.ts";
 import type { CommandKind, CommandOf, CommandRequests } from "../../../../src/store/command.ts";
-import { hashStore } from "../../../../src/store/hash.ts";
 import type { Caller } from "../../../../src/store/kv.ts";
 import type { StoreWrite } from "../../../../src/store/storage.ts";
 import * as wire from "../../../../src/store/wire/messages.ts";
 import { hashed } from "../../../support/auth-world.ts";
+import { hashStore } from "../../../support/store-hash.ts";
 import { StoreWorld } from "../../../support/store-world.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");

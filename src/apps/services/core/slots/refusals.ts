@@ -1,5 +1,5 @@
 /** The results of compare.ts that would harm data, or that no placement can satisfy. Each check throws ServiceError. */
-import { ServiceError } from "../../../spec/errors.ts";
+import { conflict, type ServiceError } from "../../../spec/errors.ts";
 import { dataMountsOf, mayHoldData, sharingProblem, writtenVolumesOf } from "../../../spec/mounts.ts";
 import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
@@ -207,8 +207,4 @@ function imageDataProblem(
       return `${subject}, whose release cannot copy it to ${entry.id}; finish the upgrade first`;
   }
   return null;
-}
-
-function conflict(message: string): ServiceError {
-  return new ServiceError("services.conflict", message);
 }

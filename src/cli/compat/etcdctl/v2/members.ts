@@ -1,4 +1,6 @@
 /** /v2/members (etcd.md 14.7). */
+
+import { jsonOrNull } from "../../../../base/json.ts";
 import { parseAnswer, type V2Answer, type V2Cluster, type V2Request } from "./cluster.ts";
 import { AnswerError } from "./cluster-error.ts";
 
@@ -50,9 +52,5 @@ async function ask(cluster: V2Cluster, request: V2Request, expected: readonly nu
 }
 
 function messageIn({ text }: V2Answer): string | undefined {
-  try {
-    return (JSON.parse(text) as { readonly message?: string }).message;
-  } catch {
-    return undefined;
-  }
+  return jsonOrNull(text)?.message;
 }
