@@ -1,3 +1,4 @@
+/** The memory limit of this process, and how it is divided (docs/reference/memory.md). */
 import { totalmem } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { getHeapStatistics } from "node:v8";

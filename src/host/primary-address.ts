@@ -1,3 +1,4 @@
+/** The address of this host that others would use, as far as the interfaces and the routes tell. */
 import { isIPv4 } from "node:net";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import { readOrEmpty } from "./read-file.ts";

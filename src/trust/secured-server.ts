@@ -57,7 +57,7 @@ const housekeepingMs = { usual: 2000, idle: 30_000 };
 
 export async function secureServer(modules: SecuredServerModules): Promise<Security> {
   const { server, connections, files, settings, scope, clock, logger } = modules;
-  const records = new RecordStore(server);
+  const records = new RecordStore(server, clock);
   server.kv.areUpgraded = async () => areUpgraded(await records.list("hosts", "linearizable"));
   const encryptionKey = await openEncryptionKey(files, logger);
   const clusterKey = new ClusterKey(encryptionKey, { kv: server.kv, records, files });

@@ -1,3 +1,4 @@
+/** Connects problems and alerts to the rest of the agent. The leader loads their code with the first service, alert or request. */
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { hex, type MemberId } from "../../base/ids.ts";
 import { agentVersion } from "../../base/version.ts";

@@ -1,3 +1,4 @@
+/** Connects the certificates of the ingress to the rest of the agent. Their code is loaded only once a route or a request needs it. */
 import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
 import { serveRoutes } from "../../api/serve-routes.ts";
 import type { AppsContext } from "../runtime/open.ts";

@@ -1,3 +1,4 @@
+/** Connects the service controller to the rest of the agent. */
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";

@@ -1,3 +1,4 @@
+/** Connects the usage collector to the rest of the agent. Its code is loaded a few seconds after the start, or by the first request. */
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { Instant } from "../../base/ids.ts";
 import { lazy } from "../../base/lazy.ts";

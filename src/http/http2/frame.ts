@@ -1,3 +1,4 @@
+/** The frame layer's numbers (RFC 9113, 4.1 and 6), and the nine bytes in front of every frame. */
 export const FrameType = {
   DATA: 0,
   HEADERS: 1,

@@ -1,3 +1,7 @@
+/**
+ * Work on a snapshot file of gigabytes, beside a member that serves. It takes the loop and the disk in bursts of a few milliseconds,
+ * and leaves both alone for as long after each, while there are clients that write: what they wait for comes through in between.
+ */
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 

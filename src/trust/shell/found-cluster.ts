@@ -59,7 +59,7 @@ export async function foundCluster(
 ): Promise<Founded> {
   const { name, address, machineId } = founding;
   const { kv, admin } = server;
-  const records = new RecordStore(server);
+  const records = new RecordStore(server, clock);
   for (const { memberID, alarm } of server.store.alarms.list())
     await admin.call("Alarm", { action: AlarmAction.DEACTIVATE, memberID, alarm });
   const clusterKey = await establishAuthority(founding, { server, records, clock });

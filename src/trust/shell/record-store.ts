@@ -1,8 +1,8 @@
 /** Reads and changes the records of core/records.ts in the store of this server. */
 
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import type { Clock } from "../../base/ports.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
-import { systemClock } from "../../host/clock.ts";
 import type { RecordWrite, Versioned } from "../../records/core/record.ts";
 import {
   type Consistency,
@@ -40,9 +40,11 @@ export function areUpgraded(hosts: TrustState["hosts"]): boolean {
 
 export class RecordStore {
   readonly #kv: Kv;
+  readonly #clock: Clock;
   readonly #queue = new SerialQueue();
 
-  constructor(modules: { readonly kv: Kv }) {
+  constructor(modules: { readonly kv: Kv }, clock: Clock) {
+    this.#clock = clock;
     this.#kv = modules.kv;
   }
 
@@ -84,7 +86,7 @@ export class RecordStore {
   change(plan: (state: TrustState) => readonly Change[]): Promise<void> {
     let planned: { readonly changes: readonly Change[]; readonly state: TrustState };
     const writer: RecordWriter = {
-      ...writerTo(this.#kv, systemClock),
+      ...writerTo(this.#kv, this.#clock),
       commit: (write) => this.#commit(write, planned.changes, planned.state),
       notWritten: () =>
         new TrustError(

@@ -54,7 +54,7 @@ const ofAnyServer = {
   [storeKey("images/logins")]: (modules) => new ImageRecords(modules).update("images/logins", () => null),
   "/_argosy/upgrade": (modules) => updateUpgrade(modules, (_upgrade, write) => write({ format: 1 })),
   "/_argosy/trust/ca/current": (modules) =>
-    new RecordStore(modules).change(() => [["ca", "current", { format: 1 }]]),
+    new RecordStore(modules, clock).change(() => [["ca", "current", { format: 1 }]]),
 };
 
 for (const [key, change] of Object.entries({ ...ofLeader, ...ofAnyServer }))

@@ -1,3 +1,7 @@
+/**
+ * The alert record in the store. Every change compares its revision, so two leaders cannot both announce a problem. The leadership is not
+ * compared: a deposed leader still records a delivery, which its successor would otherwise repeat.
+ */
 import type { Clock } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { RecordWrite } from "../../../records/core/record.ts";

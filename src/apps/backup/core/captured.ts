@@ -1,3 +1,4 @@
+/** What a host reports of a backup. The leader passes it to restic and stores it, so it is validated like any input. */
 import { unavailable } from "../../spec/errors.ts";
 import type { Method, Pause } from "./records.ts";
 

@@ -1,3 +1,4 @@
+/** The backup commands as the leader performs them, and the schedule. The routes have checked the types of the arguments. */
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { conflict } from "../../spec/errors.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";

@@ -1,3 +1,4 @@
+/** Connects sessions to this host's replicas and to the other hosts. */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { connectionUser } from "../../../api/connection-user.ts";
 import { openChildCalls } from "../../../host/command/child-calls.ts";

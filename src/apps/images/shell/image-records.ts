@@ -1,3 +1,4 @@
+/** Reads and writes the records of images through this agent's copy of the registry. */
 import { utf8 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { assertKnownFormat, type RecordKey, recordIn } from "../../../records/core/record.ts";

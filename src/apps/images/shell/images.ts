@@ -1,3 +1,4 @@
+/** Puts together one host's part of the subsystem, and runs its periodic work. */
 import { AgentError } from "../../../base/errors.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";

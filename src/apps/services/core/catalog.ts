@@ -232,5 +232,3 @@ export function serviceNames({ records }: Registry): Set<string> {
     [...records.keys()].flatMap((key) => (key.startsWith(statePrefix) ? key.slice(statePrefix.length) : [])),
   );
 }
-
-/** Undefined if the value is not JSON. */

@@ -1,3 +1,4 @@
+/** D-Bus messages: header and body (D-Bus specification, "Message Format"). */
 import { Marshaller, malformed, Unmarshaller } from "./marshal.ts";
 import { type DbusValue, parseSignature, typesOf, Variant } from "./type.ts";
 
