@@ -89,7 +89,7 @@ export class Launch {
       await host.admission?.admit({ service, unit: unit.name, address, isIsolated: networks !== undefined });
     }
     this.#enter("mark");
-    if (mode === "job") await resources.markJob(order);
+    if (mode === "job") await resources.markJob(order, this.#signal);
     this.#enter("start");
     const refusal = await resources.startUnit(order);
     const { earlierRestarts } = monitor;

@@ -183,9 +183,11 @@ export class ReplicaResources {
     this.job = job?.order === order ? job : null;
   }
 
-  async markJob(order: number): Promise<void> {
+  /** A launch that is cancelled meanwhile leaves no marker, or the run would count as started. */
+  async markJob(order: number, signal: AbortSignal): Promise<void> {
     await this.#host.jobs.write(this.#unit.name, { order, result: null });
-    this.job = { order, result: null };
+    if (signal.aborted) await this.#host.jobs.remove(this.#unit.name);
+    else this.job = { order, result: null };
   }
 
   /** Queues its own step. The unit is stopped only after the result is saved, because stopping it discards the result. */

@@ -56,7 +56,7 @@ async function launchUntil(t: Test, phase: LaunchPhase) {
     overlay: Promise.resolve(overlay),
     admission: { admit: fake("admit") },
     records: { write: none },
-    jobs: { read: none, write: fake("mark") },
+    jobs: { read: none, write: fake("mark"), remove: fake("unmark") },
     inner: { load: fake("load"), start: fake("start"), stop: fake("stop") },
     stateChanged: () => {},
   };
@@ -126,7 +126,7 @@ for (const [phase, isHeld] of Object.entries(holdsVolume)) {
       await proceed();
       await cancelled;
       await until("the launch ends", () => !replica.mayRun || calls.includes("start"));
-      t.strictSame(calls, cancel === "stop" ? ["stop"] : []);
+      t.strictSame(calls, [phase === "mark" ? "unmark" : [], cancel === "stop" ? "stop" : []].flat());
     });
 }
 
