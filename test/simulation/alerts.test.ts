@@ -194,3 +194,13 @@ test("a URL is stored only encrypted, and deleted with its alert", async (t) => 
   self.changeLeader();
   t.strictSame(await self.leader.problems(), []);
 });
+
+test("concurrent additions get different names, and a URL is added once", async (t) => {
+  const { leader } = await world(t);
+  const results = await Promise.allSettled(["a", "b", "b"].map((path) => leader.add({ url: url + path })));
+  t.match(results, [
+    { value: { name: "json-2" } },
+    { value: { name: "json-3" } },
+    { reason: { message: /already has this URL/ } },
+  ]);
+});

@@ -1,5 +1,6 @@
 /** The leader's watch over problems, and the commands about alerts as the leader performs them. */
 import { utf8 } from "../../../base/bytes.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { runSliced } from "../../../base/time-slice.ts";
@@ -50,6 +51,7 @@ export class AlertOperations {
   readonly #tracker = new Tracker();
   readonly #restarts = new RestartLog();
   readonly #observing = new SharedRun(() => this.#observe());
+  readonly #additions = new SerialQueue();
   readonly #loop: TaskLoop;
   #isLoaded = false;
 
@@ -76,7 +78,12 @@ export class AlertOperations {
     return state.targets.map((target) => this.#viewOf(target, state));
   }
 
-  async add(alert: NewAlert): Promise<AlertView> {
+  /** One at a time, because the name and the URL are checked before the write. */
+  add(alert: NewAlert): Promise<AlertView> {
+    return this.#additions.run(() => this.#add(alert));
+  }
+
+  async #add(alert: NewAlert): Promise<AlertView> {
     const { secrets, clock } = this.#modules;
     if (!secrets)
       throw new ServiceError(
