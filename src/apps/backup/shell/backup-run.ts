@@ -360,7 +360,7 @@ export class BackupRun {
     });
   }
 
-  /** Only a lock's own host can tell that its process has ended, so every host with a volume removes the stale ones. */
+  /** Only a lock's own host can tell that its process has ended, so every server and every host with a volume removes the stale ones. */
   async #unlocking<Result>(
     work: () => Promise<Result>,
     signal = this.#leader.volumes.signal,
@@ -380,9 +380,11 @@ export class BackupRun {
       await sleep(modules.clock, lockWaitsMs[attempt]!, signal);
       await repository.restic(signal).removeStaleLocks();
       const { cluster } = volumes;
-      for (const machine of attempt === 0
-        ? new Set(cluster.catalog.allVolumes().map((each) => each.machine))
-        : [])
+      const servers = [...cluster.table.machines].flatMap(([id, { report }]) =>
+        report.machine.memberId ? id : [],
+      );
+      const machines = new Set([...servers, ...cluster.catalog.allVolumes().map((each) => each.machine)]);
+      for (const machine of attempt === 0 ? machines : [])
         if (isLive(machine, cluster))
           await jobs.attempt(() =>
             repository.onHost(machine, { type: "unlock" }, { signal, progress: () => {} }),
