@@ -172,7 +172,12 @@ export class LeaderCommands<Operations extends object> {
     // A leader that has lost power neither responds nor resets the connection.
     const deposed = new AbortController();
     const stopChecking = repeat(this.#modules.clock, leaderCheckMs, () => {
-      void this.#leads(leaderUrl).then((leads) => leads || deposed.abort());
+      // Only a successor proves that a sent write cannot take effect later, after the user's next command.
+      const isWrite = idempotentCommands[this.#subject]?.includes(call.operation);
+      void this.#modules.leader.leader().then(
+        (leader) => (leader ? leader.url !== leaderUrl : !isWrite) && deposed.abort(),
+        () => {},
+      );
     });
     try {
       return (await this.#modules.http.request(url, {
