@@ -1,13 +1,17 @@
-/** Moves, imports and exports between three servers, with faults in the middle, while a client writes to PostgreSQL. */
+/** Imports, exports and moves between two workers, with faults in the middle, while a client writes to PostgreSQL. */
 import { test } from "tap";
 import { type Host, Lab, until } from "./hosts.ts";
 import { attempt, call, run } from "./secured-hosts.ts";
 import { dbFile, skip, VolumeCluster, volumesDir } from "./volume-cluster.ts";
 
 test("volume moves", { skip }, async (t) => {
-  await using lab = await Lab.up(3);
-  const [h1, h2, h3] = lab.hosts;
-  const cluster = new VolumeCluster(lab, { joining: ["server", "server"], client: h1, names: { h5: "h3" } });
+  await using lab = await Lab.up(4);
+  const [h1, h2, h3, h4] = lab.hosts;
+  const cluster = new VolumeCluster(lab, {
+    joining: ["worker", "worker", "server"],
+    client: h1,
+    names: { h5: "h3" },
+  });
   const { rows, steps } = cluster;
 
   const killAgent = (host: Host) => host.must("systemctl kill --signal=KILL --kill-whom=main argosy");
@@ -51,7 +55,7 @@ test("volume moves", { skip }, async (t) => {
     "archives pass through pipes and a remote endpoint, and a truncated one changes nothing",
     async (t) => {
       const chief = await leader();
-      const follower = cluster.hosts.find((host) => host !== chief);
+      const follower = [h1, h4].find((host) => host !== chief);
       await cluster.agent("credentials create ops --role operator --out ops");
       const remote = `--credentials ops --endpoint https://${follower.ip}:2379`;
       await run(
@@ -73,6 +77,11 @@ test("volume moves", { skip }, async (t) => {
         "tar -C /srv/postgres -c . | head -c 1000000 | agent volume import db/data -",
       );
       t.match(truncated, { code: 1, stderr: "the import of db/data failed" });
+      t.match(
+        await attempt(h1, "agent volume remove db/data --confirm db/data"),
+        { code: 1 },
+        "it is in use",
+      );
       for (const id of ["files/one", "files/two"]) await cluster.agent(`volume remove ${id} --confirm ${id}`);
     },
   );
