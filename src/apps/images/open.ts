@@ -5,6 +5,7 @@ import type { FastifyRequest } from "fastify";
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { AgentError } from "../../base/errors.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
+import { jsonOrNull } from "../../base/json.ts";
 import { lazy } from "../../base/lazy.ts";
 import { SharedRun } from "../../base/shared-run.ts";
 import { Commands } from "../../host/command/commands.ts";
@@ -12,6 +13,7 @@ import type { LocalBuilds } from "../replicas/host/builds.ts";
 import { hostArchitecture } from "../replicas/host/offer.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { ImageLookup } from "../services/core/image-choice.ts";
+import type { Version } from "../services/core/records.ts";
 import type { DeployExtensions } from "../services/open.ts";
 import { conflict } from "../spec/errors.ts";
 import type { HostBuild, LocalBuild } from "../spec/image.ts";
@@ -111,11 +113,11 @@ export function openImages(context: Context): { images: OpenImages } {
   };
 }
 
-function mentionsImage(key: string, value = ""): boolean {
-  return (
-    /^images\/(tags|tools)\//.test(key) ||
-    (key.startsWith("versions/") && /"container":\{"image":"(?!localhost\/)|"digest"/.test(value))
-  );
+function mentionsImage(key: string, value: string | undefined): boolean {
+  if (!key.startsWith("versions/")) return /^images\/(tags|tools)\//.test(key);
+  const { spec, image, builds }: Partial<Version> = jsonOrNull(value) ?? {};
+  const name = spec?.container?.image;
+  return Boolean(image ?? builds?.[0]) || (typeof name === "string" && !name.startsWith("localhost/"));
 }
 
 async function load(directory: string, context: Context, serverModules: ServerModules): Promise<Images> {

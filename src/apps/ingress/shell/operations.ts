@@ -1,5 +1,6 @@
 /** The commands about routes as the leader performs them. */
 import { AgentError } from "../../../base/errors.ts";
+import { assertKnownFormat, recordIn } from "../../../records/core/record.ts";
 import { certificateOfHost } from "../../certificates/core/views.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import { routesFeature } from "../../services/core/routes.ts";
@@ -50,7 +51,9 @@ export class IngressOperations {
   }
 
   #settings(): IngressSettings {
-    const settings = ingressSettingsIn(this.#controller.cluster.catalog.registry.records);
+    const { records } = this.#controller.cluster.catalog.registry;
+    assertKnownFormat(recordIn(records, ingressSettingsKey));
+    const settings = ingressSettingsIn(records);
     if (settings) return settings;
     throw conflict(
       "the ingress settings are damaged or from a later release; upgrade all servers, or run agent ingress set --reset",
