@@ -12,7 +12,7 @@ import { logLines } from "../../../../src/supervisor/host/log-frame.ts";
 
 const root = process.getuid?.() === 0;
 /** Runs programs of the other machine, where it is installed. */
-const emulator = "qemu-aarch64-static";
+const emulator = "qemu-aarch64";
 
 const plain: Launch = {
   id: 1,
