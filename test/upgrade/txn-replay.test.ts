@@ -14,10 +14,9 @@ import { field, member } from "../support/raw-protobuf.ts";
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
 async function storeOf(directory) {
-  const files = ["store", "command", "hash", "wide"].map(
-    (name) => import(`${directory}/src/store/${name}.ts`),
-  );
-  return Object.assign({}, ...(await Promise.all(files)));
+  const files = ["store", "command", "wide"].map((name) => import(`${directory}/src/store/${name}.ts`));
+  const hash = import(directory === root ? "../support/store-hash.ts" : `${directory}/src/store/hash.ts`);
+  return Object.assign({}, ...(await Promise.all([...files, hash])));
 }
 
 /** Applies entries as a member does, and restarts from its rows. */
