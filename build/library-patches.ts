@@ -6,8 +6,6 @@ type Patch = readonly [original: string, replacement: string];
 
 /** By path below node_modules. */
 const patches: Readonly<Record<string, readonly Patch[]>> = {
-  // HTTP/2 is served by src/http.
-  "fastify/lib/server.js": [["const http2 = require('node:http2')", ""]],
   // The router compiles a function for each of its 1,700 nodes, and two for each route.
   "find-my-way/lib/node.js": [
     [
@@ -28,11 +26,8 @@ const patches: Readonly<Record<string, readonly Patch[]>> = {
       }`,
     ],
   ],
-  // Only the parser is used, and it reads no configuration file. The rest would load translations, text layout and node:module.
+  // Only the parser is used, and it reads no configuration file. The rest would load translations and text layout.
   "yargs/helpers/helpers.mjs": [["import shim from '../lib/platform-shims/esm.mjs';", "const shim = null;"]],
-  "yargs-parser/build/lib/index.js": [
-    ["import { createRequire } from 'node:module';", "const createRequire = null;"],
-  ],
 };
 
 /** Fails the build if a library no longer has the text to replace. */
