@@ -1,5 +1,5 @@
 /**
- * What units take on three hosts with systemd, for docs/performance.md: `node test/lab/figures.ts`, as root, with dist/agent. It takes two minutes.
+ * What units take on three hosts with systemd: `node test/lab/figures.ts`, as root, with dist/agent. It takes two minutes.
  * All hosts share this machine's processors, so the figures are upper bounds.
  */
 import { setTimeout as delay } from "node:timers/promises";

@@ -14,7 +14,7 @@ npm run bench -- etcd [small medium large txn single three three-single get watc
 npm run bench -- rivals [argosy swarm nomad]
     Compare dist/agent (or $AGENT) with Docker Swarm and Nomad on lab hosts. Requires root and micromamba, and downloads the rivals.
 npm run bench -- scale [services]
-    Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd (docs/performance.md).
+    Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd.
 npm run bench -- dns [SECONDS]
     Compare the DNS server with the cache of dnsmasq. Requires the packages dnsmasq-base and dnsperf.
 npm run bench -- usage [REPLICAS] [SECONDS]
@@ -36,7 +36,7 @@ npm run bench -- volumes [--mib 1024]
 npm run bench -- images [--mb 500]
     Benchmark a deploy of a large image against podman pull, and agent deploy --build. Requires root and docker-registry.
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
-    Benchmark the overlay network on lab hosts, and with 1,000 hosts in one process (docs/performance.md). Requires root.
+    Benchmark the overlay network on lab hosts, and with 1,000 hosts in one process. Requires root.
 `;
 const [name = "", variant] = process.argv.slice(2);
 /** These run the sources, and need no executable. */

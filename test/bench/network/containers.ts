@@ -1,4 +1,4 @@
-/** What a call of the CNI plugin costs, beside Debian's plugins bridge and host-local: the table of docs/performance.md. */
+/** What a call of the CNI plugin costs, beside Debian's plugins bridge and host-local. */
 import { randomBytes } from "node:crypto";
 import { CniHost, whyNoHost } from "../../unit/network/host/netns/cni-host.ts";
 
