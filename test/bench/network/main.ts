@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs N]`: the figures of docs/performance.md, as the tables
- * that stand there. All hosts of the lab share this machine's processors. Never fails on a figure.
+ * `npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs N]`: the overlay's figures, as
+ * tables. All hosts of the lab share this machine's processors. Never fails on a figure.
  */
 import { cpus, release } from "node:os";
 import process from "node:process";
