@@ -16,7 +16,9 @@ import {
   type IngressReport,
   type MachineDescription,
   type MachineReport,
+  type RequestCounts,
   replicaReportPeriodMs,
+  type TrafficReport,
   type UnitReport,
 } from "./report.ts";
 import { machineFits } from "./requirements.ts";
@@ -62,6 +64,10 @@ export const reportLimits = {
   missingFeatures: 16,
   busyPorts: 1024,
   busyAddresses: 1024,
+  /** Of replicas, and of routes. */
+  trafficEntries: 256,
+  requests: 1_000_000_000,
+  failingMs: 86_400_000,
   cpuMillis: 100_000_000,
   memoryBytes: 2 ** 50,
   restarts: 1_000_000_000,
@@ -206,7 +212,7 @@ function validBalancer({ revision, busyPorts, problem }: BalancerReport, registr
 }
 
 function validIngress(
-  { revision, requests, connections, problem }: IngressReport,
+  { revision, requests, connections, problem, traffic }: IngressReport,
   registry: Registry,
 ): IngressReport {
   const addresses = (list: readonly string[]): string[] =>
@@ -215,7 +221,25 @@ function validIngress(
     revision: Math.min(revision, registry.revision),
     requests: addresses(requests),
     connections: addresses(connections),
+    ...(traffic && { traffic: validTraffic(traffic) }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
+  };
+}
+
+function validTraffic({ replicas, routes }: TrafficReport): TrafficReport {
+  const counts = ({ requests, failures }: RequestCounts): RequestCounts => ({
+    requests: Math.min(requests, reportLimits.requests),
+    failures: Math.min(failures, requests, reportLimits.requests),
+  });
+  return {
+    replicas: replicas
+      .slice(0, reportLimits.trafficEntries)
+      .map((each) => ({ unit: line(each.unit, reportLimits.name), ...counts(each) })),
+    routes: routes.slice(0, reportLimits.trafficEntries).map((each) => ({
+      id: line(each.id, reportLimits.url),
+      ...counts(each),
+      failingMs: Math.min(each.failingMs, reportLimits.failingMs),
+    })),
   };
 }
 

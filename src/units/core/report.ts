@@ -41,6 +41,30 @@ export interface IngressReport {
   readonly connections: readonly string[];
   /** Why the proxy serves nothing, or something outdated. */
   readonly problem?: string;
+  /** Absent without recent requests, and in older releases. */
+  readonly traffic?: TrafficReport;
+}
+
+export interface RequestCounts {
+  /** Includes the failures. */
+  readonly requests: number;
+  readonly failures: number;
+}
+
+export const replicaTrafficWindowMs = 60_000;
+
+/** The hosts keep the history, so that a new leader knows it from their first reports. */
+export interface TrafficReport {
+  /** Of the last `replicaTrafficWindowMs`. A failure is a status of 5xx or a failed connection, also if another replica then responded. */
+  readonly replicas: readonly (RequestCounts & { readonly unit: string })[];
+  readonly routes: readonly RouteTraffic[];
+}
+
+/** The latest requests of a route. A failure is a status of 5xx that the client received. */
+export interface RouteTraffic extends RequestCounts {
+  readonly id: string;
+  /** The time from the first to the latest failure, since most requests have been failing. */
+  readonly failingMs: number;
 }
 
 export interface BalancerReport {
@@ -213,7 +237,21 @@ function isIngressReport(report: unknown): boolean {
     isCount(report.revision) &&
     isTexts(report.requests) &&
     isTexts(report.connections) &&
-    isTexts([report.problem ?? ""])
+    isTexts([report.problem ?? ""]) &&
+    (report.traffic === undefined || isTrafficReport(report.traffic))
+  );
+}
+
+function isTrafficReport(report: unknown): boolean {
+  const isList = (list: unknown, key: string, counts: readonly string[]): boolean =>
+    Array.isArray(list) &&
+    list.every(
+      (each) => isObject(each) && hasTexts(each, [key]) && counts.every((name) => isCount(each[name])),
+    );
+  return (
+    isObject(report) &&
+    isList(report.replicas, "unit", ["requests", "failures"]) &&
+    isList(report.routes, "id", ["requests", "failures", "failingMs"])
   );
 }
 

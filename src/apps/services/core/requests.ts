@@ -1,0 +1,29 @@
+/** The recent requests that the hosts' proxies have reported. */
+import type { Instant } from "../../../base/ids.ts";
+import type { MachineTable } from "../../../units/core/machine-table.ts";
+import type { RequestCounts, TrafficReport } from "../../../units/core/report.ts";
+
+interface Reports {
+  readonly table: MachineTable;
+  readonly now: Instant;
+}
+
+/** The last report of a silent host is left out, because its counts would never expire. */
+export function* trafficReports({ table, now }: Reports): Generator<TrafficReport> {
+  for (const [id, { report }] of table.machines) {
+    const traffic = report.machine.ingress?.traffic;
+    if (traffic && table.conditionOf(id, now) === "live") yield traffic;
+  }
+}
+
+/** The sum over all proxies, for the replicas whose unit name matches. A removed replica counts until its requests expire. */
+export function replicaRequests(cluster: Reports, matches: (unit: string) => boolean): RequestCounts {
+  const sum = { requests: 0, failures: 0 };
+  for (const { replicas } of trafficReports(cluster))
+    for (const { unit, requests, failures } of replicas) {
+      if (!matches(unit)) continue;
+      sum.requests += requests;
+      sum.failures += failures;
+    }
+  return sum;
+}
