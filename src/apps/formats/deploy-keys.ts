@@ -37,21 +37,28 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Deadline: sets("rollout.deadlineMs", duration),
   DrainFor: sets("rollout.drainForMs", duration),
   OnFailure: sets("rollout.onFailure", choice("rollback", "pause")),
+  TrafficCheck: optOut("rollout.trafficCheck"),
   AutoUpdate: sets("container.autoUpdate", autoUpdate),
   AutoUpdateInterval: sets("container.autoUpdateIntervalMs", duration),
   CPU: sets("cpuMillis", cpuMillis),
   Memory: sets("memoryBytes", bytes),
   Spread: sets("spread", verbatim),
+  Rebalance: optOut("rebalance"),
   Volume: adds("volumes", volume),
   SharedPaths: sets("sharedPaths", words),
-  Backup: (text, spec) => {
-    if (!boolean(text)) spec.set("backup", "off");
-  },
+  Backup: optOut("backup"),
   BackupCommand: sets("backupCommand", words),
   Publish: published,
   Route: readRoute,
   Secret: adds("secrets", secret),
 };
+
+/** `yes` sets nothing, so it gives the same spec as a file without the key. */
+function optOut(field: "backup" | "rebalance" | "rollout.trafficCheck"): KeyReader {
+  return (text, spec) => {
+    if (!boolean(text)) spec.set(field, "off");
+  };
+}
 
 /** `local` follows the name in the cluster, as `registry` does for a pushed image. */
 function autoUpdate(text: string): "registry" {

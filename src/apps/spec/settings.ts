@@ -26,6 +26,8 @@ const hints: readonly string[] = [
   "volumes.create",
   "imageHealth.disabled",
   "rollout.limitsRuns",
+  "rollout.trafficCheck=off",
+  "rebalance=off",
   "limitsOnly",
   "mayComplete",
   "container.dockerResolver",
@@ -36,9 +38,10 @@ export function withoutHints({
   imageHealth,
   limitsOnly: _limitsOnly,
   mayComplete: _mayComplete,
+  rebalance: _rebalance,
   ...spec
 }: ServiceSpec): ServiceSpec {
-  const { limitsRuns: _limitsRuns, ...rollout } = spec.rollout;
+  const { limitsRuns: _limitsRuns, trafficCheck: _trafficCheck, ...rollout } = spec.rollout;
   const volumes = spec.volumes.map(({ create: _create, ...volume }) => volume);
   const container =
     spec.container && (({ dockerResolver: _dockerResolver, ...rest }) => rest)(spec.container);

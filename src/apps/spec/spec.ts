@@ -113,6 +113,7 @@ const rollout = object(
     limitsRuns: flag
       .optional()
       .describe("Applies the deadline to scheduled runs even if it has the default value"),
+    trafficCheck: choice("off").optional().describe("Failed requests to the routes do not fail a rollout"),
   },
   "RolloutPolicy",
 );
@@ -270,6 +271,9 @@ const service = object(
       .optional()
       .describe("A replica that exits with status 0 at its first start has done its work"),
     routes: list(route, routeLimits.perService).optional(),
+    rebalance: choice("off")
+      .optional()
+      .describe("Replicas are not moved automatically to restore the spread"),
   },
   "ServiceSpec",
 );

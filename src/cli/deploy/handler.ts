@@ -157,7 +157,7 @@ async function submit(
     }
     if (
       !simplify ||
-      !/(\.create|\.owner|\.dockerResolver|\.limitsRuns|^(imageHealth|limitsOnly|mayComplete))$/.test(
+      !/(\.create|\.owner|\.dockerResolver|\.limitsRuns|\.trafficCheck|^(imageHealth|limitsOnly|mayComplete|rebalance))$/.test(
         error.detail.at?.field ?? "",
       )
     )

@@ -10,7 +10,7 @@ const composeServices = [
   "healthcheck: {test: curl -f localhost, interval: 10s}, mem_limit: 256m, cpus: 0.5, extra_hosts: ['nas:10.0.0.9']",
   "healthcheck: {disable: true}, deploy: {mode: global, placement: {constraints: [node.role == manager, node.labels.disk != hdd]}}",
   "deploy: {replicas: 3, endpoint_mode: dnsrr, update_config: {order: stop-first, monitor: 2s}, resources: {reservations: {cpus: 1, memory: 1g}}}",
-  `x-argosy: {Health: http 80 /up, Memory: 64M, Backup: off, Route: ['x.test/api:80 strip-prefix timeout=5s header="X-A: b c"']}`,
+  `x-argosy: {Health: http 80 /up, Memory: 64M, Backup: off, Rebalance: no, TrafficCheck: false, Route: ['x.test/api:80 strip-prefix timeout=5s header="X-A: b c"']}`,
   "x-argosy: {Mode: job, Schedule: '*-*-* 03:00', Retries: 2}",
 ];
 
