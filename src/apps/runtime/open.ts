@@ -21,7 +21,7 @@ import type { HostsService } from "../../units/core/service.ts";
 import type { EngineCompanion, EngineContext } from "../../units/shell/engine-companion.ts";
 import { incarnationOf } from "../../units/shell/incarnation.ts";
 import { NodePeerHttp } from "../../units/shell/peer-http.ts";
-import type { FindHost } from "../../units/shell/ports.ts";
+import type { FindHost, WatchedHosts } from "../../units/shell/ports.ts";
 import { UnitsModule } from "../../units/shell/units.ts";
 import { writeNeedrestartConfig } from "../../units/systemd/needrestart.ts";
 import type { ClusterView } from "../replicas/core/volume-gate.ts";
@@ -164,7 +164,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
       kv,
       leader,
       clock,
-      findHost: security && server ? await openHostIdentities(context) : undefined,
+      ...(security && server && (await openHostIdentities(context))),
       startController: (engine) => points.controller.get()(engine),
       driver: probe.driver,
       ...(mayHaveDriver && { reopenDriver }),
@@ -220,11 +220,13 @@ export async function openRuntime(context: Context): Promise<Opened> {
   };
 }
 
-async function openHostIdentities(context: AgentContext): Promise<FindHost> {
+async function openHostIdentities(
+  context: AgentContext,
+): Promise<{ findHost: FindHost; joined: WatchedHosts }> {
   const { HostIdentities } = await import("../../trust/shell/host-identities.ts");
   const hosts = new HostIdentities({ networkPrefix: context.config.network.places[0].prefix }, context);
   context.scope.defer(() => hosts.close());
-  return (machineId) => hosts.find(machineId);
+  return { findHost: (machineId) => hosts.find(machineId), joined: hosts };
 }
 
 /** The address that other machines show for this one (fleet.md 1.3, primaryIP). */

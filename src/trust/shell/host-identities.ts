@@ -1,4 +1,4 @@
-/** The host records and subnet leases by machine ID, for validating reports. They are watched from the first lookup on. */
+/** The host records and subnet leases by machine ID, for the unit engine. They are watched from the first lookup on. */
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { followPrefix, isDelete } from "../../client/follow-prefix.ts";
@@ -9,6 +9,7 @@ import { NetworkKeys } from "../../network/shell/keys.ts";
 import type { KeyValue, KvClient } from "../../store/kv.ts";
 import { MultiMap } from "../../units/core/multi-map.ts";
 import type { HostIdentity } from "../../units/core/report-validation.ts";
+import type { WatchedHosts } from "../../units/shell/ports.ts";
 import { clientUrlOf, type HostRecord, hostsMax, trustPrefix } from "../core/records.ts";
 
 export interface HostIdentitiesModules {
@@ -20,14 +21,14 @@ export interface HostIdentitiesModules {
 
 interface Sink {
   put(pair: KeyValue): void;
-  delete?(pair: KeyValue): void;
-  clear?(): void;
+  delete(pair: KeyValue): void;
+  clear(): void;
 }
 
 const hostsPrefix = `${trustPrefix}hosts/`;
 const backoffMs = { first: 50, max: 1000 } as const;
 
-export class HostIdentities {
+export class HostIdentities implements WatchedHosts {
   readonly #keys: NetworkKeys;
   readonly #modules: HostIdentitiesModules;
   /** Removed hosts stay, so that a report which was authorized just before the removal is still validated. */
@@ -36,6 +37,11 @@ export class HostIdentities {
   readonly #leases = new Map<string, { readonly address: string; readonly subnets: readonly string[] }>();
   readonly #leasesByAddress = new MultiMap<string>();
   readonly #watches: { close(): void }[] = [];
+  /** The machine ID in each present record, by its key. */
+  readonly #joined = new Map<string, string>();
+  readonly #listeners = new Set<() => void>();
+  #ids: ReadonlySet<string> | null = null;
+  #isLoaded = false;
   #loaded: Promise<unknown> | null = null;
 
   constructor(options: { readonly networkPrefix: string }, modules: HostIdentitiesModules) {
@@ -46,7 +52,11 @@ export class HostIdentities {
   /** Null if no host joined with this ID. Only servers and admins may report for such a machine. Rejects with KvError. */
   async find(machineId: string): Promise<HostIdentity | null> {
     this.#loaded ??= Promise.all([
-      this.#follow(hostsPrefix, { put: (pair) => this.#putHost(pair) }),
+      this.#follow(hostsPrefix, {
+        put: (pair) => this.#joined.set(utf8.decode(pair.key), this.#putHost(pair).machineId),
+        delete: ({ key }) => this.#joined.delete(utf8.decode(key)),
+        clear: () => this.#joined.clear(),
+      }),
       this.#follow(utf8.decode(this.#keys.leases), {
         put: (pair) => this.#putLease(pair),
         delete: ({ key }) => this.#deleteLease(this.#keys.leaseName(key)!),
@@ -56,6 +66,7 @@ export class HostIdentities {
       }),
     ]);
     await this.#loaded;
+    this.#isLoaded = true;
     if (!this.#hosts.has(machineId)) await this.#readHosts();
     const host = this.#hosts.get(machineId);
     if (!host) return null;
@@ -64,6 +75,24 @@ export class HostIdentities {
       (each) => this.#leases.get(each)!.subnets,
     );
     return { name, address, clientUrl: clientUrlOf(address), isServer: role === "server", subnets };
+  }
+
+  get ids(): ReadonlySet<string> | null {
+    if (this.#isLoaded) this.#ids ??= new Set(this.#joined.values());
+    return this.#ids;
+  }
+
+  nameOf(machineId: string): string | undefined {
+    return this.#hosts.get(machineId)?.name;
+  }
+
+  hasSubnet(machineId: string): boolean {
+    return this.#leasesByAddress.get(this.#hosts.get(machineId)?.address ?? "").size > 0;
+  }
+
+  onRemoval(listener: () => void, signal: AbortSignal): void {
+    this.#listeners.add(listener);
+    signal.addEventListener("abort", () => this.#listeners.delete(listener));
   }
 
   close(): void {
@@ -77,11 +106,12 @@ export class HostIdentities {
     for (const pair of kvs) this.#putHost(pair);
   }
 
-  #putHost({ value }: KeyValue): void {
+  #putHost({ value }: KeyValue): HostRecord {
     const host: HostRecord = JSON.parse(utf8.decode(value));
     this.#hosts.delete(host.machineId);
     this.#hosts.set(host.machineId, host);
     if (this.#hosts.size > 2 * hostsMax) this.#hosts.delete(this.#hosts.keys().next().value!);
+    return host;
   }
 
   #putLease({ key, value }: KeyValue): void {
@@ -106,18 +136,24 @@ export class HostIdentities {
   /** Resolves after the first listing. */
   #follow(prefix: string, sink: Sink): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
+    const changed = (mayHaveRemoved: boolean): void => {
+      this.#ids = null;
+      if (mayHaveRemoved) for (const listener of this.#listeners) listener();
+    };
     const watch = followPrefix(
       { prefix, recovery: "list", backoffMs },
       {
         ...this.#modules,
         follower: {
           reset(pairs) {
-            sink.clear?.();
+            sink.clear();
             for (const pair of pairs) sink.put(pair);
             resolve();
+            changed(true);
           },
           change(events) {
-            for (const event of events) sink[isDelete(event) ? "delete" : "put"]?.(event.kv!);
+            for (const event of events) sink[isDelete(event) ? "delete" : "put"](event.kv!);
+            changed(events.some(isDelete));
           },
           failed() {},
         },

@@ -19,6 +19,7 @@ import { Custody } from "./custody.ts";
 import { type MachineVerdict, reasonOf, type UnitExplanation, unavailability } from "./explain.ts";
 import type { MachineTable, ReportChange } from "./machine-table.ts";
 import { NameQueue } from "./name-queue.ts";
+import { OutageLimits } from "./outage.ts";
 import {
   byLoad,
   inConflict,
@@ -71,6 +72,9 @@ export class Engine {
   readonly #settlements = new NameQueue();
   /** Units that looked for a machine, or for a better one, and found none. */
   readonly #seekers = new Set<PlacedUnit>();
+  /** The names of the seekers that only the limits of an outage keep from a machine. */
+  readonly #delayed = new Set<string>();
+  readonly #limits: OutageLimits;
   readonly #custody: Custody;
 
   constructor({ registry, table }: EngineModules) {
@@ -80,6 +84,7 @@ export class Engine {
     for (const machine of table.machines.keys()) this.#changedMachines.add(machine);
     const isGone = (machine: string): boolean => this.#placement.machine(machine).condition === "gone";
     this.#custody = new Custody({ registry, table, isGone });
+    this.#limits = new OutageLimits({ registry, table, placement: this.#placement });
   }
 
   // --- What happens ---
@@ -112,6 +117,17 @@ export class Engine {
       changed.push(machine.id);
     }
     return changed;
+  }
+
+  /** The replicas that wait for `startRound`, because many machines are silent. */
+  get delayed(): ReadonlySet<string> {
+    return this.#delayed;
+  }
+
+  /** Call it every `outageRoundMs` while replicas are delayed. */
+  startRound(now: Instant): void {
+    this.#limits.startRound(now);
+    for (const name of this.#delayed) this.#searches.add(name);
   }
 
   /** A decision was written, or could not be; the registry shows which. */
@@ -177,23 +193,29 @@ export class Engine {
 
   /** Finds a machine for a unit that has none, or has lost it. */
   #search(unit: PlacedUnit): Decision | undefined {
+    this.#delayed.delete(unit.name);
     if (!isWanted(unit) || (unit.at && unit.at.condition !== "gone")) return undefined;
     const from = unit.at;
     if (from && this.#registry.lostOf(unit.unit!) === "wait") return undefined;
     if (unit.unit!.requirements.replica?.once && unit.unit!.desired === "launched") return undefined;
     // Its replacement already runs, and the service controller removes one of the two.
     if (this.#placement.hasSpare(unit.name)) return undefined;
-    const machine = this.#placement.find(
-      unit,
-      (candidate) => !this.#custody.reasonToWait(unit.name, candidate.id),
-    );
+    const isFree = ({ id }: PlacedMachine): boolean => !this.#custody.reasonToWait(unit.name, id);
+    let machine = this.#placement.find(unit, isFree);
+    if (machine && this.#limits.obstacle(unit, machine)) {
+      machine = this.#placement.find(unit, (other) => isFree(other) && !this.#limits.obstacle(unit, other));
+      if (!machine) this.#delayed.add(unit.name);
+    }
     if (!machine) {
       this.#seekers.add(unit);
       return undefined;
     }
     const least = `least loaded eligible machine (${machine.units.size} units)`;
     const about = { unit: unit.name, machine: machine.id, settles: this.#registry.releases.has(unit.name) };
-    if (from) this.#takeFrom(unit, from);
+    if (from) {
+      this.#takeFrom(unit, from);
+      this.#limits.moved(unit, machine);
+    }
     this.#giveTo(unit, machine);
     const reason = from ? `machine ${from.id} is gone; ${least}` : least;
     this.#decide(unit, reason);
@@ -227,9 +249,13 @@ export class Engine {
     const unit = this.#placement.units.get(name);
     if (!unit?.unit) return null;
     const verdicts = [...this.#placement.machines.values()].sort(byLoad).map((machine): MachineVerdict => {
-      const description = this.#table.machines.get(machine.id)?.report.machine;
       const obstacle = this.#obstacleNow(unit, machine) ?? null;
-      return { id: machine.id, name: description?.name ?? "", units: machine.units.size, obstacle };
+      return {
+        id: machine.id,
+        name: this.#table.nameOf(machine.id) ?? "",
+        units: machine.units.size,
+        obstacle,
+      };
     });
     const lost = this.#registry.lostOf(unit.unit);
     return {
@@ -247,7 +273,8 @@ export class Engine {
     return (
       (keeps(machine, unit) ? undefined : unavailability(machine)) ??
       this.#custody.reasonToWait(unit.name, machine.id) ??
-      this.#placement.obstacle(unit, machine)
+      this.#placement.obstacle(unit, machine) ??
+      this.#limits.obstacle(unit, machine)
     );
   }
 
@@ -274,6 +301,7 @@ export class Engine {
     const stays = unit.unit?.requirements === next?.requirements && unit.at === at;
     if (stays && isUp(unit.unit) === isUp(next)) unit.unit = next;
     else this.#replace(unit, next, at);
+    if (!next) this.#delayed.delete(name);
     if (!next && release === undefined) this.#placement.forget(unit);
     this.#seekers.delete(unit);
     this.#wake(unit);
@@ -309,6 +337,7 @@ export class Engine {
     const machine = this.#placement.machine(id);
     const condition = this.#table.conditionOf(id, now);
     if (condition === "gone") this.#forgetReports(id);
+    this.#limits.machinesChanged(now);
     const known = this.#table.machines.get(id)?.report.machine;
     const metadata = known ? this.#registry.metadataOf(known) : null;
     this.#placement.update(machine, {

@@ -3,6 +3,7 @@
  * missed reports, and *gone* after its TTL. A machine that never reported to this engine, but that the registry names, is
  * suspect until a full TTL has passed since the engine began: an earlier engine may have confirmed it just before.
  */
+import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
 import { type MachineDescription, type MachineReport, reportPeriodMs, type UnitReport } from "./report.ts";
 
@@ -12,6 +13,10 @@ export interface KnownMachine {
   /** The last report, but for its units. */
   readonly report: Omit<MachineReport, "units" | "gone">;
   readonly receivedAt: Instant;
+  /** Since then it has reported without a gap, a restart or a drain. */
+  readonly steadySince: Instant;
+  /** How often it has come back after it was gone, without a long steady time in between. */
+  readonly returns: number;
   /** Every unit that the machine holds, by name. */
   readonly units: ReadonlyMap<string, UnitReport>;
 }
@@ -37,6 +42,24 @@ export const machinesMax = 10_000;
 /** A machine with this TTL or a longer one reports at the longest period, so a lower limit could declare it gone between two reports. */
 const ttlLimitMinMs = 30_000;
 
+/** How long a machine must be steady to count as stable. It doubles with each return, so a flapping machine never is. */
+const stableAfterMs = { first: 60_000, max: 960_000 } as const;
+
+/** The host records of a cluster created by `agent init`. Unlike reports, they outlast a leader. */
+export interface JoinedHosts {
+  /** Machine IDs, without those of removed hosts. Null until the records have been read. */
+  readonly ids: ReadonlySet<string> | null;
+  nameOf(machine: string): string | undefined;
+  hasSubnet(machine: string): boolean;
+}
+
+export interface MachineTableOptions {
+  readonly ttlMs: number;
+  readonly since: Instant;
+  readonly hasFencedUnits?: (machine: string) => boolean;
+  readonly joined?: JoinedHosts | undefined;
+}
+
 export interface LostMachine {
   readonly machine: MachineDescription;
   readonly receivedAt: Instant;
@@ -46,16 +69,19 @@ export class MachineTable {
   readonly #ttlMs: number;
   #since: Instant;
   readonly #machines: Machines = new Map();
-  /** Only for display: scheduling does not depend on it. */
-  readonly #lost = new Map<string, LostMachine>();
+  readonly #lost = new Map<string, LostMachine & Pick<KnownMachine, "returns">>();
+  /** The machines that have left in order. */
+  readonly #left = new Map<string, LostMachine & Pick<KnownMachine, "returns">>();
   /** By machine id, who was refused last, and whether the other one has reported since: then it is no earlier boot of the same host. */
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
-  /** With their host names, because a machine may be unreachable without ever having reported to this engine. They outlast `forget`. */
-  readonly #unreachable = new Map<string, string>();
+  /** They outlast `forget`. */
+  readonly #unreachable = new Set<string>();
+  readonly joined: JoinedHosts | undefined;
 
   readonly #hasFencedUnits: (machine: string) => boolean;
 
-  constructor(options: { ttlMs: number; since: Instant; hasFencedUnits?: (machine: string) => boolean }) {
+  constructor(options: MachineTableOptions) {
+    this.joined = options.joined;
     this.#hasFencedUnits = options.hasFencedUnits ?? (() => true);
     this.#ttlMs = options.ttlMs;
     this.#since = options.since;
@@ -100,8 +126,8 @@ export class MachineTable {
     return this.#unreachable.has(machine);
   }
 
-  markUnreachable(machine: string, name: string): void {
-    this.#unreachable.set(machine, name);
+  markUnreachable(machine: string): void {
+    this.#unreachable.add(machine);
     if (this.#unreachable.size > lostMax) this.#unreachable.delete(this.#unreachable.keys().next().value!);
   }
 
@@ -109,10 +135,37 @@ export class MachineTable {
     return this.#machines.size < machinesMax || this.#machines.has(machine);
   }
 
-  /** The host name, also of a machine that is gone. */
+  /** The host name, also of a machine that is gone or has not reported to this engine. */
   nameOf(machine: string): string | undefined {
-    const known = this.#machines.get(machine)?.report ?? this.#lost.get(machine);
-    return known?.machine.name ?? this.#unreachable.get(machine);
+    return this.descriptionOf(machine)?.name ?? this.joined?.nameOf(machine);
+  }
+
+  /** From its last report, also if it is gone. */
+  descriptionOf(machine: string): MachineDescription | undefined {
+    return (this.#machines.get(machine)?.report ?? this.#lost.get(machine) ?? this.#left.get(machine))
+      ?.machine;
+  }
+
+  isRemoved(machine: string): boolean {
+    return this.joined?.ids?.has(machine) === false;
+  }
+
+  /** For how many milliseconds each machine that should report has not. `named`: the machines that the registry names. */
+  silences(named: Iterable<string>, now: Instant): Map<string, number> {
+    const silences = new Map<string, number>();
+    for (const id of this.joined?.ids ?? [...named, ...this.#machines.keys(), ...this.#lost.keys()]) {
+      const last = this.#machines.get(id) ?? this.#lost.get(id);
+      if (!this.#left.has(id) && this.conditionOf(id, now) !== "live")
+        silences.set(id, now - (last?.receivedAt ?? this.#since));
+    }
+    return silences;
+  }
+
+  /** 0 for a stable machine, and infinite for one that is not live. */
+  stableInMs(machine: string, now: Instant): number {
+    if (this.conditionOf(machine, now) !== "live") return Number.POSITIVE_INFINITY;
+    const { steadySince, returns } = this.#machines.get(machine)!;
+    return Math.max(0, steadySince + backoffMs(stableAfterMs, Math.max(1, returns)) - now);
   }
 
   /** Whether the report can be taken: it is the newest, and what it builds on is known. */
@@ -128,7 +181,9 @@ export class MachineTable {
   take({ units, gone, ...report }: MachineReport, now: Instant): ReportChange {
     const { id } = report.machine;
     const old = this.#machines.get(id);
+    const former = this.#lost.get(id) ?? this.#left.get(id);
     this.#lost.delete(id);
+    this.#left.delete(id);
     this.#unreachable.delete(id);
     const refused = this.#refused.get(id);
     if (refused?.incarnation === report.incarnation) this.#refused.delete(id);
@@ -142,7 +197,11 @@ export class MachineTable {
       held.set(unit.name, unit);
     }
     const wasLive = old !== undefined && this.conditionOf(id, now) === "live";
-    this.#machines.set(id, { report, receivedAt: now, units: held });
+    const isSteady = wasLive && report.session === old.report.session && !old.report.machine.draining;
+    const steadySince = isSteady ? old.steadySince : now;
+    const recent = now - steadySince < stableAfterMs.max ? (old?.returns ?? 0) : 0;
+    const returns = former ? former.returns + 1 : recent;
+    this.#machines.set(id, { report, receivedAt: now, steadySince, returns, units: held });
     return {
       machine:
         !wasLive ||
@@ -184,9 +243,12 @@ export class MachineTable {
   /** Forgets the reports of a machine that is gone. One without a report is gone after the first TTL anyway. */
   forget(machine: string): void {
     const known = this.#machines.get(machine);
-    if (known && !known.report.left)
-      this.#lost.set(machine, { machine: known.report.machine, receivedAt: known.receivedAt });
-    if (this.#lost.size > lostMax) this.#lost.delete(this.#lost.keys().next().value!);
+    if (known) {
+      const { report, receivedAt, returns } = known;
+      const list = report.left ? this.#left : this.#lost;
+      list.set(machine, { machine: report.machine, receivedAt, returns });
+      if (list.size > lostMax) list.delete(list.keys().next().value!);
+    }
     this.#machines.delete(machine);
     this.#refused.delete(machine);
   }

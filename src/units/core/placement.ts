@@ -62,7 +62,7 @@ export class Placement {
   #globalsInOrder: PlacedUnit[] | null = null;
   readonly #patterns = new PatternIndex();
   readonly #moves = new MoveGraph();
-  readonly #reservations = new Reservations();
+  readonly reservations: Reservations = new Reservations();
   /** Machines that take units, least loaded first, then by id. */
   readonly #open: PlacedMachine[] = [];
   /** Open machines by `key=value`, and by the beginning of their id. */
@@ -91,6 +91,8 @@ export class Placement {
     for (const peer of old?.requirements.peers ?? []) this.#followers.delete(peer, placed);
     for (const peer of unit?.requirements.peers ?? []) this.#followers.add(peer, placed);
     const [before, after] = [old?.requirements.replica?.spareFor, unit?.requirements.replica?.spareFor];
+    this.reservations.countSlot(old?.requirements.replica, -1);
+    this.reservations.countSlot(unit?.requirements.replica, 1);
     if (before) this.#spares.delete(before, placed);
     if (after) this.#spares.add(after, placed);
     if (unit?.requirements.global) this.#globals.set(placed.name, placed);
@@ -205,7 +207,7 @@ export class Placement {
     for (const pattern of unit.matching) count(machine.matched, pattern, 1);
     for (const pattern of unit.conflicts) count(machine.patterns, pattern, 1);
     const { replica } = unit.unit!.requirements;
-    if (replica) this.#reservations.change(replica, machine, 1);
+    if (replica) this.reservations.change(replica, machine, 1);
   }
 
   leave(unit: PlacedUnit, machine: PlacedMachine): void {
@@ -217,7 +219,7 @@ export class Placement {
     for (const pattern of unit.matching) count(machine.matched, pattern, -1);
     for (const pattern of unit.conflicts) count(machine.patterns, pattern, -1);
     const replica = unit.unit?.requirements.replica;
-    if (replica) this.#reservations.change(replica, machine, -1);
+    if (replica) this.reservations.change(replica, machine, -1);
   }
 
   /**
@@ -292,7 +294,7 @@ export class Placement {
     const isEligible = (machine: PlacedMachine): boolean =>
       (isOpen(machine) || keeps(machine, unit)) && allows(machine) && this.isAble(unit, machine);
     const { replica } = unit.unit!.requirements;
-    if (replica) return this.#reservations.best(replica, this.#candidates(unit), isEligible);
+    if (replica) return this.reservations.best(replica, this.#candidates(unit), isEligible);
     for (const machine of this.#candidates(unit)) if (isEligible(machine)) return machine;
     return undefined;
   }

@@ -81,6 +81,26 @@ function shortage(needs: ReplicaNeeds, cpuMillis: number, memoryBytes: number): 
 export class Reservations {
   /** Replicas on each host, by version of a service. A rollout spreads the new version without regard to the old one. */
   readonly #groups = new Map<string, Map<Host, number>>();
+  /** The units in each slot of a service, placed or not. */
+  readonly #slots = new Map<string, Map<number, number>>();
+
+  countSlot(needs: ReplicaNeeds | null | undefined, by: 1 | -1): void {
+    if (!needs?.slot) return;
+    const slots = this.#slots.get(needs.service) ?? new Map<number, number>();
+    count(slots, needs.slot, by);
+    if (slots.size > 0) this.#slots.set(needs.service, slots);
+    else this.#slots.delete(needs.service);
+  }
+
+  /** The number of replicas of the service, without spares and replacements. */
+  slotsOf(needs: ReplicaNeeds): number {
+    return this.#slots.get(needs.service)?.size ?? 0;
+  }
+
+  /** The number of replicas of this version on each host. */
+  hostsOf(needs: ReplicaNeeds): ReadonlyMap<Host, number> {
+    return this.#groups.get(groupOf(needs)) ?? new Map();
+  }
 
   change(needs: ReplicaNeeds, host: Host, by: 1 | -1): void {
     host.reserved.cpuMillis += by * needs.cpuMillis;
@@ -126,7 +146,7 @@ export class Reservations {
   }
 }
 
-function groupOf({ service, version }: ReplicaNeeds): string {
+export function groupOf({ service, version }: ReplicaNeeds): string {
   return `${service}/${version}`;
 }
 

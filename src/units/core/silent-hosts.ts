@@ -14,6 +14,11 @@ const silentMax = { share: 1 / 3, count: 32 } as const;
 const silenceMs = { first: 8000, max: 32_000 } as const;
 const failureMemoryMs = 600_000;
 
+/** How many of `total` machines may be silent before the leader doubts its own view. */
+export function silentMaxOf(total: number): number {
+  return Math.max(1, Math.min(silentMax.count, Math.floor(total * silentMax.share)));
+}
+
 export class SilentHosts {
   readonly #registry: Registry;
   readonly #table: MachineTable;
@@ -29,17 +34,17 @@ export class SilentHosts {
     const [registry, table] = [this.#registry, this.#table];
     const silent = [...registry.machinesWithUnits].filter((id) => table.conditionOf(id, now) === "suspect");
     const total = table.machines.size + silent.filter((id) => !table.machines.has(id)).length;
-    if (silent.length > Math.max(1, Math.min(silentMax.count, total * silentMax.share))) return [];
+    if (silent.length > silentMaxOf(total)) return [];
     const inDoubt = silent.filter((id) => !table.isUnreachable(id) && this.#hasReplicas(id));
     return inDoubt.length > 0 ? inDoubt.filter((id) => this.#isPastBackoff(id, now)) : null;
   }
 
   /** A probe got no answer. False if that proves nothing, because the machine has reported meanwhile, or too many others are silent. */
-  markUnreachable(machine: string, name: string, now: Instant): boolean {
+  markUnreachable(machine: string, now: Instant): boolean {
     if (!this.toProbe(now)?.includes(machine)) return false;
     for (const id of this.#failures.keys()) if (this.#failuresOf(id, now) === 0) this.#failures.delete(id);
     this.#failures.set(machine, { count: this.#failuresOf(machine, now) + 1, at: now });
-    this.#table.markUnreachable(machine, name);
+    this.#table.markUnreachable(machine);
     return true;
   }
 

@@ -13,6 +13,7 @@ import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { type Decision, Engine } from "../core/engine.ts";
 import { MachineTable, machinesMax } from "../core/machine-table.ts";
+import { outageRoundMs } from "../core/outage.ts";
 import type { RegistryDelta } from "../core/registry.ts";
 import { duplicateIdAdvice, type MachineReport, otherTtlAdvice, type ReportAnswer } from "../core/report.ts";
 import { validateReport } from "../core/report-validation.ts";
@@ -21,7 +22,7 @@ import { EngineClaim, isStoreFull } from "./engine-claim.ts";
 import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { decisionsPerWrite, EngineWrites } from "./engine-writes.ts";
 import { HostProber } from "./host-prober.ts";
-import type { FindHost, PeerHttp } from "./ports.ts";
+import type { FindHost, PeerHttp, WatchedHosts } from "./ports.ts";
 import type { RegistryView } from "./registry-view.ts";
 import { Settling } from "./settling.ts";
 
@@ -41,6 +42,7 @@ export interface EngineLoopModules {
   readonly onSuperseded?: () => void;
   /** Absent on a cluster without host records. */
   readonly findHost?: FindHost | undefined;
+  readonly joined?: WatchedHosts | undefined;
   /** Starts the service controller, which ends with this engine. */
   readonly startController?: ((context: EngineContext) => EngineCompanion) | undefined;
 }
@@ -86,6 +88,7 @@ export class EngineLoop {
   #triedAgainAt = Instant(Number.NEGATIVE_INFINITY);
   #timer: Timer | null = null;
   #silenceTimer: Timer | null = null;
+  #roundTimer: Timer | null = null;
   readonly #settling: Settling;
   #isInformed = false;
   readonly #introductions = Promise.withResolvers<void>();
@@ -113,6 +116,7 @@ export class EngineLoop {
       Instant(modules.clock.now() + introductionMs),
       this.#introductions.resolve,
     );
+    modules.joined?.onRemoval(() => this.#controller?.machinesChanged(), signal);
     this.#begun = this.#begin();
   }
 
@@ -128,6 +132,7 @@ export class EngineLoop {
     this.#settling.close();
     this.#controller?.close();
     this.#timer?.cancel();
+    this.#roundTimer?.cancel();
     this.#silenceTimer?.cancel();
   }
 
@@ -248,6 +253,7 @@ export class EngineLoop {
       const table = new MachineTable({
         ttlMs: this.#options.ttlMs,
         since: now,
+        joined: this.#modules.joined,
         hasFencedUnits: (machine) => view.registry.hasFencedUnits(machine),
       });
       // Where there are no units it has nothing to do, and on servers that are called etcd there may never be one.
@@ -345,10 +351,20 @@ export class EngineLoop {
       if (decisions.length === decisionsPerWrite) this.#write(decisions.splice(0));
     }
     if (decisions.length > 0) this.#write(decisions);
+    if (running.engine.delayed.size > 0) this.#scheduleRound();
     if (!running.engine.hasWork(placing) || this.#writes.isFull) return;
     this.#busy = true;
     this.#timer = clock.at(Instant(this.#sliceEnd + pauseMs), () => {
       this.#busy = false;
+      this.#work();
+    });
+  }
+
+  #scheduleRound(): void {
+    const { clock } = this.#modules;
+    this.#roundTimer ??= clock.at(Instant(clock.now() + outageRoundMs), () => {
+      this.#roundTimer = null;
+      this.#running?.engine.startRound(clock.now());
       this.#work();
     });
   }
@@ -375,7 +391,7 @@ export class EngineLoop {
       const changed = running.engine.timePassed(clock.now());
       for (const machine of changed)
         if (running.table.conditionOf(machine, clock.now()) === "gone")
-          logger.warn({ machine }, "machine is gone");
+          logger.warn({ machine, name: running.table.nameOf(machine) }, "machine is gone");
       this.#work();
       if (changed.length > 0) {
         this.#controller?.machinesChanged();

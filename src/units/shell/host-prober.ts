@@ -55,7 +55,7 @@ export class HostProber {
     const { name = "", clientUrl: url } = (await this.#find(machine)) ?? {};
     const isUnreachable = url && (await http.isUnreachable(url, probeMs));
     this.#probing.delete(machine);
-    if (!isUnreachable || signal.aborted || !this.#hosts.markUnreachable(machine, name, clock.now())) return;
+    if (!isUnreachable || signal.aborted || !this.#hosts.markUnreachable(machine, clock.now())) return;
     logger.warn({ machine, name, url }, "machine is unreachable");
     changed();
   }

@@ -1,10 +1,16 @@
 /** Ports of the units module to the rest of the agent. */
+import type { JoinedHosts } from "../core/machine-table.ts";
 import type { HostIdentity } from "../core/report-validation.ts";
 
 export type { PassHolder } from "../../host/agent-client.ts";
 
 /** The host that joined with a machine ID, or null. Rejects with AgentError. */
 export type FindHost = (machineId: string) => Promise<HostIdentity | null>;
+
+export interface WatchedHosts extends JoinedHosts {
+  /** Calls `listener` when a host or a subnet lease may have been removed, until the signal aborts. */
+  onRemoval(listener: () => void, signal: AbortSignal): void;
+}
 
 /** Where the engine runs: the raft leader's agent, or the winner of an election through the store. */
 export interface LeaderLocator {

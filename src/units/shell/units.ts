@@ -31,7 +31,7 @@ import { EngineLoop } from "./engine-loop.ts";
 import { leaveMachine } from "./leaving.ts";
 import { MachineLoop } from "./machine-loop.ts";
 import { NameOrder } from "./name-order.ts";
-import type { FindHost, LeaderLocator, PeerHttp } from "./ports.ts";
+import type { FindHost, LeaderLocator, PeerHttp, WatchedHosts } from "./ports.ts";
 import { RegistryView } from "./registry-view.ts";
 import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
@@ -65,6 +65,7 @@ export interface UnitsModules {
   readonly http: PeerHttp;
   /** Absent on a cluster without host records. */
   readonly findHost?: FindHost | undefined;
+  readonly joined?: WatchedHosts | undefined;
   /** Starts the service controller, which runs for as long as this agent's engine does. */
   readonly startController?: (context: EngineContext) => EngineCompanion;
 }

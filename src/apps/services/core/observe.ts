@@ -17,7 +17,7 @@ import type { ReplicaView } from "./views.ts";
 export interface Cluster {
   readonly catalog: Catalog;
   readonly table: MachineTable;
-  readonly engine: Pick<Engine, "tryPlacing" | "explain">;
+  readonly engine: Pick<Engine, "tryPlacing" | "explain" | "delayed">;
   readonly now: Instant;
   readonly wallMs: number;
 }
@@ -114,8 +114,13 @@ function recordsOf(service: string, catalog: Catalog): Records {
   return { withdrawn: state?.withdrawn ?? [], completed: state?.completed ?? [], versions };
 }
 
-export function hostName(machine: string, { table }: Cluster): string {
-  return table.nameOf(machine) || machine.slice(0, 8);
+/** The name for every message. A volume still has the name of a host that has no record, or that was removed under an earlier leader. */
+export function hostName(machine: string, { table, catalog }: Pick<Cluster, "table" | "catalog">): string {
+  return (
+    table.nameOf(machine) ||
+    catalog.allVolumes().find((volume) => volume.machine === machine)?.host ||
+    machine.slice(0, 8)
+  );
 }
 
 /**
