@@ -136,7 +136,7 @@ async function openHost(
     gateway: () => subnet()?.gateway ?? null,
     balancedRevision: () => balancer.report?.revision,
     connected: (addresses) => connectedAmong(addresses, subnet(), clock),
-    report: (report) => units.describe({ ingress: report }),
+    report: (report, isUrgent) => units.describe({ ingress: report }, isUrgent),
   });
   const unwatch = attacher?.onChange(() => ingress.refresh());
   const close = (): Promise<void> => {

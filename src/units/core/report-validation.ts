@@ -212,7 +212,7 @@ function validBalancer({ revision, busyPorts, problem }: BalancerReport, registr
 }
 
 function validIngress(
-  { revision, requests, connections, problem, traffic }: IngressReport,
+  { revision, requests, connections, problem, rejectedRoutes, traffic }: IngressReport,
   registry: Registry,
 ): IngressReport {
   const addresses = (list: readonly string[]): string[] =>
@@ -221,6 +221,11 @@ function validIngress(
     revision: Math.min(revision, registry.revision),
     requests: addresses(requests),
     connections: addresses(connections),
+    ...(rejectedRoutes && {
+      rejectedRoutes: rejectedRoutes
+        .slice(0, reportLimits.trafficEntries)
+        .map((id) => line(id, reportLimits.url)),
+    }),
     ...(traffic && { traffic: validTraffic(traffic) }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
   };
@@ -238,6 +243,7 @@ function validTraffic({ replicas, routes }: TrafficReport): TrafficReport {
     routes: routes.slice(0, reportLimits.trafficEntries).map((each) => ({
       id: line(each.id, reportLimits.url),
       ...counts(each),
+      repeats: Math.min(each.repeats, counts(each).failures),
       failingMs: Math.min(each.failingMs, reportLimits.failingMs),
     })),
   };

@@ -41,6 +41,8 @@ export interface IngressReport {
   readonly connections: readonly string[];
   /** Why the proxy serves nothing, or something outdated. */
   readonly problem?: string;
+  /** The IDs of the routes that respond with 503, because the proxy cannot load them. */
+  readonly rejectedRoutes?: readonly string[];
   /** Absent without recent requests, and in older releases. */
   readonly traffic?: TrafficReport;
 }
@@ -63,7 +65,9 @@ export interface TrafficReport {
 /** The latest requests of a route. A failure is a status of 5xx that the client received. */
 export interface RouteTraffic extends RequestCounts {
   readonly id: string;
-  /** The time from the first to the latest failure, since most requests have been failing. */
+  /** The failures with the same client and path as the failure before. */
+  readonly repeats: number;
+  /** For how long these requests have kept failing. */
   readonly failingMs: number;
 }
 
@@ -237,6 +241,7 @@ function isIngressReport(report: unknown): boolean {
     isCount(report.revision) &&
     isTexts(report.requests) &&
     isTexts(report.connections) &&
+    isTexts(report.rejectedRoutes ?? []) &&
     isTexts([report.problem ?? ""]) &&
     (report.traffic === undefined || isTrafficReport(report.traffic))
   );
@@ -251,7 +256,7 @@ function isTrafficReport(report: unknown): boolean {
   return (
     isObject(report) &&
     isList(report.replicas, "unit", ["requests", "failures"]) &&
-    isList(report.routes, "id", ["requests", "failures", "failingMs"])
+    isList(report.routes, "id", ["requests", "failures", "repeats", "failingMs"])
   );
 }
 

@@ -61,6 +61,7 @@ export class MachineLoop {
   #confirmed: boolean | null = null;
   /** When the last confirmed report was sent. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
+  #sentAt = 0;
   #duplicate = false;
   #wakeTimer: Timer | null = null;
   #reportTimer: Timer | null = null;
@@ -103,6 +104,15 @@ export class MachineLoop {
     this.#options = { ...this.#options, machine };
     this.registryChanged(null);
     this.#report();
+  }
+
+  /** A change that affects no unit. It is reported a second after the previous report, or with the next retry. */
+  updateFigures(machine: MachineDescription): void {
+    this.#options = { ...this.#options, machine };
+    if (this.#sending || this.#closed || !this.confirmed) return;
+    this.#reportAt(
+      Instant(this.#sentAt + Math.min(replicaReportPeriodMs, reportPeriodMs(this.#options.ttlMs))),
+    );
   }
 
   /** Says from now on that this machine is leaving: it gets nothing new, and the engine takes its units away. */
@@ -279,6 +289,7 @@ export class MachineLoop {
     this.#unreported = false;
     const { ttlMs } = this.#options;
     const sentAt = this.#now();
+    this.#sentAt = sentAt;
     const report = this.#nextReport();
     let answer: ReportAnswer | null = null;
     let problem = "";

@@ -141,9 +141,11 @@ export class UnitsModule implements UnitsService {
     description: Partial<
       Pick<UnitsOptions, "primaryIp" | "metadata" | "offer" | "balancer" | "ingress" | "fullDisks">
     >,
+    isUrgent = true,
   ): void {
     this.#options = { ...this.#options, ...description };
-    this.#machine?.describe(this.#description());
+    if (isUrgent) this.#machine?.describe(this.#description());
+    else this.#machine?.updateFigures(this.#description());
   }
 
   /** This machine's own, without those in the registry. */

@@ -4,7 +4,7 @@ import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
 import { authRules } from "./logins.ts";
-import { backendName, digest, protectionComment } from "./names.ts";
+import { backendName, digest, failureVariable, protectionComment } from "./names.ts";
 import { ambiguousPathRules, parentSegmentRule } from "./paths.ts";
 
 export interface PlannedRoute {
@@ -82,6 +82,7 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
       (route.stripPrefix || redirect) &&
       `http-request deny deny_status 404 if { path -m reg ^.{${route.path.length}}[^/] }`,
     ...bodyRules(route),
+    ...(redirect ? [] : failureRules(route, context.client)),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),
     // HTTP/1.1 has trailers only after a chunked body. Later versions keep the framing whatever the headers say.
@@ -102,6 +103,19 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
     ),
   ]);
   return userLines ? section(`userlist ${name}`, userLines) + backend : backend;
+}
+
+/** Counts the failures whose client or path differs from that of the previous one, and all failures of the route's front page. */
+function failureRules(route: Route, client: string): string[] {
+  const count = failureVariable(backendName(route));
+  const onFailure = (action: string): string => `http-after-response ${action} if { status ge 500 }`;
+  return [
+    `http-request set-var(txn.front) bool(1) if { pathq -m len ${route.path.length} }`,
+    onFailure(`set-var-fmt(txn.failure) %[${client}]/%[var(txn.path),crc32]`),
+    `acl repeated var(${count}_last),strcmp(txn.failure) eq 0`,
+    `${onFailure(`set-var(${count}) var(${count},0),add(1)`)} !repeated || { status ge 500 } { var(txn.front) -m found }`,
+    onFailure(`set-var(${count}_last) var(txn.failure)`),
+  ];
 }
 
 /** Text in a log-format string. */

@@ -29,6 +29,11 @@ export function backendName(route: Pick<Route, "host" | "path" | "exact">): stri
   );
 }
 
+/** HAProxy's variable with the number of a backend's distinct failures. */
+export function failureVariable(backend: string): string {
+  return `proc.failed_${digest(backend)}`;
+}
+
 /** A comment in the route's backend that identifies its `allow` and `basicAuth`. */
 export function protectionComment(route: Route): string | null {
   const { allow, basicAuth } = route;

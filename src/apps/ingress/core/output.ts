@@ -1,4 +1,5 @@
 /** Reads what HAProxy prints. It faces the internet, so its output is input: lines of an unexpected form are ignored. */
+import type { RequestCounts } from "../../../units/core/report.ts";
 import type { RouteCounts } from "./state.ts";
 
 export interface ServerUse {
@@ -38,7 +39,7 @@ export function parseServers(output: string): (ServerUse & { readonly isEnabled:
 }
 
 /** The columns of `show stat`. Later versions only append columns. */
-const column = { backend: 0, server: 1, sessions: 4, responses: 39, responseMs: 60 } as const;
+const column = { backend: 0, server: 1, sessions: 4, errors: 13, responses: 39, responseMs: 60 } as const;
 
 function statRows(output: string): string[][] {
   return output.split("\n").map((line) => line.split(",", column.responseMs + 1));
@@ -64,16 +65,68 @@ export function parseCounts(output: string): Map<string, RouteCounts> {
   const counts = new Map<string, RouteCounts>();
   for (const row of statRows(output)) {
     if (row[column.server] !== "BACKEND") continue;
-    // 1xx to 5xx, and others.
-    const responses = row.slice(column.responses, column.responses + 6).map((field) => Number(field) || 0);
+    const responses = responsesIn(row);
     counts.set(row[column.backend]!, {
-      requests: responses.reduce((sum, count) => sum + count, 0),
+      requests: total(responses),
       clientErrors: responses[3] ?? 0,
       serverErrors: responses[4] ?? 0,
       latencyMs: Number(row[column.responseMs]) || 0,
     });
   }
   return counts;
+}
+
+/** 1xx to 5xx, and others. */
+function responsesIn(row: readonly string[]): number[] {
+  return row.slice(column.responses, column.responses + 6).map(countIn);
+}
+
+function countIn(field: string): number {
+  return /^\d{1,14}$/.test(field) ? Number(field) : 0;
+}
+
+function total(counts: readonly number[]): number {
+  return counts.reduce((sum, count) => sum + count, 0);
+}
+
+export interface Activity {
+  readonly pid: number;
+  readonly responses: number;
+}
+
+/** From `show info` and the frontends' `show stat`. */
+export function parseActivity(output: string): Activity {
+  const frontends = output.match(/^\w+,FRONTEND,.*/gm) ?? [];
+  return {
+    pid: Number(/^Pid: (\d+)/m.exec(output)?.[1] ?? 0),
+    responses: total(frontends.flatMap((line) => responsesIn(line.split(",")))),
+  };
+}
+
+/** By BACKEND and BACKEND/SERVER, from `show stat`. Leaves out those without requests. */
+export function parseTallies(output: string): Map<string, RequestCounts> {
+  const tallies = new Map<string, RequestCounts>();
+  for (const row of statRows(output)) {
+    const [backend = "", server = ""] = row;
+    const isServer = serverPattern.test(server);
+    if (!isServer && server !== "BACKEND") continue;
+    const responses = responsesIn(row);
+    // Failed connections and responses, retries and redispatches. A server's row has no status for them.
+    const errors = isServer ? total(row.slice(column.errors, column.errors + 4).map(countIn)) : 0;
+    const counts = { requests: total(responses) + errors, failures: (responses[4] ?? 0) + errors };
+    if (counts.requests > 0) tallies.set(isServer ? `${backend}/${server}` : backend, counts);
+  }
+  return tallies;
+}
+
+/** The integers from `get var`, by name. */
+export function parseVariables(output: string): Map<string, number> {
+  return new Map(
+    Array.from(output.matchAll(/(proc\.\w+): type=sint value=<(\d+)>/g), (match) => [
+      match[1]!,
+      countIn(match[2]!),
+    ]),
+  );
 }
 
 /** Has the keys of `later`. */

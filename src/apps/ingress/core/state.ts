@@ -1,4 +1,5 @@
 /** What one host's proxy should serve, and what it reports. */
+import type { RequestCounts } from "../../../units/core/report.ts";
 import type { ServedCertificate } from "../../certificates/core/served.ts";
 import type { IngressSettings } from "../../spec/ingress.ts";
 import type { ServedRoute } from "../../spec/route.ts";
@@ -13,6 +14,7 @@ export interface Target {
   /** IPv4. */
   readonly address: string;
   readonly port: number;
+  readonly unit?: string;
 }
 
 export interface ProxyRoute {
@@ -43,6 +45,14 @@ export interface RouteCounts {
   readonly latencyMs: number;
 }
 
+export interface RequestTally extends RequestCounts {
+  /** Of a backend: the failures that did not repeat the one before. */
+  readonly distinctFailures: number;
+}
+
+/** By BACKEND, and by BACKEND/SERVER. */
+export type Tallies = ReadonlyMap<string, RequestTally>;
+
 export interface ProxyStatus {
   /** Such as `haproxy 2.6.12`, or the image. Null while it does not run. */
   readonly program: string | null;
@@ -58,6 +68,8 @@ export interface ProxyStatus {
 export interface ProxyPort {
   readonly status: ProxyStatus;
   onProblemChange(listener: () => void): void;
+  /** Calls `listener` every second with the requests that have ended since, for as long as the host should run a proxy. */
+  onRequests(listener: (added: Tallies) => void): void;
   /** Resolves when no new request goes to a target that `state` lacks, or the attempt has failed. Null stops the proxy and deletes its files. */
   apply(state: ProxyState | null): Promise<void>;
   /** The addresses of removed targets that still have open requests, in any worker process. */

@@ -29,7 +29,9 @@ export class RouteTable {
     const targetsOf = (upstream: string): Target[] =>
       replicas.flatMap((replica) => {
         const [address, port = 0] = [ipv4Of(replica), replica.routePorts?.[upstream]];
-        return address && Number.isInteger(port) && port > 0 && port < 65_536 ? { address, port } : [];
+        return address && Number.isInteger(port) && port > 0 && port < 65_536
+          ? { address, port, unit: replica.unit }
+          : [];
       });
     const targets = new Map([...new Set(routes.map(upstreamOf))].map((each) => [each, targetsOf(each)]));
     this.#services.set(

@@ -12,6 +12,7 @@ import { proxyFiles } from "../core/names.ts";
 import {
   addCounts,
   firstError,
+  parseActivity,
   parseBusyServers,
   parseCounts,
   parseServers,
@@ -27,11 +28,12 @@ import {
   withoutServers,
   withServers,
 } from "../core/servers.ts";
-import type { RouteCounts } from "../core/state.ts";
+import type { RouteCounts, Tallies } from "../core/state.ts";
 import { type ProxyProgram, renderUnit } from "../core/unit.ts";
 import { isDown, ProxyError } from "./errors.ts";
 import type { ProxyUnit } from "./ingress-unit.ts";
 import { Master, waitFor } from "./master.ts";
+import { Meter } from "./meter.ts";
 import { assertPortsFree, openFilesLimit } from "./program.ts";
 import type { RunDirectory } from "./run-directory.ts";
 import { RuntimeApi } from "./runtime-api.ts";
@@ -65,6 +67,7 @@ export class Haproxy {
   readonly master: Master;
   readonly #modules: HaproxyModules;
   readonly #api: RuntimeApi;
+  readonly #meter: Meter;
   #saved: Saved = { program: null, certificates: [], needsReload: true, counts: [] };
   #config: string | null = null;
   #configFile: string | null = null;
@@ -77,6 +80,7 @@ export class Haproxy {
   constructor(modules: HaproxyModules) {
     this.#modules = modules;
     this.#api = new RuntimeApi(modules.files.path);
+    this.#meter = new Meter(this.#api);
     this.master = new Master(this.#api, modules);
   }
 
@@ -111,6 +115,11 @@ export class Haproxy {
       if (isDown(error)) return null;
       throw error;
     }
+  }
+
+  /** The requests that have ended since the previous call. It may overlap calls of other methods. */
+  async newRequests(): Promise<Tallies> {
+    return this.#meter.read(parseActivity(await this.#api.worker("show info", "show stat -1 1 -1")));
   }
 
   async setServers(all: WantedServers): Promise<void> {

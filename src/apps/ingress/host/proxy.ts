@@ -2,11 +2,11 @@
 import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
-import type { ProxyPort, ProxyState, ProxyStatus, RouteCounts } from "../core/state.ts";
+import type { ProxyPort, ProxyState, ProxyStatus, RouteCounts, Tallies } from "../core/state.ts";
 import { type ProxyOptions, Reconciler, type ReconcilerModules } from "./reconciler.ts";
 import { RunDirectory } from "./run-directory.ts";
 
-export type ProxyModules = Omit<ReconcilerModules, "report">;
+export type ProxyModules = Omit<ReconcilerModules, "report" | "reportRequests">;
 
 const stopped: ProxyStatus = { program: null, problem: null, routeProblems: new Map(), pendingRoutes: [] };
 const removalRetryMs = 5000;
@@ -20,6 +20,7 @@ export class Proxy implements ProxyPort {
   #removal: Promise<void> = Promise.resolve();
   #retry: Timer | null = null;
   #problemChanged: (() => void) | null = null;
+  #requestsEnded: ((added: Tallies) => void) | null = null;
   #hasLeft = false;
   #isClosed = false;
 
@@ -40,12 +41,21 @@ export class Proxy implements ProxyPort {
     this.#problemChanged = listener;
   }
 
+  onRequests(listener: (added: Tallies) => void): void {
+    this.#requestsEnded = listener;
+  }
+
   async apply(state: ProxyState | null): Promise<void> {
     if (this.#isClosed) return;
     this.#retry?.cancel();
     if (state && !this.#hasLeft) {
       const report = (status: ProxyStatus): void => this.#report(status);
-      this.#reconciler ??= new Reconciler(this.#options, { ...this.#modules, report }, this.#removal);
+      const reportRequests = (added: Tallies): void => this.#requestsEnded?.(added);
+      this.#reconciler ??= new Reconciler(
+        this.#options,
+        { ...this.#modules, report, reportRequests },
+        this.#removal,
+      );
       return this.#reconciler.apply(state);
     }
     const closed = this.#reconciler?.close();

@@ -18,7 +18,7 @@ import type { ProxyConfig } from "../core/config.ts";
 import { addressOfServer, backendName } from "../core/names.ts";
 import type { ServerUse } from "../core/output.ts";
 import { type WantedServers, wantedServers } from "../core/servers.ts";
-import type { ProxyState, ProxyStatus, RouteCounts } from "../core/state.ts";
+import type { ProxyState, ProxyStatus, RouteCounts, Tallies } from "../core/state.ts";
 import { inheritedRoutes, pendingRoutes } from "../core/transition.ts";
 import type { ProxyProgram } from "../core/unit.ts";
 import { Checker } from "./checker.ts";
@@ -43,6 +43,7 @@ export interface ReconcilerModules {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly commands?: Pick<Commands, "find" | "run">;
+  readonly reportRequests: (added: Tallies) => void;
   readonly report: (status: ProxyStatus) => void;
 }
 
@@ -320,7 +321,9 @@ export class Reconciler {
 
   async #tick(): Promise<void> {
     const now = this.#modules.clock.now();
-    const hasStopped = this.#version !== null && !this.#needsRestart && !(await this.#responds());
+    const added = this.#version !== null && !this.#needsRestart ? await this.#poll() : new Map();
+    const hasStopped = added === null;
+    if (!this.#ended.signal.aborted) this.#modules.reportRequests(added ?? new Map());
     if (this.#problems.targets && this.#version !== null && !this.#needsRestart) await this.#targets.run();
     const isDue =
       this.#retryAt !== null &&
@@ -331,13 +334,13 @@ export class Reconciler {
     await this.#exclusive(() => this.#haproxy.sweep()).catch(() => {});
   }
 
-  /** False if the worker is gone or stuck. */
-  async #responds(): Promise<boolean> {
+  /** Null if the worker is gone or stuck. */
+  async #poll(): Promise<Tallies | null> {
     try {
-      return (await this.#haproxy.version()) !== null;
+      return await this.#haproxy.newRequests();
     } catch (error) {
       if (isStuck(error)) this.#noteFailure(error);
-      return !isStuck(error);
+      return isStuck(error) || isDown(error) ? null : new Map();
     }
   }
 

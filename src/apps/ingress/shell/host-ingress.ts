@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from "node:util";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
-import type { IngressReport } from "../../../units/core/report.ts";
+import type { IngressReport, TrafficReport } from "../../../units/core/report.ts";
+import { reportLimits } from "../../../units/core/report-validation.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { certificatesPrefix, servedCertificates, thumbprintIn } from "../../certificates/core/served.ts";
 import type { Directory, DirectoryChange } from "../../services/shell/directory.ts";
@@ -11,6 +12,7 @@ import { ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
 import { routeId } from "../../spec/route.ts";
 import type { ProxyPort, ProxyState } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
+import { TrafficLog } from "../core/traffic.ts";
 import type { HostStatus } from "../core/views.ts";
 
 export interface HostIngressModules {
@@ -24,7 +26,7 @@ export interface HostIngressModules {
   readonly balancedRevision: () => number | undefined;
   /** Those of the addresses to which this host has TCP connections, other than the proxy's. */
   readonly connected: (addresses: ReadonlySet<string>) => Promise<readonly string[]>;
-  readonly report: (report: IngressReport) => void;
+  readonly report: (report: IngressReport, isUrgent: boolean) => void;
   readonly clock: Clock;
 }
 
@@ -47,6 +49,8 @@ export class HostIngress {
   #revision = 0;
   #scannedAt = Number.NEGATIVE_INFINITY;
   #report: IngressReport | undefined;
+  #trafficLog = new TrafficLog();
+  #traffic: TrafficReport | undefined;
   #isClosed = false;
 
   constructor(machine: string, modules: HostIngressModules) {
@@ -57,6 +61,10 @@ export class HostIngress {
     for (const [name, endpoints] of directory.services) this.table.set(name, endpoints);
     directory.onChange((changes) => this.#take(changes));
     modules.proxy.onProblemChange(() => this.#report && this.#send(this.#report));
+    modules.proxy.onRequests((added) => {
+      this.#traffic = this.#trafficLog.update(added, this.table.routes, modules.clock.now());
+      if (this.#report) this.#send(this.#report, false);
+    });
     view.onChange(({ records, metadata, everywhere }) => {
       const isOwn = (key: string): boolean =>
         key === ingressSettingsKey || key.startsWith(certificatesPrefix);
@@ -131,6 +139,7 @@ export class HostIngress {
       this.#routesChanged = false;
       const state = this.#desired();
       if (state !== undefined) await proxy.apply(state);
+      if (state === null) [this.#trafficLog, this.#traffic] = [new TrafficLog(), undefined];
       if (this.table.routes.length > 0) this.#after("apply", refreshMs, () => this.refresh());
     }
     this.#revision = revision;
@@ -176,10 +185,18 @@ export class HostIngress {
     if (next.requests.length + next.connections.length > 0) again(pollMs.requests);
   }
 
-  #send({ revision, requests, connections }: IngressReport): void {
-    const { problem } = this.#modules.proxy.status;
-    const next = { revision, requests, connections, ...(problem && { problem }) };
-    if (!isDeepStrictEqual(next, this.#report) && !this.#isClosed) this.#modules.report(next);
+  #send({ revision, requests, connections }: IngressReport, isUrgent = true): void {
+    const { problem, routeProblems } = this.#modules.proxy.status;
+    const rejectedRoutes = [...routeProblems.keys()].slice(0, reportLimits.trafficEntries);
+    const next = {
+      revision,
+      requests,
+      connections,
+      ...(problem && { problem }),
+      ...(rejectedRoutes.length > 0 && { rejectedRoutes }),
+      ...(this.#traffic && { traffic: this.#traffic }),
+    };
+    if (!isDeepStrictEqual(next, this.#report) && !this.#isClosed) this.#modules.report(next, isUrgent);
     this.#report = next;
   }
 

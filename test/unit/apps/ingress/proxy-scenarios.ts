@@ -457,6 +457,35 @@ test("no request fails across reloads and target changes", async (t) => {
   for (const each of [agent, idle, session, idleH2]) each.destroy();
 });
 
+test("requests are counted by route and replica, with retried connections and without repeats", async (t) => {
+  const sums: Record<string, number[]> = {};
+  let readings = 0;
+  world.proxy.onRequests((added) => {
+    readings++;
+    for (const [key, tally] of added)
+      sums[key] = Object.values(tally).map((count, index) => count + (sums[key]?.[index] ?? 0));
+  });
+  await world.serve([
+    to([one], { host: "count.test" }),
+    to([one, { ...two, port: 1 }], { host: "retry.test" }),
+    to([], { host: "empty.test" }),
+  ]);
+  await until(() => readings > 0);
+  for (const path of ["/", "/drop", "/drop", "/fail", "/", "/fail"])
+    for (const host of ["count", "empty"]) await status(`https://${host}.test${path}`);
+  await status("https://count.test/fail", { localAddress: "127.0.0.7" });
+  for (const host of ["empty", "empty", "retry", "retry"]) await status(`https://${host}.test/`);
+  await until(() => sums["retry.test"]?.[0] === 2);
+  t.has(sums, {
+    "count.test": [7, 5, 3],
+    [`count.test/${one.address}:${one.port}`]: [7, 5, 0],
+    "empty.test": [8, 8, 7],
+    "retry.test": [2, 0, 0],
+  });
+  const [requests, failures] = sums[`retry.test/${two.address}:1`];
+  t.ok(failures > 0 && failures === requests);
+});
+
 test("removing a path fails no request that its parent can serve", async (t) => {
   await world.serve([to([one], {}), to([one], { path: "/api" })]);
   await until(() => world.proxy.status.pendingRoutes.length === 0);

@@ -113,7 +113,7 @@ export interface Replica extends Target {
   readonly urls: string[];
 }
 
-/** Responds with what it has received. /drop closes the connection, and WebSockets echo. */
+/** Responds with what it has received. /drop closes the connection, /fail responds with 500, and WebSockets echo. */
 export async function replica(address: string): Promise<Replica> {
   const [held, urls]: [http.ServerResponse[], string[]] = [[], []];
   const server = http.createServer(async (request, response) => {
@@ -125,6 +125,7 @@ export async function replica(address: string): Promise<Replica> {
     });
     request.on("end", () => {
       if (url === "/drop") socket.destroy();
+      else if (url === "/fail") response.writeHead(500).end();
       else if (url === "/hold") held.push(response.setHeader("content-type", "text/event-stream"));
       else {
         response.setHeader("x-powered-by", "test");

@@ -10,7 +10,12 @@ import {
 } from "../../../../src/apps/ingress/shell/delivery.ts";
 
 const route = { host: "a.example.com", path: "/", port: 80 };
-const replica = (machine, last) => ({ machine, addresses: [`10.5.0.${last}`], routePorts: { 80: 81 } });
+const replica = (machine, last) => ({
+  machine,
+  unit: `b@${last}`,
+  addresses: [`10.5.0.${last}`],
+  routePorts: { 80: 81 },
+});
 const serving = { name: "h1", status: readHostStatus({ program: "haproxy 2.6" }) };
 
 test("the table closes or leaves out bad records, and prefers the service with replicas", async (t) => {
@@ -22,7 +27,7 @@ test("the table closes or leaves out bad records, and prefers the service with r
     replicas: [replica("m3", 3)],
     silent: [replica("m1", 1), replica("m2", 2)],
   });
-  const targets = [3, 1].map((last) => ({ address: `10.5.0.${last}`, port: 81 }));
+  const targets = [3, 1].map((last) => ({ address: `10.5.0.${last}`, port: 81, unit: `b@${last}` }));
   const closed = {
     service: "a",
     route: { host: "c.example.com", path: "/", port: 1, allow: [] },

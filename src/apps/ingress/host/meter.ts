@@ -1,0 +1,61 @@
+/** Reads the requests that HAProxy has finished since the previous reading. */
+import { failureVariable } from "../core/names.ts";
+import { type Activity, parseTallies, parseVariables } from "../core/output.ts";
+import type { RequestTally, Tallies } from "../core/state.ts";
+import type { RuntimeApi } from "./runtime-api.ts";
+
+const none: RequestTally = { requests: 0, failures: 0, distinctFailures: 0 };
+
+export class Meter {
+  readonly #api: RuntimeApi;
+  #activity: Activity | null = null;
+  #totals: Tallies = new Map();
+
+  constructor(api: RuntimeApi) {
+    this.#api = api;
+  }
+
+  /** Sends no command to an idle proxy. Rejects with ProxyError. */
+  async read(activity: Activity): Promise<Tallies> {
+    const added = new Map<string, RequestTally>();
+    const isSameWorker = activity.pid === this.#activity?.pid;
+    if (isSameWorker && activity.responses === this.#activity?.responses) return added;
+    const before: Tallies = isSameWorker ? this.#totals : new Map();
+    const totals = await this.#readTotals(before);
+    // The requests of an adopted worker may be of any age.
+    for (const [key, total] of this.#activity ? totals : []) {
+      const known = before.get(key) ?? none;
+      // A server that was deleted and added again counts from zero.
+      const start = known.requests > total.requests ? none : known;
+      if (total.requests > start.requests)
+        added.set(key, {
+          requests: total.requests - start.requests,
+          failures: Math.max(0, total.failures - start.failures),
+          distinctFailures: Math.max(0, total.distinctFailures - start.distinctFailures),
+        });
+    }
+    [this.#activity, this.#totals] = [activity, totals];
+    return added;
+  }
+
+  async #readTotals(before: Tallies): Promise<Tallies> {
+    const counts = [...parseTallies(await this.#api.worker("show stat -1 6 -1"))];
+    const names = new Map(
+      counts
+        .filter(
+          ([key, { failures }]) => !key.includes("/") && failures !== (before.get(key) ?? none).failures,
+        )
+        .map(([backend]) => [backend, failureVariable(backend)]),
+    );
+    const values = parseVariables(
+      await this.#api.worker(...Array.from(names.values(), (name) => `get var ${name}`)),
+    );
+    return new Map(
+      counts.map(([key, each]) => {
+        const distinctFailures =
+          values.get(names.get(key) ?? "") ?? (before.get(key) ?? none).distinctFailures;
+        return [key, { ...each, distinctFailures }];
+      }),
+    );
+  }
+}
