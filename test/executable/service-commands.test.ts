@@ -52,7 +52,8 @@ test("the life of a service and a job", { skip: notBuilt }, async (t) => {
 
   t.match(await deploy("web", `/bin/sh -c "echo cannot open config; exit 3"`, "Replicas=2"), {
     code: 1,
-    stderr: /version 2 failed: web@3.service .*rolled back to version 1\n.*\n {2}cannot open config\n/,
+    stderr:
+      /version 2 failed: web@3.service .*rolled back to version 1, 2 of 2 replicas healthy\n.*\n {2}cannot open config\n/,
   });
   t.strictSame(await units(), first, "the running version is untouched");
 

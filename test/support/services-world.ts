@@ -34,6 +34,8 @@ const resultOf = {
     problem: "exec health check failed: exited with status 1: PRIVATE",
   },
   hang: { health: "starting" },
+  reject: { health: "starting", rejectsCheck: true, problem: "GET / returned 500" },
+  unproven: { health: "healthy" },
   succeed: { health: "succeeded", exitStatus: 0 },
   fail: { health: "failed", exitStatus: 3, problem: "exited with status 3" },
 };

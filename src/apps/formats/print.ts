@@ -2,7 +2,13 @@
 import { shortDurationText } from "../../base/duration.ts";
 import { localName } from "../spec/names.ts";
 import type { Route } from "../spec/route.ts";
-import { type ContainerSpec, defaultSpec, type HealthProbe, type ServiceSpec } from "../spec/spec.ts";
+import {
+  type ContainerSpec,
+  defaultSpec,
+  defaultStartPeriodMs,
+  type HealthProbe,
+  type ServiceSpec,
+} from "../spec/spec.ts";
 
 export type FileFormat = "compose" | "unit";
 
@@ -276,9 +282,10 @@ function deploySettings(spec: ServiceSpec): Setting[] {
   ];
 }
 
-function healthSettings({ health, imageHealth }: ServiceSpec): Setting[] {
+function healthSettings({ health, imageHealth, rollout }: ServiceSpec): Setting[] {
   const { intervalMs, timeoutMs, retries, startPeriodMs } = health ?? imageHealth ?? {};
   const probe = health?.probe;
+  const hasDefaultStart = health?.startPeriodMs === defaultStartPeriodMs && !rollout.keepsStartPeriod;
   const isDockers = !probe || probe.type === "exec";
   const path = (key: string): string | undefined => (isDockers ? `healthcheck.${key}` : undefined);
   // Compose has other defaults than [X-Deploy], so its checks state every value.
@@ -297,7 +304,7 @@ function healthSettings({ health, imageHealth }: ServiceSpec): Setting[] {
     deployKey("HealthInterval", time(unless(5000, intervalMs)), path("interval")),
     deployKey("HealthTimeout", time(unless(3000, timeoutMs)), path("timeout")),
     deployKey("HealthRetries", unless(3, retries), path("retries")),
-    deployKey("HealthStartPeriod", time(unless(60_000, startPeriodMs)), path("start_period")),
+    deployKey("HealthStartPeriod", hasDefaultStart ? null : time(startPeriodMs), path("start_period")),
   ];
 }
 

@@ -3,6 +3,7 @@
 import { podMountPoint } from "../spec/mounts.ts";
 import {
   defaultRollout,
+  defaultStartPeriodMs,
   isNamedVolume,
   type NetworkSpec,
   type PublishedPort,
@@ -224,6 +225,8 @@ function completeTiming(draft: Draft): void {
   if (timing && usesImageCheck) draft.move("health", "imageHealth");
   else if (timing)
     draft.problems.add(timing, `${timing.key} needs a health check; add one, or remove this key`);
+  else if (startMs === defaultStartPeriodMs)
+    draft.at(draft.originOf("health.startPeriodMs")!).set("rollout.keepsStartPeriod", true);
   if (draft.get("schedule") && draft.get("rollout.deadlineMs") === defaultRollout.deadlineMs)
     draft.at(draft.originOf("rollout.deadlineMs")!).set("rollout.limitsRuns", true);
 }

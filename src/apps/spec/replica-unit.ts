@@ -37,6 +37,8 @@ export interface ReplicaSettings
   readonly healthyForMs: number;
   /** Absent in the units of earlier releases. */
   readonly deadlineMs?: number;
+  /** Without a check, the replica is not healthy until these ports accept connections. Earlier releases ignore it. */
+  readonly routePorts?: readonly number[];
   /** See Version.runtime. */
   readonly runtime?: 2;
   /** A job that succeeds as soon as the image is on the host. */

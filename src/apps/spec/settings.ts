@@ -26,8 +26,7 @@ const hints: readonly string[] = [
   "volumes.create",
   "imageHealth.disabled",
   "rollout.limitsRuns",
-  "rollout.trafficCheck=off",
-  "rebalance=off",
+  "rollout.keepsStartPeriod",
   "limitsOnly",
   "mayComplete",
   "container.dockerResolver",
@@ -38,10 +37,9 @@ export function withoutHints({
   imageHealth,
   limitsOnly: _limitsOnly,
   mayComplete: _mayComplete,
-  rebalance: _rebalance,
   ...spec
 }: ServiceSpec): ServiceSpec {
-  const { limitsRuns: _limitsRuns, trafficCheck: _trafficCheck, ...rollout } = spec.rollout;
+  const { limitsRuns: _limitsRuns, ...rollout } = spec.rollout;
   const volumes = spec.volumes.map(({ create: _create, ...volume }) => volume);
   const container =
     spec.container && (({ dockerResolver: _dockerResolver, ...rest }) => rest)(spec.container);
@@ -52,6 +50,12 @@ export function withoutHints({
     volumes,
     ...(imageHealth && !imageHealth.disabled && { imageHealth }),
   };
+}
+
+/** The flag is stored beside the spec, because a leader of an earlier release does not manage a spec with an unknown field. */
+export function withoutStartPeriodFlag(spec: ServiceSpec): ServiceSpec {
+  const { keepsStartPeriod, ...rollout } = spec.rollout;
+  return keepsStartPeriod === undefined ? spec : { ...spec, rollout };
 }
 
 const isNewer = (setting: string): boolean => !format1Settings.has(setting) && !hints.includes(setting);

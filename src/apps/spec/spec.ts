@@ -41,6 +41,7 @@ export const serviceLimits = {
 } as const;
 
 export const defaultDrainForMs = 5000;
+export const defaultStartPeriodMs = 60_000;
 export const networksMax = 32;
 export const portsMax = 512;
 
@@ -81,7 +82,7 @@ const health = object(
     timeoutMs: duration(100, hourMs).default(3000),
     retries: integer(1, 100).default(3).describe("Consecutive failures that make a replica unhealthy"),
     startPeriodMs: duration(0, hourMs)
-      .default(60_000)
+      .default(defaultStartPeriodMs)
       .describe("Until the first success, failures within this time after a start do not count"),
   },
   "HealthCheck",
@@ -113,6 +114,9 @@ const rollout = object(
     limitsRuns: flag
       .optional()
       .describe("Applies the deadline to scheduled runs even if it has the default value"),
+    keepsStartPeriod: flag
+      .optional()
+      .describe("In requests only: the file sets the start period, although to the default value"),
     trafficCheck: choice("off").optional().describe("Failed requests to the routes do not fail a rollout"),
   },
   "RolloutPolicy",

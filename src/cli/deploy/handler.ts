@@ -7,7 +7,7 @@ import type { DeployRequest, DeployResponse } from "../../apps/services/core/vie
 import { type Application, needsProjects } from "../../apps/spec/application.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { fallbackNotes, withoutNewerOptions } from "../../apps/spec/proxy-labels.ts";
-import { withoutHints } from "../../apps/spec/settings.ts";
+import { withoutHints, withoutStartPeriodFlag } from "../../apps/spec/settings.ts";
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -155,9 +155,16 @@ async function submit(
         throw failure("the server runs a release without projects and stored files; upgrade all servers");
       return submit(plain, client, terminal, simplify);
     }
+    if (error.detail.at?.field === "rollout.keepsStartPeriod")
+      return submit(
+        { ...body, services: body.services.map(withoutStartPeriodFlag) },
+        client,
+        terminal,
+        simplify,
+      );
     if (
       !simplify ||
-      !/(\.create|\.owner|\.dockerResolver|\.limitsRuns|\.trafficCheck|^(imageHealth|limitsOnly|mayComplete|rebalance))$/.test(
+      !/(\.create|\.owner|\.dockerResolver|\.limitsRuns|^(imageHealth|limitsOnly|mayComplete))$/.test(
         error.detail.at?.field ?? "",
       )
     )

@@ -201,8 +201,11 @@ export async function deadlineOf(
 }
 
 function outcomeText(change: ServiceChange, status: ServiceStatus): string {
-  const outcome = change.action === "cancel" ? aftermath(status) : `version ${change.version} is deployed`;
-  return `${outcome}, ${healthText(status)}${drainingText(status)}`;
+  const outcome =
+    change.action === "cancel"
+      ? aftermath(status)
+      : `version ${change.version} is deployed, ${healthText(status)}`;
+  return outcome + drainingText(status);
 }
 
 function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {

@@ -1,5 +1,5 @@
 /** Decides from a service's status whether a change that the cluster accepted has succeeded. */
-import type { ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
+import type { ReplicaView, ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
 
 export type Verdict =
   /** The controller will end the rollout, so the client needs no deadline. */
@@ -11,8 +11,8 @@ export type Verdict =
   | { readonly type: "failed"; readonly reason: string; readonly unit: string | null };
 
 export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict {
-  const { version, phase, failure } = status.rollout;
-  if (change.action === "cancel") return { type: phase === "rolling-back" ? "rolling" : "succeeded" };
+  const { version, phase, failure, replaced } = status.rollout;
+  if (change.action === "cancel") return cancelVerdict(change, status);
   const hasFailed = phase === "rolled-back" || phase === "paused";
   // An unchanged service may still show the failed rollout of another version.
   const isEarlierFailure =
@@ -22,13 +22,13 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
   if (version !== change.version && !isEarlierFailure)
     return {
       type: "failed",
-      reason: `version ${change.version} was superseded by a rollout of version ${version}`,
+      reason: `version ${change.version} was superseded by a rollout of version ${version}${replaced?.version === change.version ? ` while it was failing: ${replaced.reason}` : ""}`,
       unit: null,
     };
   if (!hasFailed && phase !== "deployed") return { type: "rolling" };
   if (hasFailed && !isEarlierFailure) {
     const reason = `version ${version} failed: ${failure?.reason ?? "unknown reason"}; ${aftermath(status)}`;
-    return { type: "failed", reason, unit: failure?.unit ?? null };
+    return { type: "failed", reason, unit: failure?.unit ?? unhealthyReplica(status)?.unit ?? null };
   }
   const replaces = change.action === "create" || change.action === "update";
   const { healthy, wanted, replicas } = status;
@@ -37,8 +37,43 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
   return { type: replaces || status.mode === "job" || isSettled ? "succeeded" : "converging" };
 }
 
-export function aftermath({ name, version, rollout }: ServiceStatus): string {
+function cancelVerdict(change: ServiceChange, status: ServiceStatus): Verdict {
+  const { version, phase } = status.rollout;
+  if (version !== change.version)
+    return {
+      type: "failed",
+      reason: `the rollback was superseded by a rollout of version ${version}`,
+      unit: null,
+    };
+  if (phase === "rolling-back") return { type: "rolling" };
+  if (status.mode === "job" || status.wanted === 0 || restoredCount(status) > 0) return { type: "succeeded" };
+  return { type: "failed", reason: aftermath(status), unit: unhealthyReplica(status)?.unit ?? null };
+}
+
+function isHealthy({ health }: ReplicaView): boolean {
+  return health === "healthy" || health === "stable";
+}
+
+/** A rollback that ends at its deadline may leave healthy replicas of the failed version. */
+function restoredCount({ replicas, version, wanted }: ServiceStatus): number {
+  return Math.min(wanted, replicas.filter((each) => each.version === version && isHealthy(each)).length);
+}
+
+function unhealthyReplica({ replicas, version }: ServiceStatus): ReplicaView | undefined {
+  return replicas.find((each) => each.version === version && !isHealthy(each) && each.problem);
+}
+
+export function aftermath(status: ServiceStatus): string {
+  const { name, version, rollout, mode, wanted } = status;
   if (rollout.phase === "paused")
     return `the rollout is paused; deploy a fix, or run agent service rollback ${name}`;
-  return version === null ? "no version is deployed" : `rolled back to version ${version}`;
+  if (version === null) return "no version is deployed";
+  const outcome = `rolled back to version ${version}`;
+  if (mode === "job" || status.status === "completed") return outcome;
+  const restored = restoredCount(status);
+  const counts = `${restored} of ${wanted} replicas healthy`;
+  if (restored === wanted) return `${outcome}, ${counts}`;
+  const replica = unhealthyReplica(status);
+  const cause = replica ? `; ${replica.unit}: ${replica.problem}` : "";
+  return `${outcome}, but it is ${restored === 0 ? "down" : "degraded"}: ${counts}${cause}`;
 }

@@ -239,7 +239,12 @@ function validTraffic({ replicas, routes }: TrafficReport): TrafficReport {
   return {
     replicas: replicas
       .slice(0, reportLimits.trafficEntries)
-      .map((each) => ({ unit: line(each.unit, reportLimits.name), ...counts(each) })),
+      .map((each) => ({
+        unit: line(each.unit, reportLimits.name),
+        ...counts(each),
+        unavailable: Math.min(each.unavailable, counts(each).failures),
+        repeats: Math.min(each.repeats, counts(each).failures),
+      })),
     routes: routes.slice(0, reportLimits.trafficEntries).map((each) => ({
       id: line(each.id, reportLimits.url),
       ...counts(each),
@@ -263,6 +268,7 @@ function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
     ...(typeof exitStatus === "number" && { exitStatus: Math.min(exitStatus, reportLimits.exitStatus) }),
     ...(health && replicaHealths.includes(health) && { health }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
+    ...(unit.rejectsCheck === true && { rejectsCheck: true }),
     ...(unit.cannotStart === true && { cannotStart: true }),
     ...(address && { address }),
     ...(address6 && { address6 }),

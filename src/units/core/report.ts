@@ -53,12 +53,22 @@ export interface RequestCounts {
   readonly failures: number;
 }
 
+export interface ReplicaCounts extends RequestCounts {
+  /** The failures without a response, or with the status 502, 503 or 504. */
+  readonly unavailable: number;
+  /** See RouteTraffic.repeats. */
+  readonly repeats: number;
+}
+
 export const replicaTrafficWindowMs = 60_000;
 
 /** The hosts keep the history, so that a new leader knows it from their first reports. */
 export interface TrafficReport {
-  /** Of the last `replicaTrafficWindowMs`. A failure is a status of 5xx or a failed connection, also if another replica then responded. */
-  readonly replicas: readonly (RequestCounts & { readonly unit: string })[];
+  /**
+   * Of the last seconds, or with little traffic of up to `replicaTrafficWindowMs`. A failure is a status of 5xx or a failed connection,
+   * also if another replica then responded.
+   */
+  readonly replicas: readonly (ReplicaCounts & { readonly unit: string })[];
   readonly routes: readonly RouteTraffic[];
 }
 
@@ -255,7 +265,7 @@ function isTrafficReport(report: unknown): boolean {
     );
   return (
     isObject(report) &&
-    isList(report.replicas, "unit", ["requests", "failures"]) &&
+    isList(report.replicas, "unit", ["requests", "failures", "unavailable", "repeats"]) &&
     isList(report.routes, "id", ["requests", "failures", "repeats", "failingMs"])
   );
 }

@@ -52,6 +52,8 @@ export interface SystemdState {
   readonly problem?: string;
   /** The problem arose before the program began, so another host may not have it. */
   readonly cannotStart?: true;
+  /** It is not stable yet, and its last check got an HTTP error that does not mean "try later". */
+  readonly rejectsCheck?: true;
   /** Its overlay address. */
   readonly address?: string;
   /** Its IPv6 address, if it has one of each family. */
@@ -84,6 +86,7 @@ const stateFields = [
   "health",
   "problem",
   "cannotStart",
+  "rejectsCheck",
   "address",
   "address6",
   "imageVolumes",

@@ -45,6 +45,23 @@ test("the verdict on a change", async (t) => {
     t.equal(verdictOf(change(action), seen).type, type, `${action}, ${seen.rollout.phase}`);
 });
 
+test("a verdict says whether the old version came back, and why a rollout was replaced", async (t) => {
+  const after = (health: string, problem: string | null) =>
+    status("rolled-back", { version: 1, replicas: [{ unit: "web@3.service", version: 1, health, problem }] });
+  t.match(verdictOf(change("update"), after("stable", null)), {
+    reason: /version 1, 1 of 1 replicas healthy$/,
+  });
+  t.same(verdictOf(change("cancel"), after("stable", null)), { type: "succeeded" });
+  for (const action of ["update", "cancel"])
+    t.match(verdictOf(change(action), after("unhealthy", "exited")), {
+      reason: /but it is down: 0 of 1 replicas healthy; web@3.service: exited$/,
+      unit: "web@3.service",
+    });
+  const replaced = status("rolling", {}, { version: 3, replaced: { version: 2, reason: "it crashed" } });
+  t.match(verdictOf(change("update"), replaced), { reason: /version 3 while it was failing: it crashed/ });
+  t.match(verdictOf(change("cancel"), replaced), { reason: /rollback was superseded/ });
+});
+
 test("a rollout is followed through an outage", async (t) => {
   const agent = await scripted(t, {
     "/services/web/restart": [[200, { changes: [change("update")] }]],

@@ -4,7 +4,7 @@ import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
 import { authRules } from "./logins.ts";
-import { backendName, digest, failureVariable, protectionComment } from "./names.ts";
+import { backendName, definiteFailureVariable, digest, failureVariable, protectionComment } from "./names.ts";
 import { ambiguousPathRules, parentSegmentRule } from "./paths.ts";
 
 export interface PlannedRoute {
@@ -108,6 +108,7 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
 /** Counts the failures whose client or path differs from that of the previous one, and all failures of the route's front page. */
 function failureRules(route: Route, client: string): string[] {
   const count = failureVariable(backendName(route));
+  const definite = definiteFailureVariable(backendName(route));
   const onFailure = (action: string): string => `http-after-response ${action} if { status ge 500 }`;
   return [
     `http-request set-var(txn.front) bool(1) if { pathq -m len ${route.path.length} }`,
@@ -115,6 +116,7 @@ function failureRules(route: Route, client: string): string[] {
     `acl repeated var(${count}_last),strcmp(txn.failure) eq 0`,
     `${onFailure(`set-var(${count}) var(${count},0),add(1)`)} !repeated || { status ge 500 } { var(txn.front) -m found }`,
     onFailure(`set-var(${count}_last) var(txn.failure)`),
+    `${onFailure(`set-var(${definite}) var(${definite},0),add(1)`)} !{ status 502:504 }`,
   ];
 }
 

@@ -34,6 +34,11 @@ export function failureVariable(backend: string): string {
   return `proc.failed_${digest(backend)}`;
 }
 
+/** HAProxy's variable with the number of a backend's failures other than 502, 503 and 504. */
+export function definiteFailureVariable(backend: string): string {
+  return `${failureVariable(backend)}_definite`;
+}
+
 /** A comment in the route's backend that identifies its `allow` and `basicAuth`. */
 export function protectionComment(route: Route): string | null {
   const { allow, basicAuth } = route;

@@ -48,6 +48,8 @@ export interface RouteCounts {
 export interface RequestTally extends RequestCounts {
   /** Of a backend: the failures that did not repeat the one before. */
   readonly distinctFailures: number;
+  /** Of a backend: the failures other than 502, 503 and 504. */
+  readonly definiteFailures: number;
 }
 
 /** By BACKEND, and by BACKEND/SERVER. */

@@ -1,5 +1,6 @@
 /** The recent requests of one host's proxy, as it reports them to the leader. */
 import {
+  type ReplicaCounts,
   type RequestCounts,
   type RouteTraffic,
   replicaTrafficWindowMs,
@@ -14,6 +15,10 @@ interface Sample extends RequestTally {
   readonly at: number;
 }
 
+interface ReplicaSample extends ReplicaCounts {
+  readonly at: number;
+}
+
 interface RouteHistory {
   samples: Sample[];
   /** The replicas at the latest failure. */
@@ -22,6 +27,8 @@ interface RouteHistory {
 
 /** A route with little traffic keeps older samples, so that it has enough of them. */
 const routeWindow = { ms: 40_000, samplesMin: 3 } as const;
+/** Short, so that a rollout compares old and new replicas over the same time. */
+const replicaWindow = { ms: 5000, requestsMin: 10 } as const;
 /** Failures expire after three times the usual pause between requests, within these limits. */
 const silenceMs = { min: 60_000, max: 660_000 } as const;
 const recovery = { ms: 10_000, successes: 3 } as const;
@@ -29,7 +36,7 @@ const recovery = { ms: 10_000, successes: 3 } as const;
 export const failingShare = { start: 1 / 2, end: 1 / 4 } as const;
 
 export class TrafficLog {
-  readonly #replicas = new Map<string, { readonly service: string; samples: Sample[] }>();
+  readonly #replicas = new Map<string, { readonly service: string; samples: ReplicaSample[] }>();
   #routes = new Map<string, RouteHistory>();
 
   /** `added` has the requests since the previous call. Undefined if there is nothing to report. */
@@ -56,12 +63,12 @@ export class TrafficLog {
         const tally = added.get(`${backend}/${serverName(target, route)}`);
         if (!tally || !target.unit) continue;
         const history = this.#replicas.get(target.unit) ?? { service, samples: [] };
-        history.samples.push({ ...tally, at: now });
+        history.samples.push({ ...replicaCounts(tally, added.get(backend)), at: now });
         this.#replicas.set(target.unit, history);
       }
     }
     for (const [unit, history] of this.#replicas) {
-      history.samples = history.samples.filter(({ at }) => now - at < replicaTrafficWindowMs);
+      history.samples = latest(history.samples, now);
       if (history.samples.length === 0) this.#replicas.delete(unit);
     }
   }
@@ -72,18 +79,47 @@ export class TrafficLog {
       unit,
       service,
       ...sum(samples),
+      unavailable: samples.reduce((total, each) => total + each.unavailable, 0),
+      repeats: samples.reduce((total, each) => total + each.repeats, 0),
     }));
     const failing = new Set(replicas.flatMap(({ service, failures }) => (failures > 0 ? service : [])));
     return {
       replicas: replicas
         .sort((a, b) => Number(failing.has(b.service)) - Number(failing.has(a.service)))
         .slice(0, reportLimits.trafficEntries)
-        .map(({ unit, requests, failures }) => ({ unit, requests, failures })),
+        .map(({ service: _service, ...entry }) => entry),
       routes: Array.from(this.#routes, ([id, { samples }]) => routeTraffic(id, samples))
         .sort((a, b) => b.failures - a.failures)
         .slice(0, reportLimits.trafficEntries),
     };
   }
+}
+
+/** The kinds of failures are known only by backend, and each replica may have had all of them. */
+function replicaCounts(
+  { requests, failures }: RequestCounts,
+  backend: RequestTally | undefined,
+): ReplicaCounts {
+  const repeats = backend ? Math.max(0, backend.failures - backend.distinctFailures) : 0;
+  return {
+    requests,
+    failures,
+    unavailable: Math.max(0, failures - (backend?.definiteFailures ?? 0)),
+    repeats: Math.min(failures, repeats),
+  };
+}
+
+function latest(samples: readonly ReplicaSample[], now: number): ReplicaSample[] {
+  const kept = samples.filter(({ at }) => now - at < replicaTrafficWindowMs);
+  while (sum(kept.slice(1)).requests >= replicaWindow.requestsMin && now - kept[0]!.at >= replicaWindow.ms)
+    kept.shift();
+  return kept;
+}
+
+/** True if a replica has failed one of its first requests. A rollout needs to know that before the replica is stable. */
+export function hasNewFailure(before: TrafficReport | undefined, after: TrafficReport | undefined): boolean {
+  const known = new Set(before?.replicas.map(({ unit }) => unit));
+  return after?.replicas.some(({ unit, failures }) => failures > 0 && !known.has(unit)) ?? false;
 }
 
 function advance(
@@ -129,7 +165,7 @@ function routeTraffic(id: string, samples: readonly Sample[]): RouteTraffic {
   };
 }
 
-function sum(samples: readonly Sample[]): RequestCounts {
+function sum(samples: readonly RequestCounts[]): RequestCounts {
   return {
     requests: samples.reduce((total, { requests }) => total + requests, 0),
     failures: samples.reduce((total, { failures }) => total + failures, 0),

@@ -1,10 +1,10 @@
 /** Reads the requests that HAProxy has finished since the previous reading. */
-import { failureVariable } from "../core/names.ts";
+import { definiteFailureVariable, failureVariable } from "../core/names.ts";
 import { type Activity, parseTallies, parseVariables } from "../core/output.ts";
 import type { RequestTally, Tallies } from "../core/state.ts";
 import type { RuntimeApi } from "./runtime-api.ts";
 
-const none: RequestTally = { requests: 0, failures: 0, distinctFailures: 0 };
+const none: RequestTally = { requests: 0, failures: 0, distinctFailures: 0, definiteFailures: 0 };
 
 export class Meter {
   readonly #api: RuntimeApi;
@@ -32,6 +32,7 @@ export class Meter {
           requests: total.requests - start.requests,
           failures: Math.max(0, total.failures - start.failures),
           distinctFailures: Math.max(0, total.distinctFailures - start.distinctFailures),
+          definiteFailures: Math.max(0, total.definiteFailures - start.definiteFailures),
         });
     }
     [this.#activity, this.#totals] = [activity, totals];
@@ -45,16 +46,17 @@ export class Meter {
         .filter(
           ([key, { failures }]) => !key.includes("/") && failures !== (before.get(key) ?? none).failures,
         )
-        .map(([backend]) => [backend, failureVariable(backend)]),
+        .map(([backend]) => [backend, [failureVariable(backend), definiteFailureVariable(backend)]]),
     );
     const values = parseVariables(
-      await this.#api.worker(...Array.from(names.values(), (name) => `get var ${name}`)),
+      await this.#api.worker(...[...names.values()].flat().map((name) => `get var ${name}`)),
     );
     return new Map(
       counts.map(([key, each]) => {
-        const distinctFailures =
-          values.get(names.get(key) ?? "") ?? (before.get(key) ?? none).distinctFailures;
-        return [key, { ...each, distinctFailures }];
+        const known = before.get(key) ?? none;
+        const [distinctFailures = known.distinctFailures, definiteFailures = known.definiteFailures] =
+          names.get(key)?.map((name) => values.get(name)) ?? [];
+        return [key, { ...each, distinctFailures, definiteFailures }];
       }),
     );
   }

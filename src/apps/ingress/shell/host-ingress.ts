@@ -12,7 +12,7 @@ import { ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
 import { routeId } from "../../spec/route.ts";
 import type { ProxyPort, ProxyState } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
-import { TrafficLog } from "../core/traffic.ts";
+import { hasNewFailure, TrafficLog } from "../core/traffic.ts";
 import type { HostStatus } from "../core/views.ts";
 
 export interface HostIngressModules {
@@ -63,7 +63,7 @@ export class HostIngress {
     modules.proxy.onProblemChange(() => this.#report && this.#send(this.#report));
     modules.proxy.onRequests((added) => {
       this.#traffic = this.#trafficLog.update(added, this.table.routes, modules.clock.now());
-      if (this.#report) this.#send(this.#report, false);
+      if (this.#report) this.#send(this.#report, hasNewFailure(this.#report.traffic, this.#traffic));
     });
     view.onChange(({ records, metadata, everywhere }) => {
       const isOwn = (key: string): boolean =>

@@ -8,6 +8,11 @@ const defaultMs = 30_000;
 /** Docker Compose never restarts an unhealthy container, so many images have no start period although they start slowly. */
 const startPeriodMsMin = 60_000;
 
+export interface ImageCheck extends HealthCheck {
+  /** The start period that the image itself sets. */
+  readonly declaredStartMs?: number;
+}
+
 /**
  * `declared` and `shell` are the `Healthcheck` and `Shell` of the image's configuration, with durations in nanoseconds. Null if the
  * replica does not use the check.
@@ -16,19 +21,21 @@ export function imageCheckOf(
   declared: unknown,
   settings: ReplicaSettings,
   shell?: unknown,
-): HealthCheck | null {
+): ImageCheck | null {
   const { disabled, ...overrides } = settings.imageHealth ?? {};
   if (!settings.runtime || settings.health || settings.mode === "job" || disabled) return null;
   const fields = (declared ?? {}) as Readonly<Record<string, unknown>>;
   const [form, ...words] = Array.isArray(fields.Test) ? fields.Test.map(String) : [];
   if (words.length === 0 || (form !== "CMD" && form !== "CMD-SHELL")) return null;
   const shellWords = Array.isArray(shell) && shell.length > 0 ? shell.map(String) : ["/bin/sh", "-c"];
+  const declaredStartMs = within(Number(fields.StartPeriod) / 1e6 || 0, 0, hourMs);
   return {
     probe: { type: "exec", command: form === "CMD" ? words : [...shellWords, words.join(" ")] },
     intervalMs: within(Number(fields.Interval) / 1e6 || defaultMs, 100, hourMs),
     timeoutMs: within(Number(fields.Timeout) / 1e6 || defaultMs, 100, hourMs),
     retries: within(Number(fields.Retries) || 3, 1, 100),
-    startPeriodMs: within(Number(fields.StartPeriod) / 1e6 || 0, startPeriodMsMin, hourMs),
+    startPeriodMs: Math.max(declaredStartMs, startPeriodMsMin),
+    ...(declaredStartMs > 0 && { declaredStartMs }),
     ...overrides,
   };
 }

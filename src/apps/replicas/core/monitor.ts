@@ -7,13 +7,14 @@
  */
 import { type Backoff, backoffMs } from "../../../base/backoff.ts";
 import { historyOf, type ReplicaHealth, type SystemdState, unknownState } from "../../../units/core/state.ts";
-import type { HealthCheck } from "../../spec/spec.ts";
 import { type Cause, delayOf, exitCause, type Workload } from "./causes.ts";
+import { isRejection } from "./check-status.ts";
+import type { ImageCheck } from "./image-check.ts";
 import { type JobResult, jobResultOf } from "./job-result.ts";
 
 export interface MonitorOptions extends Workload {
   readonly isJob: boolean;
-  readonly health: HealthCheck | null;
+  readonly health: ImageCheck | null;
   readonly healthyForMs: number;
   /** False if the unit has its own Restart=, which then decides whether an ended process is started again. */
   readonly restartsEnded: boolean;
@@ -37,6 +38,8 @@ const slowCheckMs = 5000;
 /** Without a check, a process must run this long to be healthy: at first, and after a failure. */
 const settleMs = 200;
 const recoverMs = 5000;
+/** After this time, a route to a closed port no longer keeps the replica from serving its other routes. */
+const allPortsMs = 30_000;
 /** Checks that run together cost a third of the CPU time of checks that each wake the process. */
 const batchMs = 1000;
 const backoff: Backoff = { first: 500, max: 60_000 };
@@ -74,6 +77,8 @@ export class ReplicaMonitor {
   #healthySince: number | null = null;
   #hasPassed = false;
   #failedChecks = 0;
+  /** The problem of the last check, if the application rejected it. */
+  #rejection: string | null = null;
   /** Checks that fail before this time are not counted. */
   #countFrom = 0;
   #checkAt = never;
@@ -104,7 +109,14 @@ export class ReplicaMonitor {
     };
     const delay = this.#phase === "started" && delayOf(this.#unit, this.#options.isJob);
     const cause = this.#cause ?? (delay ? { problem: delay } : {});
-    return { load, ...(isPending ? pending : { active, sub }), ...history, health: this.#health, ...cause };
+    return {
+      load,
+      ...(isPending ? pending : { active, sub }),
+      ...history,
+      health: this.#health,
+      ...cause,
+      ...(this.#rejection !== null && { problem: this.#rejection, rejectsCheck: true }),
+    };
   }
 
   get isStopped(): boolean {
@@ -199,7 +211,7 @@ export class ReplicaMonitor {
   }
 
   /** An image's check is known only once the image is on the host. */
-  useCheck(health: HealthCheck | null): void {
+  useCheck(health: ImageCheck | null): void {
     this.#options = { ...this.#options, health };
   }
 
@@ -252,10 +264,23 @@ export class ReplicaMonitor {
     else this.#observeService(unit, restarts > 0, now);
   }
 
-  /** The result of the `check` action: null if it passed. */
-  checked(problem: string | null, now: number): void {
+  /** The result of the `check` action: null if it passed. `status` is the HTTP status of a failure. */
+  checked(problem: string | null, now: number, status = 0): void {
     if (problem === null) this.#passed(now);
     else this.#checkFailed(problem, now);
+    const counts =
+      this.#health !== "stable" && this.#ageMs(now) >= (this.#options.health?.declaredStartMs ?? 0);
+    this.#rejection = counts && isRejection(status) ? problem : null;
+  }
+
+  /** How many of its routes' ports a replica without a check must have open for the `check` action to pass. */
+  portsNeeded(now: number): "all" | "one" | "none" {
+    if (this.#options.health || this.#hasPassed) return "none";
+    return this.#ageMs(now) < allPortsMs ? "all" : "one";
+  }
+
+  #ageMs(now: number): number {
+    return now - (this.#runningSince ?? now);
   }
 
   /** The `check` action has no result, because the replica was frozen meanwhile. */
@@ -340,7 +365,7 @@ export class ReplicaMonitor {
   #retryMs(now: number): number {
     const { health } = this.#options;
     const intervalMs = health?.intervalMs ?? 1000;
-    const ageMs = now - (this.#runningSince ?? now);
+    const ageMs = this.#ageMs(now);
     if (this.#hasPassed) return intervalMs;
     if (ageMs > startingMs) return Math.min(intervalMs, slowCheckMs);
     const fastMs = health?.probe.type === "exec" ? fastExecCheckMs : fastCheckMs;
@@ -373,6 +398,7 @@ export class ReplicaMonitor {
     this.#runningSince = null;
     this.#healthySince = null;
     this.#hasPassed = false;
+    this.#rejection = null;
     this.#failedChecks = 0;
     this.#checkAt = never;
     this.#stopAt = never;

@@ -3,11 +3,13 @@ import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { connect } from "node:net";
+import { networkInterfaces } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { errnoOf } from "../../../base/errors.ts";
 import type { CommandResult } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
+import { requestInCommand, statusInOutput } from "../core/check-status.ts";
 import { containerNameOf, type ReplicaUnit } from "../core/unit.ts";
 import { likeUnit, mainPidOf } from "./like-unit.ts";
 import { podman } from "./programs.ts";
@@ -17,6 +19,7 @@ import type { Failure, ReplicaHost } from "./replica-host.ts";
 const markVariable = "ARGOSY_HEALTH_CHECK";
 /** Levels of processes that are killed one after the other, and the time that their parents get to reap them. */
 const reaping = { rounds: 5, ms: 100 } as const;
+const routePortTimeoutMs = 1000;
 const responseBytesMax = 64 * 1024;
 
 export async function checkHealth(
@@ -34,15 +37,56 @@ export async function checkHealth(
   if (probe.type === "notify") return null;
   const failure: Failure | null =
     probe.type === "exec"
-      ? await checkCommand(unit, probe.command, timeoutMs, host)
+      ? await checkCommand(unit, probe.command, timeoutMs, host).then(
+          (failed) => failed && withStatus(failed, probe.command, address ?? "127.0.0.1", timeoutMs),
+        )
       : await checkPort(
           address ?? "127.0.0.1",
           probe.port,
           probe.type === "http" ? probe.path : null,
           timeoutMs,
-        ).then((problem) => (problem === null ? null : { problem }));
+        );
   const check = unit.settings.health ? `${probe.type} health check` : "the image's HEALTHCHECK";
   return failure && { ...failure, problem: `${check} failed: ${failure.problem}` };
+}
+
+/** On the host's network, a program may listen on any of the host's addresses. */
+export async function checkRoutePorts(
+  { settings: { routePorts } }: ReplicaUnit,
+  address: string | null,
+  needed: "all" | "one" | "none",
+): Promise<Failure | null> {
+  if (!routePorts || needed === "none") return null;
+  const own = (): string[] =>
+    Object.values(networkInterfaces()).flatMap((entries = []) =>
+      entries.flatMap((each) => (each.scopeid ? [] : each.address)),
+    );
+  const addresses = address ? [address] : own();
+  const isOpen = async (port: number): Promise<boolean> => {
+    for (const each of addresses) if (!(await checkPort(each, port, null, routePortTimeoutMs))) return true;
+    return false;
+  };
+  const open = await Promise.all(routePorts.map(isOpen));
+  if (needed === "all" ? open.every(Boolean) : open.some(Boolean)) return null;
+  return { problem: `port ${routePorts[open.indexOf(false)]} of its route does not accept connections` };
+}
+
+/**
+ * `curl -fs` prints nothing, so its request is repeated to learn the status. Only a 500 counts then, because the repeated request lacks
+ * the command's headers and credentials.
+ */
+async function withStatus(
+  failure: Failure,
+  command: readonly string[],
+  address: string,
+  timeoutMs: number,
+): Promise<Failure> {
+  if (failure.output === undefined) return failure;
+  let status = statusInOutput(failure.output);
+  const request = status === undefined && requestInCommand(command);
+  if (request && (await checkPort(address, request.port, request.path, timeoutMs))?.status === 500)
+    status = 500;
+  return status ? { ...failure, problem: `${failure.problem} (HTTP ${status})`, status } : failure;
 }
 
 /** With a `path`, sends a GET request and accepts 2xx and 3xx. A plain socket costs much less CPU than node:http. */
@@ -51,11 +95,11 @@ export function checkPort(
   port: number,
   path: string | null,
   timeoutMs: number,
-): Promise<string | null> {
+): Promise<Failure | null> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });
     const end = (problem: string | null): void => {
-      resolve(problem);
+      resolve(problem === null ? null : { problem });
       clearTimeout(timer);
       socket.destroy();
     };
@@ -76,17 +120,19 @@ export function checkPort(
     // The rest of the response is read too, because servers log a connection that is reset.
     socket.on("data", (chunk: Buffer) => {
       if (head.length < 12) head += chunk.toString("latin1", 0, 12);
-      if (head.length >= 12) resolve(statusProblem(head, target));
+      if (head.length >= 12) resolve(statusFailure(head, target));
       if (socket.bytesRead > responseBytesMax) end(null);
     });
     socket.on("end", () => end("the connection closed without a response"));
   });
 }
 
-function statusProblem(head: string, target: string): string | null {
+function statusFailure(head: string, target: string): Failure | null {
   const status = /^HTTP\/1\.\d (\d{3})/.exec(head)?.[1];
-  if (status === undefined) return "the response is not HTTP";
-  return /^[23]/.test(status) ? null : `GET ${target} returned ${status}`;
+  if (status === undefined) return { problem: "the response is not HTTP" };
+  return /^[23]/.test(status)
+    ? null
+    : { problem: `GET ${target} returned ${status}`, status: Number(status) };
 }
 
 async function checkCommand(

@@ -37,6 +37,8 @@ export interface Failure {
   readonly problem: string;
   /** Written only to the replica's log. */
   readonly output?: string;
+  /** The HTTP status that a health check received. */
+  readonly status?: number;
 }
 
 export interface ImageFetch {

@@ -10,7 +10,7 @@ import type { ImageData } from "../core/image-data.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
 import { configuresNetwork, type ReplicaUnit, serviceOption } from "../core/unit.ts";
-import { checkHealth } from "./checks.ts";
+import { checkHealth, checkRoutePorts } from "./checks.ts";
 import { Launch } from "./launch.ts";
 import type { LocalReplica } from "./local-replicas.ts";
 import { rememberDisks } from "./mounts.ts";
@@ -299,9 +299,11 @@ export class Replica implements LocalReplica {
   async #check(signal: AbortSignal): Promise<void> {
     const { healthCheck, addresses } = this.#resources;
     this.#wasCheckSuspended = false;
-    const failure = await checkHealth(this.#unit, healthCheck, addresses[0] ?? null, this.#host).catch(
-      (error) => failureOf("failed to run the health check", error),
-    );
+    const [address = null] = addresses;
+    const needed = this.#monitor.portsNeeded(this.#host.clock.now());
+    const failure = await checkHealth(this.#unit, healthCheck, address, this.#host)
+      .then((failed) => failed ?? checkRoutePorts(this.#unit, address, needed))
+      .catch((error) => failureOf("failed to run the health check", error));
     if (failure !== null && this.#wasCheckSuspended) {
       if (!signal.aborted) this.#monitor.repeatCheck(this.#host.clock.now());
       return this.#advance();
@@ -309,7 +311,7 @@ export class Replica implements LocalReplica {
     const problem = await this.#problemOf(failure);
     if (signal.aborted) return;
     if (this.#host.checks) this.#host.checks[problem === null ? "passed" : "failed"]++;
-    this.#monitor.checked(problem, this.#host.clock.now());
+    this.#monitor.checked(problem, this.#host.clock.now(), failure?.status);
     this.#advance();
   }
 

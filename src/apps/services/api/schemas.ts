@@ -59,6 +59,7 @@ const summary: PropertiesOf<views.ServiceSummary> = {
     phase: choice("deployed", "waiting", "rolling", "ready", "rolling-back", "rolled-back", "paused"),
     startedAt: time,
     failure: nullable(object({ reason: text("the health check failed"), unit: nullable(unit) })),
+    replaced: optional(object({ version, reason: text("the health check failed") })),
   }),
 };
 

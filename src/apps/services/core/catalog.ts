@@ -131,6 +131,12 @@ export class Catalog {
       : this.#read<Version>(recordKeys.version(service, version), isVersion);
   }
 
+  /** The service and the others of its deploy. One that has been removed or deployed again since no longer counts. */
+  deployOf(state: ServiceState): ServiceState[] {
+    const peers = state.rollout.peers.flatMap((name) => this.state(name) ?? []);
+    return [state, ...peers.filter(({ rollout, removing }) => rollout.id === state.rollout.id && !removing)];
+  }
+
   /** The version that should run, with the present number of replicas. */
   goalVersion(state: ServiceState): Version | undefined {
     const goal = goalOf(state);

@@ -23,6 +23,7 @@ import {
 import { assertRoutesFree } from "./routes.ts";
 import { compareData } from "./slots/compare.ts";
 import { Placement } from "./slots/placement.ts";
+import { assertIdleOrFailing, startingPoint } from "./takeover.ts";
 import { trialUnit } from "./template.ts";
 import type { RebalanceResponse } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
@@ -168,7 +169,7 @@ export function decideRollback(version: Version, serverNames: readonly string[],
   const running = cluster.catalog.version(name, goalOf(before)?.version);
   if (running && running.spec.mode !== mode)
     throw conflict(`version ${version.version} of ${name} is a ${mode}; deploy its file instead`);
-  assertIdle(before, cluster);
+  assertIdleOrFailing(before, cluster);
   const isCounted = typeof stable?.replicas === "number" && version.spec.replicas !== "all";
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
   const spec = { ...version.spec, replicas };
@@ -184,14 +185,17 @@ export function decideRollback(version: Version, serverNames: readonly string[],
   const state = {
     ...before,
     target: { version: version.version, replicas },
-    rollout: newRollout(cluster, [], false),
+    rollout: { ...newRollout(cluster, [], false), ...startingPoint(before, version, cluster) },
     failed: withTargetFailed(before),
     lastTick: lastTickFor(before, version, cluster),
   };
   const diff = diffOf(running && { ...running.spec, replicas }, spec);
   if (running) diff.push(...secretChanges(running, version), ...imageChanges(running, version));
+  // Without this service, the rest of its deploy would succeed.
+  const cancelled = isInProgress(before.rollout.phase) ? decideCancel(name, cluster.catalog) : null;
   return {
     edits: [
+      ...(cancelled?.edits.filter((edit) => edit.state.name !== name) ?? []),
       { state, event: withWarnings(`rollback to version ${version.version} requested`, report.warnings) },
     ],
     changes: [{ name, action: "update", version: version.version, diff, placement: [], ...report }],

@@ -19,7 +19,7 @@ export function outagesOf({ spec, cause }: Version, peers: readonly string[], cl
   return spec.dependsOn.flatMap((name) => (peers.includes(name) ? [] : (outageOf(name, cluster) ?? [])));
 }
 
-function outageOf(service: string, cluster: Cluster): Outage | null {
+export function outageOf(service: string, cluster: Cluster): Outage | null {
   const state = cluster.catalog.state(service);
   if (!state || goalOf(state)?.replicas === 0) return null;
   if (cluster.catalog.goalVersion(state)?.spec.mode !== "service") return null;

@@ -3,7 +3,9 @@
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
+import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
+import { failingReason } from "./bad-release.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
 import { outagesOf } from "./dependencies.ts";
 import {
@@ -18,10 +20,11 @@ import {
 } from "./guards.ts";
 import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { noMoves } from "./moves.ts";
-import { type Cluster, eligibleHosts, hostName, obstaclesText } from "./observe.ts";
+import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
 import {
   formatOf,
   goalOf,
+  isInProgress,
   type Provenance,
   type Rollout,
   type ServiceState,
@@ -29,6 +32,7 @@ import {
   unitVersionOf,
   type Version,
   withReplicas,
+  withTargetFailed,
 } from "./records.ts";
 import { assertRoutesFree } from "./routes.ts";
 import { bindMounts, type Files } from "./slots/binding.ts";
@@ -36,7 +40,8 @@ import { compareData } from "./slots/compare.ts";
 import { type PathSearch, recordFirstHosts, withoutEmptyCopies } from "./slots/first-hosts.ts";
 import { conflictsOf, contested, withSharers } from "./slots/handover.ts";
 import { Placement } from "./slots/placement.ts";
-import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
+import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
+import { awaitedPortsOf, stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
@@ -105,7 +110,8 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
   if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const draft of changed) {
     const { before, version, replicas, action } = draft;
-    if (before) assertIdle(before, cluster);
+    if (before && facts.cause === "deploy") assertIdleOrFailing(before, cluster);
+    else if (before) assertIdle(before, cluster);
     assertSettingsSupported(version, placement.hostsOf(goalOfDraft(draft).spec), facts.serverNames, cluster);
     if (action === "update" && !version.unitsOf) {
       assertNotDraining(version, cluster);
@@ -114,7 +120,9 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
     if (replicas === "all") assertSomeHost(version, cluster);
   }
   for (const { before } of stopped) assertIdle(before!, cluster);
-  const names = [...changed, ...stopped].map(({ version }) => version.spec.name);
+  const own = [...changed, ...stopped].map(({ version }) => version.spec.name);
+  const joining = unfinishedPeers(own, cluster);
+  const names = [...own, ...joining.map(({ name }) => name)];
   const placements = facts.dryRun ? placementsOf(changed, placement) : null;
   const changes = drafts.map((draft): ServiceChange => {
     const { version, action, diff } = draft;
@@ -135,6 +143,11 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
     ...ofFiles.flatMap((draft) => editsOf(draft, names, facts, cluster)),
     ...stopped.map((draft) => editOf(draft, names, facts.cause, cluster)),
   ];
+  for (const state of joining) {
+    const index = edits.findIndex((edit) => edit.state.name === state.name);
+    const [edited] = index < 0 ? [] : edits.splice(index, 1);
+    edits.push(joinDeploy(edited?.state ?? state, newRollout(cluster, [], false).id, names));
+  }
   return { changes, edits, volumes: placement.records };
 }
 
@@ -159,10 +172,26 @@ function editsOf(
   cluster: Cluster,
 ): Edit[] {
   const isChanged = draft.action !== "none";
-  const edit = isChanged ? editOf(draft, names, cause, cluster) : { state: draft.before! };
+  const edit = isChanged
+    ? editOf(draft, names, cause, cluster)
+    : unchangedEdit(draft.before!, cause, cluster);
   if (provenance && JSON.stringify(provenance) !== JSON.stringify(edit.state.provenance))
     return [{ ...edit, state: { ...edit.state, provenance } }];
-  return isChanged ? [edit] : [];
+  return edit.state === draft.before ? [] : [edit];
+}
+
+/** A file that matches the version which a rollback has restored withdraws the failed one. */
+function unchangedEdit(state: ServiceState, cause: string, cluster: Cluster): Edit {
+  const { stable, rollout } = state;
+  const isOver =
+    cause === "deploy" &&
+    rollout.phase === "rolled-back" &&
+    !cluster.catalog.deployOf(state).some((each) => isInProgress(each.rollout.phase));
+  if (!stable || !isOver) return { state };
+  return {
+    state: { ...state, target: stable, rollout: { ...newRollout(cluster, [], false), phase: "deployed" } },
+    event: `deploy: version ${stable.version} stays deployed`,
+  };
 }
 
 function draftsOf(specs: readonly ServiceSpec[], facts: DeployFacts, cluster: Cluster): Draft[] {
@@ -209,7 +238,8 @@ function stoppedOrphans(
   return [...stopped.values()];
 }
 
-function changeOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draft {
+function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draft {
+  const spec = withoutStartPeriodFlag(given);
   const { catalog, wallMs } = cluster;
   const { name, replicas } = spec;
   const before = catalog.state(name);
@@ -256,6 +286,7 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draf
       secretNamesOf(spec).map((secret) => [secret, secretVersion(spec, secret, facts)]),
     ),
     ...((facts.cause === "deploy" || running?.runtime) && { runtime: 2 }),
+    ...((facts.cause === "deploy" ? given.rollout : running)?.keepsStartPeriod && { keepsStartPeriod: true }),
   };
   const mapped = spec.publish.find(({ hostPort, port }) => hostPort !== port);
   if (mapped && unpinned.network === "host")
@@ -289,10 +320,26 @@ function changeOf(spec: ServiceSpec, facts: DeployFacts, cluster: Cluster): Draf
   const change = { before, diff, warnings, replicas };
   if (!running) return { ...change, version, action: "create" };
   diff.push(...secretChanges(running, version), ...imageChanges(running, version));
-  if (isChanged && keepsReplicas && !hasMoved && runAlike(running, version))
+  if (
+    isChanged &&
+    keepsReplicas &&
+    !hasMoved &&
+    runAlike(running, version) &&
+    !needsNewUnits(before!, running, version, cluster)
+  )
     return { ...change, version: { ...version, unitsOf: unitVersionOf(running) }, action: "update" };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };
   return { ...change, version: running, action: goal!.replicas === replicas ? "none" : "scale" };
+}
+
+/** A corrected route cannot reuse replicas that wait for the wrong port, or whose failed requests count against them. */
+function needsNewUnits(state: ServiceState, running: Version, next: Version, cluster: Cluster): boolean {
+  if (state.rollout.phase === "rolling" && failingReason(state, cluster) !== null) return true;
+  const ports = awaitedPortsOf(next.spec);
+  return (
+    awaitedPortsOf(running.spec).some((port) => !ports.includes(port)) &&
+    replicasOf(state.name, cluster).some(({ health }) => health === "starting" || health === "unhealthy")
+  );
 }
 
 function runAlike(running: Version, next: Version): boolean {
@@ -356,25 +403,29 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
   const { name, dependsOn } = version.spec;
   const target = { version: version.version, replicas };
   const peers = names.filter((other) => other !== name);
-  const rollout = newRollout(
+  const fresh = newRollout(
     cluster,
     peers,
     (replicas !== 0 && dependsOn.some((other) => peers.includes(other))) ||
       (action !== "scale" && outagesOf(version, peers, cluster).length > 0),
   );
+  const rollout = { ...fresh, ...(before && startingPoint(before, version, cluster)) };
   const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
   const base = before ?? { ...firstState(name, target, rollout), nextSerial };
   if (action === "scale")
     return { state: { ...base, target, rollout }, event: `${cause}: scaling to ${replicas}` };
   const versions = keptVersions(base, version, cluster);
-  const failed = base.failed.filter((each) => versions.includes(each));
+  const failed = (rollout.replaced ? withTargetFailed(base) : base.failed).filter((each) =>
+    versions.includes(each),
+  );
   const lastTick = lastTickFor(base, version, cluster);
   const format = formatOf([
     version,
     ...versions.flatMap((each) => cluster.catalog.version(name, each) ?? []),
   ]);
   const state = { ...base, ...noMoves, format, target, rollout, versions, failed, lastTick };
-  return { state, version, event: `${cause}: version ${version.version} created` };
+  const remark = rollout.replaced ? `; it replaces the failing version ${rollout.replaced.version}` : "";
+  return { state, version, event: `${cause}: version ${version.version} created${remark}` };
 }
 
 /** A new schedule begins now, without the ticks that it would have had. */

@@ -80,6 +80,7 @@ export function summaryOf(
       phase: rollout.phase,
       startedAt: rollout.startedAt,
       failure: rollout.failure,
+      ...(rollout.replaced && { replaced: rollout.replaced }),
     },
   };
 }

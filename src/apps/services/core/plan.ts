@@ -25,7 +25,7 @@ export type Action =
 export class Plan {
   readonly cluster: Cluster;
   /** Without the withdrawn ones. */
-  readonly replicas: readonly Replica[];
+  replicas: readonly Replica[];
   readonly withdrawn: readonly Replica[];
   /** The units that fetch an image. */
   readonly pulls: readonly Replica[];
@@ -101,6 +101,13 @@ export class Plan {
   setRollout(changes: Partial<Rollout>, event: string): void {
     this.set({ rollout: { ...this.state.rollout, ...changes } });
     this.events.push(event);
+  }
+
+  /** For the rest of this plan, the replicas of `version` are at best `healthy`. Call it before any of them is changed. */
+  withholdStable(version: number): void {
+    this.replicas = this.replicas.map((each) =>
+      each.version === version && each.health === "stable" ? { ...each, health: "healthy" } : each,
+    );
   }
 
   wakeIn(ms: number): void {

@@ -1,5 +1,6 @@
 /** What the store holds of a service. See docs/internals/format-services.md. */
 import { recordsPrefix } from "../../../units/core/registry.ts";
+import type { RequestCounts } from "../../../units/core/report.ts";
 import type { Build, ImagePin } from "../../spec/image.ts";
 import { membershipPrefix } from "../../spec/membership.ts";
 import type { Writer } from "../../spec/mounts.ts";
@@ -45,6 +46,8 @@ export interface Version extends Writer {
    * stay as they are until a deploy, which can roll back.
    */
   readonly runtime?: 2;
+  /** The file sets the start period, although to the default value. */
+  readonly keepsStartPeriod?: true;
   readonly image?: ImagePin | undefined;
   /** Used without `image`. A host whose architecture has none runs what its podman has under the name. */
   readonly builds?: readonly Build[];
@@ -69,6 +72,8 @@ export interface Rollout extends Omit<RolloutView, "version"> {
   readonly id: string;
   /** The other services that this deploy changes. */
   readonly peers: readonly string[];
+  /** The recent requests of the deployed version when the rollout began. Without it, requests are not watched. */
+  readonly baseline?: RequestCounts | undefined;
 }
 
 /** The files that last deployed a service. The fields are those of `Application`. */

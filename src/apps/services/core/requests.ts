@@ -1,7 +1,7 @@
 /** The recent requests that the hosts' proxies have reported. */
 import type { Instant } from "../../../base/ids.ts";
 import type { MachineTable } from "../../../units/core/machine-table.ts";
-import type { RequestCounts, TrafficReport } from "../../../units/core/report.ts";
+import type { ReplicaCounts, TrafficReport } from "../../../units/core/report.ts";
 
 interface Reports {
   readonly table: MachineTable;
@@ -17,13 +17,15 @@ export function* trafficReports({ table, now }: Reports): Generator<TrafficRepor
 }
 
 /** The sum over all proxies, for the replicas whose unit name matches. A removed replica counts until its requests expire. */
-export function replicaRequests(cluster: Reports, matches: (unit: string) => boolean): RequestCounts {
-  const sum = { requests: 0, failures: 0 };
+export function replicaRequests(cluster: Reports, matches: (unit: string) => boolean): ReplicaCounts {
+  const sum = { requests: 0, failures: 0, unavailable: 0, repeats: 0 };
   for (const { replicas } of trafficReports(cluster))
-    for (const { unit, requests, failures } of replicas) {
+    for (const { unit, requests, failures, unavailable, repeats } of replicas) {
       if (!matches(unit)) continue;
       sum.requests += requests;
       sum.failures += failures;
+      sum.unavailable += unavailable;
+      sum.repeats += repeats;
     }
   return sum;
 }

@@ -9,6 +9,7 @@
 
 import { shortDurationText } from "../../../base/duration.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
+import { badReleaseOf } from "./bad-release.ts";
 import { converge, type Progress } from "./converge.ts";
 import { awaitedOutages } from "./dependencies.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
@@ -78,7 +79,7 @@ function planReplicas(plan: Plan): void {
   if (goal !== null && oneOffWriter(plan.oneOffs)) return;
   if (goal === null) clear(plan);
   else if (version?.spec.mode === "job") stepJob(plan, version);
-  else if (version) {
+  else if (version && !failsEarly(plan, version)) {
     const progress = converge(plan, goal, version);
     if (state.rollout.phase === "rolling") checkRollout(plan, progress, version);
     if (state.rollout.phase === "rolling-back") checkRollback(plan, progress, version);
@@ -135,16 +136,17 @@ function awaitsImage(plan: Plan, version: Version | undefined): boolean {
   return true;
 }
 
-/** Services of the same deploy. One that has been removed or deployed again since no longer counts. */
-function peersOf({ state: { rollout }, cluster }: Plan): ServiceState[] {
-  const states = rollout.peers.flatMap((name) => cluster.catalog.state(name) ?? []);
-  return states.filter((peer) => peer.rollout.id === rollout.id && !peer.removing);
+function failsEarly(plan: Plan, version: Version): boolean {
+  if (plan.state.rollout.phase !== "rolling") return false;
+  const failure = badReleaseOf(plan, version, isPastDeadline(plan, version));
+  if (failure) fail(plan, failure, version.spec.rollout.onFailure === "pause");
+  return failure !== null;
 }
 
 function followPeers(plan: Plan): void {
   const { rollout, target, stable, previous } = plan.state;
   if (rollout.phase !== "waiting" && rollout.phase !== "rolling" && rollout.phase !== "ready") return;
-  const peers = peersOf(plan);
+  const [, ...peers] = plan.cluster.catalog.deployOf(plan.state);
   const failed = peers.find(({ rollout: { phase } }) => hasFailed(phase) || phase === "paused");
   const unfinished = peers.filter(({ rollout: { phase } }) => phase !== "ready" && phase !== "deployed");
   if (failed) {
@@ -244,15 +246,16 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
 /** A rollback ends even if the old version is not healthy either. Replicas keep converging afterwards. */
 function checkRollback(plan: Plan, { current, wanted, hasOutdated }: Progress, version: Version): void {
   const isSettled = current.every(({ health }) => health === "stable" || health === "unhealthy");
+  const healthy = current.filter(({ health }) => health === "stable" || health === "healthy").length;
   if ((!hasOutdated && current.length === wanted && isSettled) || isPastDeadline(plan, version))
-    finishRollback(plan);
+    finishRollback(plan, healthy < wanted ? `, but ${healthy} of ${wanted} replicas are healthy` : "");
 }
 
-function finishRollback(plan: Plan): void {
+function finishRollback(plan: Plan, remark = ""): void {
   const { stable } = plan.state;
   plan.setRollout(
     { phase: "rolled-back" },
-    stable ? `rolled back to version ${stable.version}` : "rolled back; no version is deployed",
+    stable ? `rolled back to version ${stable.version}${remark}` : "rolled back; no version is deployed",
   );
 }
 

@@ -64,6 +64,7 @@ function replicaOptions(
   const { project, networks, aliases, pod, files, mayComplete } = spec;
   const secrets = spec.secrets.map((use) => ({ ...use, version: secretVersions[use.name] ?? 0 }));
   const needs = needsOf(version);
+  const routePorts = awaitedPortsOf(spec);
   const staysWithData = slot !== undefined && machine !== undefined && spec.replicas !== "all";
   const fleet = (name: string, value: string): UnitOption => ({ section: "X-Fleet", name, value });
   return [
@@ -86,6 +87,7 @@ function replicaOptions(
       healthyForMs: spec.rollout.healthyForMs,
       ...(version.runtime && { runtime: version.runtime, deadlineMs: spec.rollout.deadlineMs }),
       ...(spec.imageHealth && { imageHealth: spec.imageHealth }),
+      ...(routePorts.length > 0 && !oneOff && { routePorts }),
       ...(project && { project }),
       ...(networks && { networks }),
       ...(aliases && { aliases }),
@@ -96,6 +98,11 @@ function replicaOptions(
       ...(oneOff && { mode: "job", oneOff: true }),
     }),
   ];
+}
+
+/** The ports that stand in for a health check. */
+export function awaitedPortsOf({ health, routes = [] }: ServiceSpec): number[] {
+  return health ? [] : [...new Set(routes.flatMap(({ port }) => port || []))];
 }
 
 export function needsOf(version: Version): ReplicaNeeds {

@@ -24,6 +24,8 @@ export interface RolloutView {
   readonly startedAt: number;
   /** `unit` is the replica that failed, if one did. */
   readonly failure: { readonly reason: string; readonly unit: string | null } | null;
+  /** The failing rollout that this one has replaced. */
+  readonly replaced?: { readonly version: number; readonly reason: string };
 }
 
 /** GET /services returns `{ services: ServiceSummary[] }`. */

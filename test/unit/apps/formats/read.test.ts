@@ -69,6 +69,7 @@ test("each key sets its field", async (t) => {
     ],
     [unit("TrafficCheck=no\nRebalance=no"), { rollout: { trafficCheck: "off" }, rebalance: "off" }],
     [unit("TrafficCheck=yes\nRebalance=yes"), {}],
+    [unit("Health=tcp 80\nHealthStartPeriod=60s"), { rollout: { keepsStartPeriod: true } }],
     [unit("DrainFor=0"), { rollout: { drainForMs: 0 } }],
     [
       unit("Publish=53/udp local"),

@@ -477,9 +477,9 @@ test("requests are counted by route and replica, with retried connections and wi
   for (const host of ["empty", "empty", "retry", "retry"]) await status(`https://${host}.test/`);
   await until(() => sums["retry.test"]?.[0] === 2);
   t.has(sums, {
-    "count.test": [7, 5, 3],
+    "count.test": [7, 5, 3, 3],
     [`count.test/${one.address}:${one.port}`]: [7, 5, 0],
-    "empty.test": [8, 8, 7],
+    "empty.test": [8, 8, 7, 0],
     "retry.test": [2, 0, 0],
   });
   const [requests, failures] = sums[`retry.test/${two.address}:1`];

@@ -19,6 +19,7 @@ class Replica {
   now = 0;
   checks = 0;
   checkProblem: string | null = null;
+  checkStatus = 0;
   launchProblem: [problem: string, isTransient: boolean] | null = null;
 
   constructor(options: object = {}) {
@@ -51,7 +52,7 @@ class Replica {
     const { monitor, now } = this;
     if (action === "check") {
       this.checks++;
-      monitor.checked(this.checkProblem, now);
+      monitor.checked(this.checkProblem, now, this.checkStatus);
     } else if (action === "stop") {
       this.observe(dead);
       monitor.stopped(now);
@@ -214,4 +215,26 @@ test("only a clean exit completes a replica that may complete", async (t) => {
     if (health === "succeeded")
       t.equal(replica.monitor.wakeAt, Number.POSITIVE_INFINITY, "it is not launched again");
   }
+});
+
+test("only a definite HTTP error after the image's start period rejects a check", async (t) => {
+  const replica = new Replica({ health: { ...http, declaredStartMs: 5000 } });
+  replica.checkProblem = "failed";
+  const rejects = (status: number): boolean => {
+    replica.checkStatus = status;
+    return replica.runUntil(replica.now + 3000).rejectsCheck === true;
+  };
+  t.notOk(rejects(500));
+  t.same([500, 503, 404, 0, 429, 502, 504].filter(rejects), [500, 404]);
+});
+
+test("a replica without a check waits for all ports of its routes, and later for one", async (t) => {
+  const replica = new Replica();
+  const at = (ms: number) => [replica.runUntil(ms).health, replica.monitor.portsNeeded(ms)];
+  replica.checkProblem = "closed";
+  t.same(at(1000), ["starting", "all"]);
+  t.same(at(100_000), ["starting", "one"]);
+  replica.checkProblem = null;
+  t.same(at(101_000), ["healthy", "none"]);
+  t.same(replica.launches, [0]);
 });

@@ -117,7 +117,8 @@ test("port checks", async (t) => {
   });
   await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address();
-  const check = (path: string | null, timeoutMs = 10_000) => checkPort("127.0.0.1", port, path, timeoutMs);
+  const check = (path: string | null, timeoutMs = 10_000) =>
+    checkPort("127.0.0.1", port, path, timeoutMs).then((failure) => failure?.problem ?? null);
   t.same(await Promise.all([check(null), check("/a b"), check("/"), check("/hang", 50)]), [
     null,
     null,
