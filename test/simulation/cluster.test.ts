@@ -61,7 +61,7 @@ test("a lost host gets spares within seconds, and nothing else causes any", asyn
   const seed = process.env.ARGOSY_SEED ?? "1";
   const { code, text } = await node("./cluster/run.ts", "--failover", "--seed", seed, "--minutes", "0");
   t.equal(code, 0, text);
-  t.match(text, /scenarios 11, spares [1-9]/, "every scenario ran");
+  t.match(text, /scenarios 13, spares [1-9]/, "every scenario ran");
   t.comment(text);
 });
 

@@ -50,7 +50,7 @@ export function spec(name, command = "good", { unit = [], rollout = {}, ...more 
   };
 }
 
-export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
+export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { hasHostRecords = false } = {}) {
   const clock = new VirtualClock();
   const kv = new MemoryKv();
   const modules = { kv, clock, logger: silent };
@@ -102,8 +102,21 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     return controller;
   };
   const http = { isUnreachable: (url, ms) => sleep(clock, ms).then(() => off.has(url)) };
+  const joined = {
+    ids: new Set(),
+    nameOf: (id) => descriptions.get(id)?.name,
+    hasSubnet: () => true,
+    onRemoval() {},
+  };
+  /** The hosts whose reports do not arrive. */
+  const muted = new Set();
+  const send = (report) =>
+    muted.has(report.machine.id) ? Promise.reject(new Error("lost")) : engine.report(report);
   const startEngine = () =>
-    new EngineLoop({ machineId: "h1", ttlMs }, { ...modules, view, http, startController });
+    new EngineLoop(
+      { machineId: "h1", ttlMs },
+      { ...modules, view, http, startController, joined: hasHostRecords ? joined : undefined },
+    );
   let engine = startEngine();
   view.onChange((delta) => {
     engine.registryChanged(delta);
@@ -154,10 +167,10 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
     };
   }
 
-  async function addHost(id, { metadata = {}, offer = {}, isProbed = false } = {}) {
+  async function addHost(id, { metadata = {}, offer = {}, isProbed = false, name = id } = {}) {
     const machine = {
       id,
-      name: id,
+      name,
       primaryIp: "",
       metadata,
       draining: false,
@@ -167,9 +180,10 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       machine.offer = { cpuMillis: 2000, memoryBytes: 2 ** 30, features: ["overlay", "systemd"], ...offer };
     const loop = new MachineLoop(
       { machine, ttlMs, incarnation: id },
-      { ...modules, view, driver: driverOf(id), send: (report) => engine.report(report), lost: () => {} },
+      { ...modules, view, driver: driverOf(id), send, lost: () => {} },
     );
     off.delete(id);
+    joined.ids.add(id);
     machines.set(id, loop);
     descriptions.set(id, machine);
     await loop.start();
@@ -198,6 +212,11 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
   await pass(2000);
   return {
     ...{ kv, view, running, faults, secrets, store, addHost, pass, call, disks, volumeHosts },
+    muted,
+    removeHost(id) {
+      joined.ids.delete(id);
+      controller.machinesChanged();
+    },
     volumes: () => volumes,
     /** Runs a volume command, and gives its task time to end. */
     volume: (operation, ...args) =>
@@ -220,10 +239,10 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }) {
       return changes;
     },
     /** The next leader finds the same store. */
-    async replaceLeader() {
+    async replaceLeader(waitMs = ttlMs) {
       engine.close();
       engine = startEngine();
-      await pass(ttlMs);
+      await pass(waitMs);
     },
     cluster: () => controller.cluster,
     status: (name) => operations.status(name),

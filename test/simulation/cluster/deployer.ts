@@ -274,8 +274,19 @@ export class Deployer {
         (unit) => unit.name === requirements.replica!.spareFor && isProven(unit, staleMs + this.#frozenMs()),
       ) ||
       (groups.removed ?? []).some((unit) => unit.name === requirements.replica!.spareFor && isReplaced(unit));
+    // Either replica of an automatic move may go while the other stays.
+    const pair = Object.values(catalog.state(name)?.autoMove ?? {});
+    const isPaired = (unit: Unit): boolean =>
+      pair.includes(unit.name) &&
+      (groups.kept ?? []).some(
+        (other) => pair.includes(other.name) && isProven(other, staleMs + this.#frozenMs()),
+      );
     const victim = groups.removed?.find(
-      (unit) => isProven(unit, 0) && table.conditionOf(unit.target!, now) !== "gone" && !isReplaced(unit),
+      (unit) =>
+        isProven(unit, 0) &&
+        table.conditionOf(unit.target!, now) !== "gone" &&
+        !isReplaced(unit) &&
+        !isPaired(unit),
     );
     if (!victim || stable === null || state.removing) return [];
     this.counts.checkedRemovals++;

@@ -1,6 +1,7 @@
 /**
  * One fault at a time on a healthy cluster, checked against what really runs. A host that is lost has its replicas replaced within
- * seconds, and gets them back if it returns with them. No other fault starts a replica.
+ * seconds, and gets them back if it returns with them. No other fault starts a replica. In the end, the spread returns by itself,
+ * and then nothing moves.
  */
 import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/spec.ts";
 import type { Clock } from "../../../src/base/ports.ts";
@@ -99,6 +100,17 @@ export class FailoverScenarios {
       const starts = [...this.#started].slice(before).filter((start) => start.startsWith("app@"));
       if (starts.length !== 1) violate(`one lost replica was replaced by ${starts}`);
     });
+    await this.#scenario("the spread returns", null, async () => {
+      const [before, single] = [this.#started.size, `${this.#running("single")}`];
+      await this.#pass(25_000);
+      if (this.#started.size > before) violate("a replica moved to a host that had only just returned");
+      await this.#pass(55_000);
+      const used = new Set(this.#running("app").map((each) => each.split(" on ")[1]));
+      if (used.size < replicas || this.#started.size !== before + 1)
+        violate(`one move did not restore the spread: ${this.#running("app")}`);
+      if (`${this.#running("single")}` !== single) violate("a replica with Lost=stop was moved");
+    });
+    await this.#scenario("a quiet cluster", 0, () => this.#pass(70_000));
     narrate("the scenarios have ended");
     if (turns.now > scenariosMs) violate(`the scenarios took ${turns.now} ms`);
     await this.#onLeader(async (leader) => {

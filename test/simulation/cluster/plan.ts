@@ -90,7 +90,7 @@ export interface PlanOptions {
 }
 
 /** The time that the scenarios of failover.ts may take. */
-export const scenariosMs = 260_000;
+export const scenariosMs = 415_000;
 
 /** The plan of a seed. */
 export function planOf(seed: number, options: PlanOptions = {}): Plan {

@@ -1,4 +1,4 @@
-/** Decides what scale, rollback, remove and rebalance change. */
+/** Decides what scale, rollback and remove change. */
 
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -8,7 +8,7 @@ import type { Catalog } from "./catalog.ts";
 import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
 import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
-import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
+import type { Cluster } from "./observe.ts";
 import { protectionWarnings } from "./protection.ts";
 import {
   goalOf,
@@ -24,8 +24,6 @@ import { assertRoutesFree } from "./routes.ts";
 import { compareData } from "./slots/compare.ts";
 import { Placement } from "./slots/placement.ts";
 import { assertIdleOrFailing, startingPoint } from "./takeover.ts";
-import { trialUnit } from "./template.ts";
-import type { RebalanceResponse } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
 
@@ -214,77 +212,4 @@ export function decidePin(name: string, number: number, image: ImagePin, catalog
 
 export function decideRemove(name: string, catalog: Catalog): Edit {
   return { state: { ...stateOf(name, catalog), removing: true }, event: "removal requested" };
-}
-
-/** Marks the replicas that differ from a fresh placement of the service; converge.ts replaces them within the rollout bound. */
-export function decideRebalance(
-  state: ServiceState,
-  cluster: Cluster,
-): { readonly edits: readonly Edit[] } & RebalanceResponse {
-  const { name, rollout, stable, removing, evicted } = state;
-  const version = cluster.catalog.version(name, stable?.version);
-  const replicas = replicasOf(name, cluster).filter(({ health }) => health !== "draining");
-  const isSettled =
-    !removing &&
-    !replicas.some((replica) => evicted.includes(replica.name)) &&
-    !isInProgress(rollout.phase) &&
-    rollout.phase !== "paused";
-  const isMovable = replicas.every(({ pin, condition }) => pin === null && condition === "live");
-  const crowded =
-    version?.spec.mode === "service" && isSettled && isMovable
-      ? crowdedReplicas(version, replicas, cluster)
-      : [];
-  const moving = crowded.map(({ name: unit, machine }) => ({
-    service: name,
-    unit,
-    host: hostName(machine!, cluster),
-  }));
-  if (moving.length === 0) return { edits: [], moving };
-  const units = moving.map(({ unit }) => unit);
-  return {
-    edits: [{ state: { ...state, evicted: units }, event: `rebalancing ${units.join(", ")}` }],
-    moving,
-  };
-}
-
-/** Takes replicas from the fullest hosts for as long as the engine would give the replacement a host with at least two fewer. */
-function crowdedReplicas(
-  version: Version,
-  replicas: readonly Replica[],
-  { engine, table, catalog }: Cluster,
-): Replica[] {
-  const { spread } = version.spec;
-  const zoneOf = (id: string): string =>
-    (spread && catalog.registry.metadataOf(table.machines.get(id)!.report.machine)[spread]) ?? "";
-  const staying = [...replicas];
-  const places = replicas.map(({ machine }) => machine!);
-  const crowding = (id: string): [zone: number, host: number] => [
-    places.filter((other) => zoneOf(other) === zoneOf(id)).length,
-    places.filter((other) => other === id).length,
-  ];
-  const targets = engine.tryPlacing({
-    units: replicas.map((_, index) => trialUnit(version, index)),
-    without: catalog.state(version.spec.name)!.withdrawn,
-  });
-  const leaving: Replica[] = [];
-  for (const { machine: to } of targets) {
-    const loads = new Map(
-      [...new Set(staying.map(({ machine }) => machine!))].map((id) => [id, crowding(id)]),
-    );
-    const [from, [zone, host]] = [...loads].reduce((a, b) =>
-      (b[1][0] - a[1][0] || b[1][1] - a[1][1]) > 0 ? b : a,
-    );
-    if (to === null) break;
-    const [toZone, toHost] = crowding(to);
-    const keepsZones = zoneOf(from) === zoneOf(to) || zone > toZone;
-    if (zone - toZone < 2 && !(keepsZones && host - toHost >= 2)) break;
-    leaving.push(
-      ...staying.splice(
-        staying.findLastIndex(({ machine }) => machine === from),
-        1,
-      ),
-    );
-    places.splice(places.indexOf(from), 1, to);
-  }
-  return leaving;
 }

@@ -15,6 +15,7 @@ import { awaitsHandover } from "./slots/handover.ts";
 import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
 import { forbidsOverlap, stopsFirst } from "./template.ts";
+import { mayStillRun } from "./traffic.ts";
 import { lowestFree } from "./volume-records.ts";
 
 /** An outgoing replica that has been starting for this long does not count as possibly serving. */
@@ -94,7 +95,7 @@ function slotsOfHosts(
 
 function classify(step: Step, replica: Replica): void {
   const { plan, version, hosts, outgoing } = step;
-  const { name, unit, pin, draining } = replica;
+  const { name, unit, pin } = replica;
   const isCurrent = replica.version === version.version;
   const awaitsLaunch = isCurrent && unit.desired === "loaded" && step.hasData;
   if (unit.desired !== "launched" && !awaitsLaunch && !replica.isCompleted)
@@ -102,12 +103,16 @@ function classify(step: Step, replica: Replica): void {
   else if (!isCurrent) outgoing.set(replica, `replaced by version ${version.version}`);
   else if (hosts) {
     if (step.slots.get(replica.slot) === pin) step.current.push(replica);
-    // Like a global unit, it keeps running on a draining host.
-    else if (!draining || replica.condition === "gone")
-      plan.remove(replica, "the host is no longer eligible");
+    else if (!outlastsEligibility(replica, plan)) plan.remove(replica, "the host is no longer eligible");
   } else if (isAwayFromData(step, replica)) plan.remove(replica, "its data is on another host");
   else if (plan.state.evicted.includes(name)) outgoing.set(replica, "rebalancing");
   else step.current.push(replica);
+}
+
+/** With Replicas=all, a replica has no replacement. Like a global unit, it keeps running on a draining host, and on one without an agent. */
+function outlastsEligibility(replica: Replica, plan: Plan): boolean {
+  if (replica.condition !== "gone") return replica.draining;
+  return mayStillRun(replica, plan) && !plan.cluster.table.isUnreachable(replica.machine!);
 }
 
 function isAwayFromData({ slots, hasData }: Step, { slot, pin, machine, isCompleted }: Replica): boolean {

@@ -21,6 +21,7 @@ import {
 import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { noMoves } from "./moves.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
+import { autoReplacements } from "./rebalance.ts";
 import {
   formatOf,
   goalOf,
@@ -373,10 +374,12 @@ function placementsOf(
   const without = drafts.flatMap(({ version }) =>
     cluster.catalog.replicasOf(version.spec.name).map(({ name }) => name),
   );
-  const places = cluster.engine.tryPlacing({ units: units.flat(), without }).map(({ machine, verdicts }) => ({
-    host: machine && hostName(machine, cluster),
-    problem: machine ? null : obstaclesText(verdicts, cluster),
-  }));
+  const places = cluster.engine
+    .tryPlacing({ units: units.flat(), without: [...new Set([...without, ...autoReplacements(cluster)])] })
+    .map(({ machine, verdicts }) => ({
+      host: machine && hostName(machine, cluster),
+      problem: machine ? null : obstaclesText(verdicts, cluster),
+    }));
   return new Map(
     drafts.map((draft, index) => [
       draft,
@@ -394,7 +397,10 @@ function surgeProblem({ action, version, replicas }: Draft, cluster: Cluster): S
     replicas !== 0 &&
     catalog.replicasOf(version.spec.name).length > 0;
   if (!isReplacing || stopsFirst(version, catalog.registry.defaultLost)) return [];
-  const { machine, verdicts } = engine.tryPlacing({ units: [trialUnit(version, 0)] })[0]!;
+  const { machine, verdicts } = engine.tryPlacing({
+    units: [trialUnit(version, 0)],
+    without: autoReplacements(cluster),
+  })[0]!;
   return machine ? [] : [{ host: null, problem: `${obstaclesText(verdicts, cluster)}; ${stopFirstAdvice}` }];
 }
 

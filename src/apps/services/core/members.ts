@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { goalOf } from "./records.ts";
-import { isRoutable } from "./traffic.ts";
+import { isRoutable, mayStillRun } from "./traffic.ts";
 
 export function updateMembership(plan: Plan): void {
   const { name, target } = plan.state;
@@ -24,6 +24,7 @@ export function updateMembership(plan: Plan): void {
     // A replica may need its database while it shuts down.
     ...catalog.stopping(name).flatMap((unit) => known.get(unit) ?? []),
   ];
+  const kept = new Set(plan.replicas.filter((replica) => mayStillRun(replica, plan)).map(({ name }) => name));
   const after: Membership = {
     name,
     networks:
@@ -33,9 +34,8 @@ export function updateMembership(plan: Plan): void {
       })) ?? [],
     aliases: [...(spec.aliases ?? []), ...slotAliasesOf(spec.container)],
     dnsServers: spec.container?.dnsServers ?? [],
-    // The subnet of a host that is gone may be leased to another.
     replicas: replicas
-      .filter(({ machine }) => table.conditionOf(machine, now) !== "gone")
+      .filter(({ unit, machine }) => kept.has(unit) || table.conditionOf(machine, now) !== "gone")
       .sort((a, b) => (a.unit < b.unit ? -1 : 1)),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.membership = after;

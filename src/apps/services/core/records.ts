@@ -115,6 +115,10 @@ export interface ServiceState {
   readonly completed?: readonly string[] | undefined;
   /** Replicas that a rebalance is replacing. */
   readonly evicted: readonly string[];
+  /** The automatic move in progress (rebalance.ts). Its original is also in `evicted`. */
+  readonly autoMove?: { readonly original: string; readonly replacement: string } | undefined;
+  /** How many automatic moves have failed in a row, and the machines on which any did, most recent first. */
+  readonly failedMoves?: { readonly count: number; readonly machines: readonly string[] } | undefined;
   /** Replicas that get no new connections and are about to be removed. */
   readonly withdrawn: readonly string[];
   /** Unhealthy replicas moved since all were last healthy; the exponent of the backoff. */
@@ -198,6 +202,7 @@ export function isState(value: unknown, name: string): boolean {
     state.provenance ? state.provenance.services : [],
     state.avoidEarlier ?? [],
     state.completed ?? [],
+    state.failedMoves ? state.failedMoves.machines : [],
     ...Object.values(state.recorded ?? {}),
   ];
   return lists.every(Array.isArray) && [state.nextSerial, state.moves, state.lastTick].every(Number.isFinite);

@@ -8,6 +8,7 @@
  */
 
 import { shortDurationText } from "../../../base/duration.ts";
+import { outageRoundMs } from "../../../units/core/outage.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { badReleaseOf } from "./bad-release.ts";
 import { converge, type Progress } from "./converge.ts";
@@ -21,6 +22,7 @@ import { Plan } from "./plan.ts";
 import { recordProblems } from "./problem-events.ts";
 import { keepProtection } from "./protection.ts";
 import { pullImages, pullProgress } from "./pull.ts";
+import { checkAutoMove, startAutoMove } from "./rebalance.ts";
 import {
   goalOf,
   hasFailed,
@@ -58,6 +60,7 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
 function planReplicas(plan: Plan): void {
   const { state } = plan;
   removeEndedOneOffs(plan);
+  if (plan.isEmpty) checkAutoMove(plan);
   if (!plan.isEmpty) return;
   if (!state.removing) followPeers(plan);
   const goal = goalOf(state);
@@ -81,6 +84,7 @@ function planReplicas(plan: Plan): void {
   else if (version?.spec.mode === "job") stepJob(plan, version);
   else if (version && !failsEarly(plan, version)) {
     const progress = converge(plan, goal, version);
+    if (plan.isEmpty) startAutoMove(plan, version);
     if (state.rollout.phase === "rolling") checkRollout(plan, progress, version);
     if (state.rollout.phase === "rolling-back") checkRollback(plan, progress, version);
   }
@@ -194,6 +198,11 @@ function fail(plan: Plan, failure: { reason: string; unit: string | null }, paus
 
 function isPastDeadline(plan: Plan, version: Version): boolean {
   const { rollout, nextSerial } = plan.state;
+  // A delay that the engine imposes says nothing about the version.
+  if (plan.replicas.some(({ name, machine }) => machine === null && plan.cluster.engine.delayed.has(name))) {
+    plan.wakeIn(outageRoundMs);
+    return false;
+  }
   // Each new replica gets the whole time, counted from the last progress of a pull.
   const step = `${rollout.id} ${rollout.phase} ${nextSerial}`;
   return plan.hasLasted(

@@ -32,6 +32,23 @@ const requestsPollMs = 100;
 const requestDrainMs = 30_000;
 /** A host must not be able to direct the others' traffic to their own loopback or link. */
 const unroutable = ["loopback", "unspecified", "linkLocal", "multicast", "broadcast", "ipv4Mapped"];
+/** By default, a subnet lease outlasts its agent by at least this time. */
+const leaseLeftMs = 3_600_000;
+
+/**
+ * Whether a replica on a silent host may still run at its last address, as it does if only the agent has stopped. One that was moved or
+ * restored elsewhere is no longer assigned to that host.
+ */
+export function mayStillRun({ name, unit, machine, condition, version }: Replica, plan: Plan): boolean {
+  if (condition !== "gone") return condition === "suspect";
+  const { table, catalog } = plan.cluster;
+  if (catalog.registry.lostOf(unit) === "stop" || table.isRemoved(machine!)) return false;
+  if (plan.version(version)?.network === "host") return true;
+  // Once its lease has ended, the subnet may be given to another host.
+  return table.joined?.ids
+    ? table.joined.hasSubnet(machine!)
+    : !plan.hasLasted(`gone ${name}`, "", leaseLeftMs);
+}
 
 export function stopWithdrawn(plan: Plan): void {
   const { catalog } = plan.cluster;
@@ -105,7 +122,8 @@ export function updateEndpoints(plan: Plan): void {
     (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
   );
   const bound = ports.filter(({ address }) => address);
-  const starting = members.length === 0 && goal && hasMembership(goal.spec) ? startingAddresses(plan) : [];
+  const hasMembers = members.some(([{ condition }]) => condition !== "gone");
+  const starting = !hasMembers && goal && hasMembership(goal.spec) ? startingAddresses(plan) : [];
   const wanted = wantedRoutes(plan.state, plan.cluster.catalog);
   const listOf = (entries: readonly [Replica, Endpoint][]): Endpoint[] =>
     entries.map(([replica, { routePorts: _outdated, ...endpoint }]) => {
@@ -114,7 +132,10 @@ export function updateEndpoints(plan: Plan): void {
       return routePorts ? { ...endpoint, routePorts } : endpoint;
     });
   // If only silent hosts are left, their replicas may still work, and there is nothing better to send traffic to.
-  const replicas = listOf(serving.length > 0 ? serving : silent);
+  const reachable = silent.filter(([{ machine }]) => !plan.cluster.table.isUnreachable(machine!));
+  const best = [serving, reachable].find(({ length }) => length > 0) ?? silent;
+  const others = silent.filter((entry) => !best.includes(entry));
+  const replicas = listOf(best);
   const routes = wanted.length > 0 ? readyRoutes(wanted, replicas, before && routesIn(before)) : [];
   const after: Endpoints = {
     name,
@@ -127,7 +148,7 @@ export function updateEndpoints(plan: Plan): void {
     slots: slotsOf(plan, before, replicas),
     ...(routes.length > 0 && { routes }),
     replicas,
-    ...(serving.length > 0 && silent.length > 0 && { silent: listOf(silent) }),
+    ...(others.length > 0 && { silent: listOf(others) }),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.endpoints = after;
 }
@@ -144,11 +165,11 @@ function slotsOf(
   const slots: SlotEndpoint[] = [];
   for (const replica of plan.replicas.toSorted((a, b) => rank(a) - rank(b) || a.serial - b.serial)) {
     const { name, slot, report, condition } = replica;
-    if (plan.isLeaving(replica) || condition === "gone") continue;
+    if (plan.isLeaving(replica) || (condition === "gone" && !mayStillRun(replica, plan))) continue;
     const known = before?.slots?.[slot - 1];
-    // A new leader has no reports yet.
+    // A new leader has no reports yet, and those of a gone host are forgotten.
     const found =
-      !report && condition === "suspect" && known?.unit === name ? known : endpointOf(replica, plan);
+      !report && mayStillRun(replica, plan) && known?.unit === name ? known : endpointOf(replica, plan);
     if (found) slots[slot - 1] = { unit: name, addresses: found.addresses };
   }
   const length = Math.max(slots.length, Number(goalOf(plan.state)?.replicas) || 0);
@@ -181,7 +202,7 @@ function membersOf(
       : [];
   });
   const silent = staying.filter(
-    ({ name, condition, machine }) => condition === "suspect" && known.get(name)?.machine === machine,
+    (replica) => mayStillRun(replica, plan) && known.get(replica.name)?.machine === replica.machine,
   );
   return { serving, silent: silent.map((replica) => [replica, known.get(replica.name)!]) };
 }

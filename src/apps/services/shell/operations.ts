@@ -14,7 +14,6 @@ import { checkedSpecs } from "../../spec/validate.ts";
 import {
   decideCancel,
   decidePin,
-  decideRebalance,
   decideRemove,
   decideRollback,
   decideScale,
@@ -32,6 +31,7 @@ import type { Cluster } from "../core/observe.ts";
 import { type OneOffRequest, startOneOff } from "../core/one-off.ts";
 import { Plan } from "../core/plan.ts";
 import { planProject } from "../core/projects.ts";
+import { decideRebalance } from "../core/rebalance.ts";
 import { versionsInUse } from "../core/records.ts";
 import { Timeline } from "../core/timeline.ts";
 import type {
