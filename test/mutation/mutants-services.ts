@@ -15,8 +15,8 @@ const failoverMutants = [
     name: "spare-stampede",
     what: "replicas get spares however many hosts are silent",
     file: "src/units/core/silent-hosts.ts",
-    find: "if (silent.length > Math.max(1,",
-    replace: "if (silent.length > Math.max(1000,",
+    find: "areMany: silent.length > silentMaxOf(total)",
+    replace: "areMany: false",
   },
   {
     name: "spare-for-every-flap",

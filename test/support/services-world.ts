@@ -108,6 +108,13 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { has
     hasSubnet: () => true,
     onRemoval() {},
   };
+  const findHost = async (id) => ({
+    name: joined.nameOf(id),
+    address: "",
+    clientUrl: id,
+    isServer: true,
+    subnets: ["10.5.0.0/16"],
+  });
   /** The hosts whose reports do not arrive. */
   const muted = new Set();
   const send = (report) =>
@@ -115,7 +122,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { has
   const startEngine = () =>
     new EngineLoop(
       { machineId: "h1", ttlMs },
-      { ...modules, view, http, startController, joined: hasHostRecords ? joined : undefined },
+      { ...modules, view, http, startController, ...(hasHostRecords && { joined, findHost }) },
     );
   let engine = startEngine();
   view.onChange((delta) => {
@@ -134,7 +141,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { has
       inventory: async () => [],
       load: async (unit, text) => void texts.set(unit, text),
       async start(unit) {
-        const address = `10.5.0.${++addresses}`;
+        const address = `10.5.${++addresses >> 8}.${addresses % 256}`;
         const set = (more) =>
           listener({
             type: "state",
@@ -190,7 +197,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { has
     loop.registryChanged(null);
   }
 
-  const pass = (ms = 3000) => clock.pass(ms, 50);
+  const pass = (ms = 3000, stepMs = 50) => clock.pass(ms, stepMs);
   const call = (operation, ...args) => settle(operation, operations[operation](...args), 200);
   /** Lets at least `ms` pass while a command runs. */
   async function settle(operation, result, ms) {

@@ -39,7 +39,7 @@ export interface Endpoints {
   readonly resolvesToReplicas?: true;
   /** `isEndpoints` does not check them, so that a bad one affects nothing else; use `routesIn`. */
   readonly routes?: readonly ServedRoute[];
-  /** The replicas that may receive new connections: the healthy ones, or else those on silent hosts. */
+  /** The replicas that may receive new connections. Some may be on silent hosts, so this is not a list of healthy ones. */
   readonly replicas: readonly Endpoint[];
   /** Replicas that were healthy when their host fell silent. Only that host still uses them, for its published ports. */
   readonly silent?: readonly Endpoint[];

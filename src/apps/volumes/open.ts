@@ -60,11 +60,16 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
 
 async function load(context: AppsContext): Promise<{ hosts: RemoteVolumeHosts; calls: HostCalls }> {
   const { HostCalls } = await import("./shell/host-calls.ts");
+  const { hostName } = await import("../services/core/observe.ts");
   const { HostVolumes } = await import("./host/host-volumes.ts");
   const { RemoteVolumeHosts } = await import("./shell/remote-hosts.ts");
   const { config, machineId, units, clock, scope } = context;
   const { replicas, cluster, images } = context.runtime;
-  const calls = new HostCalls({ pass: context.storePass, hosts: context.hostAddresses });
+  const nameOf = (machine: string): string => {
+    const { cluster: leader } = context.services;
+    return leader ? hostName(machine, leader) : machine;
+  };
+  const calls = new HostCalls({ pass: context.storePass, hosts: context.hostAddresses, nameOf });
   const own = new HostVolumes({
     replicas,
     cluster,

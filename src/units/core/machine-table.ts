@@ -76,6 +76,10 @@ export class MachineTable {
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
   /** They outlast `forget`. */
   readonly #unreachable = new Set<string>();
+  /** Machines that are suspect together with many others, and have not failed a probe (silent-hosts.ts). */
+  presumedUp: Set<string> = new Set();
+  /** Silent machines whose kernel answered its last probe. */
+  readonly answering: Set<string> = new Set();
   readonly joined: JoinedHosts | undefined;
 
   readonly #hasFencedUnits: (machine: string) => boolean;
@@ -185,6 +189,7 @@ export class MachineTable {
     this.#lost.delete(id);
     this.#left.delete(id);
     this.#unreachable.delete(id);
+    this.answering.delete(id);
     const refused = this.#refused.get(id);
     if (refused?.incarnation === report.incarnation) this.#refused.delete(id);
     else if (refused) this.#refused.set(id, { ...refused, isOtherHost: true });

@@ -16,7 +16,7 @@ export interface HostProberModules {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Called after a machine was marked as unreachable. */
+  /** Called after a machine has failed a probe. */
   readonly changed: () => void;
 }
 
@@ -50,11 +50,17 @@ export class HostProber {
   }
 
   async #probe(machine: string): Promise<void> {
-    const { http, clock, logger, signal, changed } = this.#modules;
+    const { table, http, clock, logger, signal, changed } = this.#modules;
     this.#probing.add(machine);
     const { name = "", clientUrl: url } = (await this.#find(machine)) ?? {};
     const isUnreachable = url && (await http.isUnreachable(url, probeMs));
     this.#probing.delete(machine);
+    if (url && !isUnreachable) {
+      table.answering.add(machine);
+      return;
+    }
+    table.answering.delete(machine);
+    if (this.#hosts.stopPresuming(machine, clock.now())) changed();
     if (!isUnreachable || signal.aborted || !this.#hosts.markUnreachable(machine, clock.now())) return;
     logger.warn({ machine, name, url }, "machine is unreachable");
     changed();

@@ -112,7 +112,7 @@ function classify(step: Step, replica: Replica): void {
 /** With Replicas=all, a replica has no replacement. Like a global unit, it keeps running on a draining host, and on one without an agent. */
 function outlastsEligibility(replica: Replica, plan: Plan): boolean {
   if (replica.condition !== "gone") return replica.draining;
-  return mayStillRun(replica, plan) && !plan.cluster.table.isUnreachable(replica.machine!);
+  return mayStillRun(replica, plan) && plan.cluster.table.answering.has(replica.machine!);
 }
 
 function isAwayFromData({ slots, hasData }: Step, { slot, pin, machine, isCompleted }: Replica): boolean {

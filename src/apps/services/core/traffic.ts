@@ -131,9 +131,7 @@ export function updateEndpoints(plan: Plan): void {
       const routePorts = version && routePortsOf(version, wanted);
       return routePorts ? { ...endpoint, routePorts } : endpoint;
     });
-  // If only silent hosts are left, their replicas may still work, and there is nothing better to send traffic to.
-  const reachable = silent.filter(([{ machine }]) => !plan.cluster.table.isUnreachable(machine!));
-  const best = [serving, reachable].find(({ length }) => length > 0) ?? silent;
+  const best = receiversOf(serving, silent, before, plan.cluster);
   const others = silent.filter((entry) => !best.includes(entry));
   const replicas = listOf(best);
   const routes = wanted.length > 0 ? readyRoutes(wanted, replicas, before && routesIn(before)) : [];
@@ -151,6 +149,23 @@ export function updateEndpoints(plan: Plan): void {
     ...(others.length > 0 && { silent: listOf(others) }),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.endpoints = after;
+}
+
+function receiversOf(
+  serving: [Replica, Endpoint][],
+  silent: [Replica, Endpoint][],
+  before: Endpoints | undefined,
+  { table }: Cluster,
+): [Replica, Endpoint][] {
+  if (serving.length === 0) {
+    // These replicas may still work, and there is nothing better to send traffic to.
+    const reachable = silent.filter(([{ machine }]) => !table.isUnreachable(machine!));
+    return reachable.length > 0 ? reachable : silent;
+  }
+  // The few hosts that a new or overloaded leader hears from must not get the traffic of all.
+  const listed = new Set(before?.replicas.map(({ unit }) => unit));
+  const kept = silent.filter(([{ name, machine }]) => listed.has(name) && table.presumedUp.has(machine!));
+  return [...serving, ...kept].sort(([a], [b]) => a.serial - b.serial);
 }
 
 /** Of two units in a slot, the one that receives traffic has the name, or else one on a live host, or else the newer. */

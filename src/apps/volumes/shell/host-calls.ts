@@ -18,6 +18,8 @@ export interface CalledHost {
 
 export interface HostCallsModules {
   readonly hosts: () => Promise<readonly CalledHost[]>;
+  /** Names a machine that `hosts` lacks. */
+  readonly nameOf?: (machine: string) => string;
   readonly pass: PassHolder;
   readonly timing?: Timing;
 }
@@ -28,11 +30,13 @@ const tooOld = "its agent is too old for this operation; upgrade it";
 
 export class HostCalls {
   readonly #hosts: HostCallsModules["hosts"];
+  readonly #nameOf: (machine: string) => string;
   readonly #client: TokenClient;
   readonly #timing: Timing;
 
-  constructor({ hosts, pass, timing = defaultTiming }: HostCallsModules) {
+  constructor({ hosts, nameOf = (machine) => machine, pass, timing = defaultTiming }: HostCallsModules) {
     this.#hosts = hosts;
+    this.#nameOf = nameOf;
     this.#client = new TokenClient(pass);
     this.#timing = timing;
   }
@@ -46,7 +50,7 @@ export class HostCalls {
     if (!host)
       throw new ServiceError(
         "services.not-found",
-        `machine ${machine} is not in the cluster; see agent machine list`,
+        `machine ${this.#nameOf(machine)} is not in the cluster; see agent machine list`,
       );
     const ended = new AbortController();
     const signal = AbortSignal.any([call.signal, ended.signal]);

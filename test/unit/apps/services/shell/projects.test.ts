@@ -199,7 +199,9 @@ test("members include starting and stopping replicas, and outlast the leader", a
   t.same(units("web.staging"), ["web.staging@1.service", "web.staging@2.service"]);
   powerOff("h2");
   await pass(30_000);
-  t.same(units("web.staging"), []);
+  t.same(units("web.staging"), ["web.staging@2.service"], "it has no replacement, and may still run");
+  await pass(3_600_000, 2000);
+  t.same(units("web.staging"), [], "its subnet may be leased to another host");
 });
 
 test("constraints, reservations and limits", async (t) => {

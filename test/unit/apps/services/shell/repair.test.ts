@@ -137,6 +137,24 @@ test("a host without an agent is preferred to one without power", async (t) => {
   t.match(world.endpoints("db").replicas, { length: 1, 0: { machine: "h2" } });
 });
 
+test("while many hosts are silent, only those that fail a probe lose their traffic", async (t) => {
+  const world = await worldOf(t, 5);
+  await world.deploy(spec("web", "good", { replicas: 5 }));
+  await mute(world, ["h2", "h3", "h4"], 0);
+  world.powerOff("h5");
+  await world.replaceLeader(3500);
+  const receivers = (): string =>
+    world
+      .endpoints("web")
+      .replicas.map(({ machine }) => machine)
+      .join(" ");
+  t.equal(receivers(), "h1 h2 h3 h4");
+  world.powerOff("h4");
+  await world.pass(6500);
+  t.equal(receivers(), "h1 h2 h3");
+  t.notMatch(world.events("web").join(), "spare");
+});
+
 test("the real loss of most hosts is repaired in steps, and a service without a replica goes first", async (t) => {
   const world = await worldOf(t, 4);
   await world.deploy(spec("app", "good", { replicas: 4 }));
