@@ -144,17 +144,22 @@ export function relocated(volume: Volume, place: Place, cause: string, wallMs: n
 
 /** The end of every message about data that is out of reach. */
 export function waysOut(
-  volume: VolumeName & Partial<Pick<Volume, "instance" | "machine" | "copies">>,
+  volume: VolumeName & Partial<Pick<Volume, "instance" | "machine" | "copies" | "lastBackupAt">>,
 ): string {
   const id = volumeId(volume);
   const empty = `start empty with agent volume restore ${id} --empty`;
   const copy = volume.copies?.findLast(({ machine }) => machine !== volume.machine);
-  const revert = copy
-    ? `, return to the kept copy on ${copy.host} with agent volume restore ${id} --copy ${copy.id}`
-    : "";
-  return isHostPath(volume)
-    ? `restore your own backup on another host and run agent volume move ${id} --to HOST --already-copied, or ${empty}`
-    : `restore a backup with agent volume restore ${id}${revert}, or ${empty}`;
+  if (isHostPath(volume))
+    return `restore your own backup on another host and run agent volume move ${id} --to HOST --already-copied, or ${empty}`;
+  const ways = [
+    ...(volume.lastBackupAt === null ? [] : [`restore a backup with agent volume restore ${id}`]),
+    ...(copy
+      ? [`return to the kept copy on ${copy.host} with agent volume restore ${id} --copy ${copy.id}`]
+      : []),
+  ];
+  return ways.length > 0
+    ? `${ways.join(", ")}, or ${empty}`
+    : `give up its data, of which no backup is recorded, and ${empty}`;
 }
 
 export type MountVerdict =

@@ -24,8 +24,8 @@ export function removeCommand(id: string, copy?: number): string {
   return `agent volume remove ${quoted(id)}${copy === undefined ? "" : ` --copy ${copy}`}`;
 }
 
-export function waysOutOf({ id, name }: VolumeView): string {
+export function waysOutOf({ id, name, lastBackupAt }: VolumeView): string {
   const owner = id.slice(0, id.search(/[/:]/));
   const instance = Number(id.slice(owner.length + name.length + 2) || 1);
-  return waysOut({ owner, name, instance });
+  return waysOut({ owner, name, instance, lastBackupAt });
 }

@@ -324,7 +324,7 @@ test("the machine commands name the volumes of the host", async (t) => {
     const { out } = await agent(line);
     t.match(
       out,
-      /Volume db\/wal@2 stays on h1.*agent volume restore db\/wal@2, or .* --empty\n.*--already-copied/,
+      /Volume db\/wal@2 stays on h1.*no backup.*agent volume restore db\/wal@2 --empty\n.*--already-copied/,
       line,
     );
     t.notMatch(out, "other/data");

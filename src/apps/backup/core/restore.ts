@@ -1,8 +1,18 @@
 /** Decides what a restore replaces, from which backup and on which host, or why it is refused. */
 import type { Cluster } from "../../services/core/observe.ts";
+import { latestSpec } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
+import { localName } from "../../spec/names.ts";
 import { isHostPath, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
-import { findVolume, groupOf, isLive, matchingVolume, placeFor } from "../../volumes/core/groups.ts";
+import {
+  findVolume,
+  groupOf,
+  isLive,
+  matchingVolume,
+  mounts,
+  placeFor,
+  withoutDefaultProject,
+} from "../../volumes/core/groups.ts";
 import { idsOf } from "../../volumes/core/tasks.ts";
 import { type Backup, backupOf, chooseBackups, isoTime } from "./snapshots.ts";
 import type { RestoreRequest } from "./views.ts";
@@ -24,8 +34,7 @@ export function planRestore(
   cluster: Cluster,
 ): RestorePlan {
   const all = listed.filter(({ isExtra }) => !isExtra);
-  if (!matchingVolume(text, cluster.catalog) && all.some(({ volume }) => volume === text))
-    throw conflict(`${text} has backups, but was removed; deploy its service, and then restore it`);
+  if (!matchingVolume(text, cluster.catalog)) assertNotRemoved(text, all, cluster);
   const volume = findVolume(text, cluster.catalog);
   const id = volumeId(volume);
   if (isHostPath(volume)) throw conflict(`${id} is a host path, which is not backed up; ${waysOut(volume)}`);
@@ -55,4 +64,22 @@ export function planRestore(
       `${idsOf(lost)} cannot be restored along with ${id}; agent volume restore ${id} --only starts the replica's other volumes empty`,
     );
   return { volumes: group, to, backups, others };
+}
+
+/** A backup can only replace an existing volume, so the error says how to create this one again. */
+function assertNotRemoved(text: string, backups: readonly Backup[], { catalog }: Cluster): void {
+  const ids = backups.map(({ volume }) => volume);
+  const id =
+    ids.find((each) => each === withoutDefaultProject(text)) ??
+    ids.find((each) => each.replace(/^[^/]+/, localName) === text);
+  const [, owner, name, instance = "1"] = /^([^/]+)\/([^@]+)(?:@(\d+))?$/.exec(id ?? "") ?? [];
+  if (!owner || !name) return;
+  const spec = latestSpec(owner, catalog);
+  const step =
+    spec && spec.replicas !== "all" && mounts(spec, { owner, name })
+      ? `run agent service scale ${owner} ${Math.max(Number(instance), spec.replicas + 1)}`
+      : `deploy a file in which ${owner} mounts ${name}`;
+  throw conflict(
+    `${id} has backups, but was removed; ${step}, which creates it empty, and then run agent volume restore ${id}`,
+  );
 }

@@ -178,6 +178,8 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const { name, machine, condition, report, pin } = replica;
   if (replica.isCompleted) return null;
   const lost = lostVolumeOf(replica, cluster);
+  if (lost && cluster.table.isRemoved(lost.machine))
+    return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost)}`;
   if (lost)
     return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost)}`;
   if (machine === null) {
@@ -202,7 +204,7 @@ function lostVolumeOf(
   { catalog, table, now }: Cluster,
 ): Volume | undefined {
   const host = machine ?? pin;
-  if (host === null || table.conditionOf(host, now) !== "gone") return undefined;
+  if (host === null || (table.conditionOf(host, now) !== "gone" && !table.isRemoved(host))) return undefined;
   const spec = catalog.version(unit.requirements.replica!.service, version)?.spec;
   return spec?.volumes
     .map((mount) => nameOfMount(spec.name, mount))

@@ -189,7 +189,7 @@ export function chooseRemove(text: string, request: RemoveRequest, { cluster, re
         machine,
         host,
         cluster,
-        "try again when it is up, or add --forget to leave the directory there",
+        `${cluster.table.isRemoved(machine) ? "" : "try again when it is up, or "}add --forget to leave the directory there`,
       );
   return { volumes: [volume], to: volume.machine };
 }

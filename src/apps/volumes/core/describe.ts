@@ -35,7 +35,9 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
     problems: [
       ...(isUp
         ? []
-        : [`its host ${host} is ${condition}; if it will not return, turn it off and ${waysOut(volume)}`]),
+        : [
+            `its host ${host} ${cluster.table.isRemoved(machine) ? "was removed;" : `is ${condition}; if it will not return,`} turn it off and ${waysOut(volume)}`,
+          ]),
       ...(backupProblem ? [`its last backup failed: ${backupProblem}`] : []),
     ],
     copies: volume.copies.map(({ id, host, keptAt, cause, sizeBytes }) => ({

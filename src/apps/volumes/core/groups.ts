@@ -137,15 +137,16 @@ export function imageDataWarnings(volumes: readonly Volume[], cluster: Cluster):
   });
 }
 
+/** A removed host is out of reach at once, although its last report is still fresh. */
 export function isLive(machine: string, { table, now }: Cluster): boolean {
-  return table.conditionOf(machine, now) === "live";
+  return table.conditionOf(machine, now) === "live" && !table.isRemoved(machine);
 }
 
 /** A rejection that a host's next report may end: the host is late, or has not yet reported to a new leader. */
 export class LateHostError extends ServiceError {}
 
 function hostError(error: ServiceError, machines: readonly string[], { table, now }: Cluster): ServiceError {
-  const isLate = machines.some((id) => table.conditionOf(id, now) === "suspect");
+  const isLate = machines.some((id) => table.conditionOf(id, now) === "suspect" && !table.isRemoved(id));
   return isLate ? new LateHostError(error.detail.code, error.message) : error;
 }
 
@@ -154,8 +155,9 @@ export function assertReachable(
   machine: string,
   host: string,
   cluster: Cluster,
-  advice = "try again when it is up",
+  advice = cluster.table.isRemoved(machine) ? "see agent volume list" : "try again when it is up",
 ): void {
+  if (cluster.table.isRemoved(machine)) throw conflict(`${host} was removed from the cluster; ${advice}`);
   if (!isLive(machine, cluster))
     throw hostError(conflict(`${host} is down or not responding; ${advice}`), [machine], cluster);
   if (!followsRecords(machine, cluster))

@@ -127,7 +127,7 @@ test("a lost host has two ways out, and its copy is never used again", async (t)
   await world.pass(lostMs);
   await world.replaceLeader();
   await world.pass();
-  const waysOut = /h1 is down.*agent volume restore db\/data,.*restore db\/data --empty/;
+  const waysOut = /h1 is down.*no backup is recorded.*agent volume restore db\/data --empty/;
   t.match((await world.status("db")).replicas[0].problem, waysOut);
   t.match((await world.volume("status", "db", false)).problems[0], waysOut);
   await t.rejects(world.volume("move", "db", {}), waysOut);
