@@ -68,47 +68,55 @@ groups:
   - name: argosy-workloads
     rules:
       - alert: ArgosyMachinesDown
-        expr: max by (cluster) (argosy_machines{state="gone"}) > 0
+        expr: max by (cluster) (argosy_problems{kind="host-lost"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: A machine has stopped reporting. See agent status.
       - alert: ArgosyUnitsFailed
-        expr: max by (cluster) (argosy_units{state="failed"}) > 0
+        expr: max by (cluster) (argosy_problems{kind="unit-failed"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: A unit has failed. Find it with agent status.
       - alert: ArgosyUnitsPending
-        expr: max by (cluster) (argosy_units{state="pending"}) > 0
+        expr: max by (cluster) (argosy_problems{kind="unit-pending"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: A unit fits on no machine. See agent unit explain.
       - alert: ArgosyServiceDown
-        expr: >-
-          max by (cluster, service) (argosy_service_replicas_healthy) == 0
-          and max by (cluster, service) (argosy_service_replicas_wanted) > 0
-        for: 2m
+        expr: max by (cluster, service) (label_replace(argosy_problem{kind=~"service-.*",severity="critical"}, "service", "$1", "subject", "(.*)")) > 0
+        for: 30s
         labels: { severity: critical }
         annotations:
           summary: This service has no healthy replica. See agent service status and agent logs.
       - alert: ArgosyServiceDegraded
-        expr: >-
-          (max by (cluster, service) (argosy_service_replicas_healthy) > 0)
-          < max by (cluster, service) (argosy_service_replicas_wanted)
+        expr: max by (cluster, service) (label_replace(argosy_problem{kind=~"service-.*",severity="warning"}, "service", "$1", "subject", "(.*)")) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: This service has too few healthy replicas. See agent service explain.
+          summary: This service has too few healthy replicas, or one keeps crashing. See agent service status.
+      - alert: ArgosyRouteFailing
+        expr: max by (cluster, subject) (argosy_problem{kind=~"route-failing|proxy-failed"}) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: Requests to this route or proxy keep failing. See agent route list.
+      - alert: ArgosyProblem
+        expr: max by (cluster, kind) (argosy_problems{kind=~"store-alarm|disk-filling|certificate-expiring|upgrade-stopped|alert-failing"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has a problem of this kind. See agent status.
       - alert: ArgosyJobFailed
-        expr: max by (cluster) (argosy_services{state=~"last-run-(failed|lost)"}) > 0
+        expr: max by (cluster) (argosy_problems{kind="job-failed"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: The last run of a job did not succeed. Find it with agent service list.
       - alert: ArgosyRolloutFailed
-        expr: max by (cluster, state) (argosy_rollouts{state=~"paused|rolled-back"}) > 0
+        expr: max by (cluster) (argosy_problems{kind="rollout-failed"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -119,13 +127,13 @@ groups:
         annotations:
           summary: A rollout has been in progress for over an hour. Find it with agent service list.
       - alert: ArgosyBackupFailed
-        expr: max by (cluster) (argosy_backup_problems) > 0
+        expr: max by (cluster) (argosy_problems{kind="backup-failed"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: A backup is failed, overdue, missing or damaged. See agent backup status.
       - alert: ArgosyIngressCertificateFailing
-        expr: max by (cluster) (argosy_ingress_certificates_failing) > 0
+        expr: max by (cluster) (argosy_problems{kind="certificate-failed"}) > 0
         for: 30m
         labels: { severity: warning }
         annotations:

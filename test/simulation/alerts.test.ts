@@ -39,6 +39,7 @@ async function world(t, names = ["h1", "h2", "h3"]) {
       own.isCutOff ? Promise.reject(new KvError("kv.no-leader")) : kv[method](request);
     const controller = {
       signal: own.abort.signal,
+      onRecords() {},
       get cluster() {
         return { ...parts, now: clock.now(), wallMs: clock.now() };
       },

@@ -1,20 +1,26 @@
 /** Connects problems and alerts to the rest of the agent. The leader loads their code with the first service, alert or request. */
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { hex, type MemberId } from "../../base/ids.ts";
+import { sleep } from "../../base/sleep.ts";
 import { agentVersion } from "../../base/version.ts";
 import { readRecord } from "../../records/update.ts";
 import { plainHosts } from "../../status/plain-hosts.ts";
 import type { HostView } from "../../trust/core/messages.ts";
+import type { OpenIngress } from "../ingress/open.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
 import { recordKeys } from "../services/core/records.ts";
 import { alertRoutes } from "./api/routes.ts";
 import { alertsKey } from "./core/state.ts";
+import { problemMetrics } from "./metrics.ts";
 
-interface Context extends AppsContext {
+interface Context extends AppsContext, OpenIngress {
   readonly secrets: Secrets;
   upgradeProblem(): Promise<string | undefined>;
 }
+
+/** A leader that has lost its quorum must still be scraped. */
+const scrapeWaitMs = 2000;
 
 export function openAlerts(context: Context): void {
   const { kv, server, security, secrets, services, clock } = context;
@@ -44,6 +50,19 @@ export function openAlerts(context: Context): void {
     },
   });
   context.serve(serveRoutes(alertRoutes, { leader }));
+  context.failingRoutes.provide(async () => {
+    const problems = (await leader.call("problems")).filter(({ kind }) => kind === "route-failing");
+    return new Map(problems.map(({ subject, message, command }) => [subject, `${message}; run ${command}`]));
+  });
+  problemMetrics(context.metrics, async () => {
+    // A cluster that is only a key-value store does not load the code.
+    if (!services.cluster || !(leader.isOpen || security || context.units.view.registry.units.size > 0))
+      return undefined;
+    return Promise.race([
+      (await leader.local())?.problems(),
+      sleep(clock, scrapeWaitMs).then(() => undefined),
+    ]);
+  });
 }
 
 /** The same hosts and states as in `agent status`. */

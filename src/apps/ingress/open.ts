@@ -1,6 +1,7 @@
 /** Connects the ingress to the rest of the agent. Its code is loaded with the cluster's first route. */
 import { existsSync } from "node:fs";
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { ExtensionPoint } from "../../base/extension-point.ts";
 import { lazy } from "../../base/lazy.ts";
 import { networkText } from "../../network/core/cni/delegate.ts";
 import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
@@ -17,12 +18,18 @@ import type { SecretRef } from "./core/state.ts";
 import { IngressUnit } from "./host/ingress-unit.ts";
 import { routeMetrics } from "./metrics.ts";
 import type { HostIngress } from "./shell/host-ingress.ts";
+import type { IngressOperationModules } from "./shell/operations.ts";
 
 interface Context extends AppsContext {
   readonly secrets: Secrets;
   readonly images: OpenImages;
   readonly balancer: BalancerOfAgent;
   readonly ingressUnit: IngressUnit;
+}
+
+export interface OpenIngress {
+  readonly routeTraffic: HostIngress["traffic"];
+  readonly failingRoutes: ExtensionPoint<IngressOperationModules["failingRoutes"]>;
 }
 
 const statusTimeoutMs = 3000;
@@ -32,7 +39,7 @@ export function openIngressUnit(): { ingressUnit: IngressUnit } {
   return { ingressUnit: new IngressUnit() };
 }
 
-export function openIngress(context: Context): { routeTraffic: HostIngress["traffic"] } {
+export function openIngress(context: Context): OpenIngress {
   const { security, secrets, services, directory } = context;
   const { view } = context.units;
   const runDirectory = ingressDirectory(context.config.dataDir);
@@ -63,11 +70,12 @@ export function openIngress(context: Context): { routeTraffic: HostIngress["traf
       timeoutMs: statusTimeoutMs,
     });
   };
+  const failingRoutes: OpenIngress["failingRoutes"] = new ExtensionPoint();
   const leader = services.addTask({
     name: "routes",
     async open(controller) {
       const { IngressOperations } = await import("./shell/operations.ts");
-      return new IngressOperations(controller, { secrets, statusOf });
+      return new IngressOperations(controller, { secrets, statusOf, failingRoutes: failingRoutes.get() });
     },
   });
   context.serve(
@@ -90,7 +98,7 @@ export function openIngress(context: Context): { routeTraffic: HostIngress["traf
     if (existsSync(runDirectory) || [...directory.services.values()].some(({ routes }) => routes))
       void host();
   });
-  return { routeTraffic: async () => (await host.opened)?.traffic() ?? new Map() };
+  return { failingRoutes, routeTraffic: async () => (await host.opened)?.traffic() ?? new Map() };
 }
 
 async function openHost(

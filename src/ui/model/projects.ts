@@ -2,11 +2,11 @@
 import type { RouteView } from "../../apps/ingress/core/views.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { projectOf } from "../../apps/spec/names.ts";
-import { type State, serviceState, stateOf, worstFirst } from "./states.ts";
+import { routeState, type State, serviceState, stateOf, worstFirst } from "./states.ts";
 
 export interface Project {
   readonly name: string;
-  /** That of the service that most needs attention. */
+  /** That of the service or route that most needs attention. */
   readonly state: State;
   readonly services: readonly ServiceSummary[];
   /** Without redirects. */
@@ -24,7 +24,8 @@ export function projectsOf(
   );
   const projects = [...Map.groupBy(services, ({ name }) => projectOf(name))].map(([name, own]): Project => {
     const sorted = worstFirst(own, serviceState);
-    const worst = serviceState(sorted[0]!);
+    const failing = (served.get(name) ?? []).map(routeState).filter(({ tone }) => tone === "bad");
+    const worst = worstFirst([serviceState(sorted[0]!), ...failing], (state) => state)[0]!;
     const state = worst.tone === "good" ? stateOf("healthy") : worst;
     return { name, state, services: sorted, routes: served.get(name) ?? [] };
   });

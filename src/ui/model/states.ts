@@ -1,5 +1,6 @@
 /** Reduces each service, replica, unit and machine to one status. */
 
+import type { RouteView } from "../../apps/ingress/core/views.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import type { AgentStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
 
@@ -41,6 +42,12 @@ export function worstFirst<Row>(rows: readonly Row[], state: (row: Row) => State
 
 export function serviceState({ status }: ServiceSummary): State {
   return stateOf(status);
+}
+
+export function routeState({ state, problem }: RouteView): State {
+  if (state === "ready") return { label: state, tone: problem ? "warn" : "good" };
+  if (state === "pending") return { label: state, tone: "busy" };
+  return stateOf(problem === null ? "stopped" : state);
 }
 
 export function unitState({ desired, current, machine, active, sub }: UnitStatus): State {

@@ -4,7 +4,7 @@ import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Icon } from "../components/icon.tsx";
 import { Advice, Empty, Loaded, Page } from "../components/layout.tsx";
-import { usePoll } from "../live.ts";
+import { type Live, usePoll } from "../live.ts";
 import { projectsOf } from "../model/projects.ts";
 import { hostsOf } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
@@ -19,18 +19,17 @@ const projectsMax = 12;
 
 export function Overview({ status, services }: Cluster): JSX.Element {
   const problems = usePoll("problems", 2000, (signal) => call("GET /argosy/v1/problems", { signal }));
-  const routes = useRoutes().data?.routes;
+  const routes = useRoutes();
   const usage = useUsage();
   // Without a leader these lists only time out, and the verdict must not wait for that.
   if (status.cluster.leader !== null && [services, problems].some(({ data, error }) => !data && !error))
     return <Loaded live={{}}>{() => null}</Loaded>;
-  const { tone, headline, findings } = verdictOf(
-    status,
-    services.error && !services.error.isDisconnected ? services.error.message : (services.data ?? []),
-    Date.now(),
-    problems.error && !problems.error.isDisconnected ? [] : problems.data?.problems,
-  );
-  const projects = projectsOf(services.data ?? [], routes);
+  const { tone, headline, findings } = verdictOf(status, {
+    problems: listOf(problems, problems.data?.problems),
+    services: listOf(services, services.data),
+    routes: listOf(routes, routes.data?.routes),
+  });
+  const projects = projectsOf(services.data ?? [], routes.data?.routes);
   const hosts = hostsOf(status);
   return (
     <Page
@@ -45,7 +44,7 @@ export function Overview({ status, services }: Cluster): JSX.Element {
       <section class={`card verdict ${tone}`}>
         <h2 aria-live="polite">
           <Icon name={tone} />
-          {headline}
+          {visible(headline)}
         </h2>
         {findings.length > 0 && <Findings findings={findings} />}
       </section>
@@ -72,6 +71,10 @@ export function Overview({ status, services }: Cluster): JSX.Element {
       <Events />
     </Page>
   );
+}
+
+function listOf<Item>({ error }: Live<unknown>, items: readonly Item[] = []): readonly Item[] | string {
+  return error?.message ?? items;
 }
 
 function Findings({ findings }: { findings: readonly Finding[] }): JSX.Element {

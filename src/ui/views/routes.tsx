@@ -6,22 +6,12 @@ import { linkTo } from "../cluster.ts";
 import { Badge, Card, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Live, usePoll } from "../live.ts";
-import { type State, type Tone, worstFirst } from "../model/states.ts";
+import { routeState, worstFirst } from "../model/states.ts";
 import { count, plural, sentence, visible } from "../model/text.ts";
 import { Certificates, certificateText } from "./certificates.tsx";
 
 const periodMs = 3000;
 const noticesMax = 5;
-const tones: Readonly<Record<RouteView["state"], Tone>> = {
-  ready: "good",
-  pending: "busy",
-  down: "bad",
-  failed: "bad",
-};
-
-export function routeState({ state, problem }: RouteView): State {
-  return { label: state, tone: state === "ready" && problem ? "warn" : tones[state] };
-}
 
 export function useRoutes(): Live<RouteList> {
   return usePoll("routes", periodMs, (signal) => call("GET /argosy/v1/routes", { signal }));

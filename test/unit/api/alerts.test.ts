@@ -12,8 +12,7 @@ const promtool = (...words: string[]) => spawnSync("promtool", words, { encoding
 const job = { job: "argosy" };
 const web = { service: "web" };
 const fsync = "etcd_disk_wal_fsync_duration_seconds_bucket";
-const wanted = ['argosy_service_replicas_wanted{service="web"}', "3", "3"];
-const healthy = 'argosy_service_replicas_healthy{service="web"}';
+const problem = (kind: string) => [{}, [`argosy_problems{kind="${kind}"}`, "0", "1"]];
 
 /** The alert's labels, then each series with its healthy and its faulty values: a constant, or START+STEP per minute. */
 const cases = {
@@ -40,20 +39,27 @@ const cases = {
     ['argosy_memory_budget_bytes{share="index"}', "100", "100"],
   ],
   ArgosyMemoryRejections: [{}, ["argosy_memory_rejections_total", "5", "0+1"]],
-  ArgosyMachinesDown: [
-    {},
-    ['argosy_machines{state="gone"}', "0", "1"],
-    ['argosy_machines{state="live"}', "3", "2"],
+  ArgosyMachinesDown: problem("host-lost"),
+  ArgosyUnitsFailed: problem("unit-failed"),
+  ArgosyUnitsPending: problem("unit-pending"),
+  ArgosyServiceDown: [
+    web,
+    ['argosy_problem{kind="service-down",severity="critical",subject="web"}', "0", "1"],
   ],
-  ArgosyUnitsFailed: [{}, ['argosy_units{state="failed"}', "0", "1"]],
-  ArgosyUnitsPending: [{}, ['argosy_units{state="pending"}', "0", "1"]],
-  ArgosyServiceDown: [web, [healthy, "0", "0"], [wanted[0], "0", "3"]],
-  ArgosyServiceDegraded: [web, [healthy, "3", "2"], wanted],
-  ArgosyJobFailed: [{}, ['argosy_services{state="last-run-failed"}', "0", "1"]],
-  ArgosyRolloutFailed: [{ state: "paused" }, ['argosy_rollouts{state="paused"}', "0", "1"]],
+  ArgosyServiceDegraded: [
+    web,
+    ['argosy_problem{kind="service-degraded",severity="warning",subject="web"}', "0", "1"],
+  ],
+  ArgosyRouteFailing: [
+    { subject: "a.test" },
+    ['argosy_problem{kind="route-failing",subject="a.test"}', "0", "1"],
+  ],
+  ArgosyProblem: [{ kind: "store-alarm" }, problem("store-alarm")[1]],
+  ArgosyJobFailed: problem("job-failed"),
+  ArgosyRolloutFailed: problem("rollout-failed"),
   ArgosyRolloutStuck: [{}, ["argosy_rollout_oldest_seconds", "0+60", "3000+60"]],
-  ArgosyBackupFailed: [{}, ["argosy_backup_problems", "0", "1"]],
-  ArgosyIngressCertificateFailing: [{}, ["argosy_ingress_certificates_failing", "0", "1"]],
+  ArgosyBackupFailed: problem("backup-failed"),
+  ArgosyIngressCertificateFailing: problem("certificate-failed"),
   ArgosyUploadedCertificateExpiring: [
     { source: "uploaded" },
     ['argosy_ingress_certificate_expiry_timestamp_seconds{source="uploaded"}', "5000000", "500000"],

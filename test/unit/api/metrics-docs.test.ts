@@ -5,6 +5,7 @@ import { parse } from "yaml";
 import { memoryMetrics } from "../../../src/agent/memory.ts";
 import { MetricsOfAgent } from "../../../src/agent/metrics.ts";
 import { grpcMetrics } from "../../../src/api/ops/grpc-metrics.ts";
+import { problemMetrics } from "../../../src/apps/alerts/metrics.ts";
 import { backupMetrics } from "../../../src/apps/backup/metrics.ts";
 import { ingressCertificateMetrics } from "../../../src/apps/certificates/open.ts";
 import { dnsMetrics } from "../../../src/apps/dns/open.ts";
@@ -37,6 +38,7 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
     checks: { passed: 0, failed: 0 },
     clock: systemClock,
   });
+  problemMetrics(metrics.registry, async () => undefined);
   dnsMetrics(metrics.registry, { isUp: true });
   backupMetrics(metrics.registry, async () => null);
   certificateMetrics(metrics.registry, []);
@@ -52,15 +54,15 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
   const alerts = parse(readFileSync(new URL("../../../docs/alerts.yml", import.meta.url), "utf8"));
   const queried = alerts.groups
     .flatMap(({ rules }) => rules)
-    // Without selectors, ranges and label lists, a word is a function, an operator or a metric.
-    .map(({ expr }) => expr.replaceAll(/\{.*?\}|\[.*?\]|\b(by|without|ignoring|on) \(.*?\)/g, " "))
+    // Without selectors, strings, ranges and label lists, a word is a function, an operator or a metric.
+    .map(({ expr }) => expr.replaceAll(/\{.*?\}|\[.*?\]|".*?"|\b(by|without|ignoring|on) \(.*?\)/g, " "))
     .flatMap((expr) => expr.match(/\b[a-z]\w*\b(?!\s*\()/gi));
   const series = metrics.registry
     .list()
     .map(({ name, type }) => (type === "histogram" ? `${name}_bucket` : name));
   t.same(
     new Set(queried).difference(new Set(series)),
-    new Set(["up", "and"]),
+    new Set(["up"]),
     "docs/alerts.yml uses only metrics that exist",
   );
 

@@ -29,7 +29,7 @@ const problemSchema = view<ClusterProblem>("Problem", {
   id: text("service:web.shop", "Stays the same while the problem lasts"),
   kind: choice(...problemKinds),
   severity: choice("critical", "warning"),
-  subject: text("web.shop", "The name of the host, service, volume or certificate"),
+  subject: text("web.shop", "The name of the host, service, route, unit, volume or certificate"),
   project: nullable(text("shop", "Null for a problem of the cluster")),
   message: text("web.shop is down: 0 of 2 replicas are healthy"),
   since: time,

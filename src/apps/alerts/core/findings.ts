@@ -10,7 +10,7 @@ export interface Finding extends Omit<ClusterProblem, "since"> {
 
 export interface Observation {
   readonly findings: readonly Finding[];
-  /** The IDs of problems that can be neither confirmed nor ruled out now, such as an outage during a rollout. They stay as they were. */
+  /** The IDs of problems that can be neither confirmed nor ruled out now, such as those of a host that has not reported yet. They stay as they were. */
   readonly undecided: ReadonlySet<string>;
 }
 

@@ -1,4 +1,4 @@
-/** Derives the problems of a cluster from what its leader knows. `agent status`, the dashboard and the alerts all show this one list. */
+/** Derives the problems of a cluster from what its leader knows. Commands, alerts, metrics and the dashboard all show this list. */
 import { printable } from "../../../base/printable.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { HostView } from "../../../trust/core/messages.ts";
@@ -6,14 +6,17 @@ import type { CredentialRecord } from "../../../trust/core/records.ts";
 import { drainingKey } from "../../../units/core/report.ts";
 import { nameOf, statusOf } from "../../backup/core/status.ts";
 import { certificateViews } from "../../certificates/core/views.ts";
+import { RouteTable } from "../../ingress/core/table.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { routesIn } from "../../spec/endpoints.ts";
 import { projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
+import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
+import { routeFindings } from "./routes.ts";
 import { serviceFindings } from "./services.ts";
-import type { AlertView } from "./views.ts";
+import { unitFindings } from "./units.ts";
+import type { AlertView, ClusterProblem } from "./views.ts";
 
 export interface Facts {
   readonly cluster: Cluster;
@@ -22,6 +25,7 @@ export interface Facts {
   readonly alarms: readonly string[];
   readonly credentials?: readonly Pick<CredentialRecord, "name" | "lifetimeMs" | "expires">[] | undefined;
   readonly webhooks?: readonly Pick<AlertView, "name" | "lastError">[];
+  readonly announced?: readonly ClusterProblem[];
   /** Why an upgrade of the cluster has stopped, if one has. */
   readonly upgradeProblem?: string | undefined;
 }
@@ -35,8 +39,8 @@ const expiryWarningMs = 14 * dayMs;
 const messageLengthMax = 400;
 
 /** The cluster may change between steps. Each service is read in one step, and the next observation corrects the rest. */
-export function* observe(facts: Facts, restarts: RestartLog): Steps<Observation> {
-  const { cluster } = facts;
+export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog): Steps<Observation> {
+  const { cluster, announced = [] } = facts;
   const lost = new Map(
     facts.hosts.flatMap(({ name, machineId, state }) =>
       state === "down" ? [[machineId, hostProblemId(name)]] : [],
@@ -49,17 +53,21 @@ export function* observe(facts: Facts, restarts: RestartLog): Steps<Observation>
     ...credentialFindings(facts),
     ...webhookFindings(facts),
   ];
-  const routedHosts: string[] = [];
+  const table = new RouteTable();
+  const down = new Set<string>();
   for (const name of [...cluster.catalog.names]) {
     const state = cluster.catalog.state(name);
-    if (state && !state.removing) all.push(...serviceFindings(state, { cluster, lost, restarts }));
-    const endpoints = cluster.catalog.endpoints(name);
-    for (const { host, http } of endpoints ? routesIn(endpoints) : [])
-      if (http !== "only") routedHosts.push(host);
+    const own =
+      state && !state.removing ? serviceFindings(state, { cluster, lost, restarts, outages, announced }) : [];
+    if (own.some((each) => typeof each !== "string" && each.severity === "critical")) down.add(name);
+    all.push(...own);
+    table.set(name, cluster.catalog.endpoints(name));
     yield;
   }
   restarts.forgetOthers();
-  all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, routedHosts));
+  outages.keepOnly(cluster.catalog.names);
+  all.push(...routeFindings(table.routes, down, cluster), ...(yield* unitFindings(cluster)));
+  all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, [...table.secureHosts]));
   const findings = all.filter((each) => typeof each !== "string");
   // An outage must not wait for the long hold of a drained host.
   const urgent = new Set(findings.map(({ severity, causedBy }) => severity === "critical" && causedBy));
@@ -104,7 +112,7 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
         command: "agent ingress status",
         holdMs: minuteMs,
       };
-    else if (!machine) yield `proxy:${name}`;
+    else if (!machine && state !== "down") yield `proxy:${name}`;
     const id = `disk:${name}`;
     const [fullest] = (machine?.fullDisks ?? []).toSorted((a, b) => b.percent - a.percent);
     if (fullest && fullest.percent >= diskPercent.warning)

@@ -1,6 +1,8 @@
 /** Recent restarts. A replica that is healthy between its crashes shows them only as a rising count. */
 
 const windowMs = 10 * 60_000;
+/** A loop has ended when the replica has run for this long, and for as long as its last restarts took together. */
+const calmMs = 60_000;
 export const crashLoopRestarts = 3;
 
 interface Entry {
@@ -22,7 +24,8 @@ export class RestartLog {
     const added = Array.from({ length: Math.min(crashLoopRestarts, count - last.count) }, () => now);
     const times = [...last.times, ...added].filter((time) => now - time < windowMs).slice(-crashLoopRestarts);
     this.#seen.set(unit, { firstSeenAt: last.firstSeenAt, count, times });
-    if (times.length === crashLoopRestarts) return "looping";
+    if (times.length === crashLoopRestarts)
+      return now - times.at(-1)! < Math.max(calmMs, times.at(-1)! - times[0]!) ? "looping" : "calm";
     return count >= crashLoopRestarts && now - last.firstSeenAt < windowMs ? "unknown" : "calm";
   }
 

@@ -3,21 +3,25 @@ import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { type Cluster, problemOf, type Replica, replicasOf } from "../../services/core/observe.ts";
-import { goalOf, type ServiceState } from "../../services/core/records.ts";
+import { goalOf, isInProgress, type ServiceState } from "../../services/core/records.ts";
 import { redactedState } from "../../services/core/redact.ts";
 import { projectOf } from "../../spec/names.ts";
 import { nameOfMount } from "../../spec/volumes.ts";
 import type { Finding } from "./findings.ts";
+import type { OutageLog } from "./outages.ts";
 import { crashLoopRestarts, type RestartLog } from "./restarts.ts";
+import type { ClusterProblem } from "./views.ts";
 
 interface Context {
   readonly cluster: Cluster;
   /** By machine, the problem ID of each lost host. */
   readonly lost: ReadonlyMap<string, string>;
   readonly restarts: RestartLog;
+  readonly outages: OutageLog;
+  readonly announced: readonly ClusterProblem[];
 }
 
-/** `slow` is for what also happens without a fault: replicas that start after a drain or a move, and one that is missing among several. */
+/** `slow` is for what also happens without a fault: a replica that is missing among several. */
 const holdMs = { usual: 30_000, slow: 300_000, overrun: 3_600_000 } as const;
 /** The previous version runs after a rollback, so the failure does not stay a problem until the next deploy. */
 const rolledBackMs = 86_400_000;
@@ -40,12 +44,17 @@ function isRolling({ rollout: { phase } }: ServiceState): boolean {
 function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | string | null {
   const { name, stable, target, rollout } = state;
   const id = `rollout:${name}`;
+  if (goalOf(state)?.replicas === 0) return null;
   if (rollout.failure === null) return rollout.phase === "deployed" ? null : id;
   if (rollout.failure.reason.startsWith("cancelled by ")) return null;
   const isRolledBack = rollout.phase === "rolled-back" && stable !== null;
   if (isRolledBack && wallMs - rollout.startedAt > rolledBackMs) return null;
   const outcome =
-    rollout.phase === "paused" ? " and is paused" : stable ? `, and version ${stable.version} stays` : "";
+    rollout.phase === "paused"
+      ? " and is paused"
+      : !stable
+        ? ""
+        : `, and version ${stable.version} ${isRolledBack ? "stays" : "is being restored"}`;
   return {
     ...{
       ...about(name),
@@ -62,7 +71,7 @@ function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | str
 function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | string | null {
   const { name, runs } = state;
   const id = `job:${name}`;
-  const [run] = runs;
+  const run = runs.find((each) => each.state !== "cancelled");
   if (!run || run.state === "succeeded") return null;
   if (run.state === "running" && run.tick !== null && run.tick < state.lastTick)
     return {
@@ -70,7 +79,7 @@ function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | 
       message: `the job ${name} skips its schedule, because ${run.unit} is still running`,
       since: state.lastTick,
     };
-  if (run.state === "cancelled" || isBusy(run, cluster.catalog.goalVersion(state)!)) return id;
+  if (isBusy(run, cluster.catalog.goalVersion(state)!)) return id;
   return {
     ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: 0 },
     message: `the last run of the job ${name} ${run.state === "lost" ? "was lost" : "failed"}${run.problem ? `: ${run.problem}` : ""}`,
@@ -80,42 +89,68 @@ function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | 
   };
 }
 
-function healthFinding(state: ServiceState, { cluster, lost, restarts }: Context): Finding | string | null {
+function healthFinding(
+  state: ServiceState,
+  { cluster, lost, restarts, outages, announced }: Context,
+): Finding | string | null {
   const { name } = state;
   const id = `service:${name}`;
   const replicas = replicasOf(name, cluster);
   const trends = replicas.map(({ name, report }) =>
     restarts.observe(name, report && (report.restarts ?? 0), cluster.now),
   );
-  // A rollout and a move have their own deadlines, and may stop the only replica.
-  if (isRolling(state) || isMoving(state, cluster)) return id;
   const { wanted, healthy } = summaryOf(state, cluster, replicas);
+  const { stable, rollout } = state;
+  // A first version has no visitors yet, and the rollout has its own deadline.
+  const isFirst = isRolling(state) && !stable?.replicas;
+  if (healthy > 0 || wanted === 0 || isFirst) outages.up(name);
+  if (wanted === 0 || isFirst) return null;
+  const isPlanned = isRolling(state) || isMoving(state, cluster);
+  if (isPlanned && healthy > 0) return null;
+  if (isPlanned && replicas.some(({ condition, report }) => condition === "suspect" && !report)) return id;
+  const { wallMs } = cluster;
+  const since =
+    healthy > 0
+      ? wallMs
+      : outages.down(name, wallMs, isInProgress(rollout.phase) ? rollout.startedAt : wallMs);
+  const isLong = wallMs - since >= holdMs.usual;
+  // A rollout or a move may stop the only replica for a moment.
+  if (isPlanned && !isLong) return id;
   const crashing = replicas.find(
     ({ health, report, version }, index) =>
       version === goalOf(state)?.version &&
       (trends[index] === "looping" ||
         (health === "unhealthy" && (report?.restarts ?? 0) >= crashLoopRestarts)),
   );
-  if (wanted === 0 || (healthy >= wanted && !crashing)) return trends.includes("unknown") ? id : null;
+  // A new leader needs time to see whether a replica that is healthy between its crashes still has them.
+  const isSlowLoop = (each: ClusterProblem): boolean =>
+    each.id === id && each.kind === "service-crashing" && each.severity === "warning";
+  if (healthy >= wanted && !crashing)
+    return trends.includes("unknown") && announced.some(isSlowLoop) ? id : null;
   const failing = replicas.filter(({ health }) => !["healthy", "stable", "draining"].includes(health));
   const cause = (crashing ? [crashing] : failing).map((replica) => problemOf(replica, cluster)).find(Boolean);
   const counts = `${healthy} of ${wanted} replicas ${wanted === 1 ? "is" : "are"} healthy`;
   const [kind, text] = crashing
     ? (["service-crashing", `keeps crashing (${crashing.report?.restarts ?? 0} restarts)`] as const)
     : healthy === 0
-      ? (["service-down", "is down"] as const)
+      ? ([
+          "service-down",
+          isRolling(state) ? `is down during the rollout of version ${state.target.version}` : "is down",
+        ] as const)
       : (["service-degraded", `is degraded (${counts})`] as const);
   return {
     ...{ ...about(name), id, kind, severity: healthy === 0 ? "critical" : "warning" },
     message: `${name} ${text}${cause ? `: ${withoutProgramOutput(cause)}` : ""}`,
     ...(crashing && { command: `agent logs ${name}` }),
     causedBy: crashing ? null : (failing.map((replica) => lostHostOf(replica, lost)).find(Boolean) ?? null),
-    holdMs: crashing || (healthy === 0 && !failing.every(isStarting)) ? holdMs.usual : holdMs.slow,
+    since,
+    holdMs:
+      isLong && (isPlanned || isInProgress(rollout.phase))
+        ? 0
+        : crashing || healthy === 0
+          ? holdMs.usual
+          : holdMs.slow,
   };
-}
-
-function isStarting({ health, report }: Replica): boolean {
-  return health === "starting" && !report?.restarts && !report?.cannotStart;
 }
 
 function isMoving(state: ServiceState, { catalog }: Cluster): boolean {

@@ -15,6 +15,9 @@ export const problemKinds = [
   "upgrade-stopped",
   "alert-failing",
   "proxy-failed",
+  "route-failing",
+  "unit-failed",
+  "unit-pending",
 ] as const;
 
 export type ProblemKind = (typeof problemKinds)[number];
@@ -25,7 +28,7 @@ export interface ClusterProblem {
   readonly kind: ProblemKind;
   /** `critical`: something is unavailable now. */
   readonly severity: "critical" | "warning";
-  /** The name of the host, service, volume or certificate. */
+  /** The name of the host, service, route, unit, volume or certificate. */
   readonly subject: string;
   /** Null for a problem of the cluster. */
   readonly project: string | null;

@@ -6,8 +6,10 @@ import { TaskLoop } from "../../../base/task-loop.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { KvClient } from "../../../store/kv.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
+import { recordKeys } from "../../services/core/records.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
+import { OutageLog } from "../core/outages.ts";
 import { type Facts, observe } from "../core/problems.ts";
 import { RestartLog } from "../core/restarts.ts";
 import {
@@ -50,18 +52,23 @@ export class AlertOperations {
   readonly #sender: Sender | null;
   readonly #tracker = new Tracker();
   readonly #restarts = new RestartLog();
+  readonly #outages = new OutageLog();
   readonly #observing = new SharedRun(() => this.#observe());
   readonly #additions = new SerialQueue();
   readonly #loop: TaskLoop;
   #isLoaded = false;
 
   /** Watches until the controller's signal aborts. */
-  constructor(controller: Pick<Controller, "cluster" | "signal">, modules: AlertOperationModules) {
+  constructor(
+    controller: Pick<Controller, "cluster" | "signal" | "onRecords">,
+    modules: AlertOperationModules,
+  ) {
     const { kv, secrets } = modules;
     this.#controller = controller;
     this.#modules = modules;
     this.#store = new AlertStore(kv, modules.clock);
     this.#sender = secrets && new Sender(this.#store, { ...modules, secrets, signal: controller.signal });
+    controller.onRecords((keys) => this.#dateOutages(keys));
     this.#loop = new TaskLoop(
       { action: "update alerts", retryMs, step: () => this.#step() },
       { ...modules, signal: controller.signal },
@@ -147,6 +154,16 @@ export class AlertOperations {
     return { name, format, origin, createdAt, lastSentAt, lastError, pending };
   }
 
+  #dateOutages(keys: ReadonlySet<string>): void {
+    const prefix = recordKeys.endpoints("");
+    for (const key of keys) {
+      if (!key.startsWith(prefix)) continue;
+      const { catalog, wallMs } = this.#controller.cluster;
+      const name = key.slice(prefix.length);
+      this.#outages.endpointsChanged(name, Boolean(catalog.endpoints(name)?.replicas.length), wallMs);
+    }
+  }
+
   async #step(): Promise<number> {
     try {
       await this.#observing.run();
@@ -169,11 +186,12 @@ export class AlertOperations {
     const facts = {
       ...more,
       webhooks: this.#store.state.targets,
+      announced: this.#store.state.announced,
       hosts: await hosts(),
       alarms: alarms(),
       cluster: this.#controller.cluster,
     };
-    const observation = await runSliced(observe(facts, this.#restarts), sliceMs, clock);
+    const observation = await runSliced(observe(facts, this.#restarts, this.#outages), sliceMs, clock);
     this.#tracker.observe(observation, this.#store.state.announced, facts.cluster);
   }
 

@@ -16,7 +16,7 @@ export interface RouteView extends RouteCounts {
   readonly service: string;
   readonly route: Route;
   readonly state: (typeof routeStates)[number];
-  /** Why it is not ready, or why its certificate is not renewed. */
+  /** Why it is not ready, or why its certificate is not renewed. Null if its service is scaled to 0. */
   readonly problem: string | null;
   readonly healthyReplicas: number;
   /** Null for plain HTTP. */
@@ -50,6 +50,13 @@ export interface ProxyHost {
   readonly name: string;
   /** A string says why there is none. */
   readonly status: HostStatus | string;
+}
+
+export interface RouteHealth {
+  /** By route ID, the problems that `agent status` lists. */
+  readonly failing: ReadonlyMap<string, string>;
+  /** Whether the service is scaled to 0. */
+  isStopped(service: string): boolean;
 }
 
 const textMax = 500;
@@ -90,6 +97,7 @@ export function routeListOf(
   routes: readonly ProxyRoute[],
   hosts: readonly ProxyHost[],
   certificateOf: (host: string) => CertificateView,
+  health?: RouteHealth,
 ): RouteList {
   const proxies = hosts.map(proxyViewOf);
   const counts = new Map<string, RouteCounts>();
@@ -105,13 +113,8 @@ export function routeListOf(
     const id = routeId(route);
     const certificate = route.http === "only" ? null : certificateOf(route.host);
     const view = { id, url: routeUrl(route), service, route, healthyReplicas: targets.length, certificate };
-    const [state, problem] = stateOf(view, problems.get(id), proxies);
-    const own = counts.get(id) ?? noCounts;
-    const failure =
-      own.serverErrors > 0 && own.serverErrors === own.requests
-        ? `every request has failed; check that the replicas serve plain HTTP on port ${route.port}`
-        : null;
-    return { ...view, state, problem: problem ?? failure, ...own };
+    const [state, problem] = stateOf(view, problems.get(id), proxies, health);
+    return { ...view, state, problem, ...(counts.get(id) ?? noCounts) };
   });
   return { routes: views, proxies };
 }
@@ -131,6 +134,7 @@ function stateOf(
   }: Pick<RouteView, "service" | "route" | "healthyReplicas" | "certificate">,
   proxyProblem: [RouteView["state"], string] | undefined,
   proxies: readonly ProxyView[],
+  health: RouteHealth | undefined,
 ): [RouteView["state"], string | null] {
   if (proxies.length === 0)
     return ["failed", "no host has the metadata to run the proxy; see agent ingress status"];
@@ -145,8 +149,12 @@ function stateOf(
   if (certificate && certificate.state !== "valid")
     return ["failed", certificate.error ?? "its certificate has expired"];
   if (route.port && healthyReplicas === 0)
-    return ["down", `no replica is healthy; see agent service status ${service}`];
-  return ["ready", certificate?.error ?? null];
+    return [
+      "down",
+      health?.isStopped(service) ? null : `no replica is healthy; see agent service status ${service}`,
+    ];
+  const failure = health?.failing.get(routeId(route));
+  return failure ? ["failed", failure] : ["ready", certificate?.error ?? null];
 }
 
 function sum(one: RouteCounts, other: RouteCounts): RouteCounts {

@@ -3,6 +3,8 @@ import { AgentError } from "../../../base/errors.ts";
 import { assertKnownFormat, recordIn } from "../../../records/core/record.ts";
 import { certificateOfHost } from "../../certificates/core/views.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
+import { goalOf } from "../../services/core/records.ts";
+import { trafficReports } from "../../services/core/requests.ts";
 import { routesFeature } from "../../services/core/routes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -19,6 +21,8 @@ export interface IngressOperationModules {
   readonly secrets: Pick<Secrets, "currentVersions">;
   /** Rejects with AgentError. */
   readonly statusOf: (machine: string) => Promise<unknown>;
+  /** By route ID, the problems that `agent status` lists. */
+  readonly failingRoutes: () => Promise<ReadonlyMap<string, string>>;
 }
 
 export class IngressOperations {
@@ -32,9 +36,16 @@ export class IngressOperations {
 
   /** Without `services`, all routes. */
   async list(services?: readonly string[] | null): Promise<RouteList> {
-    const { catalog, wallMs } = this.#controller.cluster;
+    const { catalog, table: machines, now, wallMs } = this.#controller.cluster;
     const table = new RouteTable();
-    for (const name of services ?? catalog.names) table.set(name, catalog.endpoints(name));
+    for (const name of services ?? catalog.names) {
+      const endpoints = catalog.endpoints(name);
+      // A replica on a lost host may keep its traffic, but is not known to be healthy.
+      const replicas = endpoints?.replicas.filter(
+        ({ machine }) => machines.conditionOf(machine, now) !== "gone" && !machines.isUnreachable(machine),
+      );
+      table.set(name, endpoints && { ...endpoints, replicas: replicas! });
+    }
     // Read first, so that the proxies' responses cover each certificate that is shown.
     const certificates = new Map(
       table.routes.map(({ route: { host } }) => [
@@ -43,7 +54,16 @@ export class IngressOperations {
       ]),
     );
     const hosts = table.routes.length > 0 ? await this.#proxyHosts() : [];
-    return routeListOf(table.routes, hosts, (host) => certificates.get(host)!);
+    const hasFailures = [...trafficReports(this.#controller.cluster)].some(({ routes }) =>
+      routes.some(({ failures }) => failures > 0),
+    );
+    return routeListOf(table.routes, hosts, (host) => certificates.get(host)!, {
+      failing: hasFailures ? await this.#modules.failingRoutes() : new Map(),
+      isStopped(service) {
+        const state = catalog.state(service);
+        return Boolean(state && goalOf(state)?.replicas === 0);
+      },
+    });
   }
 
   async settings(): Promise<IngressSettings> {

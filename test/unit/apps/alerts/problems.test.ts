@@ -1,5 +1,6 @@
 /** Problems and messages of a cluster with the real engine and controller, on a virtual clock. */
 import { test } from "tap";
+import { OutageLog } from "../../../../src/apps/alerts/core/outages.ts";
 import { observe } from "../../../../src/apps/alerts/core/problems.ts";
 import { RestartLog } from "../../../../src/apps/alerts/core/restarts.ts";
 import { Tracker } from "../../../../src/apps/alerts/core/tracker.ts";
@@ -14,6 +15,7 @@ async function watched(t) {
   const world = await servicesWorld(t);
   const [tracker, restarts, down, alarms] = [new Tracker(), new RestartLog(), new Set(), []];
   const webhooks = [];
+  const leader = { outages: new OutageLog() };
   let announced = [];
   const look = (aheadMs = 0) => {
     const hosts = ["h1", "h2", "h3"].map((name) => ({
@@ -22,7 +24,11 @@ async function watched(t) {
       state: down.has(name) ? "down" : "up",
     }));
     const cluster = { ...world.cluster(), wallMs: world.cluster().wallMs + aheadMs };
-    tracker.observe(finish(observe({ cluster, hosts, alarms, webhooks }, restarts)), announced, cluster);
+    tracker.observe(
+      finish(observe({ cluster, hosts, alarms, webhooks, announced }, restarts, leader.outages)),
+      announced,
+      cluster,
+    );
     return tracker.problems;
   };
   /** Returns the messages of that time, each as the IDs of its problems. */
@@ -48,7 +54,7 @@ async function watched(t) {
     for (const [unit, { set }] of world.running) if (unit.startsWith(`${name}@`)) set(state);
     return world.pass(500);
   };
-  return { ...world, down, alarms, webhooks, look, watch, setState };
+  return { ...world, leader, down, alarms, webhooks, look, watch, setState };
 }
 
 test("a lost host is one message with its consequences, and so is its return", async (t) => {
@@ -76,8 +82,13 @@ test("a lost host is one message with its consequences, and so is its return", a
 test("a slow rollout, a drain and a restart of an agent send nothing", async (t) => {
   const world = await watched(t);
   const volumes = [{ source: "data", target: "/data", readOnly: false }];
-  await world.deploy(spec("db", "good", { volumes }), spec("web", "good", { replicas: 2 }));
-  await world.deploy(spec("db", "hang", { volumes, rollout: { deadlineMs: 600_000 } }));
+  await world.deploy(
+    spec("db", "good", { volumes }),
+    spec("web", "good", { replicas: 2 }),
+    spec("api", "good", { replicas: 3 }),
+  );
+  for (const name of ["api", "first"])
+    await world.deploy(spec(name, "hang", { replicas: 3, rollout: { deadlineMs: 600_000 } }));
   await world.drain(
     world
       .hostsOf("web")
@@ -88,6 +99,35 @@ test("a slow rollout, a drain and a restart of an agent send nothing", async (t)
   t.strictSame(await world.watch(20), []);
   world.down.clear();
   t.strictSame(await world.watch(60), []);
+  t.strictSame(world.look(), []);
+});
+
+test("a rollout that leaves no healthy replica for 30 s is a problem, also for the next leader", async (t) => {
+  const world = await watched(t);
+  const volumes = [{ source: "data", target: "/data", readOnly: false }];
+  await world.deploy(spec("db", "good", { volumes }));
+  world.look();
+  await world.deploy(spec("db", "hang", { volumes, rollout: { deadlineMs: 600_000 } }));
+  t.strictSame([await world.watch(25), world.look()], [[], []]);
+  world.leader.outages = new OutageLog();
+  t.strictSame(await world.watch(10), ["+service:db"]);
+  t.match(world.look(), [{ severity: "critical", message: "db is down during the rollout of version 2" }]);
+  await world.setState("db", { health: "healthy" });
+  t.strictSame(world.look(), [], "it ends before the rollout does");
+});
+
+test("crashes stop being a problem when they end, or with scaling to 0", async (t) => {
+  const world = await watched(t);
+  await world.deploy(spec("early"), spec("late"), spec("stopped"));
+  await world.deploy(spec("stopped", "crash"));
+  for (const name of ["early", "late", "stopped"]) {
+    await world.setState(name, { health: "unhealthy", restarts: 5 });
+    world.look();
+  }
+  t.equal(world.look().length, 4);
+  for (const name of ["early", "late"]) await world.setState(name, { health: "stable", restarts: 5 });
+  await world.deploy(spec("stopped", "good", { replicas: 0 }));
+  await world.pass(60_000);
   t.strictSame(world.look(), []);
 });
 
@@ -241,7 +281,9 @@ test("long-lived credentials are announced before they expire", async (t) => {
     days("later", -10, 80),
     days("over", -91, -1),
   ];
-  const { findings } = finish(observe({ cluster, hosts: [], alarms: [], credentials }, new RestartLog()));
+  const { findings } = finish(
+    observe({ cluster, hosts: [], alarms: [], credentials }, new RestartLog(), new OutageLog()),
+  );
   t.same(
     findings.map(({ command }) => command),
     ["agent credentials renew soon"],

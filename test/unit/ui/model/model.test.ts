@@ -33,55 +33,43 @@ const unit = {
   sub: "running",
 };
 
+const lists = { problems: [], services: [service], routes: [] };
+
 test("the verdict", async (t) => {
-  t.same(verdictOf(healthy, [service]), { tone: "good", headline: "Everything is healthy", findings: [] });
-  t.match(verdictOf({ ...healthy, cluster: { leader: null } }, "no leader"), {
+  t.same(verdictOf(healthy, lists), { tone: "good", headline: "Everything is healthy", findings: [] });
+  t.match(verdictOf({ ...healthy, cluster: { leader: null } }, { ...lists, services: "no leader" }), {
     tone: "bad",
     headline: /no leader/,
   });
-  const stalled = [
-    {
-      ...service,
-      mode: "service",
-      status: "deploying",
-      updated: 0,
-      rollout: { version: 2, phase: "rolling", startedAt: 0 },
-    },
+  const problems = [
+    { id: "route:a.test", kind: "route-failing", severity: "critical", message: "it fails", causedBy: null },
   ];
-  t.same(
-    [30_000, 90_000].map((now) => verdictOf(healthy, stalled, now).tone),
-    ["good", "warn"],
-  );
-  const troubled = {
-    ...healthy,
-    warnings: ["no authentication; see the guide"],
-    hosts: [{ name: "h2", role: "server", state: "down", machineId: "m" }],
-    units: [
-      { ...unit, active: "failed" },
-      { ...unit, name: "web@1.service", active: "failed" },
+  t.match(verdictOf({ ...healthy, warnings: ["no authentication; see the guide"] }, { ...lists, problems }), {
+    tone: "bad",
+    headline: "2 problems need attention",
+    findings: [
+      { problem: "It fails", link: "#/routes" },
+      { tone: "warn", problem: "No authentication", advice: "See the guide" },
     ],
-  };
-  const rolledBack = {
-    ...service,
-    name: "api",
-    rollout: { version: 2, phase: "rolled-back", failure: { reason: "it exited" } },
-  };
-  const { headline, findings } = verdictOf(troubled, [
-    { ...service, status: "degraded", healthy: 2 },
-    rolledBack,
-  ]);
-  t.equal(headline, "5 problems need attention");
-  t.same(
-    findings.map(({ tone, problem }) => `${tone}: ${problem}`),
-    [
-      "bad: The server h2 is down",
-      "bad: Unit a.service has failed",
-      "warn: Service web is degraded: 2 of 3 replicas healthy",
-      "warn: Version 2 of api failed and was rolled back",
-      "warn: No authentication",
-    ],
-  );
-  t.equal(findings.at(-1).advice, "See the guide");
+  });
+});
+
+test("the verdict is not green above something red, or without its lists", async (t) => {
+  for (const [status, changes, tone] of [
+    [{ hosts: [{ name: "h2", role: "server", state: "down", machineId: "m" }] }, {}, "bad"],
+    [{ units: [{ ...unit, active: "failed" }] }, {}, "bad"],
+    [{ units: [{ ...unit, name: "web@1.service", active: "failed" }] }, {}, "good"],
+    [{}, { services: [{ ...service, status: "degraded" }] }, "warn"],
+    [{}, { services: [{ ...service, status: "deploying" }] }, "busy"],
+    [{}, { routes: [{ state: "down", problem: "no replica is healthy" }] }, "bad"],
+    [{}, { routes: [{ state: "down", problem: null }] }, "good"],
+    ...Object.keys(lists).map((name) => [{}, { [name]: "timed out" }, "warn"]),
+  ])
+    t.equal(
+      verdictOf({ ...healthy, ...status }, { ...lists, ...changes }).tone,
+      tone,
+      JSON.stringify([status, changes]),
+    );
 });
 
 test("a unit has one status", async (t) => {
@@ -203,7 +191,7 @@ test("a reported problem replaces the page's own, and lists those that it causes
   };
   const down = [{ ...service, status: "down", healthy: 0 }];
   const reported = [problem("h9", "host-lost", null), problem(service.name, "service-down", "h9")];
-  t.match(verdictOf(healthy, down, 0, reported), {
+  t.match(verdictOf(healthy, { ...lists, services: down, problems: reported }), {
     headline: "1 problem needs attention",
     findings: [{ problem: "h9 is down", advice: `This affects ${service.name}.` }],
   });

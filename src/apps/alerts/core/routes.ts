@@ -1,0 +1,88 @@
+/** The problems of routes, from the reports of the proxies. A string in place of a finding is the ID of an undecided problem. */
+import type { RouteTraffic } from "../../../units/core/report.ts";
+import type { ProxyRoute } from "../../ingress/core/state.ts";
+import { runsProxy } from "../../ingress/core/table.ts";
+import { failingShare } from "../../ingress/core/traffic.ts";
+import type { Cluster } from "../../services/core/observe.ts";
+import { goalOf } from "../../services/core/records.ts";
+import { trafficReports } from "../../services/core/requests.ts";
+import { ingressSettingsIn } from "../../spec/ingress.ts";
+import { projectOf } from "../../spec/names.ts";
+import { routeId } from "../../spec/route.ts";
+import type { Finding } from "./findings.ts";
+
+const failingMsMin = 20_000;
+const failuresMin = 3;
+const holdMs = { requests: 10_000, proxy: 60_000 } as const;
+
+/** `down` has the services whose own problem explains their failing requests. */
+export function* routeFindings(
+  routes: readonly ProxyRoute[],
+  down: ReadonlySet<string>,
+  cluster: Cluster,
+): Generator<Finding | string> {
+  if (routes.length === 0) return;
+  const { table, catalog, now, wallMs } = cluster;
+  const machines = Array.from(table.machines.values(), ({ report }) => report.machine).filter(
+    ({ id }) => table.conditionOf(id, now) !== "gone",
+  );
+  const settings = ingressSettingsIn(catalog.registry.records);
+  if (settings?.hosts && !machines.some((each) => runsProxy(settings, catalog.registry.metadataOf(each))))
+    yield {
+      id: "proxy",
+      kind: "proxy-failed",
+      severity: "critical",
+      subject: "ingress",
+      project: null,
+      message: `no route is served, because no running host has the metadata ${settings.hosts}`,
+      command: "agent ingress status",
+      causedBy: null,
+      holdMs: holdMs.proxy,
+    };
+  const rejecting = new Map(
+    machines.flatMap(({ name, ingress }) => ingress?.rejectedRoutes?.map((id) => [id, name] as const) ?? []),
+  );
+  const traffic = Map.groupBy(
+    [...trafficReports(cluster)].flatMap((report) => report.routes),
+    ({ id }) => id,
+  );
+  for (const { service, route, targets } of routes) {
+    const subject = routeId(route);
+    const state = catalog.state(service);
+    const common = {
+      id: `route:${subject}`,
+      kind: "route-failing",
+      severity: "critical",
+      subject,
+      project: projectOf(service),
+      causedBy: null,
+    } as const;
+    if (rejecting.has(subject)) {
+      const message = `the proxy on ${rejecting.get(subject)} cannot load the route ${subject}`;
+      yield { ...common, message, command: "agent route list", holdMs: holdMs.proxy };
+      continue;
+    }
+    if (!state || !goalOf(state)?.replicas || down.has(service)) continue;
+    const reports = traffic.get(subject) ?? [];
+    const share = failedShare(reports);
+    const failingMs = Math.max(0, ...reports.map((each) => each.failingMs));
+    if (share >= failingShare.start && failingMs >= failingMsMin)
+      yield {
+        ...common,
+        message: `${share === 1 ? "all" : "many"} recent requests to ${subject} have failed${targets.length > 0 ? " with a server error" : `, because ${service} has no healthy replica`}`,
+        command: targets.length > 0 ? `agent logs ${service}` : `agent service status ${service}`,
+        since: wallMs - failingMs,
+        holdMs: holdMs.requests,
+      };
+    else if (share >= failingShare.end) yield common.id;
+  }
+}
+
+/** While other requests succeed, a client that repeats a broken URL counts once. */
+function failedShare(reports: readonly RouteTraffic[]): number {
+  const total = (field: "requests" | "failures" | "repeats"): number =>
+    reports.reduce((sum, each) => sum + each[field], 0);
+  const successes = total("requests") - total("failures");
+  const failures = total("failures") - (successes > 0 ? total("repeats") : 0);
+  return failures < failuresMin ? 0 : failures / (failures + successes);
+}

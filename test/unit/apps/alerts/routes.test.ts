@@ -1,0 +1,50 @@
+/** From the requests of two proxies, second by second, to the problem of their route. */
+import { test } from "tap";
+import { routeFindings } from "../../../../src/apps/alerts/core/routes.ts";
+import { TrafficLog } from "../../../../src/apps/ingress/core/traffic.ts";
+
+/** Returns the seconds at which the problem starts and ends. `traffic` gives successes, failures and distinct failures. */
+function changes(traffic, { unit = (_second) => "web@1", replicas = (_second) => 1 } = {}): number[] {
+  const logs = [new TrafficLog(), new TrafficLog()];
+  const times: number[] = [];
+  for (let second = 0; second < 700; second++) {
+    const routes = [
+      { service: "web", route: { host: "a.test", path: "/" }, targets: [{ unit: unit(second) }] },
+    ];
+    const reports = logs.map((log, host) => {
+      const [successes = 0, failures = 0, distinctFailures = failures] = traffic(second, host) || [];
+      const requests = successes + failures;
+      const added = new Map(requests > 0 ? [["a.test", { requests, failures, distinctFailures }]] : []);
+      return { report: { machine: { ingress: { traffic: log.update(added, routes, second * 1000) } } } };
+    });
+    const cluster = {
+      table: { machines: new Map(reports.entries()), conditionOf: () => "live" },
+      catalog: {
+        registry: { records: new Map() },
+        state: () => ({ rollout: {}, target: { replicas: replicas(second) } }),
+      },
+    };
+    const [finding] = routeFindings(routes, new Set(), cluster);
+    if (typeof finding !== "string" && Number(Boolean(finding)) !== times.length % 2) times.push(second);
+  }
+  return times;
+}
+
+test("a route fails for as long as its requests do", async (t) => {
+  const untilLater = (second) => second < 100 && [0, 9];
+  for (const [name, expected, traffic, options] of [
+    ["only errors, of one URL", [21], () => [0, 3, 0]],
+    ["half of the requests", [21], () => [3, 3]],
+    ["a request a minute", [120], (second, host) => host === 0 && second % 60 === 0 && [0, 1, 0]],
+    ["after good traffic", [121], (second) => (second < 100 ? [9] : [0, 9])],
+    ["a few errors", [], () => [9, 1]],
+    ["two short bursts", [], (second) => [0, 1, 2, 35, 36].includes(second) && [0, 50]],
+    ["one broken URL", [], (second) => [Number(second % 10 === 0), 100, Number(second === 0)]],
+    ["one broken URL on another host", [], (_second, host) => (host === 0 ? [1] : [0, 100, 0])],
+    ["recovery", [21, 109], (second) => untilLater(second) || [1]],
+    ["the traffic stops", [21, 160], untilLater],
+    ["new replicas", [21, 100], untilLater, { unit: (second) => (second < 100 ? "web@1" : "web@2") }],
+    ["scaled to 0", [21, 100], () => [0, 9], { replicas: (second) => Number(second < 100) }],
+  ])
+    t.strictSame(changes(traffic, options), expected, name);
+});
