@@ -70,7 +70,7 @@ export interface ProxyStatus {
 export interface ProxyPort {
   readonly status: ProxyStatus;
   onProblemChange(listener: () => void): void;
-  /** Calls `listener` every second with the requests that have ended since, for as long as the host should run a proxy. */
+  /** Calls `listener` at least every second with the requests that have ended since, for as long as the host should run a proxy. */
   onRequests(listener: (added: Tallies) => void): void;
   /** Resolves when no new request goes to a target that `state` lacks, or the attempt has failed. Null stops the proxy and deletes its files. */
   apply(state: ProxyState | null): Promise<void>;

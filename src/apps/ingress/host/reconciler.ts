@@ -4,6 +4,7 @@
  * restarted.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../base/backoff.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
@@ -48,6 +49,8 @@ export interface ReconcilerModules {
 }
 
 const tickMs = 1000;
+/** After a change, a proxy with traffic is read more often, so that even a short rollout learns of a new replica's failures. */
+const fastTicks = { ms: 200, count: 8, trafficWithinMs: 5000 } as const;
 const retryMs = { first: 500, max: 15_000 } as const;
 /** Registries limit the rate of pulls. */
 const pullRetryMs = { first: 500, max: 60_000 } as const;
@@ -80,7 +83,10 @@ export class Reconciler {
   #fingerprint = "";
   #queue: Promise<unknown>;
   #isAdopted = false;
+  /** Null while a tick runs. */
   #timer: Timer | null = null;
+  #fastTicksLeft = 0;
+  #lastRequestAt = Number.NEGATIVE_INFINITY;
   #failures = 0;
   #retryAt: number | null = null;
   #sweepAt = 0;
@@ -109,6 +115,7 @@ export class Reconciler {
   }
 
   apply(state: ProxyState): Promise<void> {
+    const earlier = this.#wanted;
     this.#state = state;
     this.#wanted = wantedServers([
       ...state.routes,
@@ -122,6 +129,7 @@ export class Reconciler {
       this.#report();
     }
     this.#fingerprint = fingerprint;
+    this.#tickFaster(earlier);
     return targets;
   }
 
@@ -310,18 +318,31 @@ export class Reconciler {
     return program;
   }
 
+  #tickFaster(earlier: WantedServers): void {
+    if (this.#modules.clock.now() - this.#lastRequestAt > fastTicks.trafficWithinMs) return;
+    if (isDeepStrictEqual(earlier, this.#wanted)) return;
+    const wasSlow = this.#fastTicksLeft === 0;
+    this.#fastTicksLeft = fastTicks.count;
+    if (!wasSlow || !this.#timer) return;
+    this.#timer.cancel();
+    this.#scheduleTick();
+  }
+
   #scheduleTick(): void {
     const { clock } = this.#modules;
     if (this.#ended.signal.aborted) return;
     this.#timer = clock.at(
-      Instant(clock.now() + tickMs),
+      Instant(clock.now() + (this.#fastTicksLeft > 0 ? fastTicks.ms : tickMs)),
       () => void this.#tick().then(() => this.#scheduleTick()),
     );
   }
 
   async #tick(): Promise<void> {
+    this.#timer = null;
+    this.#fastTicksLeft = Math.max(0, this.#fastTicksLeft - 1);
     const now = this.#modules.clock.now();
     const added = this.#version !== null && !this.#needsRestart ? await this.#poll() : new Map();
+    if (added?.size) this.#lastRequestAt = now;
     const hasStopped = added === null;
     if (!this.#ended.signal.aborted) this.#modules.reportRequests(added ?? new Map());
     if (this.#problems.targets && this.#version !== null && !this.#needsRestart) await this.#targets.run();

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { test } from "tap";
-import { checkHealth, checkPort } from "../../../../src/apps/replicas/host/checks.ts";
+import { checkHealth, checkPort, checkRoutePorts } from "../../../../src/apps/replicas/host/checks.ts";
 import { ReplicaDriver } from "../../../../src/apps/replicas/host/replica-driver.ts";
 import { settingsOptions } from "../../../../src/apps/spec/replica-unit.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -125,6 +125,9 @@ test("port checks", async (t) => {
     "GET / returned 503",
     "timed out after 0.05 s",
   ]);
+  const routed = { settings: { routePorts: [port, 1] } };
+  t.match(await checkRoutePorts(routed, "127.0.0.1", "all"), { problem: /^port 1 of its route/ });
+  t.equal(await checkRoutePorts(routed, "127.0.0.1", "one"), null);
   await new Promise((resolve) => server.close(resolve));
   t.equal(await check(null), `connection refused on port ${port}`);
 });
