@@ -157,7 +157,7 @@ export class Balancer {
       frontends.setService(name, this.#modules.directory.services.get(name));
     this.#changedServices.clear();
     if ((needsCheck && frontends.hasPorts) || frontends.hasNewPort)
-      frontends.setListening(await listeningPorts(this.host.gateway, frontends.active));
+      frontends.setListening(await listeningPorts(this.#modules.libc, this.host.gateway, frontends.active));
     const changes = frontends.takeChanges();
     const commands = updates.commands(changes) + this.#changedProxyRules();
     try {
@@ -204,7 +204,11 @@ export class Balancer {
     const [frontends, updates] = [new Frontends(this.host), new TableUpdates()];
     const services = [...this.#modules.directory.services];
     frontends.setListening(
-      await listeningPorts(frontends.host.gateway, this.#written?.frontends.active ?? new Set()),
+      await listeningPorts(
+        this.#modules.libc,
+        frontends.host.gateway,
+        this.#written?.frontends.active ?? new Set(),
+      ),
     );
     const changes = this.#written ? removalOf(this.#written.frontends) : [];
     this.#proxyRules = proxyRules();
