@@ -21,7 +21,7 @@ interface Sources {
   readonly directory: Directory;
 }
 
-const admission = { pollMs: 10, waitMs: 3000 } as const;
+const admissionWaitMs = 5000;
 
 export class IsolationOfAgent implements Admission {
   readonly #modules: { readonly clock: Clock; readonly logger: Logger };
@@ -29,6 +29,7 @@ export class IsolationOfAgent implements Admission {
   #sources: Sources | null = null;
   #filter: Filter | null = null;
   #isNeeded = false;
+  #membersChanged = Promise.withResolvers<void>();
 
   constructor(modules: { readonly clock: Clock; readonly logger: Logger }) {
     this.#modules = modules;
@@ -41,6 +42,8 @@ export class IsolationOfAgent implements Admission {
     const changed = (services: Iterable<string>, addresses: readonly string[]): void => {
       this.#isNeeded ||= [...services].some((name) => directory.members.services.get(name)?.networks.length);
       void (this.#filter?.update(addresses) ?? this.#starts.run());
+      this.#membersChanged.resolve();
+      this.#membersChanged = Promise.withResolvers();
     };
     directory.onMembersChange(changed);
     changed(directory.members.services.keys(), []);
@@ -58,8 +61,10 @@ export class IsolationOfAgent implements Admission {
       this.#sources?.directory.members.services
         .get(service)
         ?.replicas.some((member) => member.unit === unit && member.addresses.includes(address));
-    for (const end = clock.now() + admission.waitMs; !isListed(); await sleep(clock, admission.pollMs))
-      if (clock.now() > end) throw unavailable("waiting for the leader to record its address");
+    for (const end = clock.now() + admissionWaitMs; !isListed(); ) {
+      if (clock.now() >= end) throw unavailable("waiting for the leader to record its address");
+      await Promise.race([this.#membersChanged.promise, sleep(clock, end - clock.now())]);
+    }
     if (!isIsolated) return;
     this.#isNeeded = true;
     await this.#starts.run();

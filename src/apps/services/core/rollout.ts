@@ -11,6 +11,7 @@ import { shortDurationText } from "../../../base/duration.ts";
 import { outageRoundMs } from "../../../units/core/outage.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { badReleaseOf } from "./bad-release.ts";
+import { batchWrites } from "./batching.ts";
 import { converge, type Progress } from "./converge.ts";
 import { awaitedOutages } from "./dependencies.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
@@ -52,6 +53,7 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
   if (!plan.newVersion) {
     updateEndpoints(plan);
     updateMembership(plan);
+    batchWrites(plan, state);
   }
   plan.state = redactedState(plan.state);
   return plan;
