@@ -1,6 +1,7 @@
 /** Opens the store: a Raft member on a server, and a remote client elsewhere. */
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
+import { fromRandomStart } from "../client/connections.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
 import { storeProblem } from "../client/store-problem.ts";
 import { UncertifiedRelay } from "../client/uncertified-relay.ts";
@@ -52,7 +53,8 @@ export async function openStore(config: AgentConfig, modules: StoreModules): Pro
     metrics.observe(server);
     return { kv: server.kv, admin: server.admin, server, uncertified: null };
   }
-  const kv = new RemoteKv({ endpoints: store.endpoints, requestTimeoutMs, tls: servers }, modules);
+  const endpoints = config.adminSocket ? fromRandomStart(store.endpoints) : store.endpoints;
+  const kv = new RemoteKv({ endpoints, requestTimeoutMs, tls: servers }, modules);
   scope.defer(() => kv.close());
   void kv.status({}, { signal: scope.signal }).catch((error) => {
     if (scope.signal.aborted) return;

@@ -1,5 +1,5 @@
 /** The pause between a client's attempts. */
-import { backoffMs } from "../base/backoff.ts";
+import { backoffMs, withJitter } from "../base/backoff.ts";
 import type { Clock } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
 
@@ -11,5 +11,5 @@ export async function pauseBefore(
   signal: AbortSignal,
 ): Promise<void> {
   const ms = backoffMs({ first: 25, max: 500 }, attempt + 1 - endpoints);
-  if (ms > 0 && !signal.aborted) await sleep(clock, ms, signal);
+  if (ms > 0 && !signal.aborted) await sleep(clock, withJitter(ms, Math.random()), signal);
 }

@@ -134,3 +134,9 @@ export class Connections {
     );
   }
 }
+
+/** The same endpoints in the same cyclic order. Workers would otherwise all use the first server, and all reconnect when it fails. */
+export function fromRandomStart(endpoints: readonly string[]): string[] {
+  const start = Math.floor(Math.random() * endpoints.length);
+  return [...endpoints.slice(start), ...endpoints.slice(0, start)];
+}

@@ -120,6 +120,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     onRemoval: (check) => void removalChecks.push(check),
     clusterKey,
     callLeader,
+    checkIns: roster,
     async machineOf(request) {
       const caller = hostNameOf(callerOf(request));
       return caller === null ? null : ((await records.get("hosts", caller, "local"))?.machineId ?? null);
@@ -171,7 +172,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     start() {
       scope.defer(() => link.close());
       link.start();
-      watchRecords(clusterKey, modules);
+      watchRecords(roster, clusterKey, modules);
       keepTending(roster, clusterKey, modules);
     },
     async status() {
@@ -295,10 +296,12 @@ function announcer({
 }
 
 function watchRecords(
+  roster: Roster,
   clusterKey: ClusterKey,
   { server, connections, scope, clock, logger }: SecuredServerModules,
 ): void {
   const changed = (): void => {
+    roster.recordsChanged();
     void connections.closeRevoked();
     clusterKey.save().catch((error: unknown) => {
       if (!(error instanceof AgentError)) throw error;

@@ -4,6 +4,7 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import type { Clock } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
 import { agentVersion } from "../base/version.ts";
+import { fromRandomStart } from "../client/connections.ts";
 import type { RemoteKv } from "../client/remote-kv.ts";
 import { openAnonymous } from "./api/anonymous.ts";
 import { auditRoutes } from "./api/audit.ts";
@@ -50,13 +51,14 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
     serversChanged(servers, previous) {
       // The open connection may lead to the server that was removed.
       if (previous.some((url) => !servers.includes(url))) kv.switchServer();
-      kv.setEndpoints(servers);
+      kv.setEndpoints(fromRandomStart(servers));
     },
   });
   const anonymous = await openAnonymous({ ...modules, joining: null });
   return {
     clusterKey: null,
     callLeader,
+    checkIns: link,
     machineOf: async () => null,
     roleOf: () => null,
     hostAddresses: async () => [],

@@ -9,7 +9,7 @@ import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
-import type { LeaderLocator } from "../units/shell/ports.ts";
+import type { CheckIns, LeaderLocator } from "../units/shell/ports.ts";
 import type { HostView } from "./core/messages.ts";
 import type { CredentialRecord } from "./core/records.ts";
 import type { HostFiles, HostSettings } from "./host/host-files.ts";
@@ -40,6 +40,7 @@ export interface Security {
   /** Null on a worker. */
   readonly clusterKey: Pick<ClusterKey, "keys" | "onRotation"> | null;
   readonly callLeader: CallLeader;
+  readonly checkIns: CheckIns;
   /** The machine ID that the calling host joined with. Null for other clients, and on a worker. */
   readonly machineOf: (request: FastifyRequest) => Promise<string | null>;
   /** Null on a worker. */

@@ -165,6 +165,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
       leader,
       clock,
       ...(security && server && (await openHostIdentities(context))),
+      checkIns: security?.checkIns,
       startController: (engine) => points.controller.get()(engine),
       driver: probe.driver,
       ...(mayHaveDriver && { reopenDriver }),

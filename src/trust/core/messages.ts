@@ -6,6 +6,8 @@ export const checkInMs = 1500;
 export const hostDownMs = 5000;
 /** For this long after a server's check-in, the leader counts its raft responses as contact. */
 export const serverCheckInMs = 15_000;
+/** A worker whose reports count as contact checks in this often. */
+export const workerCheckInMs = 60_000;
 
 /** GET /argosy/v1/join. The joining host trusts none of it until a CA matches its token's pin. */
 export interface Hello {
@@ -46,6 +48,8 @@ export type CheckedIn = Pick<Issued, "authorities" | "servers"> & {
   readonly revoked?: readonly string[];
   /** How long a server may wait with its next check-in while nothing changes. A leader of an older release leaves it out. */
   readonly intervalMs?: number;
+  /** For a worker to send with its reports. It changes whenever this response may have. A leader of an older release leaves it out. */
+  readonly tag?: string;
 };
 
 /** POST /argosy/v1/self/member. IDs are hexadecimal. */

@@ -1,5 +1,6 @@
 /** This host's side of the check-in: keeps its certificate, trusted CAs and list of servers up to date. */
 import { X509Certificate } from "node:crypto";
+import { withJitter } from "../../base/backoff.ts";
 import { AgentError, messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
@@ -15,6 +16,7 @@ import {
   hostDownMs,
   type Issued,
   serverCheckInMs,
+  workerCheckInMs,
 } from "../core/messages.ts";
 import { newKeyPair, pinOf } from "../host/ca.ts";
 import type { HostFiles, HostSettings } from "../host/host-files.ts";
@@ -42,6 +44,8 @@ interface Signer {
 
 const retryFirstMs = 50;
 const stateCheckMs = 1000;
+/** Reports are at most 3 s apart. If they end, a check-in follows before the leader counts the host as down. */
+const reportWaitMs = hostDownMs - 500;
 const knownServersMax = 10;
 /** A host whose clock is wrong finds every new certificate due again. */
 const renewalPauseMs = 60_000;
@@ -60,6 +64,8 @@ export class HostLink {
   /** While the state stays the same, the leader expects no check-in before `until`. */
   #quiet: { readonly state: string; readonly until: number } | null = null;
   #problem: string | null = null;
+  /** Null while a check-in is under way, and after one has failed. */
+  #tag: { readonly value: string; readonly until: number; isRenewed: boolean } | null = null;
 
   constructor(settings: HostSettings, modules: HostLinkModules) {
     this.#settings = settings;
@@ -99,6 +105,39 @@ export class HostLink {
     void this.#run();
   }
 
+  /** See CheckIns. */
+  tag(): string | undefined {
+    return this.#tag?.value;
+  }
+
+  /** See CheckIns. */
+  reported(value: string, isCurrent: boolean): void {
+    const { clock } = this.#modules;
+    const tag = this.#tag;
+    if (this.#closed || tag?.value !== value) return;
+    if (isCurrent) this.#contactAt = clock.now();
+    const mayWait = isCurrent && clock.now() < tag.until && this.#isCertificateFresh();
+    // Unless a report has postponed it, the next check-in is near anyway.
+    if (!mayWait && !tag.isRenewed) return;
+    tag.isRenewed = mayWait;
+    this.#startIn(mayWait ? reportWaitMs : 0);
+  }
+
+  #isCertificateFresh(): boolean {
+    try {
+      return !this.#isDue();
+    } catch (error) {
+      ignoreOperatingError(error);
+      return false;
+    }
+  }
+
+  #startIn(ms: number): void {
+    const { clock } = this.#modules;
+    this.#timer?.cancel();
+    this.#timer = clock.at(Instant(clock.now() + ms), () => this.start());
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
@@ -112,9 +151,10 @@ export class HostLink {
   }
 
   async #run(): Promise<void> {
-    const { clock, renewAlone } = this.#modules;
-    let pauseMs = Math.min(this.#retryMs, checkInMs);
-    this.#retryMs = pauseMs * 1.3;
+    const { renewAlone } = this.#modules;
+    let pauseMs = withJitter(this.#retryMs, Math.random());
+    this.#retryMs = Math.min(this.#retryMs * 1.5, checkInMs);
+    this.#tag = null;
     try {
       if (await this.#checkIn()) pauseMs = 0;
       else if (this.#joined) [pauseMs, this.#retryMs] = [checkInMs, retryFirstMs];
@@ -125,7 +165,7 @@ export class HostLink {
       if (this.#isOutOfContact && !this.#closed) this.#failures.warn({ error: this.problem }, "");
       if (renewAlone && !this.#closed) await this.#renewIfDue(renewAlone).catch(ignoreOperatingError);
     }
-    if (!this.#closed) this.#timer = clock.at(Instant(clock.now() + pauseMs), () => this.start());
+    if (!this.#closed) this.#startIn(pauseMs);
   }
 
   /** True if it renewed the certificate, which the leader should learn at once. */
@@ -148,6 +188,12 @@ export class HostLink {
     if (known.join() !== response.authorities.join()) await files.writeAuthorities(response.authorities);
     if (state !== undefined && response.joined && typeof response.intervalMs === "number")
       this.#quiet = { state, until: sentAt + Math.min(response.intervalMs, serverCheckInMs) };
+    if (typeof response.tag === "string" && response.joined)
+      this.#tag = {
+        value: response.tag,
+        until: sentAt + withJitter(workerCheckInMs, Math.random()),
+        isRenewed: false,
+      };
     return false;
   }
 

@@ -10,6 +10,7 @@ import { SerialQueue } from "../../base/serial-queue.ts";
 import { sleep } from "../../base/sleep.ts";
 import type { Server } from "../../server/server-types.ts";
 import { KvError } from "../../store/kv.ts";
+import { stretchFor } from "../../units/core/pace.ts";
 import { TrustError } from "../core/errors.ts";
 import { type Chore, choresOf } from "../core/housekeeping.ts";
 import {
@@ -42,19 +43,24 @@ export interface RosterModules {
 
 /** A new leader waits this long for check-ins before it reports a host as down. */
 const warmUpMs = 2 * checkInMs;
-/** Per round of `tend`; the others follow in later rounds. */
-const announcementsMax = 50;
+/** Per round of `tend`; the others follow in later rounds. Each costs a TLS handshake, and overload makes many hosts look lost. */
+const announcementsMax = 10;
 
 export class Roster {
   readonly #modules: RosterModules;
   /** By host ID. */
   readonly #seenAt = new Map<string, number>();
+  /** Host IDs by machine ID, of the workers that have a tag. */
+  readonly #workers = new Map<string, string>();
+  #recordChanges = 0;
   readonly #unreachableSince = new Map<string, number>();
   /** Each update is a write, which a host could otherwise cause at will. */
   readonly #updates = new RateLimit({ windowMs: 60_000, perKey: 10, keysMax: hostsMax });
   #leadingSince: number;
   readonly #promotions = new SerialQueue();
   #nextAnnouncement = 0;
+  /** See `stretchFor`. */
+  #stretch = 1;
 
   constructor(modules: RosterModules) {
     this.#modules = modules;
@@ -72,7 +78,10 @@ export class Roster {
   async checkIn(name: string, { version, issuer, encryptionKey }: CheckIn): Promise<CheckedIn> {
     const { records, hosts, authority, clock } = this.#modules;
     if (!this.isLeader) throw new TrustError("trust.unavailable", "this server is not the leader");
+    // Taken before the reads, so that a change in between outdates it.
+    const tag = this.#tag;
     const host = await hosts.find(name, "linearizable");
+    if (host.role === "worker") this.#workers.set(host.machineId, host.id);
     this.#seenAt.set(host.id, clock.now());
     const joined = !host.joining || host.role === "worker" || (await this.#promote(host));
     const reported = { version, issuer, encryptionKey: host.role === "server" ? encryptionKey : undefined };
@@ -91,8 +100,26 @@ export class Roster {
         .toSorted((a, b) => a.at - b.at)
         .slice(-revokedServersMax)
         .map(({ id }) => id),
-      ...(host.role === "server" && { intervalMs: serverCheckInMs }),
+      ...(host.role === "server" ? { intervalMs: serverCheckInMs } : { tag }),
     };
+  }
+
+  /** See CheckIns. */
+  renew(machineId: string, tag: string): boolean {
+    const id = this.#workers.get(machineId);
+    if (id === undefined || !this.isLeader || tag !== this.#tag) return false;
+    this.#seenAt.set(id, this.#modules.clock.now());
+    return true;
+  }
+
+  recordsChanged(): void {
+    this.#recordChanges++;
+    this.#workers.clear();
+  }
+
+  get #tag(): string {
+    const { server, authority } = this.#modules;
+    return `${server.shell.term} ${this.#recordChanges} ${authority.serverUrls}`;
   }
 
   /** On any server but the leader, the state of each host is unknown. */
@@ -114,6 +141,7 @@ export class Roster {
     if (!this.isLeader) return false;
     const { records, authority, announce, clock } = this.#modules;
     const state = await records.state("local");
+    this.#stretch = stretchFor(state.hosts.length);
     const ids = new Set(state.hosts.map(({ id }) => id));
     for (const id of this.#seenAt.keys()) if (!ids.has(id)) this.#seenAt.delete(id);
     const facts = {
@@ -124,7 +152,10 @@ export class Roster {
     const chores = choresOf(state, facts);
     for (const chore of chores) await this.#do(chore).catch(this.#failed(chore.type));
 
-    const lost = state.hosts.filter((host) => host.role === "worker" && this.#stateOf(host) === "down");
+    const isWarm = clock.now() >= this.#leadingSince + warmUpMs * this.#stretch;
+    const lost = state.hosts.filter(
+      (host) => isWarm && host.role === "worker" && this.#stateOf(host) === "down",
+    );
     const first = this.#nextAnnouncement < lost.length ? this.#nextAnnouncement : 0;
     this.#nextAnnouncement = first + announcementsMax;
     await Promise.all(
@@ -137,7 +168,7 @@ export class Roster {
     if (host.joining) return "joining";
     if (!this.isLeader) return "unknown";
     const seenAt = this.#contactAt(host) ?? Number.NEGATIVE_INFINITY;
-    return this.#modules.clock.now() - seenAt < hostDownMs ? "up" : "down";
+    return this.#modules.clock.now() - seenAt < hostDownMs * this.#stretch ? "up" : "down";
   }
 
   /** A server that has checked in with this leader stays in contact through raft, until its next check-in is overdue. */

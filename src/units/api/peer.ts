@@ -71,7 +71,9 @@ export const engineRoutes = {
       response: undescribed<{ machines: readonly MachineView[] }>(),
       async handle({ query }, { units }, reply) {
         const machines = await units.ownMachines({ withLost: "lost" in query });
-        return machines ? { machines } : replyError(reply, 503, elsewhere);
+        if (!machines) return replyError(reply, 503, elsewhere);
+        if (!("addresses" in query)) return { machines };
+        return reply.send({ machines: machines.map(({ name, primaryIp }) => ({ name, primaryIp })) });
       },
     }),
     route("GET /argosy/v1/engine/states", {

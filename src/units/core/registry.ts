@@ -167,6 +167,10 @@ export class Registry {
     return this.#assigned.keys();
   }
 
+  get assignedMachineCount(): number {
+    return this.#assigned.size;
+  }
+
   get releases(): ReadonlyMap<string, Release> {
     return this.#releases;
   }

@@ -117,6 +117,8 @@ export interface MachineReport {
   readonly periodMs?: number;
   /** The machine was confirmed a moment ago, so the leader can save the round of Raft messages that a confirmation costs. */
   readonly skipConfirmation?: boolean;
+  /** The tag of a worker's last check-in. While it is current, reports take the place of check-ins. */
+  readonly checkIn?: string;
   /** Tells the agents' processes on one machine apart: wall milliseconds of the start. Only for equality. 0: each report says everything. */
   readonly session: number;
   /** Rises with every report of the session. */
@@ -171,6 +173,10 @@ export type ReportAnswer = (
 ) & {
   /** The engine has taken the report, and the next one may build on it. */
   readonly deltas?: true;
+  /** The size of the cluster, for the timings of pace.ts. */
+  readonly machines?: number;
+  /** The report's `checkIn` is still current. */
+  readonly checkedIn?: true;
 };
 
 /** Time between reports that nothing else causes. A thousand machines with the default TTL send some 330 a second. */
@@ -178,7 +184,7 @@ export function reportPeriodMs(ttlMs: number): number {
   return Math.min(3000, ttlMs / 10);
 }
 
-/** A host with replicas reports at least this often, so that its replicas leave the balancers within seconds of its failure. */
+/** A host with replicas reports this often (times `stretchFor`), so that its replicas leave the balancers within seconds of its failure. */
 export const replicaReportPeriodMs = 1000;
 
 /** The same after one that got no answer. */

@@ -8,17 +8,19 @@ import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { UnitsError } from "../core/errors.ts";
 import type { UnitExplanation } from "../core/explain.ts";
+import { stretchFor } from "../core/pace.ts";
 import { type MachineReport, type ReportAnswer, reportRetryMs } from "../core/report.ts";
-import type { MachineView, StatePiece, UnitFacts, UnitStateView } from "../core/service.ts";
+import type { MachineQuery, MachineView, StatePiece, UnitFacts, UnitStateView } from "../core/service.ts";
 import type { EngineAnswers } from "./engine-answers.ts";
 import type { EngineLoop } from "./engine-loop.ts";
-import type { LeaderLocator, PeerHttp } from "./ports.ts";
+import type { CheckIns, LeaderLocator, PeerHttp } from "./ports.ts";
 import { StateLists } from "./state-lists.ts";
 
 export interface EngineAccessModules {
   readonly leader: LeaderLocator;
   readonly http: PeerHttp;
   readonly clock: Clock;
+  readonly checkIns?: CheckIns | undefined;
   /** The engine of this agent, while it leads. */
   readonly own: () => EngineLoop | null;
 }
@@ -41,6 +43,8 @@ export class EngineAccess {
   /** Since when nobody has found an engine. */
   #absentSince: Instant | null = null;
   #settling = 0;
+  #stretch = 1;
+  #reporting: { readonly url: string; readonly abort: AbortController } | null = null;
   #lastRevision = 0;
 
   constructor({ agentTtlMs }: { readonly agentTtlMs: number }, modules: EngineAccessModules) {
@@ -55,11 +59,19 @@ export class EngineAccess {
 
   /** An engine of an older release ignores `withLost`. */
   machines({ withLost = false } = {}): Promise<readonly MachineView[]> {
+    return this.#list(withLost ? "?lost" : "", { withLost });
+  }
+
+  /** A small part of `machines`, which every host may ask for. An engine of an older release sends everything. */
+  machineAddresses(): Promise<readonly Pick<MachineView, "name" | "primaryIp">[]> {
+    return this.#list("?addresses", {});
+  }
+
+  #list(search: string, query: MachineQuery): Promise<readonly MachineView[]> {
     return this.#patiently(async () => {
-      const own = await this.ownMachines({ withLost });
+      const own = await this.ownMachines(query);
       if (own) return own;
-      const path = `/argosy/v1/engine/machines${withLost ? "?lost" : ""}`;
-      const answer = await this.#ask(await this.#url(), "GET", path);
+      const answer = await this.#ask(await this.#url(), "GET", `/argosy/v1/engine/machines${search}`);
       return (answer as { machines: readonly MachineView[] }).machines;
     });
   }
@@ -123,16 +135,36 @@ export class EngineAccess {
   /** Not patient: the machine knows better what to do next. */
   async report(report: MachineReport): Promise<ReportAnswer> {
     const own = this.#modules.own();
-    const path = `/argosy/v1/machines/${encodeURIComponent(report.machine.id)}/report`;
-    const answer = own
-      ? await own.report(report)
-      : ((await this.#ask(await this.#url(), "POST", path, report)) as ReportAnswer);
+    const answer = await (own ? own.report(report) : this.#send(report));
     // So that the next absence is not taken for one that began long ago, when somebody last asked.
     if (answer.confirmed || answer.reason === "skipped") {
       this.#absentSince = null;
       this.#lastRevision = report.revision;
     }
     return answer;
+  }
+
+  /** A report that waits for another leader would delay the first report to this one. */
+  leaderIs(url: string): void {
+    if (this.#reporting?.url !== url) this.#reporting?.abort.abort();
+  }
+
+  async #send(report: MachineReport): Promise<ReportAnswer> {
+    const { checkIns, leader } = this.#modules;
+    const path = `/argosy/v1/machines/${encodeURIComponent(report.machine.id)}/report`;
+    const checkIn = checkIns?.tag?.();
+    let answer: ReportAnswer | undefined;
+    try {
+      const [url, abort] = [await this.#url(), new AbortController()];
+      this.#reporting = { url, abort };
+      answer = (await this.#ask(url, "POST", path, { ...report, checkIn }, abort.signal)) as ReportAnswer;
+      if (typeof answer.machines === "number") this.#stretch = stretchFor(answer.machines);
+      leader.setStretch?.(this.#stretch);
+      return answer;
+    } finally {
+      this.#reporting = null;
+      if (checkIn !== undefined) checkIns?.reported?.(checkIn, answer?.checkedIn === true);
+    }
   }
 
   async ownStates(list: number | null, from: number): Promise<StatePiece | null> {
@@ -187,9 +219,20 @@ export class EngineAccess {
     throw new UnitsError("no unit engine leader is available", { code: "units.no-leader" });
   }
 
-  async #ask(url: string, method: "GET" | "POST", path: string, body?: unknown): Promise<unknown> {
+  async #ask(
+    url: string,
+    method: "GET" | "POST",
+    path: string,
+    body?: unknown,
+    signal?: AbortSignal,
+  ): Promise<unknown> {
     const timeoutMs = method === "GET" ? Math.max(answerMs, this.#timeoutMs) : this.#timeoutMs;
-    const request = { method, timeoutMs, ...(body === undefined ? {} : { body }) };
+    const request = {
+      method,
+      timeoutMs: timeoutMs * this.#stretch,
+      ...(signal && { signal }),
+      ...(body === undefined ? {} : { body }),
+    };
     try {
       return await this.#modules.http.request(`${url.replace(/\/$/, "")}${path}`, request);
     } catch (cause) {

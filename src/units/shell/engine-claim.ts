@@ -3,7 +3,9 @@
  * engine, and everything that an engine writes or promises depends on its claim still standing.
  */
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import type { Clock } from "../../base/ports.ts";
 import { SharedRun } from "../../base/shared-run.ts";
+import { sleep } from "../../base/sleep.ts";
 import { type KvClient, KvError } from "../../store/kv.ts";
 import { registryKeys, registryPrefix } from "../core/registry.ts";
 import { claimEngine } from "../core/registry-writes.ts";
@@ -12,6 +14,7 @@ import type { RegistryView } from "./registry-view.ts";
 export interface EngineClaimModules {
   readonly kv: KvClient;
   readonly view: RegistryView;
+  readonly clock: Clock;
   readonly signal: AbortSignal;
 }
 
@@ -20,6 +23,7 @@ export class EngineClaim {
   readonly #modules: EngineClaimModules;
   readonly #barrier = new SharedRun(() => this.#read());
   #revision = 0;
+  #batch: Promise<boolean> | null = null;
 
   constructor(machineId: string, modules: EngineClaimModules) {
     this.#machineId = machineId;
@@ -78,9 +82,14 @@ export class EngineClaim {
     return engine !== null && engine.revision > this.#revision;
   }
 
-  /** Whether the claim stands, by a linearizable read that begins after this call and is shared by all who ask. */
-  stands(): Promise<boolean> {
-    return this.#barrier.run();
+  /** Whether the claim stands, by a linearizable read that begins after this call and is shared by the callers of the next `batchMs`. */
+  stands(batchMs: number): Promise<boolean> {
+    if (batchMs === 0) return this.#barrier.run();
+    this.#batch ??= sleep(this.#modules.clock, batchMs).then(() => {
+      this.#batch = null;
+      return this.#barrier.run();
+    });
+    return this.#batch;
   }
 
   #read(): Promise<boolean> {

@@ -14,15 +14,22 @@ import type { KvClient } from "../../store/kv.ts";
 import { type Decision, Engine } from "../core/engine.ts";
 import { MachineTable, machinesMax } from "../core/machine-table.ts";
 import { outageRoundMs } from "../core/outage.ts";
+import { batchMsFor } from "../core/pace.ts";
 import type { RegistryDelta } from "../core/registry.ts";
-import { duplicateIdAdvice, type MachineReport, otherTtlAdvice, type ReportAnswer } from "../core/report.ts";
+import {
+  duplicateIdAdvice,
+  type MachineReport,
+  otherTtlAdvice,
+  type ReportAnswer,
+  reportRetryMs,
+} from "../core/report.ts";
 import { validateReport } from "../core/report-validation.ts";
 import { EngineAnswers } from "./engine-answers.ts";
 import { EngineClaim, isStoreFull } from "./engine-claim.ts";
 import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { decisionsPerWrite, EngineWrites } from "./engine-writes.ts";
 import { HostProber } from "./host-prober.ts";
-import type { FindHost, PeerHttp, WatchedHosts } from "./ports.ts";
+import type { CheckIns, FindHost, PeerHttp, WatchedHosts } from "./ports.ts";
 import type { RegistryView } from "./registry-view.ts";
 import { Settling } from "./settling.ts";
 
@@ -42,6 +49,7 @@ export interface EngineLoopModules {
   readonly onSuperseded?: () => void;
   /** Absent on a cluster without host records. */
   readonly findHost?: FindHost | undefined;
+  readonly checkIns?: CheckIns | undefined;
   readonly joined?: WatchedHosts | undefined;
   /** Starts the service controller, which ends with this engine. */
   readonly startController?: ((context: EngineContext) => EngineCompanion) | undefined;
@@ -183,16 +191,28 @@ export class EngineLoop {
     }
     if (!running.table.follows(report)) return { confirmed: false, reason: "resync", revision: 0 };
     this.#take(report, running);
+    const isCheckedIn =
+      typeof given.checkIn === "string" && this.#modules.checkIns?.renew?.(id, given.checkIn);
+    // A new engine has heard from few machines so far.
+    const machines = Math.max(running.table.machines.size, view.registry.assignedMachineCount);
     const confirms = given.skipConfirmation !== true;
-    if (confirms && !(await this.#claim.stands())) return refused;
+    if (
+      confirms &&
+      !(await this.#claim.stands(Math.min(batchMsFor(machines), reportRetryMs(given.ttlMs)) / 4))
+    )
+      return refused;
     // Read at the last moment: a release that became known meanwhile counts.
     const required = this.#revisionRequiredOf(given);
-    const deltas = isComplete && ({ deltas: true } as const);
+    const taken = {
+      machines,
+      ...(isComplete && { deltas: true as const }),
+      ...(isCheckedIn && { checkedIn: true as const }),
+    };
     // The validated revision is lower while this agent's registry lags, and the machine would then retry without a pause.
     if (given.revision < required)
-      return { confirmed: false, reason: "behind", revision: required, ...deltas };
-    if (!confirms) return { confirmed: false, reason: "skipped", revision: 0, ...deltas };
-    return { confirmed: true, ...deltas };
+      return { confirmed: false, reason: "behind", revision: required, ...taken };
+    if (!confirms) return { confirmed: false, reason: "skipped", revision: 0, ...taken };
+    return { confirmed: true, ...taken };
   }
 
   /** What the machine has to act on before it is confirmed. A unit that is just being moved away from it is taken by a later change. */

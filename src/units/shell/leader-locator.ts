@@ -45,6 +45,8 @@ export class MemberLeaderLocator implements LeaderLocator {
 const knowledgeMs = 1000;
 /** Pings would take up to 11 s to find a server that has lost power, and this host's balancer would be out of date for that long. */
 const stallMs = 1500;
+/** While the leader stays the same and the log grows, the members are listed this often. */
+const membersMs = 5000;
 
 /** What a worker knows of the leader: the last answer of a server, renewed in the background while it is asked for or listened to. */
 export class RemoteLeaderLocator implements LeaderLocator {
@@ -53,11 +55,12 @@ export class RemoteLeaderLocator implements LeaderLocator {
   readonly #logger: Logger;
   readonly #stalled: (() => void) | undefined;
   #isLockedOut = false;
+  #stretch = 1;
   readonly #listeners = new Set<() => void>();
   #renewal: Timer | null = null;
   #known: Leader | null = null;
-  /** The leader and the log index that `#known` stands for. */
-  #knownFor = "";
+  /** The leader and the log index for which the members were last listed, and when. */
+  #listed = { leader: 0n, index: "", at: 0 };
   #asking: Promise<void> | null = null;
   #freshUntil = Number.NEGATIVE_INFINITY;
 
@@ -86,6 +89,10 @@ export class RemoteLeaderLocator implements LeaderLocator {
     };
   }
 
+  setStretch(factor: number): void {
+    this.#stretch = factor;
+  }
+
   #renew(): void {
     const before = this.#known?.url;
     this.#renewal?.cancel();
@@ -106,16 +113,18 @@ export class RemoteLeaderLocator implements LeaderLocator {
       this.#stalled?.();
       abort.abort();
     };
-    const timer = this.#stalled && this.#clock.at(Instant(this.#clock.now() + stallMs), giveUp);
+    const timer =
+      this.#stalled && this.#clock.at(Instant(this.#clock.now() + stallMs * this.#stretch), giveUp);
     try {
       const status = await this.#kv.status({}, { signal });
       // A member publishes its URL through the log.
-      const knownFor = `${status.leader} ${status.raftAppliedIndex}`;
-      if (this.#known === null || knownFor !== this.#knownFor) {
+      const current = { leader: status.leader, index: `${status.raftAppliedIndex}`, at: this.#clock.now() };
+      const mayHaveMoved = current.index !== this.#listed.index && current.at >= this.#listed.at + membersMs;
+      if (this.#known === null || current.leader !== this.#listed.leader || mayHaveMoved) {
         const { members } = await this.#kv.memberList({}, { signal });
         const url = members.find((member) => member.ID === status.leader)?.clientURLs[0];
         this.#known = url === undefined ? null : { url, self: false };
-        this.#knownFor = knownFor;
+        this.#listed = current;
       }
       this.#isLockedOut = false;
     } catch (error) {
@@ -127,6 +136,7 @@ export class RemoteLeaderLocator implements LeaderLocator {
       }
     }
     timer?.cancel();
-    if (!signal.aborted) this.#freshUntil = this.#clock.now() + knowledgeMs;
+    if (!signal.aborted)
+      this.#freshUntil = this.#clock.now() + knowledgeMs * (this.#known ? this.#stretch : 1);
   }
 }

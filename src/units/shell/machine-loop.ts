@@ -3,12 +3,16 @@
  * out, and reports to the engine: regularly, and at once when something changed.
  */
 
+import { backoffMs, withJitter } from "../../base/backoff.ts";
+import { utf8 } from "../../base/bytes.ts";
+import { crc32c } from "../../base/crc32c.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { desiredUnits } from "../core/desired.ts";
 import type { DriverEvent, UnitDriver } from "../core/driver.ts";
 import { Machine, type MachineEffect, type MachineEvent } from "../core/machine.ts";
+import { batchMsFor, stretchFor } from "../core/pace.ts";
 import type { RegistryDelta } from "../core/registry.ts";
 import {
   drainingKey,
@@ -63,6 +67,11 @@ export class MachineLoop {
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #sentAt = 0;
   #duplicate = false;
+  /** The size of the cluster, as the leader last stated it. */
+  #machines = 0;
+  #failures = 0;
+  /** A report is due at once, because the leader has changed since the last one was sent. */
+  #hasNewLeader = false;
   #wakeTimer: Timer | null = null;
   #reportTimer: Timer | null = null;
   #soon: Timer | null = null;
@@ -103,15 +112,18 @@ export class MachineLoop {
   describe(machine: MachineDescription): void {
     this.#options = { ...this.#options, machine };
     this.registryChanged(null);
-    this.#report();
+    this.#reportChange();
   }
 
-  /** A change that affects no unit. It is reported a second after the previous report, or with the next retry. */
+  /** A change that affects no unit. It is reported as often as a host with replicas reports, or with the next retry. */
   updateFigures(machine: MachineDescription): void {
     this.#options = { ...this.#options, machine };
     if (this.#sending || this.#closed || !this.confirmed) return;
     this.#reportAt(
-      Instant(this.#sentAt + Math.min(replicaReportPeriodMs, reportPeriodMs(this.#options.ttlMs))),
+      Instant(
+        this.#sentAt +
+          Math.min(replicaReportPeriodMs * stretchFor(this.#machines), reportPeriodMs(this.#options.ttlMs)),
+      ),
     );
   }
 
@@ -244,12 +256,20 @@ export class MachineLoop {
     if (this.#soon || this.#closed) return;
     this.#soon = this.#modules.clock.at(Instant(this.#now() + reportDelayMs), () => {
       this.#soon = null;
-      this.#report();
+      this.#reportChange();
     });
+  }
+
+  /** In a large cluster, changes that follow each other closely share a report. */
+  #reportChange(): void {
+    const at = this.#sentAt + Math.min(batchMsFor(this.#machines), reportRetryMs(this.#options.ttlMs));
+    if (this.#sending || this.#closed || at <= this.#now()) this.#report();
+    else this.#reportAt(Instant(at));
   }
 
   /** The engine may have moved to another agent: it is to hear of this machine soon. */
   leaderChanged(): void {
+    this.#hasNewLeader = true;
     this.#report();
   }
 
@@ -269,12 +289,12 @@ export class MachineLoop {
     const challenged = this.#duplicate;
     const session = this.#session;
     const units = this.#machine.reports();
-    const hasReplicas =
-      reportPeriodMs(ttlMs) > replicaReportPeriodMs && units.some(({ health }) => health !== undefined);
-    const delta = { ...this.#delta.next(units), ...(hasReplicas && { periodMs: replicaReportPeriodMs }) };
+    const periodMs = replicaReportPeriodMs * stretchFor(this.#machines);
+    const hasReplicas = reportPeriodMs(ttlMs) > periodMs && units.some(({ health }) => health !== undefined);
+    const delta = { ...this.#delta.next(units), ...(hasReplicas && { periodMs }) };
     const former = formerly ? { formerly } : {};
     // The extra reports of a host with replicas only show that it is alive. Its fence needs no more confirmations than any other.
-    const isFresh = this.#now() + replicaReportPeriodMs <= this.#confirmedAt + reportPeriodMs(ttlMs);
+    const isFresh = this.#now() + periodMs <= this.#confirmedAt + reportPeriodMs(ttlMs);
     const skip = hasReplicas && this.confirmed && isFresh && { skipConfirmation: true };
     return { machine, incarnation, ...former, challenged, revision, ttlMs, session, ...delta, ...skip };
   }
@@ -289,6 +309,7 @@ export class MachineLoop {
     this.#unreported = false;
     const { ttlMs } = this.#options;
     const sentAt = this.#now();
+    this.#hasNewLeader = false;
     this.#sentAt = sentAt;
     const report = this.#nextReport();
     let answer: ReportAnswer | null = null;
@@ -302,12 +323,20 @@ export class MachineLoop {
     if (this.#closed) return;
     this.#answered(answer, sentAt, problem);
     const refusal = answer?.confirmed === false ? answer.reason : null;
-    if (answer && (this.#unreported || refusal === "resync")) this.#report();
-    else
-      this.#reportAt(
-        Instant(sentAt + (answer ? (report.periodMs ?? reportPeriodMs(ttlMs)) : reportRetryMs(ttlMs))),
-      );
+    this.#failures = answer ? 0 : this.#failures + 1;
+    if (this.#hasNewLeader || refusal === "resync") this.#report();
+    else if (!answer) this.#reportAt(Instant(sentAt + this.#retryMs(report)));
+    else if (this.#unreported) this.#reportChange();
+    else this.#reportAt(Instant(sentAt + (report.periodMs ?? reportPeriodMs(ttlMs))));
     if (answer?.confirmed === false && refusal === "behind") this.#reportWhenAt(answer.revision);
+  }
+
+  /** The jitter is a hash, so that a simulated run can be repeated. */
+  #retryMs({ machine, sequence, ttlMs }: MachineReport): number {
+    const first = reportRetryMs(ttlMs);
+    const max = Math.min(reportPeriodMs(ttlMs), first * stretchFor(this.#machines));
+    const hash = crc32c(sequence, utf8.encode(machine.id)) >>> 0;
+    return withJitter(backoffMs({ first, max }, this.#failures), hash / 2 ** 32);
   }
 
   /** The engine waits for a revision that is on its way: once it is here, it is said without waiting for the next period. */
@@ -326,6 +355,7 @@ export class MachineLoop {
   #answered(answer: ReportAnswer | null, sentAt: Instant, problem: string): void {
     const { ttlMs } = this.#options;
     const confirmed = answer?.confirmed === true;
+    if (typeof answer?.machines === "number") this.#machines = answer.machines;
     if (answer?.deltas) this.#delta.taken();
     else if (answer) this.#delta.forget();
     if (answer?.confirmed === false && answer.reason === "skipped") return;

@@ -18,6 +18,18 @@ export interface LeaderLocator {
   leader(): Promise<{ readonly url: string; readonly self: boolean } | null>;
   /** Calls `listener` whenever a known leader may have changed, until the returned function is called. Without it, callers poll. */
   onChange?(listener: () => void): () => void;
+  /** For a locator that polls: the factor for its period and its timeout (core/pace.ts). */
+  setStretch?(factor: number): void;
+}
+
+/** Lets the reports of a secured cluster's workers take the place of their check-ins (trust/DESIGN.md). */
+export interface CheckIns {
+  /** On a worker: the tag of its last check-in, if that succeeded. */
+  tag?(): string | undefined;
+  /** On a worker, after each report with that tag. */
+  reported?(tag: string, isCurrent: boolean): void;
+  /** On a server: true if a check-in would get the same response again. The report then counts as contact with the host. */
+  renew?(machineId: string, tag: string): boolean;
 }
 
 /** The part of `fetch` that agents need to talk to each other. Rejects if no answer comes in time. */

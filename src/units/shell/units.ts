@@ -31,7 +31,7 @@ import { EngineLoop } from "./engine-loop.ts";
 import { leaveMachine } from "./leaving.ts";
 import { MachineLoop } from "./machine-loop.ts";
 import { NameOrder } from "./name-order.ts";
-import type { FindHost, LeaderLocator, PeerHttp, WatchedHosts } from "./ports.ts";
+import type { CheckIns, FindHost, LeaderLocator, PeerHttp, WatchedHosts } from "./ports.ts";
 import { RegistryView } from "./registry-view.ts";
 import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
@@ -65,6 +65,7 @@ export interface UnitsModules {
   readonly http: PeerHttp;
   /** Absent on a cluster without host records. */
   readonly findHost?: FindHost | undefined;
+  readonly checkIns?: CheckIns | undefined;
   readonly joined?: WatchedHosts | undefined;
   /** Starts the service controller, which runs for as long as this agent's engine does. */
   readonly startController?: (context: EngineContext) => EngineCompanion;
@@ -271,6 +272,10 @@ export class UnitsModule implements UnitsService {
     return this.#access.machines(query);
   }
 
+  machineAddresses(): Promise<readonly Pick<MachineView, "name" | "primaryIp">[]> {
+    return this.#access.machineAddresses();
+  }
+
   states(): Promise<readonly UnitStateView[]> {
     return this.#access.states();
   }
@@ -347,6 +352,7 @@ export class UnitsModule implements UnitsService {
       const modules = { ...this.#modules, view: this.view, onSuperseded: () => this.#lookAgain() };
       this.#engine = leads ? new EngineLoop(options, modules) : null;
     }
+    if (leader) this.#access.leaderIs(leader.url);
     // It has to hear of this machine before it can give it units, or may count on those it has.
     if (leader && leader.url !== this.#leaderSeen) this.#machine?.leaderChanged();
     this.#leaderSeen = leader?.url ?? null;

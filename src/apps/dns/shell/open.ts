@@ -10,7 +10,7 @@ import { skydnsPrefix } from "../../../network/core/skydns-prefix.ts";
 import { type OverlayAttacher, readOverlayAddresses } from "../../../network/shell/cni/attacher.ts";
 import type { NetworkModule } from "../../../network/shell/module.ts";
 import type { KvClient } from "../../../store/kv.ts";
-import type { UnitsService } from "../../../units/core/service.ts";
+import type { UnitsModule } from "../../../units/shell/units.ts";
 import { searchDomainsOf } from "../../replicas/core/resolver.ts";
 import type { ClusterDns } from "../../replicas/host/replica-host.ts";
 import type { Directory } from "../../services/shell/directory.ts";
@@ -30,7 +30,7 @@ export interface DnsSources {
   readonly attacher: OverlayAttacher | null;
   readonly directory: Directory;
   readonly network: Pick<NetworkModule, "status">;
-  readonly units: Pick<UnitsService, "machines">;
+  readonly units: Pick<UnitsModule, "machineAddresses">;
   readonly balancer: { readonly isBalancing: boolean };
 }
 
@@ -137,7 +137,7 @@ export class DnsOfAgent implements ClusterDns {
         ...this.#modules,
         directory,
         machines: async () =>
-          (await units.machines()).map(({ name, primaryIp }) => ({ name, address: primaryIp })),
+          (await units.machineAddresses()).map(({ name, primaryIp }) => ({ name, address: primaryIp })),
         ...(this.#options.isSecured && { searchDomains: hostSearchDomains }),
         place: () => this.#place(),
         peers: () => network.status().peers.flatMap(({ subnet }) => gatewayOf(subnet)),

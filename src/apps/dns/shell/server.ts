@@ -1,11 +1,11 @@
 /** This host's DNS server. It follows the overlay's gateway address and the host's resolvers. */
-import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
-import { repeat } from "../../../base/repeat.ts";
+import { repeatAligned } from "../../../base/repeat.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { readOrEmpty } from "../../../host/read-file.ts";
 import { familyOf, isWithin } from "../../../network/core/address.ts";
 import { nameserversOf, timeoutsOf } from "../../replicas/core/resolver.ts";
 import { serviceDomain } from "../../spec/endpoints.ts";
@@ -82,7 +82,7 @@ export class DnsServer {
 
   async start(): Promise<void> {
     await this.#feed.start();
-    this.#stop = repeat(this.#modules.clock, refreshMs, () => void this.refresh());
+    this.#stop = repeatAligned(this.#modules.clock, refreshMs, () => void this.refresh());
     await this.refresh();
   }
 
@@ -129,7 +129,7 @@ export class DnsServer {
     if (usesVirtualIps !== cluster.usesVirtualIps) this.#responder.clearCache();
     cluster.usesVirtualIps = usesVirtualIps;
     if (!cluster.machines) void this.#feed.refreshMachines();
-    await this.#readResolvers(place);
+    this.#readResolvers(place);
     if (JSON.stringify(place) === JSON.stringify(this.#listening?.place)) return;
     await this.#listening?.listener.close();
     this.#listening = null;
@@ -137,9 +137,9 @@ export class DnsServer {
     else this.#problem = null;
   }
 
-  async #readResolvers(place: DnsPlace | null): Promise<void> {
+  #readResolvers(place: DnsPlace | null): void {
     const { resolverFile, port } = this.#options;
-    const text = await readFile(resolverFile, "utf8").catch(() => "");
+    const text = readOrEmpty(resolverFile);
     if (text !== this.#resolverText) this.#cache.clear();
     this.#resolverText = text;
     const { forward, attempt } = timeoutsOf(text);

@@ -4,7 +4,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import { LimitedLog } from "../../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
-import { repeat } from "../../../base/repeat.ts";
+import { repeatAligned } from "../../../base/repeat.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { followPrefix, isDelete } from "../../../client/follow-prefix.ts";
@@ -158,7 +158,7 @@ export class ZoneFeed {
       update();
     };
     update();
-    const stopRepeating = repeat(clock, searchDomainsFreshMs, update);
+    const stopRepeating = repeatAligned(clock, searchDomainsFreshMs, update);
     const following = followPrefix(
       { prefix: allowedDomainsKey, recovery: "resume", backoffMs: { first: 100, max: 5000 } },
       {

@@ -78,7 +78,7 @@ test("nothing is written before the first unit; then the claim, and who has repo
   );
   const answer = await engine.report(reportOf({ id: "m2", revision: 1 }));
   const claim = (await read(registryKeys.engineLeader()))!.revision;
-  t.strictSame(answer, { confirmed: false, reason: "behind", revision: claim, deltas: true });
+  t.strictSame(answer, { confirmed: false, reason: "behind", revision: claim, deltas: true, machines: 2 });
   t.ok(confirmed(await engine.report(reportOf({ id: "m2", revision: claim }))));
   t.strictSame(errors, []);
 });
@@ -356,7 +356,11 @@ test("a claim on a unit that the machine was never given does not block it", asy
   await rest(10);
   await engine.report(reportOf({ id: "m1", revision: 1 }));
   const claim = reportOf({ id: "m2", revision: 1, units: ["a.service"], draining: true });
-  t.strictSame(await engine.report(claim), { confirmed: true }, "the next report must be a full one");
+  t.strictSame(
+    await engine.report(claim),
+    { confirmed: true, machines: 2 },
+    "the next report must be a full one",
+  );
   await create("a.service");
   clock.agenda.runUntil(clock.now() + 1000);
   await rest(20);
