@@ -75,6 +75,12 @@ export class Host {
     return join(this.#base, "upper");
   }
 
+  /** The CPU time of all its processes since it booted, except those that `exec` and `spawn` started. */
+  get cpuMs(): number {
+    const stat = readFileSync(join(this.#place.cgroup(this.name), "cpu.stat"), "utf8");
+    return Number(/usage_usec (\d+)/.exec(stat)![1]) / 1000;
+  }
+
   get #pid(): number {
     if (!this.#running) throw new Error(`${this.name} is off`);
     return this.#running.pid;

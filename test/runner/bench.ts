@@ -13,6 +13,8 @@ npm run bench -- etcd [small medium large txn single three three-single get watc
     Compare dist/agent with etcd 3.7 under etcd's Go client. Builds both, so it requires Go 1.26. Default: all but keys and catch-up.
 npm run bench -- rivals [argosy swarm nomad]
     Compare dist/agent (or $AGENT) with Docker Swarm and Nomad on lab hosts. Requires root and micromamba, and downloads the rivals.
+npm run bench -- hosts [10 40 100]
+    Run clusters of this many real agents: a deploy, the idle cost, a network outage and the loss of the leader. Requires root and 10 GB.
 npm run bench -- scale [services]
     Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd.
 npm run bench -- dns [SECONDS]
@@ -43,7 +45,7 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec secured balancer projects ingress volumes images".split(" "),
+  ..."dashboard exec secured hosts balancer projects ingress volumes images".split(" "),
 ];
 
 await runTask(usage, async () => {
