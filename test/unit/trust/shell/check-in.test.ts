@@ -6,7 +6,7 @@ import { HostLink } from "../../../../src/trust/shell/host-link.ts";
 import { Roster } from "../../../../src/trust/shell/roster.ts";
 import { HandClock } from "../../../support/hand-clock.ts";
 
-function startLink(intervalMs: number | undefined) {
+function startLink(intervalMs: number | undefined, tag?: string) {
   const clock = new HandClock();
   const cluster = { state: "a", isUp: true, checkIns: 0 };
   const certificate = { validFrom: new Date(clock.wallMs()).toISOString(), validTo: "2999-01-01" };
@@ -18,7 +18,7 @@ function startLink(intervalMs: number | undefined) {
       async checkIn() {
         cluster.checkIns++;
         if (!cluster.isUp) throw new TrustError("trust.unavailable", "no leader");
-        return { authorities: [], servers: [], joined: true, intervalMs };
+        return { authorities: [], servers: [], joined: true, intervalMs, tag };
       },
       clock,
       logger: silent,
@@ -85,4 +85,56 @@ test("raft responses count as contact only after a recent check-in with this lea
   t.same(await after(6000), ["up", 6000], "a restarted agent has yet to show that its check-ins work");
   leaderChanged();
   t.same(await after(4000), ["down", 10_000], "a new term needs a new check-in");
+});
+
+test("a worker's reports replace its check-ins until the tag is outdated, or they end", async (t) => {
+  const { link, checkInsWithin } = startLink(undefined, "tag");
+  await checkInsWithin(100);
+  const reportFor = async (ms: number) => {
+    let checkIns = 0;
+    for (let passed = 0; passed < ms; passed += 3000) {
+      link.reported(link.tag(), true);
+      checkIns += await checkInsWithin(3000);
+    }
+    return checkIns;
+  };
+  t.equal(await reportFor(27_000), 0);
+  link.reported("tag", false);
+  t.equal(await checkInsWithin(200), 1);
+  t.ok((await reportFor(66_000)) >= 1, "it checks in now and then anyway");
+  t.ok((await checkInsWithin(6000)) >= 3);
+});
+
+test("a report counts as contact only with the current tag", async (t) => {
+  const clock = new HandClock();
+  const host = { id: "2", machineId: "m2", name: "h2", role: "worker", version: "1", issuer: "ca" };
+  const shell = { role: "leader", term: 1, onLeaderChange() {} };
+  const authority = { serverUrls: ["a"] };
+  const roster = new Roster({
+    server: { shell },
+    hosts: { find: async () => host, memberOf: () => undefined },
+    records: {
+      list: async () => [],
+      authority: async () => ({ certificate: "" }),
+      state: async () => ({ hosts: [host] }),
+    },
+    authority,
+    clock,
+  });
+  const changes = {
+    "a new term": () => shell.term++,
+    "a new server": () => authority.serverUrls.push("b"),
+    "a changed record": () => roster.recordsChanged(),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    const { tag } = await roster.checkIn("h2", host);
+    await clock.advance(9000);
+    t.notOk(roster.renew("m3", tag), "another machine");
+    t.ok(roster.renew("m2", tag));
+    t.match(await roster.list(), [{ state: "up", lastContactMs: 0 }]);
+    change();
+    await clock.advance(9000);
+    t.notOk(roster.renew("m2", tag), name);
+    t.match(await roster.list(), [{ state: "down" }]);
+  }
 });
