@@ -125,7 +125,7 @@ export function explainService(
       return result();
   }
   const refusal = `Connections are refused until a replica is healthy; run agent service status ${name}`;
-  if (!check(`healthy replicas: ${replicas.length}`, replicas.length > 0, refusal)) return result();
+  if (!check(`listed replicas: ${replicas.length}`, replicas.length > 0, refusal)) return result();
   if (!check("balancer on this host", !facts.report.problem, facts.report.problem)) return result();
   const frontend = frontendsOf(service, facts.host).find((each) => idOf(each) === id);
   if (published) {
