@@ -104,7 +104,7 @@ groups:
         annotations:
           summary: Requests to this route or proxy keep failing. See agent route list.
       - alert: ArgosyProblem
-        expr: max by (cluster, kind) (argosy_problems{kind=~"store-alarm|disk-filling|certificate-expiring|upgrade-stopped|alert-failing"}) > 0
+        expr: max by (cluster, kind) (argosy_problem{id!~"certificate:uploaded:.*",kind=~"store-alarm|disk-filling|certificate-expiring|upgrade-stopped|alert-failing"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: A route's certificate cannot be obtained or renewed. See agent certificate list.
       - alert: ArgosyUploadedCertificateExpiring
-        expr: argosy_ingress_certificate_expiry_timestamp_seconds{source="uploaded"} - time() < 14 * 86400
+        expr: max by (cluster, subject) (argosy_problem{id=~"certificate:uploaded:.*"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -379,7 +379,7 @@ export function unreachable(
         : undefined);
   const isAboutCredentials = access === "credentials" && (rejection === untrusted[1] || rejection === reset);
   const advice = isAboutCredentials
-    ? "the credentials may be expired, revoked or from another cluster; get new ones with agent credentials create"
+    ? "the credentials may be expired, revoked or from another cluster; get new ones with agent credentials create NAME"
     : ((access === "socket" ? undefined : rejection) ?? startAdvice(endpoint, access));
   const message = `cannot reach ${endpoint} (${why}); ${advice}`;
   return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });

@@ -93,7 +93,7 @@ export function notAnAgent(endpoint: string): CliError {
 export function identityProblem(status: number, user: string | undefined, access?: Access): string | null {
   if (access === "credentials" && user === undefined && (status === 401 || status === 403)) {
     return status === 401
-      ? "rejected the credentials; get new ones with agent credentials create"
+      ? "rejected the credentials; get new ones with agent credentials create NAME"
       : "denied permission to these credentials; use ones with a higher role, from agent credentials create --role";
   }
   if (status === 401) {

@@ -34,7 +34,7 @@ export async function lockSetup({ dataDir }: HostFiles): Promise<void> {
 export async function assertHostFree(files: HostFiles, role: HostRole, address: string): Promise<void> {
   if (!existsSync(files.attemptPath) && (await inspect(files.dataDir)) !== null) {
     const advice =
-      "to keep its data, run agent snapshot save, move the directory away and run agent init --from-snapshot";
+      "to keep its data, run agent snapshot save FILE, move the directory away and run agent init --from-snapshot";
     throw new TrustError(
       "trust.conflict",
       `${files.dataDir} holds a member started with agent run; ${advice}`,

@@ -70,7 +70,7 @@ export function hostTraffic({ role }: HostSettings, networkConfig: string | null
   const parsed = networkConfig === null ? null : parseNetworkConfig(networkConfig);
   if (parsed?.ok === false)
     throw failure(
-      `the network configuration is invalid (${parsed.problem}); correct it with agent net config set`,
+      `the network configuration is invalid (${parsed.problem}); correct it with agent net config set JSON`,
     );
   return trafficOf(role, parsed?.config ?? null);
 }

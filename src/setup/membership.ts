@@ -45,7 +45,7 @@ async function askServers(
   if (known.size === 0)
     return {
       type: "blocked",
-      problem: `${name} is the last server, so resetting it destroys the cluster's data; save that with agent snapshot save, then pass --force`,
+      problem: `${name} is the last server, so resetting it destroys the cluster's data; save that with agent snapshot save FILE, then pass --force`,
       consequence: `${name} was the last server; the cluster's data is deleted`,
     };
   // Servers reject an expired certificate just as they reject a revoked one.

@@ -80,7 +80,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const { name, services, volumes } = await readProject(given.text("project"), client);
   if (name === defaultProject)
-    throw failure("the default project may hold several applications; use agent service remove");
+    throw failure("the default project may hold several applications; use agent service remove NAME");
   const [ids, deletes] = [volumes.map(({ id }) => id), given.flag("volumes")];
   const secrets = deletes ? await secretsOf(name, client) : [];
   const command = `agent project remove ${name} --volumes${given.flag("forget") ? " --forget" : ""}`;

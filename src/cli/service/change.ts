@@ -37,7 +37,7 @@ export const handleRestart: Handler = async (given, terminal) => {
 export const handleRollback: Handler = async (given, terminal) => {
   const text = given.maybe("version");
   if (text !== undefined && !/^\d+$/.test(text))
-    throw usageError(`"${text}" is not a version number; see agent service history`);
+    throw usageError(`"${text}" is not a version number; see agent service history NAME`);
   const client = await connect(given, terminal);
   const input = {
     ...ofService(given.text("service")),

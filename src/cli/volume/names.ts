@@ -16,7 +16,7 @@ export function ofVolume(id: string): { params: { id: string } } {
 export function copyOf(given: Arguments): number | undefined {
   const text = given.maybe("copy");
   if (text !== undefined && !/^[1-9]\d*$/.test(text))
-    throw usageError(`--copy: "${text}" is not the number of a kept copy; see agent volume status`);
+    throw usageError(`--copy: "${text}" is not the number of a kept copy; see agent volume status ID`);
   return text === undefined ? undefined : Number(text);
 }
 

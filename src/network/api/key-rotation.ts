@@ -51,7 +51,7 @@ export async function hostKeys(
   }
   if (found.length > 0) return found.flat();
   throw new AgentApiError(
-    "the overlay is not encrypted, so it has no keys; select the wireguard backend with agent net config set",
+    "the overlay is not encrypted, so it has no keys; select the wireguard backend with agent net config set JSON",
     { code: "agent-api.invalid-request" },
   );
 }

@@ -19,6 +19,6 @@ export function serversTooOld(names: readonly string[]): TrustError {
   const problem = `cannot rotate the recovery key: these servers run an older release, or have not checked in since they joined or were upgraded: ${names.join(", ")}`;
   return new TrustError(
     "trust.conflict",
-    `${problem}; upgrade and start them, or remove them with agent machine remove`,
+    `${problem}; upgrade and start them, or remove them with agent machine remove NAME`,
   );
 }

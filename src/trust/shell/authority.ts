@@ -112,7 +112,7 @@ export class Authority {
       const problem = `these hosts still use the previous CA: ${behind.join(", ")}`;
       throw new TrustError(
         "trust.conflict",
-        `${problem}; start them, or remove them with agent machine remove`,
+        `${problem}; start them, or remove them with agent machine remove NAME`,
       );
     });
   }
@@ -129,7 +129,7 @@ export class Authority {
       if (tokens.length >= tokensMax)
         throw new TrustError(
           "trust.conflict",
-          `there are already ${tokensMax} tokens; revoke some with agent token revoke`,
+          `there are already ${tokensMax} tokens; revoke some with agent token revoke ID`,
         );
       pin = pinOf(authority.certificate);
       return [["tokens", id, { id, role, secretHash: sha256(secret), issuer: pin, expires, createdBy }]];

@@ -58,7 +58,7 @@ export class Credentials {
         throw conflict("the name root is reserved for root on a server; choose another name");
       if (credentials.some((each) => each.name === name))
         throw conflict(
-          `credentials named ${name} already exist; use agent credentials renew, or revoke them first`,
+          `credentials named ${name} already exist; use agent credentials renew ${name}, or revoke them first`,
         );
       if (userExists && role !== null)
         throw conflict(

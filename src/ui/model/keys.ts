@@ -71,7 +71,10 @@ export function showValue(key: string, value: string): ShownValue {
   // WireGuard's preshared key in a network configuration.
   const masked = readable.replace(/("psk"\s*:\s*)"(?:[^"\\]|\\.)*"?/gi, '$1"(hidden)"');
   if (masked !== readable)
-    return { text: masked, note: "The preshared key is hidden. Change the value with agent net config set." };
+    return {
+      text: masked,
+      note: "The preshared key is hidden. Change the value with agent net config set JSON.",
+    };
   if (text === null) return { text: readable, note: "This value is binary. Change it with agent put." };
   if (isCut)
     return {

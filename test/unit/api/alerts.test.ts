@@ -54,15 +54,15 @@ const cases = {
     { subject: "a.test" },
     ['argosy_problem{kind="route-failing",subject="a.test"}', "0", "1"],
   ],
-  ArgosyProblem: [{ kind: "store-alarm" }, problem("store-alarm")[1]],
+  ArgosyProblem: [{ kind: "store-alarm" }, ['argosy_problem{kind="store-alarm"}', "0", "1"]],
   ArgosyJobFailed: problem("job-failed"),
   ArgosyRolloutFailed: problem("rollout-failed"),
   ArgosyRolloutStuck: [{}, ["argosy_rollout_oldest_seconds", "0+60", "3000+60"]],
   ArgosyBackupFailed: problem("backup-failed"),
   ArgosyIngressCertificateFailing: problem("certificate-failed"),
   ArgosyUploadedCertificateExpiring: [
-    { source: "uploaded" },
-    ['argosy_ingress_certificate_expiry_timestamp_seconds{source="uploaded"}', "5000000", "500000"],
+    { subject: "a.test" },
+    ['argosy_problem{id="certificate:uploaded:a.test",subject="a.test"}', "0", "1"],
   ],
   ArgosyHealthChecksFailing: [
     {},

@@ -90,7 +90,7 @@ export function freeName({ targets }: AlertState, given: string | undefined, for
   if (given !== undefined && isTaken(given))
     throw conflict(`the alert ${given} already exists; remove it first, or choose another name`);
   if (targets.length >= alertLimits.targets)
-    throw conflict(`there are already ${targets.length} alerts; remove one with agent alert remove`);
+    throw conflict(`there are already ${targets.length} alerts; remove one with agent alert remove NAME`);
   let name: string = given ?? format;
   for (let number = 2; isTaken(name); number++) name = `${format}-${number}`;
   return name;

@@ -56,7 +56,9 @@ export function planRestore(
   const others = group.filter((each) => !wanted.includes(each));
   if (to === volume.machine) return { volumes: wanted, to, backups, others };
   if (others.length > 0 && isLive(volume.machine, cluster))
-    throw conflict(`${id} must stay with ${idsOf(others)}; restore it in place, then use agent volume move`);
+    throw conflict(
+      `${id} must stay with ${idsOf(others)}; restore it in place, then use agent volume move ${id}`,
+    );
   // A host path goes along as a record. Its replica waits until the user has put the directory on the new host.
   const lost = others.filter((each) => each.hasData && !isHostPath(each));
   if (lost.length > 0 && !only)

@@ -70,7 +70,7 @@ export class HostBackups {
       // This also finds a dead repository sooner than a transfer would.
       if ((await restic.repositoryId()) !== call.repositoryId)
         throw unavailable(
-          `${call.access.repository} is another repository than at the setup; run agent backup setup`,
+          `${call.access.repository} is another repository than at the setup; run agent backup setup REPOSITORY`,
         );
       if (call.type === "files") {
         return await this.#captures.run(() => this.#files(call, restic, transfer));
@@ -96,7 +96,7 @@ export class HostBackups {
       for (const volume of volumes) {
         const path = directories.activePath(volume);
         if ((await directories.find(volume, volume.generation)) !== path)
-          throw unavailable(`the directory ${path} is missing; restore it with agent volume restore`);
+          throw unavailable(`the directory ${path} is missing; restore it with agent volume restore ID`);
       }
     };
     const writers = () =>

@@ -95,7 +95,7 @@ export class BackupOperations {
       throw conflict(`${id} is a host path, which is not backed up; use a named volume`);
     if (policyOf(volume, catalog) === "off")
       throw conflict(
-        `the services of ${id} have turned backups off; remove that setting, or use agent volume export`,
+        `the services of ${id} have turned backups off; remove that setting, or use agent volume export ${id} PATH`,
       );
     return this.#start((job) =>
       leader.exclusively(job, () => new BackupRun(leader, job).one(findVolume(id, catalog))),

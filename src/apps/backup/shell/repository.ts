@@ -49,7 +49,7 @@ export class Repository {
 export function requireSettings(registry: Registry): Settings {
   const settings = settingsIn(registry);
   if (settings) return settings;
-  throw conflict("backups are not set up; run agent backup setup");
+  throw conflict("backups are not set up; run agent backup setup REPOSITORY");
 }
 
 export async function openRepository(registry: Registry, modules: RepositoryModules): Promise<Repository> {
@@ -57,7 +57,7 @@ export async function openRepository(registry: Registry, modules: RepositoryModu
   const { repository, image, secretVersion } = settings;
   const stored = await modules.secrets.readInternal(secretName, secretVersion).catch((error: unknown) => {
     if (!(error instanceof ServiceError)) throw error;
-    throw conflict("cannot read the repository's credentials; run agent backup setup again");
+    throw conflict("cannot read the repository's credentials; run agent backup setup REPOSITORY again");
   });
   return new Repository(
     settings,

@@ -34,7 +34,7 @@ export interface CertificateView {
 }
 
 const unreadableSettings =
-  "the ingress settings are damaged or from a later release, so no certificate is ordered; upgrade all servers or run agent ingress set";
+  "the ingress settings are damaged or from a later release, so no certificate is ordered; upgrade all servers or run agent ingress set --reset";
 
 /** One view for each certificate that is stored or that `hosts` still need, sorted by name. */
 export function certificateViews(
@@ -77,7 +77,7 @@ export function certificateOfHost(records: Records, host: string, wallMs: number
 export function uploadView(upload: Upload, isUsed: boolean, wallMs: number): CertificateView {
   const { names, issuer, notAfter, lost } = upload;
   const state = lost ? "failed" : isExpired(upload, wallMs) ? "expired" : isUsed ? "valid" : "unused";
-  const advice = "run agent certificate upload, or agent certificate remove";
+  const advice = "run agent certificate upload FILE, or agent certificate remove";
   const error = lost
     ? `the key of the uploaded certificate was deleted with the cluster's secrets; ${advice}`
     : state === "expired" && isUsed

@@ -195,7 +195,7 @@ export class AcmeClient implements Acme {
     const text = (await eabKey()).trim();
     if (!/^[\w+/-]{2,}={0,2}$/.test(text))
       throw rejected(
-        `the secret ${settings.eabSecret} is not an HMAC key in base64url; correct it with agent secret update`,
+        `the secret ${settings.eabSecret} is not an HMAC key in base64url; correct it with agent secret update ${settings.eabSecret}`,
       );
     return new FlattenedSign(Buffer.from(JSON.stringify(this.#jwk)))
       .setProtectedHeader({ alg: "HS256", kid, url })

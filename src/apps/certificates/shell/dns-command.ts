@@ -128,7 +128,7 @@ function variablesOf(text: string): Record<string, string> {
   const pairs = lines.map((line) => /^([A-Za-z_]\w*)=([^\0]*)$/.exec(line));
   if (pairs.includes(null))
     throw rejected(
-      "the secret of --dns-secret has a line that is not NAME=VALUE; correct it with agent secret update",
+      "the secret of --dns-secret has a line that is not NAME=VALUE; correct it with agent secret update NAME",
     );
   return Object.fromEntries(pairs.map((pair) => [pair![1], pair![2]]));
 }

@@ -51,7 +51,7 @@ export class CertificateOperations {
     if (view.source === "uploaded") await this.#uploads.remove(view.names[0]!);
     else if (view.state !== "unused")
       throw conflict(
-        `a route uses the certificate of ${name}; remove the route first, or replace the certificate with agent certificate renew`,
+        `a route uses the certificate of ${name}; remove the route first, or replace the certificate with agent certificate renew ${name}`,
       );
     else await this.#store.changeName(name, (record) => ({ ...record, issued: undefined }));
     return view;
@@ -61,14 +61,16 @@ export class CertificateOperations {
   async renew(name: string): Promise<CertificateView> {
     const facts = this.#manager.facts();
     if (!facts)
-      throw conflict("cannot read the ingress settings; upgrade all servers or run agent ingress set");
+      throw conflict(
+        "cannot read the ingress settings; upgrade all servers or run agent ingress set --reset",
+      );
     const view = (): CertificateView =>
       certificateOfHost(this.#store.records(), name, this.#modules.clock.wallMs());
     const { source, state, names } = view();
     const isUploaded = source === "uploaded" && state === "valid";
     if (isUploaded && !nameRecordIn(facts.records, name)?.error)
       throw conflict(
-        `the certificate of ${name} was uploaded; replace it with agent certificate upload, or remove it to get one automatically`,
+        `the certificate of ${name} was uploaded; replace it with agent certificate upload FILE, or remove it to get one automatically`,
       );
     // A name that is served with a wildcard's certificate renews that one.
     const host = source !== "uploaded" && facts.wanted.sourceOf(names[0]!) ? names[0]! : name;

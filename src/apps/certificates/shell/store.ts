@@ -95,6 +95,8 @@ export class CertificateStore {
   async readUserSecret(name: string, flag: string): Promise<string> {
     const version = (await this.#secrets.currentVersions([name])).get(name);
     if (version) return utf8.decode(await this.#secrets.read(name, version));
-    throw rejected(`the secret ${name} of ${flag} does not exist; create it with agent secret create`);
+    throw rejected(
+      `the secret ${name} of ${flag} does not exist; create it with agent secret create ${name}`,
+    );
   }
 }

@@ -56,7 +56,9 @@ export class Uploads {
       if (after === before) return {};
       const uploads = [...all.filter((each) => each !== before), ...(after ? [after] : [])];
       if (after?.version !== before?.version && after && JSON.stringify(uploads).length > recordBytesMax)
-        throw conflict("there are too many uploaded certificates; remove some with agent certificate remove");
+        throw conflict(
+          "there are too many uploaded certificates; remove some with agent certificate remove NAME",
+        );
       return { [certificateKeys.uploads]: uploads.length > 0 ? { format: 1, uploads } : null };
     });
     await this.#store.prune(secretNames.upload(name), before, after);

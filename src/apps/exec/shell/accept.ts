@@ -66,7 +66,8 @@ export class Acceptor {
     serve: (link: Link, start: Start) => Promise<void>,
   ): Promise<void> {
     const [head, { socket }] = [upgradeHeadOf(raw), raw];
-    if (!head) throw new ServiceError("services.invalid", "this route needs a WebSocket; use agent exec");
+    if (!head)
+      throw new ServiceError("services.invalid", "this route needs a WebSocket; use agent exec SERVICE");
     if (this.#links.size >= sessionLimits.sessions)
       throw new ServiceError(
         "services.busy",

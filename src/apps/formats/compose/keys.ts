@@ -47,7 +47,7 @@ const refusals: readonly (readonly [keys: readonly string[], advice: string])[] 
       "services.*.build.",
       "dockerfile_inline entitlements ssh no_cache_filter additional_contexts shm_size extra_hosts privileged secrets ulimits",
     ),
-    "the deploy does not pass it to the builder; build the image yourself, and run agent image push",
+    "the deploy does not pass it to the builder; build the image yourself, and run agent image push IMAGE",
   ],
   [
     ["secrets.*.driver", "secrets.*.driver_opts", "secrets.*.template_driver", "configs.*.template_driver"],

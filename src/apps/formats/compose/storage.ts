@@ -118,7 +118,7 @@ function definitionOf(key: string, draft: Draft, project: Project): VolumeDefini
   if (driver !== "local") {
     fields.driver!.attempt(() =>
       reject(
-        `the plugin ${driver} is not supported; use NFS, or remove the driver and move the volume with agent volume move`,
+        `the plugin ${driver} is not supported; use NFS, or remove the driver and move the volume with agent volume move ID`,
       ),
     );
     return { name: key };

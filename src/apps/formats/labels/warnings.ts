@@ -107,7 +107,7 @@ function differencesOf(candidate: Candidate, outcome: Outcome): string[] {
   const differences = [...candidate.differences];
   if (claimsHttps && route.http)
     differences.push(
-      "sends X-Forwarded-Proto: http for plain HTTP; if a proxy in front ends TLS, make it a trusted proxy with agent ingress set",
+      "sends X-Forwarded-Proto: http for plain HTTP; if a proxy in front ends TLS, make it a trusted proxy with agent ingress set --trusted-proxies NETWORK",
     );
   const rival = widerThan(route, outcome).find(
     (each) =>

@@ -10,7 +10,7 @@ const refusals: Readonly<Record<string, string>> = {
   "EnvironmentHost HttpProxy": "hosts do not pass on their variables; use Environment=",
   "HealthStartupCmd HealthStartupInterval HealthStartupRetries HealthStartupSuccess HealthStartupTimeout":
     "there is one health check; use HealthCmd= with HealthStartPeriod=",
-  Rootfs: "a replica runs an image; create one with podman import, and run agent image push",
+  Rootfs: "a replica runs an image; create one with podman import, and run agent image push IMAGE",
   "SubUIDMap SubGIDMap": "the ranges differ between hosts; use UIDMap= and GIDMap=",
 };
 

@@ -226,7 +226,9 @@ export const readSecret: KeyReader = (text, spec) => {
 
 export const readImage: KeyReader = (image, spec) => {
   if (image.endsWith(".build"))
-    reject(`the unit ${image} is not supported; build the image, run agent image push, and name it here`);
+    reject(
+      `the unit ${image} is not supported; build the image, run agent image push IMAGE, and name it here`,
+    );
   const named = image.endsWith(".image")
     ? readUnit(image, "Image", spec, ["Image"], /^(ServiceName|Retry|RetryDelay|Policy)=/)?.Image?.at(-1)
     : image;

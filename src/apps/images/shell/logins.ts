@@ -53,7 +53,7 @@ export class Logins {
     return this.#change((logins) => {
       const others = logins.filter(({ registry }) => registry !== login.registry);
       if (others.length < imageLimits.logins) return [...others, login];
-      throw conflict(`there are already ${others.length} logins; run agent registry logout`);
+      throw conflict(`there are already ${others.length} logins; run agent registry logout REGISTRY`);
     });
   }
 

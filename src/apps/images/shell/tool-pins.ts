@@ -21,7 +21,7 @@ export async function pinTool(
   if (found.type === "hosts")
     throw new ImageError(
       "images.unreachable",
-      found.problem ?? "the cluster does not have it; run agent image push",
+      found.problem ?? "the cluster does not have it; run agent image push IMAGE",
     );
   const known = toolImage(records.registry, tool);
   // If its tag is removed, a pushed image must not give way to a stranger's of the same name.

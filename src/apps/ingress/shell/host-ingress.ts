@@ -86,7 +86,7 @@ export class HostIngress {
     const { program, problem, routeProblems, pendingRoutes } = proxy.status;
     const unreadable = ingressSettingsIn(view.registry.records)
       ? null
-      : "it cannot read the ingress settings, and ignores all changes; upgrade it, or run agent ingress set";
+      : "it cannot read the ingress settings, and ignores all changes; upgrade it, or run agent ingress set --reset";
     return {
       program,
       problem: unreadable ?? problem,

@@ -92,7 +92,7 @@ export class IngressOperations {
     if ("hosts" in changes && settings.hosts && !hasHost)
       throw new ServiceError(
         "services.invalid",
-        `no host has the metadata ${settings.hosts}, so no route would be served; run agent machine metadata first`,
+        `no host has the metadata ${settings.hosts}, so no route would be served; run agent machine metadata HOST KEY=VALUE first`,
       );
     const names = [settings.eabSecret ?? [], settings.dnsSecret ?? []].flat();
     const existing = await this.#modules.secrets.currentVersions(names);

@@ -79,7 +79,7 @@ const knownErrors: readonly (readonly [RegExp, string])[] = [
   [/no image found in (manifest list|image index)/, "it is not built for this host's architecture"],
   [
     /unauthorized|authentication required|resource is denied/i,
-    "it does not exist, or the registry needs a login; run agent registry login",
+    "it does not exist, or the registry needs a login; run agent registry login REGISTRY",
   ],
   [/x509:|HTTP response to HTTPS/, "the registry has no trusted certificate"],
   [/dial tcp/, "the registry is unreachable"],

@@ -65,7 +65,7 @@ export async function localImage(
   const found = await new LocalBuilds(host.commands).find(name);
   if (found?.digest === build.digest) return found.id;
   return {
-    problem: `image ${image} on this host differs from this version's build (${shortDigest(build.digest)}); load that build here, or run agent image push and agent deploy --pull`,
+    problem: `image ${image} on this host differs from this version's build (${shortDigest(build.digest)}); load that build here, or run agent image push ${image} and agent deploy --pull`,
   };
 }
 
@@ -82,7 +82,7 @@ async function findOrPull(
   }
   if (!mayPull || image.startsWith("localhost/"))
     return {
-      problem: `image ${image} not found on this host; build or load it with podman, or run agent image push`,
+      problem: `image ${image} not found on this host; build or load it with podman, or run agent image push ${image}`,
     };
   pulling();
   const pull = pulls.get(image) ?? pullImage(image, commands).finally(() => pulls.delete(image));

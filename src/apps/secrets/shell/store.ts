@@ -130,15 +130,16 @@ export class Secrets {
     const problem = stored ? "cannot be decrypted with this cluster's key" : "no longer exists";
     throw new ServiceError(
       "services.not-found",
-      `version ${version} of the secret ${name} ${problem}; set the secret again, then run agent service restart`,
+      `version ${version} of the secret ${name} ${problem}; set the secret again, then run agent service restart NAME`,
     );
   }
 
   create(name: string, value: Uint8Array): Promise<SecretView> {
     return this.#write(name, value, ({ current, count }) => {
-      if (current) throw conflict(`the secret ${name} already exists; change it with agent secret update`);
+      if (current)
+        throw conflict(`the secret ${name} already exists; change it with agent secret update ${name}`);
       if (count >= secretLimits.secrets)
-        throw conflict(`there are already ${count} secrets; remove some with agent secret remove`);
+        throw conflict(`there are already ${count} secrets; remove some with agent secret remove NAME`);
     });
   }
 

@@ -34,7 +34,7 @@ export function startOneOff(plan: Plan, request: OneOffRequest, serverNames: rea
   const found = cluster.catalog.goalVersion(state) ?? (attempted && withReplicas(attempted, target.replicas));
   if (!found || state.removing) throw conflict(`${name} is being removed`);
   if (found.spec.pod)
-    throw conflict(`${name} shares a network namespace with other services; use agent exec`);
+    throw conflict(`${name} shares a network namespace with other services; use agent exec ${name}`);
   if (!found.spec.container && !request.hasCommand)
     throw conflict(`${name} is a program; give the command to run after --`);
   if (plan.oneOffs.length >= oneOffsMax)

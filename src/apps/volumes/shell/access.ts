@@ -73,7 +73,7 @@ export class VolumeAccess {
         .send(new URL(url).origin, { ...request, tls, signal })
         .catch((error: unknown) => {
           throw unavailable(
-            `the connection to the leader failed (${messageOf(error)}); see agent volume status`,
+            `the connection to the leader failed (${messageOf(error)}); see agent volume list`,
           );
         });
       if (response.statusCode! >= 300) throw await errorOf(response);

@@ -56,7 +56,7 @@ export class Archives {
       if (this.#leader.signal.aborted || !this.#leader.cluster.catalog.allVolumes().some(isPreparing)) break;
     const unpack = this.#waiting.get(id);
     if (!unpack)
-      throw conflict(`no import with the task ID ${id} is waiting for an archive; see agent volume status`);
+      throw conflict(`no import with the task ID ${id} is waiting for an archive; see agent volume list`);
     await unpack(tar);
   }
 

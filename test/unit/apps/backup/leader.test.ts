@@ -5,6 +5,7 @@ import { readdirSync } from "node:fs";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "tap";
+import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
 import { BackupOperations } from "../../../../src/apps/backup/shell/operations.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
 import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
@@ -231,4 +232,17 @@ test("a dump stands only for a service's single volume", options, async (t) => {
   t.equal(await statesOf(backups), "failed,failed,ok,ok");
   t.equal(await kinds(backups.restore("app/b", {})), "app/a files,app/b files");
   await until("both are restored", () => world.pass(50).then(() => hooks.restored.length === 2));
+});
+
+test("the restore of a removed volume says how to create it again", async (t) => {
+  const world = await servicesWorld(t, { h1: { offer }, h2: { offer } });
+  await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
+  const backups = ["db/a@2", "db/b", "old.shop/a"].map((volume) => ({ volume }));
+  for (const [text, message] of [
+    ["db/a@2", /run agent service scale db 2, .* agent volume restore db\/a@2$/],
+    ["db/b", /deploy a file in which db mounts b/],
+    ["old/a", /deploy a file in which old.shop mounts a, .* agent volume restore old.shop\/a$/],
+    ["other/a", /not found/],
+  ])
+    t.throws(() => planRestore(text, {}, backups, world.cluster()), { message });
 });

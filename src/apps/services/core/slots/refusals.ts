@@ -158,7 +158,7 @@ function assertNotHidden({ before, after }: Comparison, { application, placement
     throw invalid(
       after,
       "files",
-      `${after.name} has the volume ${volumeId(nameOfMount(after.name, hidden))} at ${hidden.target}, which this deploy would hide with local files or a device; to keep using it, mount it by its name, or else copy it with agent volume export and pass --replace`,
+      `${after.name} has the volume ${volumeId(nameOfMount(after.name, hidden))} at ${hidden.target}, which this deploy would hide with local files or a device; to keep using it, mount it by its name, or else copy it with agent volume export ID PATH and pass --replace`,
     );
 }
 

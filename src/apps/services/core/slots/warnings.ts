@@ -95,7 +95,7 @@ function* aboutNew(
   if (path && path.source !== entry.name && !related && !sibling && entry.slot === 1)
     yield `${entry.id} starts empty, without the files in ${path.source}`;
   if (related && !hostOfImageData(after.name, entry, command.placement.cluster))
-    yield `${entry.id} starts empty; the data of ${volumeId(related)} stays on ${related.host}. To use it, undo this change, or copy it${isHostPath(entry) || isHostPath(related) ? "" : " with agent volume export and agent volume import"}`;
+    yield `${entry.id} starts empty; the data of ${volumeId(related)} stays on ${related.host}. To use it, undo this change, or copy it${isHostPath(entry) || isHostPath(related) ? "" : ` with agent volume export ${volumeId(related)} PATH and agent volume import`}`;
 }
 
 /** Data that the user may take the new volume for: the same file's in another project, or unused data of this service or name. */
