@@ -26,8 +26,9 @@ export function batchWrites(plan: Plan, state: ServiceState): void {
   const [before, after] = [catalog.endpoints(state.name), plan.endpoints];
   if (!before) return;
   const starting = plan.replicas.filter(({ health }) => health === "starting").length;
-  const extraMs =
-    after && onlyAdds(before, after) ? startingFactor * batchMsFor(Math.min(hosts, starting)) : 0;
+  // A rollout that checks requests must see them before the replica is stable.
+  const mayWait = after && !state.rollout.baseline && onlyAdds(before, after);
+  const extraMs = mayWait ? startingFactor * batchMsFor(Math.min(hosts, starting)) : 0;
   if (!plan.hasLasted("endpoints", `${catalog.endpointsRevision(state.name)}`, gapMs + extraMs))
     plan.endpoints = null;
 }
