@@ -209,10 +209,12 @@ export async function openRuntime(context: Context): Promise<Opened> {
     localStatus: () => localUnitsStatus(units, machineId),
     status: () => unitsStatus(units),
   };
+  const directory = new Directory(units.view, { clock, fraction: Math.random() });
+  scope.defer(() => directory.close());
   return {
     units,
     runtime,
-    directory: new Directory(units.view),
+    directory,
     async hostAddresses() {
       if (security) return security.hostAddresses();
       const machines = await units.machines({ withLost: true });

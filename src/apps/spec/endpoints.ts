@@ -43,6 +43,8 @@ export interface Endpoints {
   readonly replicas: readonly Endpoint[];
   /** Replicas that were healthy when their host fell silent. Only that host still uses them, for its published ports. */
   readonly silent?: readonly Endpoint[];
+  /** Hosts may take this long to act on this write. Absent in a small cluster. */
+  readonly applyWithinMs?: number;
 }
 
 /** A record that was edited by hand is ignored. */

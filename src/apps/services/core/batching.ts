@@ -1,41 +1,66 @@
 /**
- * Every host acts on every write of a service's endpoints or membership. If each replica caused its own write, the cost of a deploy for
- * one host would grow with the cluster, so these writes keep a minimum distance. Below 10 hosts there is none.
+ * Keeps a large cluster from doing everything at once. Below 10 hosts, nothing waits.
+ *
+ * 1. Every host acts on every write of a service's endpoints or membership, so changes are collected first.
+ * 2. Hosts may take as long to act on new endpoints, and each chooses its own moment.
+ * 3. Replicas are created in batches, because their hosts all call the servers while they set them up.
  */
 import { batchMsFor } from "../../../units/core/pace.ts";
 import type { Endpoints } from "../../spec/endpoints.ts";
-import { membershipPrefix } from "../../spec/membership.ts";
+import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { ServiceState } from "./records.ts";
 
-/** How many times longer new replicas may wait for traffic while others are still starting. */
-const startingFactor = 10;
+/** How many times longer an unimportant change of a service with many replicas may wait. */
+const unimportantFactor = 20;
+const hostsPerBatch = 10;
+/** A replica holds up the next batch for at most this long. One that pulls an image does not, so that pulls overlap. */
+const setupMsMax = 15_000;
 
-/** Takes the records out of the plan that can wait. `state` is the service's state before the plan. */
+/** Rule 3: how many replicas this plan may create. */
+export function creationLimit(plan: Plan, current: readonly Replica[], wanted: number): number {
+  const hosts = plan.cluster.table.machines.size;
+  if (hosts <= hostsPerBatch) return wanted;
+  const size = hostsPerBatch * Math.ceil(wanted / hosts);
+  const inSetup = current.filter(
+    ({ name, health, report }) =>
+      ["pending", "starting", "unknown"].includes(health) &&
+      report?.active !== "active" &&
+      !report?.pulledBytes &&
+      !plan.hasLasted(`setup ${name}`, "", setupMsMax),
+  );
+  return inSetup.length > size / 3 ? 0 : size;
+}
+
+/** Rules 1 and 2: takes the records out of the plan that can wait. `state` is the service's state before the plan. */
 export function batchWrites(plan: Plan, state: ServiceState): void {
   const { catalog, table } = plan.cluster;
   const hosts = table.machines.size;
-  const gapMs = batchMsFor(hosts);
+  const batchMs = batchMsFor(hosts);
+  if (batchMs === 0) return;
   // A drain counts from its write, and a finished rollout promises that its replicas receive traffic.
-  const isUrgent = plan.state.rollout !== state.rollout || plan.replicas.some((each) => plan.isLeaving(each));
-  if (gapMs === 0 || isUrgent) return;
-
-  const membership = catalog.registry.records.get(membershipPrefix + state.name);
-  if (membership && !plan.hasLasted("membership", `${membership.revision}`, gapMs)) plan.membership = null;
+  const isDue = plan.state.rollout !== state.rollout || plan.replicas.some((each) => plan.isLeaving(each));
+  if (plan.membership && !isDue && !plan.hasLasted("membership", "", batchMs)) plan.membership = null;
 
   const [before, after] = [catalog.endpoints(state.name), plan.endpoints];
-  if (!before) return;
-  const starting = plan.replicas.filter(({ health }) => health === "starting").length;
-  // A rollout that checks requests must see them before the replica is stable.
-  const mayWait = after && !state.rollout.baseline && onlyAdds(before, after);
-  const extraMs = mayWait ? startingFactor * batchMsFor(Math.min(hosts, starting)) : 0;
-  if (!plan.hasLasted("endpoints", `${catalog.endpointsRevision(state.name)}`, gapMs + extraMs))
-    plan.endpoints = null;
+  if (!after) return;
+  const longMs = unimportantFactor * batchMsFor(Math.min(hosts, after.slots?.length ?? 0));
+  const waitMs = isDue || isImportant(plan, before, after) ? batchMs : Math.max(batchMs, longMs);
+  const waits =
+    before && !isDue && !plan.hasLasted("endpoints", `${catalog.endpointsRevision(state.name)}`, waitMs);
+  plan.endpoints = waits ? null : { ...after, applyWithinMs: waitMs };
 }
 
-/** True if the service serves as well without the change, only with fewer replicas. */
-function onlyAdds(before: Endpoints, after: Endpoints): boolean {
-  if (before.replicas.length === 0) return after.replicas.length === 0;
-  const kept = new Map(after.replicas.map((each) => [each.unit, each]));
-  return before.replicas.every((each) => JSON.stringify(each) === JSON.stringify(kept.get(each.unit)));
+/** False if no request fails without the change: it adds replicas, or removes some whose agent is only slow. */
+function isImportant({ state, cluster }: Plan, before: Endpoints | undefined, after: Endpoints): boolean {
+  // A rollout that checks requests must see them before the replica is stable.
+  if (state.rollout.baseline) return true;
+  if (!before?.replicas.length) return state.stable !== null;
+  const slow = after.silent?.filter(({ machine }) => cluster.table.answering.has(machine)) ?? [];
+  const working = new Set([...after.replicas, ...slow].map((each) => JSON.stringify(each)));
+  const fronts = ({ routes, published, bound }: Endpoints): string =>
+    JSON.stringify({ routes, published, bound });
+  return (
+    fronts(before) !== fronts(after) || !before.replicas.every((each) => working.has(JSON.stringify(each)))
+  );
 }

@@ -6,6 +6,7 @@
  * number when new replicas start first, and `Parallelism` fewer when old ones stop first.
  */
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { creationLimit } from "./batching.ts";
 import { moveFailing } from "./moves.ts";
 import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -274,7 +275,10 @@ function createMissing(step: Step, stopFirst: boolean): void {
   const [replaced] = outgoing.values();
   const reason = replaced?.startsWith("replaced") ? "rollout" : (replaced ?? `the service needs ${wanted}`);
   // One replica chooses the host of a new shared volume, and the others follow.
-  const limit = sharesVolume(version.spec) && !slots.get(1) ? Number(current.length === 0) : wanted;
+  const limit =
+    sharesVolume(version.spec) && !slots.get(1)
+      ? Number(current.length === 0)
+      : creationLimit(plan, current, wanted);
   for (const slot of [...vacant, ...replacing.map((replica) => replica.slot)].slice(0, limit)) {
     const position = positionOf(plan, version, slot, slots.get(slot));
     if (position && !plan.create(version, position, reason)) return;

@@ -148,7 +148,8 @@ export function updateEndpoints(plan: Plan): void {
     replicas,
     ...(others.length > 0 && { silent: listOf(others) }),
   };
-  if (JSON.stringify(after) !== JSON.stringify(before)) plan.endpoints = after;
+  if (JSON.stringify(after) !== JSON.stringify({ ...before, applyWithinMs: undefined }))
+    plan.endpoints = after;
 }
 
 function receiversOf(

@@ -1,5 +1,7 @@
 /** The endpoints and members of all services as this host last saw them. It does not change while the store is unreachable. */
 
+import type { Clock } from "../../../base/ports.ts";
+import { Appointment } from "../../../network/shell/appointment.ts";
 import { parseRecord } from "../../../records/core/record.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { type Endpoints, isEndpoints } from "../../spec/endpoints.ts";
@@ -14,7 +16,14 @@ export interface DirectoryChange {
 
 type MembersListener = (services: readonly string[], addresses: readonly string[]) => void;
 
+/** This host applies a change after `fraction` of its `applyWithinMs`. */
+interface Jitter {
+  readonly clock: Clock;
+  readonly fraction: number;
+}
+
 const prefix = recordKeys.endpoints("");
+const delayMsMax = 20_000;
 
 export class Directory {
   readonly members = new MemberIndex();
@@ -22,9 +31,16 @@ export class Directory {
   readonly #services = new Map<string, Endpoints>();
   readonly #listeners: ((changes: readonly DirectoryChange[]) => void)[] = [];
   readonly #view: RegistryView;
+  readonly #jitter: Jitter | undefined;
+  readonly #delayed: Appointment | undefined;
+  /** The records that have been received and not applied. Undefined for a removed service. */
+  readonly #pending = new Map<string, Endpoints | undefined>();
   #revision = 0;
 
-  constructor(view: RegistryView) {
+  /** Without `jitter`, every change is applied at once. */
+  constructor(view: RegistryView, jitter?: Jitter) {
+    this.#jitter = jitter;
+    this.#delayed = jitter && new Appointment({ act: () => this.#apply() }, jitter);
     this.#view = view;
     view.onChange(({ records }) => this.#update(records));
     this.#update(view.registry.records.keys());
@@ -49,9 +65,27 @@ export class Directory {
     this.#memberListeners.push(listener);
   }
 
+  close(): void {
+    this.#delayed?.cancel();
+  }
+
+  /** Applies all pending records together, so that `revision` holds for every service. */
+  #apply(): void {
+    this.#delayed?.cancel();
+    const changes: DirectoryChange[] = [];
+    for (const [name, after] of this.#pending) {
+      changes.push({ before: this.#services.get(name), after });
+      if (after) this.#services.set(name, after);
+      else this.#services.delete(name);
+    }
+    this.#pending.clear();
+    this.#revision = this.#view.registry.revision;
+    for (const listener of this.#listeners) listener(changes);
+  }
+
   #update(keys: Iterable<string>): void {
     const { records, revision } = this.#view.registry;
-    const changes: DirectoryChange[] = [];
+    let withinMs = Number.POSITIVE_INFINITY;
     const [services, addresses]: [string[], string[]] = [[], []];
     for (const key of keys) {
       if (key.startsWith(membershipPrefix)) {
@@ -62,16 +96,14 @@ export class Directory {
       if (!key.startsWith(prefix)) continue;
       const [name, record] = [key.slice(prefix.length), records.get(key)];
       const after = [record && parseRecord(record)].find(isEndpoints);
-      changes.push({ before: this.#services.get(name), after });
-      if (after) this.#services.set(name, after);
-      else this.#services.delete(name);
+      this.#pending.set(name, after);
+      withinMs = Math.min(withinMs, Number(after?.applyWithinMs) || 0, delayMsMax);
     }
     if (revision === 0) return;
     const isFirst = this.#revision === 0;
-    if (isFirst || changes.length > 0) {
-      this.#revision = revision;
-      for (const listener of this.#listeners) listener(changes);
-    }
+    const hasChanges = Number.isFinite(withinMs);
+    if (isFirst || withinMs <= 0 || (hasChanges && !this.#jitter)) this.#apply();
+    else if (hasChanges) this.#delayed!.within(withinMs * this.#jitter!.fraction);
     if (isFirst || services.length > 0)
       for (const listener of this.#memberListeners) listener(services, addresses);
   }

@@ -1,12 +1,14 @@
 import { test } from "tap";
+import { Directory } from "../../../../../src/apps/services/shell/directory.ts";
+import { HandClock } from "../../../../support/hand-clock.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
+const worldOf = (t, count) =>
+  servicesWorld(t, Object.fromEntries(Array.from({ length: count }, (_, at) => [`h${at + 1}`, {}])));
+
 test("in a large cluster, replicas that become healthy one by one share their writes", async (t) => {
-  const world = await servicesWorld(
-    t,
-    Object.fromEntries(Array.from({ length: 60 }, (_, at) => [`h${at + 1}`, {}])),
-  );
-  await world.deploy(spec("web", "hang", { replicas: 60, rollout: { deadlineMs: 60_000 } }));
+  const world = await worldOf(t, 40);
+  await world.deploy(spec("web", "hang", { replicas: 40, rollout: { deadlineMs: 60_000 } }));
   let writes = 0;
   world.view.onChange(({ records }) => {
     writes += Number(records.has("endpoints/web"));
@@ -15,20 +17,64 @@ test("in a large cluster, replicas that become healthy one by one share their wr
   const [first, second, ...others] = world.running.values();
   first.set({ health: "stable" });
   second.set({ health: "stable" });
-  await world.pass(1300);
-  t.ok(listed() > 0, "the first replica does not wait for those that are starting");
-  await world.pass(6000);
-  t.equal(listed(), 2, "the wait of the others is limited");
+  await world.pass(9000);
+  t.equal(listed(), 2, "the wait for those that are starting is limited");
   first.set({ health: "unhealthy" });
-  await world.pass(1300);
-  t.equal(listed(), 1, "a failure does not wait for them either");
+  await world.pass(1000);
+  t.equal(listed(), 1, "a failure does not wait for them");
 
   writes = 0;
   for (const replica of [first, ...others]) {
     replica.set({ health: "stable" });
     await world.pass(150);
   }
-  await world.pass(1300);
-  t.equal(listed(), 60);
-  t.ok(writes <= 8, `${writes} writes for 59 replicas`);
+  await world.pass(1000);
+  t.equal(listed(), 40, "nor does the end of the rollout");
+  t.equal(writes, 1);
+});
+
+test("replicas are created in batches", async (t) => {
+  const world = await worldOf(t, 30);
+  for (let host = 1; host <= 30; host++) world.muted.add(`h${host}`);
+  await world.call("deploy", [spec("web", "good", { replicas: 30, rollout: { deadlineMs: 60_000 } })], false);
+  await world.pass(1000);
+  t.equal(world.running.size, 10);
+  world.muted.clear();
+  await world.pass(6000);
+  t.equal(new Set(world.hostsOf("web").split(" ")).size, 30);
+});
+
+test("a host applies endpoints within the stated time, and confirms no revision before that", async (t) => {
+  const clock = new HandClock();
+  const registry = { records: new Map(), revision: 1 };
+  let changed = (_delta) => {};
+  const directory = new Directory(
+    { registry, onChange: (listener) => (changed = listener) },
+    { clock, fraction: 0.5 },
+  );
+  const write = (name, applyWithinMs) => {
+    const value = JSON.stringify({
+      name,
+      address: "241.0.0.1",
+      port: 0,
+      published: [],
+      replicas: [],
+      applyWithinMs,
+    });
+    registry.records.set(`endpoints/${name}`, { value, revision: ++registry.revision });
+    changed({ records: [`endpoints/${name}`] });
+  };
+  const after = async (ms) => {
+    await clock.advance(ms);
+    return `${directory.revision} ${[...directory.services.keys()]}`;
+  };
+  write("a", 8000);
+  t.equal(await after(3000), "1 ");
+  write("b", 1000);
+  t.equal(await after(500), "3 a,b", "an earlier limit applies to all");
+  write("c", 1e12);
+  t.equal(await after(10_000), "4 a,b,c", "the delay is limited");
+  write("d", 8000);
+  write("e", undefined);
+  t.equal(await after(0), "6 a,b,c,d,e");
 });
