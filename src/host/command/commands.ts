@@ -142,6 +142,8 @@ function contentOf(file: number): string {
 }
 
 function isExecutable(path: string): boolean {
+  // Most candidates do not exist, and an exception costs far more than this call.
+  if (!existsSync(path)) return false;
   try {
     accessSync(path, constants.X_OK);
     return true;

@@ -2,7 +2,6 @@
  * IPv4 addresses and prefixes as unsigned 32-bit numbers in network order (10.5.1.0 is 0x0a050100), and the arithmetic
  * that subnet allocation needs. All functions are total: text that is not an address gives null.
  */
-import ipaddr from "ipaddr.js";
 import type { Brand } from "../../base/ids.ts";
 
 /** An IPv4 address as an unsigned number below 2^32. */
@@ -15,10 +14,14 @@ export interface Prefix {
   readonly length: number;
 }
 
+const octet = "(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
+/** Every host parses the addresses of all replicas, and ipaddr.js would read each twice, in several notations. */
+const dottedDecimal = new RegExp(`^${Array(4).fill(octet).join("\\.")}$`);
+
 /** Reads dotted decimal: exactly four parts, no leading zeros (they are octal to some readers), nothing around. */
 export function parseIpv4(text: string): Ipv4 | null {
-  if (!ipaddr.IPv4.isValidFourPartDecimal(text)) return null;
-  return Ipv4(ipaddr.IPv4.parse(text).octets.reduce((value, octet) => value * 256 + octet));
+  const match = dottedDecimal.exec(text);
+  return match && Ipv4(((+match[1]! * 256 + +match[2]!) * 256 + +match[3]!) * 256 + +match[4]!);
 }
 
 export function formatIpv4(address: Ipv4): string {

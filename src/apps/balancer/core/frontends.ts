@@ -98,8 +98,11 @@ export class Frontends {
     return [...this.#listening].filter((id) => this.#claims.has(id)).sort();
   }
 
-  get hasPorts(): boolean {
-    return [...this.#claims.keys()].some((id) => !id.endsWith("/virtual"));
+  /** The protocols that have a published port. */
+  get protocols(): ("tcp" | "udp")[] {
+    return (["tcp", "udp"] as const).filter((protocol) =>
+      [...this.#claims.keys()].some((id) => id.endsWith(protocol)),
+    );
   }
 
   /** Whether the next `takeChanges` would publish a port that is not published now. */

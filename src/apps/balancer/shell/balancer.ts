@@ -156,8 +156,10 @@ export class Balancer {
     for (const name of this.#changedServices)
       frontends.setService(name, this.#modules.directory.services.get(name));
     this.#changedServices.clear();
-    if ((needsCheck && frontends.hasPorts) || frontends.hasNewPort)
-      frontends.setListening(await listeningPorts(this.#modules.libc, this.host.gateway, frontends.active));
+    if (needsCheck || frontends.hasNewPort)
+      frontends.setListening(
+        await listeningPorts(this.#modules.libc, this.host.gateway, frontends.active, frontends.protocols),
+      );
     const changes = frontends.takeChanges();
     const commands = updates.commands(changes) + this.#changedProxyRules();
     try {

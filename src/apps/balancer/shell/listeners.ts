@@ -28,9 +28,10 @@ export async function listeningPorts(
   libc: Libc,
   gateway: string,
   published: { has(id: string): boolean },
+  protocols: readonly Protocol[] = ["tcp", "udp"],
 ): Promise<Set<string>> {
   const ports = new Set<string>();
-  for (const protocol of ["tcp", "udp"] as const)
+  for (const protocol of protocols)
     for (const { address, port, uid } of fromNetlink(libc, protocol) ?? (await fromProc(protocol))) {
       if (uid !== 0 && published.has(`${port}/${protocol}`)) continue;
       if (conflicts(address, port, gateway)) ports.add(`${port}/${protocol}`);

@@ -55,7 +55,8 @@ export class HostFirewall implements FirewallPort {
   }
 
   get checkMs(): number {
-    return isSilent(this.#commands) ? checkMs.silent : checkMs.told;
+    // A new host makes all others check at once, and they would stay in step.
+    return isSilent(this.#commands) ? checkMs.silent : checkMs.told * (1 - Math.random() / 4);
   }
 
   async keep(rules: Ruleset): Promise<FirewallVerdict> {
